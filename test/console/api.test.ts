@@ -7,20 +7,25 @@ import { webConsole } from '@naru/console'
 import { systemClock } from '@naru/platform'
 import { startService } from '@naru/service-kit'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { aclsOf } from '../../packages/apps/cli/src/security/service-acls.ts'
+import type { LagHistory } from '../../packages/apps/console/src/history-types.ts'
 import { allow, basicAuth, connectAs, startAclBroker, superUser } from '../support/acl-broker.ts'
+import { historyTopic } from '../support/console/history.ts'
 
 const resources = new AsyncDisposableStack()
 const json = { 'content-type': 'application/json' }
 let client: Client
 let advertised: URL
 let origin: string
+let bootstrap: string
 let clockSkewMs = 0
 let elapsedMs = 0
 /** The callbacks of the timers for more than half an hour. */
 const longTimers: (() => void)[] = []
 
 beforeAll(async () => {
-  const { addresses } = resources.use(await startAclBroker(['alice']))
+  const { addresses } = resources.use(await startAclBroker(['alice', 'naru-console']))
+  bootstrap = addresses.SASL_PLAINTEXT
   client = resources.use(await connectAs(superUser, addresses.SASL_PLAINTEXT))
   for (const topic of ['idle', 'headers', 'bomb', 'dense'])
     await client.admin.createTopic(topic, { partitions: 1 })
@@ -33,6 +38,7 @@ beforeAll(async () => {
     'sasl.username': superUser,
     'sasl.password': `${superUser}-secret`,
     'session.timeout.ms': 3_600_000,
+    'history.topic': '',
   } as const
   const clock = {
     ...systemClock,
@@ -214,4 +220,59 @@ it('takes the record memory from a client that has stopped reading', async () =>
   elapsedMs += 5000
   expect(await (await search('dense', superUser, { limit: 1 })).text()).toContain('event: end')
   await stalled.cancel().catch(() => {})
+})
+
+async function startConsoleAs(user: string) {
+  const config = {
+    'bootstrap.servers': bootstrap,
+    listeners: 'http://127.0.0.1:0',
+    'security.protocol': 'sasl_plaintext',
+    'sasl.mechanism': 'PLAIN',
+    'sasl.username': user,
+    'sasl.password': `${user}-secret`,
+  } as const
+  const service = await startService(webConsole(), { config })
+  const get = (path: string, caller: string) =>
+    fetch(`${service.url}/api/${path}?range=15m`, { headers: basicAuth(caller) })
+  const read = async (path: string, caller: string) => (await get(path, caller)).json()
+  return Object.assign(service, { get, read })
+}
+
+const polling = { timeout: 60_000 }
+
+it('works without rights of its own, and says why it has no history', async () => {
+  await using service = await startConsoleAs('naru-console')
+  await expect
+    .poll(() => service.read('history/cluster', superUser), polling)
+    .toMatchObject({ notes: [expect.stringContaining('naru security services')], health: [] })
+  expect(await service.read('cluster', superUser)).toMatchObject({ health: 'healthy' })
+  expect(await service.read('cluster', 'alice')).toMatchObject({ health: 'unknown' })
+})
+
+it('records with the rights of its service user, and shows each user only its own series', async () => {
+  const { admin } = client
+  await admin.acls.create([...aclsOf('console'), allow('alice', 'DESCRIBE', 'GROUP', 'shared')])
+  await admin.createTopic('trimmed', { partitions: 1 })
+  await using producer = client.producer()
+  for (const value of 'abcde') await producer.send({ topic: 'trimmed', value })
+  const topics = [{ topic: 'idle' }, { topic: 'trimmed' }]
+  for (const group of ['shared', 'private'])
+    await admin.groups.resetOffsets(group, { to: 'earliest', topics })
+  await admin.queues.seek('jobs', { to: 'earliest', topics })
+  await admin.applyRecordDeletion(await admin.planRecordDeletion('trimmed', { before: 2n }))
+  await using service = await startConsoleAs('naru-console')
+  const latest = async (group: string, caller: string) => {
+    const { lags } = (await service.read(`history/groups/${group}`, caller)) as LagHistory
+    return lags.map((line) => `${line.label} ${line.values.at(-1)}`)
+  }
+  for (const group of ['shared', 'jobs'])
+    await expect.poll(() => latest(group, superUser), polling).toEqual(['idle 0', 'trimmed 3'])
+  await expect.poll(() => latest('shared', 'alice'), polling).toEqual(['idle 0'])
+  for (const path of ['history/groups/private', 'history/topics/trimmed'])
+    expect((await service.get(path, 'alice')).status, path).toBe(403)
+  const totals = await service.read('history/cluster', 'alice')
+  expect(totals).toMatchObject({ records: [{ label: 'Your topics' }] })
+  expect(totals).not.toHaveProperty('health')
+  const saved = async () => (await client.offsets(historyTopic, 'latest').catch(() => {}))?.get(0)
+  await expect.poll(saved, polling).toBeTruthy()
 })

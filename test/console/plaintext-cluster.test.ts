@@ -5,6 +5,7 @@ import { startCluster } from '@naru/testing'
 import type { Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
 import { audit, openBrowser } from '../support/console/browser.ts'
+import { historyTopic } from '../support/console/history.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 
 const resources = new AsyncDisposableStack()
@@ -115,7 +116,7 @@ it('explains a service that does not respond, and a cluster without an authorize
   await page.goto('/#/sql')
   await see('The SQL server does not respond')
   await page.goto('/#/security?tab=acls')
-  await see('This cluster has no authorizer')
+  await page.locator('.notice.neutral', { hasText: 'This cluster has no authorizer' }).waitFor()
 })
 
 it('a live tail continues without a gap after a restart of the console', async () => {
@@ -199,6 +200,19 @@ it('the open timeline reports the failure of each broker in turn', async () => {
   await audit(page, 'timeline-three-failovers')
 })
 
+it('draws a planned stop as such, and not as a failover', async () => {
+  const failovers = page.locator('.choices button', { hasText: 'failed' })
+  const count = await failovers.count()
+  await cluster.stop(3)
+  await page.getByRole('heading', { name: 'Broker 3 stopped as planned' }).waitFor()
+  await page.locator('.track-label').getByText('Stopped').waitFor()
+  await cluster.restart(3)
+  await see('Restarted')
+  await see('Cluster healthy')
+  expect(await failovers.count()).toBe(count)
+  await audit(page, 'timeline-planned-stop')
+})
+
 it('keeps working through the loss of the quorum, and has no buttons to kill brokers', async () => {
   await page.goto('/#/timeline')
   await see('Broker 3')
@@ -210,7 +224,29 @@ it('keeps working through the loss of the quorum, and has no buttons to kill bro
   await page.goto('/#/')
   await see('1 of 3')
   await see('Cluster critical')
+  const outage = /The quorum is unavailable|did not respond to the console/
+  await page.locator('.health-history li').getByText(outage).first().waitFor()
   await audit(page, 'overview-no-quorum')
   await Promise.all([cluster.restart(1), cluster.restart(2)])
   await see('every replica in sync')
+})
+
+it('remembers the outage after a restart, despite corrupt records in its topic', async () => {
+  const outages = async () => {
+    const { health } = await (await page.request.get('/api/history/cluster?range=1h')).json()
+    return health.filter((span: { health: string }) => /critical|unresponsive/.test(span.health))
+  }
+  const { fromMs } = (await outages()).at(-1)
+  for await (const { value } of client.consume(historyTopic, { from: 'earliest' }))
+    if (JSON.parse(String(value)).atMs >= fromMs) break
+  await using producer = client.producer({ compression: 'gzip' })
+  await producer.send({ topic: historyTopic, key: 'text', value: 'no frame' })
+  await producer.send({ topic: historyTopic, key: 'bomb', value: Buffer.alloc(8 << 20) })
+  const end = async () => (await client.offsets(historyTopic, 'latest')).get(0)!
+  await service.terminate('SIGKILL')
+  const before = await end()
+  await startConsole()
+  const polling = { timeout: 60_000 }
+  await expect.poll(outages, polling).toContainEqual(expect.objectContaining({ fromMs }))
+  await expect.poll(end, polling).toBeGreaterThan(before)
 })

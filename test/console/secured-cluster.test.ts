@@ -2,7 +2,7 @@
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { readProperties } from '@naru/cli-kit'
 import { type Client, connect, securityOptions } from '@naru/client'
 import { isSecurityProperty } from '@naru/client/internal'
@@ -10,10 +10,12 @@ import { consoleKeys } from '@naru/console'
 import { leasePorts } from '@naru/launcher'
 import type { Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest'
+import type { Throughput } from '../../packages/apps/console/src/history-types.ts'
 import { audit, openBrowser } from '../support/console/browser.ts'
+import { recordDay } from '../support/console/history.ts'
 import { openShop, shipmentSchemas } from '../support/console/shop.ts'
 import { eventually } from '../support/eventually.ts'
-import { startNaru } from '../support/naru.ts'
+import { naru, startNaru } from '../support/naru.ts'
 import { root } from '../support/sources.ts'
 
 vi.setConfig({ testTimeout: 240_000 })
@@ -24,7 +26,12 @@ let browser: Awaited<ReturnType<typeof openBrowser>>
 let page: Page
 let client: Client
 let origin: string
+let bootstrap: string
+let clientSettings: string
 let admin: { username: string; password: string }
+
+const startMs = Date.now()
+const hourMs = 3_600_000
 
 beforeAll(async () => {
   resources.defer(() => rmSync(directory, { recursive: true, force: true }))
@@ -55,6 +62,8 @@ beforeAll(async () => {
   await launcher.until('cluster-ready')
   const ready = JSON.parse(launcher.output.stdout.trim().split('\n').at(-1)!)
   origin = ready.services.at(-1).url
+  bootstrap = ready.bootstrap
+  clientSettings = ready.security.client
   const properties = readProperties(ready.security.client).filter(({ name }) =>
     isSecurityProperty(name),
   )
@@ -146,6 +155,8 @@ it('creates, configures and deletes a topic', async () => {
     async () => !(await client.admin.findTopic('scratch')) || undefined,
   )
 })
+
+it('accepts the history that another console has recorded', () => recordDay(client, startMs))
 
 it('registers schemas, shows their difference, and round-trips an int64 through Avro', async () => {
   await visit('/schemas')
@@ -518,6 +529,22 @@ it('shows the brokers and the progress of a reassignment', async () => {
   })
 })
 
+it('shows the throughput, lag and health of the last 24 hours', async () => {
+  await visit('/')
+  await click('24h')
+  await page.locator('.health-history [title*="The quorum is unavailable"]').waitFor()
+  await audit(page, 'history-24h')
+  await click('1h')
+  await see('1 hour ago')
+  await audit(page, 'history-1h')
+  await visit('/topics/orders?tab=throughput&range=24h')
+  await page.getByRole('img', { name: /^Records per second: orders \d/ }).waitFor()
+  await audit(page, 'history-topic')
+  await visit('/groups/billing?range=24h')
+  await page.getByRole('img', { name: /^Lag: orders \d/ }).waitFor()
+  await audit(page, 'history-group')
+})
+
 it('a new user sees only what its ACLs allow', async () => {
   await visit('/security')
   await click('Create user')
@@ -540,6 +567,45 @@ it('a new user sees only what its ACLs allow', async () => {
   await see('espresso machine')
   const killing = await page.request.post('/api/brokers/1/kill')
   expect(killing.status()).toBe(403)
+})
+
+it('shows a narrow user the history of its topics, and no fault for what it may not check', async () => {
+  const history = async (path: string) =>
+    (await page.request.get(`/api/history/${path}?range=24h`)).json()
+  const past = ({ fromMs, stepMs, records }: Throughput) =>
+    records[0]!.values.filter((value, index) => {
+      const ageMs = startMs - (fromMs + index * stepMs)
+      return value !== null && ageMs > 2 * hourMs && ageMs < 20 * hourMs
+    })
+  const totals = past(await history('cluster'))
+  expect(totals.length).toBeGreaterThan(100)
+  expect(totals).toEqual(past(await history('topics/orders')))
+
+  await visit('/?range=24h')
+  await page.getByRole('img', { name: /^Records per second: Your topics/ }).waitFor()
+  await see('No fault found')
+  await audit(page, 'narrow-overview')
+  const views = ['brokers', 'brokers/1', 'timeline', 'groups/billing', 'security', 'connectors']
+  for (const view of [...views, 'topics/orders?tab=configuration', 'topics/payments']) {
+    await visit(`/${view}`)
+    await page.locator('main .notice.neutral').first().waitFor()
+    expect(await page.locator('.notice.bad, .sidebar .badge.bad').count(), view).toBe(0)
+    if (view === 'brokers/1') await audit(page, 'narrow-broker')
+  }
+
+  const settings = readFileSync(clientSettings, 'utf8')
+    .replaceAll(admin.password, 'sécret')
+    .replace(/(username="?)admin/, '$1alice')
+  const file = join(dirname(clientSettings), 'alice.properties')
+  writeFileSync(file, settings.replace('é', '\\u00e9'))
+  const health = (...flags: string[]) =>
+    naru(['cluster', 'health', '-b', bootstrap, '--command-config', file, ...flags])
+  const { code, stdout } = await health('--format', 'json')
+  expect({ code, ...JSON.parse(stdout) }).toMatchObject({ code: 0, healthy: null })
+  expect(await health('--until', 'healthy')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('cannot check the quorum without DESCRIBE on the cluster'),
+  })
 })
 
 it('the guide lists every config key', () => {

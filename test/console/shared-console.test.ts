@@ -115,6 +115,6 @@ describe('several clusters', () => {
     }
     await using service = await startService(webConsole(), { config })
     const topics = await fetch(`${service.url}/clusters/staging/api/topics`)
-    expect(await topics.json()).toMatchObject([{ name: 'orders' }])
+    expect(await topics.json()).toContainEqual(expect.objectContaining({ name: 'orders' }))
   })
 })

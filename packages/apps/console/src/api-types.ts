@@ -132,13 +132,6 @@ export interface Cluster {
   readonly rate: Rate
 }
 
-export interface HistoryPoint extends Rate {
-  readonly atMs: number
-  readonly underReplicated: number
-  /** Records per second, by the node id of the leader. */
-  readonly byBroker: Readonly<Record<number, Measure>>
-}
-
 export interface TopicSummary {
   readonly name: string
   readonly partitions: number

@@ -47,6 +47,13 @@ export const clusterKeys = {
   'connect.url': serviceUrl('A Connect worker.'),
   'mirror.url': serviceUrl('A mirror worker.'),
   'sql.url': serviceUrl('A SQL server.'),
+  'history.topic': {
+    type: 'string',
+    default: '_naru-console-history',
+    format: { pattern: /^[\w.-]{0,249}$/, description: 'a topic name, or empty' },
+    documentation:
+      'The topic that keeps the history of the charts. If empty, a restart discards the history.',
+  },
   ...oidcKeys,
 } as const satisfies ServiceKeys
 

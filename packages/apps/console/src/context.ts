@@ -2,6 +2,7 @@ import type { Access, ServiceContext } from '@naru/service-kit'
 import type { Site } from './api-types.ts'
 import type { Monitors } from './cluster/monitor.ts'
 import type { consoleKeys } from './config.ts'
+import type { History } from './history/recorder.ts'
 import type { EventStreams } from './http/event-streams.ts'
 import type { RecordMemory } from './records/record-memory.ts'
 
@@ -32,6 +33,8 @@ export interface ConsoleContext
     'anonymousFetch' | 'app' | 'config' | 'clock' | 'resources'
   > {
   readonly site: Pick<Site, 'cluster' | 'clusters'>
+  /** Covers the whole cluster, so a route must filter it by the caller's permissions. */
+  readonly history: History
   readonly memory: RecordMemory
   readonly monitors: Monitors
   readonly streams: EventStreams

@@ -1,9 +1,11 @@
+import { assert } from '@naru/base'
 import { CallerLimit, defineService, type HttpApp, type ServiceContext } from '@naru/service-kit'
 import { addAssets } from './assets/asset-routes.ts'
 import { Monitors } from './cluster/monitor.ts'
 import { keyOfCluster, otherClusters, prefixOf, siteOf } from './clusters.ts'
 import { consoleKeys } from './config.ts'
 import type { ConsoleContext, Supervisor } from './context.ts'
+import { startHistory } from './history/start-history.ts'
 import { toConsoleError } from './http/errors.ts'
 import { EventStreams } from './http/event-streams.ts'
 import { addSecurityHeaders } from './http/security-headers.ts'
@@ -33,7 +35,9 @@ export function webConsole(supervisor?: Supervisor) {
       for (const [name, own] of [[undefined, config] as const, ...others]) {
         const site = siteOf(name, config['cluster.name'], [...others.keys()])
         const cluster = { site, supervisor: name === undefined ? supervisor : undefined }
-        logins.set(name, await addCluster({ ...service, config: own }, name, cluster))
+        const client = name === undefined ? service.client : service.otherClients.get(name)
+        assert(client !== undefined, 'Each cluster must have a client')
+        logins.set(name, await addCluster({ ...service, client, config: own }, name, cluster))
       }
       return {
         beforeAuthentication: (request) =>
@@ -66,6 +70,7 @@ async function addCluster(
     config,
     clock,
     resources,
+    history: startHistory(service),
     memory,
     monitors,
     streams,

@@ -60,6 +60,8 @@ export interface ServiceContext<Keys = unknown> {
   readonly memoryBounds: Readonly<Record<string, number>>
   /** Has the service's own permissions, unlike the client of `request.caller`. */
   readonly client: Client
+  /** Likewise for each of `otherClusters`, by name. They connect on their first use. */
+  readonly otherClients: ReadonlyMap<string, Client>
   /** Opens another client with the same settings, which the caller must close. */
   openClient(clientId: string): Promise<Client>
   /** Verifies an Authorization header for a public route. Rejects with 401 if it is invalid. */
@@ -169,6 +171,9 @@ export async function startService<Keys extends ServiceKeys>(
     ...context,
     audit,
     memoryBounds,
+    otherClients: new Map(
+      otherClusters.entries().map(([cluster, { anonymous }]) => [cluster, anonymous.client]),
+    ),
     openClient,
     authenticate: (request, header) => authenticate(access, request, header),
     fetch: withCredentials(tls.fetch, ownHeaders(config)),

@@ -40,8 +40,11 @@ const needs: Record<Grantee, Needs> = {
     shared: { ALL: anyData, ALTER: [cluster], ALTER_CONFIGS: [cluster] },
     copiesInternal: true,
   },
-  // Every request of the console uses the credentials of its caller.
-  console: {},
+  // Only its history uses these. DESCRIBE_CONFIGS finds the brokers' gRPC listeners.
+  console: {
+    internal: [resource('TOPIC', '_naru-console-history')],
+    shared: { DESCRIBE: [cluster, anyTopic, resource('GROUP', '*')], DESCRIBE_CONFIGS: [cluster] },
+  },
   prometheus: { shared: { DESCRIBE: [cluster] } },
 }
 
@@ -49,14 +52,16 @@ export const grantees = Object.keys(needs) as Grantee[]
 
 export const userOf = (grantee: Grantee) => `naru-${grantee}`
 
-/** A grant on all topics does not extend to the internal resources of other services. */
+/** A grant on all topics, except DESCRIBE, does not extend to those of other services. */
 export function aclsOf(grantee: Grantee): Acl[] {
   const { internal = [], shared = {}, copiesInternal } = needs[grantee]
   const subject = { principal: `User:${userOf(grantee)}`, host: '*' }
   const acls = (permission: Acl['permission'], operation: string, on: readonly Resource[]) =>
     on.map((resource) => ({ ...subject, ...resource, permission, operation }) as Acl)
   const grants = Object.entries(shared).flatMap(([operation, on]) => acls('ALLOW', operation, on))
-  const isRestricted = !copiesInternal && grants.some(({ resourceName }) => resourceName === '*')
+  const isRestricted =
+    !copiesInternal &&
+    grants.some(({ operation, resourceName }) => resourceName === '*' && operation !== 'DESCRIBE')
   const others = isRestricted ? grantees.filter((other) => other !== grantee) : []
   const foreign = others.flatMap((other) => needs[other].internal ?? [])
   return [...acls('ALLOW', 'ALL', internal), ...grants, ...acls('DENY', 'ALL', foreign)]

@@ -7,13 +7,10 @@ import {
   sampleCluster,
 } from '@naru/monitoring'
 import type { Caller } from '@naru/service-kit'
-import type { HistoryPoint } from '../api-types.ts'
-import { historyPoint } from './summaries.ts'
 
 const minIntervalMs = 1000
 /** A request waits this long for a sample, and then gets the previous one. */
 const maxWaitMs = 3000
-const historyMs = 15 * 60_000
 /** An average over a longer time, during which no page was open, is not a current rate. */
 const maxRateSpanMs = 30_000
 
@@ -39,9 +36,8 @@ export class Monitors {
   }
 }
 
-/** Samples the cluster on demand, so that a console without open pages sends no requests. */
+/** Samples the cluster on demand, so that a caller without open pages sends no requests. */
 export class Monitor {
-  history: readonly HistoryPoint[] = []
   latest: Observation | undefined
   readonly #client: Client
   readonly #clock: Clock
@@ -81,10 +77,6 @@ export class Monitor {
     const previous = this.latest?.sample
     const isRecent = previous !== undefined && sample.nowMs - previous.nowMs <= maxRateSpanMs
     const snapshot = clusterSnapshot(isRecent ? previous : undefined, sample)
-    if (previous !== undefined) {
-      const recent = this.history.filter(({ atMs }) => atMs > sample.nowMs - historyMs)
-      this.history = [...recent, historyPoint(sample.nowMs, snapshot, sample.topics)]
-    }
     this.#expiresAtMs = this.#clock.monotonic() + minIntervalMs
     this.latest = { sample, snapshot, isStale: false }
     return this.latest

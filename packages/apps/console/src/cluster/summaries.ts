@@ -11,14 +11,7 @@ import {
   sumOf,
   totalRate,
 } from '@naru/monitoring'
-import {
-  type Cluster,
-  type HistoryPoint,
-  type Host,
-  isRunning,
-  type Rate,
-  type TopicSummary,
-} from '../api-types.ts'
+import { type Cluster, type Host, isRunning, type Rate, type TopicSummary } from '../api-types.ts'
 import { healthOf } from './health.ts'
 
 export function sum<T>(items: readonly T[], valueFor: (item: T) => number): number {
@@ -31,17 +24,6 @@ function clusterRate({ topics }: ClusterSnapshot): Rate {
 
 function countUnderReplicated(topics: readonly TopicView[]): number {
   return sum(topics, ({ partitions }) => partitions.filter(isUnderReplicated).length)
-}
-
-export function historyPoint(
-  atMs: number,
-  snapshot: ClusterSnapshot,
-  topics: readonly TopicView[],
-): HistoryPoint {
-  const byBroker = Object.fromEntries(
-    snapshot.brokers.map(({ nodeId, rate }) => [nodeId, rate.records]),
-  )
-  return { atMs, ...clusterRate(snapshot), underReplicated: countUnderReplicated(topics), byBroker }
 }
 
 export function clusterSummary(

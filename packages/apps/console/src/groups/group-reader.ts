@@ -152,6 +152,6 @@ function summaryOf({ listing, view, lags, delivery }: Examined, ages: Ages): Gro
 }
 
 /** Brokers hide the offsets of topics that the caller may not describe, so none is not 0. */
-function totalLag(lags: readonly PartitionLag[]): Measure {
+export function totalLag(lags: readonly PartitionLag[]): Measure {
   return lags.length === 0 ? null : sumOf(lags.map(({ lag }) => measured(lag)))
 }

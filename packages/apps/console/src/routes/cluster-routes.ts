@@ -1,5 +1,5 @@
 import { Type } from '@naru/service-kit'
-import type { BrokerStorage, Cluster, Config, HistoryPoint, Reassignments } from '../api-types.ts'
+import type { BrokerStorage, Cluster, Config, Reassignments } from '../api-types.ts'
 import { brokerStorage, reassignmentProgress } from '../cluster/storage.ts'
 import { clusterSummary } from '../cluster/summaries.ts'
 import { type ConsoleContext, requires } from '../context.ts'
@@ -11,12 +11,6 @@ export function addClusterRoutes({ app, monitors }: ConsoleContext): void {
     const { sample, snapshot, isStale } = await monitors.of(caller).observe()
     return { ...clusterSummary(sample, snapshot), isStale }
   })
-
-  app.get(
-    '/api/cluster/history',
-    { config: requires.user },
-    ({ caller }): readonly HistoryPoint[] => monitors.of(caller).history,
-  )
 
   app.get(
     '/api/brokers/:nodeId/configs',

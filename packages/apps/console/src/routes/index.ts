@@ -4,6 +4,7 @@ import type { Logins } from '../login/logins.ts'
 import { addClusterRoutes } from './cluster-routes.ts'
 import { addFlowRoutes } from './flow-routes.ts'
 import { addGroupRoutes } from './group-routes.ts'
+import { addHistoryRoutes } from './history-routes.ts'
 import { addPartitionRoutes } from './partition-routes.ts'
 import { addRecordRoutes } from './record-routes.ts'
 import { addSecurityRoutes } from './security-routes.ts'
@@ -16,6 +17,7 @@ export function addApi(context: ConsoleContext, logins: Logins): void {
   const sources = new FlowSources(context)
   addSessionRoutes(context, logins)
   addClusterRoutes(context)
+  addHistoryRoutes(context)
   addTimelineRoutes(context)
   addTopicRoutes(context, sources)
   addPartitionRoutes(context)

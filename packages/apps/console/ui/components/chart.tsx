@@ -1,39 +1,29 @@
 import { useContext, useEffect, useRef } from 'preact/hooks'
 import uPlot from 'uplot'
-import type { Measure } from '../../src/api-types.ts'
+import type { Line, Period } from '../../src/history-types.ts'
 import { ThemeContext } from '../lib/contexts.ts'
-import { formatBytes, formatMeasure, formatTime } from '../lib/format.ts'
+import { formatBytes, formatStep } from '../lib/format.ts'
 
-interface ChartProps<Point> {
+interface ChartProps {
   label: string
-  points: readonly Point[]
-  /** By label, the value of each line at a point. A line has a gap where it is not exact. */
-  series: Readonly<Record<string, (point: Point) => Measure>>
+  period: Period
+  lines: readonly Line[]
   format: (value: number) => string
 }
 
 const height = 190
 const seriesColors = 6
-const minSpanMs = 30_000
 const byteSteps = Array.from({ length: 45 }, (_, exponent) => 2 ** exponent)
 
-export function Chart<Point extends { readonly atMs: number }>({
-  label,
-  points,
-  series,
-  format,
-}: ChartProps<Point>) {
+export function Chart({ label, period: { fromMs, stepMs }, lines, format }: ChartProps) {
   const container = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot | undefined>(undefined)
   const theme = useContext(ThemeContext)
-  const lines = Object.values(series).map((valueAt) =>
-    points.map(valueAt).map((measure) => (measure?.isExact ? measure.value : null)),
-  )
-  const isEmpty = lines.every((line) => line.every((value) => value === null))
-  const labels = JSON.stringify(Object.keys(series))
+  const isEmpty = lines.every(({ values }) => values.every((value) => value === null))
+  const labels = JSON.stringify(lines.map((line) => line.label))
   useEffect(() => {
     const element = container.current as HTMLDivElement
-    const chart = new uPlot(optionsOf(element, JSON.parse(labels), format), [[]], element)
+    const chart = new uPlot(optionsOf(element, JSON.parse(labels), format, stepMs), [[]], element)
     const resizing = new ResizeObserver(() => chart.setSize({ width: element.clientWidth, height }))
     resizing.observe(element)
     plot.current = chart
@@ -41,19 +31,28 @@ export function Chart<Point extends { readonly atMs: number }>({
       resizing.disconnect()
       chart.destroy()
     }
-  }, [labels, format, theme])
+  }, [labels, format, stepMs, theme])
   useEffect(() => {
-    plot.current?.setData([points.map(({ atMs }) => atMs), ...lines])
+    const times = (lines[0]?.values ?? []).map((_, index) => fromMs + index * stepMs)
+    plot.current?.setData([times, ...lines.map(({ values }) => [...values])])
   })
-  const latest = points.at(-1)
-  const values = Object.entries(series).map(
-    ([name, valueAt]) => `${name} ${formatMeasure(latest ? valueAt(latest) : null, format)}`,
-  )
+  const latest = lines.map((line) => {
+    const value = line.values.at(-1) ?? null
+    return `${line.label} ${value === null ? 'Unknown' : format(value)}`
+  })
   return (
     <div class={`chart-frame ${isEmpty ? 'is-empty' : ''}`}>
-      <div class="chart" ref={container} role="img" aria-label={`${label}: ${values.join(', ')}`} />
-      {isEmpty && <p class="muted">No complete measurement yet</p>}
+      <div class="chart" ref={container} role="img" aria-label={`${label}: ${latest.join(', ')}`} />
+      {isEmpty && <p class="muted">No complete measurement in this range</p>}
     </div>
+  )
+}
+
+/** The indexes of the values between two gaps, which no line would show. */
+function isolated({ data }: uPlot, series: number): number[] {
+  const isGap = (index: number) => (data[series]?.[index] ?? null) === null
+  return Array.from(data[0], (_, index) => index).filter(
+    (index) => !isGap(index) && isGap(index - 1) && isGap(index + 1),
   )
 }
 
@@ -61,6 +60,7 @@ function optionsOf(
   element: HTMLElement,
   labels: readonly string[],
   format: (value: number) => string,
+  stepMs: number,
 ): uPlot.Options {
   const style = getComputedStyle(element)
   const token = (name: string) => style.getPropertyValue(`--${name}`)
@@ -82,23 +82,14 @@ function optionsOf(
     ms: 1,
     padding: [12, 28, 0, 0],
     cursor: { y: false, drag: { x: false } },
-    scales: {
-      x: {
-        // For a single point, uPlot's own maximum lies in the future.
-        range: ({ data: [times] }, min, max) => {
-          const latest = times[times.length - 1] ?? max
-          return [Math.min(min, latest - minSpanMs), latest]
-        },
-      },
-      y: { range: (_, __, max) => [0, Math.max(4, max * 1.15)] },
-    },
+    scales: { y: { range: (_, __, max) => [0, Math.max(4, max * 1.15)] } },
     axes: [
       {
         ...axis,
         size: 28,
-        space: 90,
+        space: 60,
         grid: { show: false },
-        values: (_, ticks) => ticks.map(formatTime),
+        values: (_, ticks) => ticks.map((ms) => formatStep(ms, 60_000)),
       },
       {
         ...axis,
@@ -110,7 +101,7 @@ function optionsOf(
       },
     ],
     series: [
-      { label: 'Time', value: legendOf(formatTime) },
+      { label: 'Time', value: legendOf((ms) => formatStep(ms, stepMs)) },
       ...labels.map((label, index) => {
         const color = token(`series-${(index % seriesColors) + 1}`)
         const fill = labels.length === 1 ? `${color}22` : 'transparent'
@@ -118,8 +109,8 @@ function optionsOf(
           label,
           stroke: color,
           fill,
-          width: 2,
-          points: { show: ({ data }: uPlot) => data[0].length === 1, fill: color },
+          width: 1.5,
+          points: { show: false, filter: isolated, fill: color },
           value: legendOf(format),
         }
       }),

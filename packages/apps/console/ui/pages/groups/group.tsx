@@ -48,7 +48,7 @@ export function Group({ name }: { name: string }) {
                 Coordinator: `Broker ${group.coordinator}`,
               }}
             />
-            {group.topics.length > 0 && <LagChart group={group} />}
+            {group.topics.length > 0 && <LagChart groupId={name} />}
             <Tabs
               tabs={{ Offsets: <Offsets group={group} />, Members: <Members group={group} /> }}
             />

@@ -1,29 +1,18 @@
-import { useEffect, useState } from 'preact/hooks'
-import type { Group, Measure } from '../../../src/api-types.ts'
+import type { LagHistory } from '../../../src/history-types.ts'
 import { Chart } from '../../components/chart.tsx'
+import { History, HistoryRange } from '../../components/history.tsx'
 import { Card } from '../../components/layout.tsx'
+import { path } from '../../lib/api.ts'
 import { formatCompact } from '../../lib/format.ts'
 
-const maxPoints = 600
-const maxChartedTopics = 6
-
-export function LagChart({ group, label = 'Lag' }: { group: Group; label?: string }) {
-  const [points, setPoints] = useState<{ atMs: number; lags: Map<string, Measure> }[]>([])
-  useEffect(() => {
-    const lags = new Map(group.lagByTopic.map(({ topic, lag }) => [topic, lag]))
-    setPoints((last) => [...last, { atMs: Date.now(), lags }].slice(-maxPoints))
-  }, [group])
-  const series = group.topics
-    .slice(0, maxChartedTopics)
-    .map((topic) => [topic, ({ lags }: (typeof points)[number]) => lags.get(topic) ?? null])
+export function LagChart({ groupId, label = 'Lag' }: { groupId: string; label?: string }) {
   return (
-    <Card title={`${label} by topic`}>
-      <Chart
-        label={label}
-        points={points}
-        format={formatCompact}
-        series={Object.fromEntries(series)}
-      />
+    <Card title={`${label} by topic`} actions={<HistoryRange />}>
+      <History<LagHistory> url={path`/groups/${groupId}`}>
+        {(history) => (
+          <Chart label={label} period={history} lines={history.lags} format={formatCompact} />
+        )}
+      </History>
     </Card>
   )
 }

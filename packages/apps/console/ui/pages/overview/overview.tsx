@@ -1,20 +1,24 @@
 import { useContext } from 'preact/hooks'
-import { type Cluster, type HistoryPoint, isRunning } from '../../../src/api-types.ts'
-import { Chart } from '../../components/chart.tsx'
+import { type Cluster, isRunning } from '../../../src/api-types.ts'
+import type { ClusterHistory } from '../../../src/history-types.ts'
+import { History, HistoryRange, ThroughputCharts } from '../../components/history.tsx'
 import { Card, Page, Stats } from '../../components/layout.tsx'
 import { Quantity } from '../../components/quantity.tsx'
 import { Loaded, Notice, toneOf } from '../../components/status.tsx'
 import { ClusterContext } from '../../lib/contexts.ts'
 import { formatBytes, formatCompact, formatCount, formatName, perSecond } from '../../lib/format.ts'
-import { useQuery } from '../../lib/query.ts'
 import { BrokerTable } from '../brokers/broker-table.tsx'
 import { ControllerTable } from '../brokers/controller-table.tsx'
+import { HealthHistory } from './health-history.tsx'
 
 export function Overview() {
   const query = useContext(ClusterContext)
-  const points = useQuery<HistoryPoint[]>('/cluster/history', 1500).data ?? []
   return (
-    <Page title="Overview" description={query.data && `Cluster ${query.data.clusterId}`}>
+    <Page
+      title="Overview"
+      description={query.data && `Cluster ${query.data.clusterId}`}
+      actions={<HistoryRange />}
+    >
       <Loaded query={query}>
         {(cluster) => (
           <>
@@ -35,29 +39,7 @@ export function Overview() {
                 'Size on leaders': <Quantity of={cluster.sizeBytes} format={formatBytes} />,
               }}
             />
-            <div class="columns">
-              <Card title="Records written per second">
-                <Chart
-                  label="Records per second, by leader"
-                  points={points}
-                  format={formatCompact}
-                  series={Object.fromEntries(
-                    cluster.brokers.map(({ nodeId }) => [
-                      `Broker ${nodeId}`,
-                      ({ byBroker }: HistoryPoint) => byBroker[nodeId] ?? null,
-                    ]),
-                  )}
-                />
-              </Card>
-              <Card title="Bytes written per second">
-                <Chart
-                  label="Bytes per second"
-                  points={points}
-                  format={formatBytes}
-                  series={{ 'All topics': ({ bytes }) => bytes }}
-                />
-              </Card>
-            </div>
+            <Recent />
             <Card title="Brokers" actions={<a href="#/timeline">Failover timeline</a>}>
               <BrokerTable brokers={cluster.brokers} />
             </Card>
@@ -69,7 +51,22 @@ export function Overview() {
           </>
         )}
       </Loaded>
+      {query.data === undefined && query.error && <Recent />}
     </Page>
+  )
+}
+
+/** Needs no current state, so it is there during an outage too. */
+function Recent() {
+  return (
+    <History<ClusterHistory> url="/cluster">
+      {(history) => (
+        <>
+          <ThroughputCharts history={history} />
+          <HealthHistory history={history} />
+        </>
+      )}
+    </History>
   )
 }
 
@@ -93,7 +90,7 @@ function Health({ cluster: { isStale, health, summary } }: { cluster: Cluster })
   }
   return (
     <Notice tone={toneOf(health)}>
-      <strong>{formatName(health)}.</strong> {summary}
+      <strong>{health === 'unknown' ? 'Health unknown' : formatName(health)}.</strong> {summary}
     </Notice>
   )
 }

@@ -75,7 +75,7 @@ function Details({ queue }: { queue: Group }) {
           'Dead letters': <DeadLetterTopic {...deadLetters} />,
         }}
       />
-      {queue.topics.length > 0 && <LagChart group={queue} label="Depth" />}
+      {queue.topics.length > 0 && <LagChart groupId={queue.groupId} label="Depth" />}
       <Tabs
         tabs={{
           Partitions: <Partitions queue={queue} />,

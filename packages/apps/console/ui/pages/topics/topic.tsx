@@ -11,6 +11,7 @@ import { DeleteTopic } from './delete-topic.tsx'
 import { Partitions, TopicStorage } from './partitions.tsx'
 import { TopicConfigs } from './topic-configs.tsx'
 import { TopicStats } from './topic-stats.tsx'
+import { TopicThroughput } from './topic-throughput.tsx'
 
 export function Topic({ name }: { name: string }) {
   const query = useQuery<TopicDetails>(path`/topics/${name}`)
@@ -32,6 +33,7 @@ export function Topic({ name }: { name: string }) {
                 Messages: <Messages topic={{ name, partitions: topic.partitions }} />,
                 Partitions: <Partitions topic={name} partitions={topic.partitions} />,
                 ...(topic.storage && { Storage: <TopicStorage partitions={topic.storage} /> }),
+                Throughput: <TopicThroughput topic={name} />,
                 Consumers: <TopicConsumers topic={name} />,
                 Configuration: <TopicConfigs topic={name} />,
               }}

@@ -1,0 +1,98 @@
+import { type Client, NaruError, type Producer, type TopicView } from '@naru/client'
+import { unlimitedBudget } from '@naru/client/internal'
+import { historyMs } from './frame.ts'
+import type { Archive } from './recorder.ts'
+
+/** Compaction keeps one frame per slot. The retention also holds if the cleaner falls behind. */
+const configs = {
+  'cleanup.policy': 'compact,delete',
+  'retention.ms': String(historyMs + 3_600_000),
+  'retention.bytes': String(256 << 20),
+  'segment.ms': String(3_600_000),
+  'segment.bytes': String(16 << 20),
+}
+const limits = { maxBytes: 512 << 10, budget: { ...unlimitedBudget, maxBatchBytes: 4 << 20 } }
+const unreadable = ['CORRUPT_MESSAGE', 'MESSAGE_TOO_LARGE', 'INVALID_RECORD']
+
+/** Keeps frames in partition 0 of a topic. */
+export class HistoryTopic implements Archive, Disposable {
+  readonly name: string
+  readonly #client: Client
+  #producer: Producer | undefined
+  #topicId: string | undefined
+  /** Undefined for the start of the log. */
+  #offset: bigint | undefined
+
+  constructor(client: Client, name: string) {
+    this.#client = client
+    this.name = name
+  }
+
+  async open(mayCreate: boolean): Promise<'missing' | 'new' | 'known'> {
+    const view = (await this.#client.admin.findTopic(this.name)) ?? (await this.#create(mayCreate))
+    if (view === undefined) return 'missing'
+    if (view.topicId === this.#topicId) return 'known'
+    this.#topicId = view.topicId
+    this.#offset = undefined
+    this[Symbol.dispose]()
+    return 'new'
+  }
+
+  async *read(): AsyncGenerator<Buffer | null> {
+    const { name: topic } = this
+    const bound = async (position: 'earliest' | 'latest') =>
+      (await this.#client.offsets(topic, position, [0])).get(0) as bigint
+    const end = await bound('latest')
+    // Retention or an unclean election may have removed the position.
+    if (this.#offset === undefined || this.#offset > end) this.#offset = await bound('earliest')
+    for (let skip = 1n; this.#offset < end; ) {
+      const offset: bigint = this.#offset
+      const fetched = await this.#fetch(offset)
+      for (const { value } of fetched?.records ?? []) yield value
+      if (fetched?.nextOffset === offset) return
+      // The length of an unreadable batch is unknown, and may be millions of offsets.
+      this.#offset = fetched?.nextOffset ?? (offset + skip < end ? offset + skip : end)
+      skip = fetched === undefined ? skip * 2n : 1n
+    }
+  }
+
+  async write(record: { key: string; value: string }): Promise<void> {
+    this.#producer ??= this.#client.producer({ compression: 'gzip', allowAutoTopicCreation: false })
+    try {
+      await this.#producer.send({ topic: this.name, partition: 0, ...record })
+    } catch (error) {
+      // Some errors, such as a missing permission, are final for a producer.
+      this[Symbol.dispose]()
+      throw error
+    }
+  }
+
+  /** Does not wait for a write in flight, which would delay a shutdown during an outage. */
+  [Symbol.dispose](): void {
+    this.#producer?.close().catch(() => {})
+    this.#producer = undefined
+  }
+
+  async #create(mayCreate: boolean): Promise<TopicView | undefined> {
+    if (!mayCreate) return undefined
+    const { admin } = this.#client
+    await admin
+      .createTopic(this.name, { partitions: 1, maxReplicas: 3, configs })
+      .catch((error: unknown) => {
+        if (!NaruError.is(error) || error.kafka?.name !== 'TOPIC_ALREADY_EXISTS') throw error
+      })
+    return admin.describeTopic(this.name)
+  }
+
+  /** Resolves with undefined for an unreadable batch. */
+  async #fetch(offset: bigint) {
+    try {
+      return await this.#client.fetch({ topic: this.name, partition: 0, offset }, limits)
+    } catch (error) {
+      const name = (NaruError.is(error) && error.kafka?.name) || ''
+      if (unreadable.includes(name)) return undefined
+      if (name === 'OFFSET_OUT_OF_RANGE') this.#offset = undefined
+      throw error
+    }
+  }
+}

@@ -1,0 +1,210 @@
+import { type Clock, type Logger, sleep } from '@naru/base'
+import { NaruError, type TopicView } from '@naru/client'
+import type { ClusterSample } from '@naru/monitoring'
+import { decodeFrame, encodeFrame, fine, outageFrame, type Row, stepStart } from './frame.ts'
+import { HistoryStore, type Omissions } from './history-store.ts'
+import { sampleFrame, type TimedSample } from './sample-frame.ts'
+
+export interface LagReading {
+  readonly groupId: string
+  readonly rows: readonly Row[] | 'denied' | 'omitted'
+}
+
+/** Calls stop retrying when their signal aborts. */
+export interface Source {
+  sample(signal: AbortSignal): Promise<ClusterSample | 'denied'>
+  lags(topics: readonly TopicView[], signal: AbortSignal): AsyncIterable<LagReading>
+}
+
+export interface Archive {
+  readonly name: string
+  /** `new`: the next read starts at the beginning of a topic that was not open before. */
+  open(mayCreate: boolean): Promise<'missing' | 'new' | 'known'>
+  /** Yields the values since the last read. */
+  read(): AsyncIterable<Buffer | null>
+  write(record: { key: string; value: string }): Promise<void>
+}
+
+/** The history of one cluster, as the routes see it. */
+export interface History {
+  readonly store: HistoryStore
+  /** Why the history is absent, or will not survive a restart. */
+  readonly notes: readonly string[]
+  /** As of the latest sample. */
+  readonly omitted: Omissions
+  readonly deniedGroups: ReadonlySet<string>
+}
+
+/** Within a step: when a sample stops retrying, and when it goes without the remaining lags. */
+const retryMs = 4000
+const deadlineMs = 8000
+/** Keeps a timer that is slightly early from sampling a step twice. */
+const phaseMs = 100
+const minIntervalMs = 1000
+
+const deniedNote =
+  "No history is recorded, because the console's own user may not describe the cluster and all topics. `naru security services` grants that."
+
+/**
+ * Samples a cluster at every step, and exchanges frames with the archive. Each console does so on
+ * its own, so replicas need no leader, and fill each other's gaps.
+ */
+export class Recorder implements History {
+  readonly store = new HistoryStore()
+  omitted: Omissions = { topics: new Set(), groups: new Set() }
+  deniedGroups: ReadonlySet<string> = new Set()
+  readonly #source: Source
+  readonly #archive: Archive | undefined
+  readonly #clock: Clock
+  readonly #logger: Logger
+  readonly #problems = new Map<'sampling' | 'saving', string>()
+  #last: TimedSample | undefined
+  /** Until then, a failure may as well be a wrong address, so it is not recorded as an outage. */
+  #hasResponded = false
+  /** Monotonic. A request cannot be cancelled, so each kind of work waits for its predecessor. */
+  #samplingSinceMs: number | undefined
+  #isReadingLags = false
+  #isSaving = false
+  #isLoading = false
+
+  constructor(source: Source, archive: Archive | undefined, env: { clock: Clock; logger: Logger }) {
+    this.#source = source
+    this.#archive = archive
+    this.#clock = env.clock
+    this.#logger = env.logger
+  }
+
+  get notes(): string[] {
+    return [...this.#problems.values(), ...(this.#isLoading ? ['Loading earlier samples.'] : [])]
+  }
+
+  /** Resolves when `signal` aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    const clock = this.#clock
+    while (!signal.aborted) {
+      if (this.#samplingSinceMs === undefined) void this.#step(signal)
+      else if (clock.monotonic() - this.#samplingSinceMs > deadlineMs) this.#recordOutage()
+      const delayMs = fine.stepMs - (clock.now() % fine.stepMs) + phaseMs
+      await sleep(clock, Math.max(minIntervalMs, delayMs), signal)
+    }
+  }
+
+  async #step(shutdown: AbortSignal): Promise<void> {
+    const clock = this.#clock
+    const [atMs, takenMs] = [stepStart(fine, clock.now()), clock.monotonic()]
+    using timers = new DisposableStack()
+    const after = (delayMs: number) => {
+      const expiry = new AbortController()
+      const timer = clock.setTimer(delayMs, () => expiry.abort())
+      timers.defer(() => timer.cancel())
+      return expiry.signal
+    }
+    const [retries, deadline] = [after(retryMs), after(deadlineMs)]
+    this.#samplingSinceMs = takenMs
+    try {
+      const sample = await this.#source.sample(retries).finally(() => {
+        this.#samplingSinceMs = undefined
+      })
+      if (shutdown.aborted) return
+      this.#hasResponded = sample !== 'denied'
+      this.#report('sampling', sample === 'denied' ? deniedNote : undefined)
+      if (sample === 'denied') return
+      await this.#record(atMs, { sample, takenMs }, deadline)
+      void this.#save(sample, shutdown)
+    } catch (error) {
+      if (!shutdown.aborted) this.#onFailure(atMs, error)
+    }
+  }
+
+  async #record(startMs: number, now: TimedSample, deadline: AbortSignal): Promise<void> {
+    const clock = this.#clock
+    const elapsedMs = clock.monotonic() - now.takenMs
+    const atMs = elapsedMs > fine.stepMs ? stepStart(fine, clock.now()) : startMs
+    if (atMs !== startMs) this.store.record(outageFrame(startMs), clock.now())
+    // A slow sample does not show when its offsets were read.
+    const isPrompt = elapsedMs < retryMs
+    const frame = sampleFrame(atMs, isPrompt ? this.#last : undefined, now)
+    this.#last = isPrompt ? now : undefined
+    const readings = await this.#readLags(now.sample.topics, deadline)
+    const idsWith = (state: LagReading['rows']) =>
+      new Set(readings.filter(({ rows }) => rows === state).map(({ groupId }) => groupId))
+    const lags = readings.flatMap(({ rows }) => (typeof rows === 'string' ? [] : rows))
+    const { topics, groups } = this.store.record({ ...frame, lags }, clock.now()) ?? this.omitted
+    this.omitted = { topics, groups: groups.union(idsWith('omitted')) }
+    this.deniedGroups = idsWith('denied')
+  }
+
+  /** The groups that have not been read by the deadline have a gap. */
+  async #readLags(topics: readonly TopicView[], deadline: AbortSignal): Promise<LagReading[]> {
+    if (this.#isReadingLags || deadline.aborted) return []
+    const readings: LagReading[] = []
+    const read = async () => {
+      this.#isReadingLags = true
+      try {
+        for await (const reading of this.#source.lags(topics, deadline)) readings.push(reading)
+      } catch (error) {
+        if (!NaruError.is(error)) this.#logger.error('history-failed', { err: error })
+      }
+      this.#isReadingLags = false
+    }
+    const expired = new Promise((resolve) => deadline.addEventListener('abort', resolve))
+    await Promise.race([read(), expired])
+    return [...readings]
+  }
+
+  #onFailure(atMs: number, error: unknown): void {
+    const isOutage = NaruError.is(error) && error.isRetriable
+    if (isOutage && this.#hasResponded) this.#recordOutage(atMs)
+    else this.#report('sampling', `No history is recorded: ${(error as Error).message}`)
+  }
+
+  #recordOutage(atMs = stepStart(fine, this.#clock.now())): void {
+    if (this.#hasResponded) this.store.record(outageFrame(atMs), this.#clock.now())
+  }
+
+  async #save({ cluster, topics }: ClusterSample, shutdown: AbortSignal): Promise<void> {
+    const archive = this.#archive
+    if (archive === undefined || this.#isSaving || shutdown.aborted) return
+    this.#isSaving = true
+    try {
+      // `naru cluster restore` needs a cluster without topics.
+      const state = await archive.open(topics.length > 0 && !cluster.isHeld)
+      if (state === 'new') this.store.markAllUnsaved()
+      this.#isLoading = state === 'new'
+      if (state !== 'missing') await this.#exchange(archive, shutdown)
+      this.#report('saving', undefined)
+    } catch (error) {
+      const problem = `A restart of the console would lose the history that ${archive.name} lacks`
+      if (!shutdown.aborted) this.#report('saving', `${problem}: ${(error as Error).message}`)
+    }
+    this.#isLoading = false
+    this.#isSaving = false
+  }
+
+  /** Reads first, so that it writes only what no other console has. */
+  async #exchange(archive: Archive, shutdown: AbortSignal): Promise<void> {
+    const clock = this.#clock
+    let skipped = 0
+    for await (const value of archive.read()) {
+      if (shutdown.aborted) return
+      const frame = decodeFrame(value)
+      if (frame === undefined) skipped++
+      else this.store.load(frame, clock.now())
+      await new Promise<void>((resolve) => clock.setImmediate(resolve))
+    }
+    this.#isLoading = false
+    if (skipped > 0) this.#logger.warn('history-records-skipped', { topic: archive.name, skipped })
+    for (const header of this.store.unsaved(clock.now())) {
+      const frame = this.store.frame(header)
+      if (frame === undefined || shutdown.aborted) continue
+      await archive.write(encodeFrame(frame))
+      this.store.markSaved(header)
+    }
+  }
+
+  #report(kind: 'sampling' | 'saving', reason: string | undefined): void {
+    if (reason === undefined) return void this.#problems.delete(kind)
+    if (!this.#problems.has(kind)) this.#logger.warn('history-unavailable', { reason })
+    this.#problems.set(kind, reason)
+  }
+}

@@ -1,0 +1,50 @@
+/** Turns samples of the cluster into frames. */
+import { type ClusterSample, clusterSnapshot, exactValue, type Rate } from '@naru/monitoring'
+import { healthOf } from '../cluster/health.ts'
+import { type Frame, fine, maxSummaryLength, type Row } from './frame.ts'
+
+/** An average over a longer time would fill the gap before it. */
+const maxRateSpanMs = 2.5 * fine.stepMs
+
+export interface TimedSample {
+  readonly sample: ClusterSample
+  /** Monotonic, so that a step of the clock cannot distort a rate. */
+  readonly takenMs: number
+}
+
+/** The frame has no lags yet. */
+export function sampleFrame(atMs: number, last: TimedSample | undefined, now: TimedSample): Frame {
+  const before = last && now.takenMs - last.takenMs <= maxRateSpanMs ? last : undefined
+  const sample = before ? withoutNewPartitions(now.sample, before.sample) : now.sample
+  const snapshot = clusterSnapshot(before && { ...before.sample, nowMs: before.takenMs }, {
+    ...sample,
+    nowMs: now.takenMs,
+  })
+  const row = (name: string, { records, bytes }: Rate): Row =>
+    before ? [name, exactValue(records) ?? null, exactValue(bytes) ?? null] : [name, null, null]
+  const { health, summary } = healthOf(now.sample, snapshot.brokers)
+  return {
+    version: 1,
+    stepMs: fine.stepMs,
+    atMs,
+    samples: 1,
+    responses: 1,
+    health,
+    summary: health === 'healthy' ? '' : summary.slice(0, maxSummaryLength),
+    isPartial: false,
+    brokers: snapshot.brokers.map(({ nodeId, rate }) => row(String(nodeId), rate)),
+    topics: snapshot.topics.map(({ topic, rate }) => row(topic, rate)),
+    lags: [],
+  }
+}
+
+/** A partition counts from its first sample. Otherwise each new one would put a gap in the totals. */
+function withoutNewPartitions(now: ClusterSample, before: ClusterSample): ClusterSample {
+  const idOf = ({ name, topicId }: ClusterSample['topics'][number]) => `${topicId}/${name}`
+  const counts = new Map(before.topics.map((topic) => [idOf(topic), topic.partitions.length]))
+  const topics = now.topics.flatMap((topic) => {
+    const count = counts.get(idOf(topic))
+    return count === undefined ? [] : { ...topic, partitions: topic.partitions.slice(0, count) }
+  })
+  return { ...now, topics }
+}

@@ -1,0 +1,66 @@
+import type { ClusterHistory, HealthSpan } from '../../../src/history-types.ts'
+import { Card } from '../../components/layout.tsx'
+import { Badge, type Tone } from '../../components/status.tsx'
+import { formatDuration, formatStep, plural } from '../../lib/format.ts'
+
+const states: Readonly<Record<HealthSpan['health'], { label: string; tone: Tone }>> = {
+  healthy: { label: 'Healthy', tone: 'good' },
+  unknown: { label: 'Unknown', tone: 'neutral' },
+  degraded: { label: 'Degraded', tone: 'warn' },
+  unresponsive: { label: 'No response', tone: 'bad' },
+  critical: { label: 'Critical', tone: 'bad' },
+}
+const maxListed = 3
+
+export function HealthHistory({ history }: { history: ClusterHistory }) {
+  const { health: spans, fromMs, toMs, stepMs } = history
+  if (spans === undefined)
+    return <p class="muted">The history of the cluster's health needs DESCRIBE on the cluster.</p>
+  const percent = (ms: number) => `${(ms / (toMs - fromMs)) * 100}%`
+  const timeOf = (span: HealthSpan) =>
+    `${formatStep(span.fromMs, stepMs)} – ${formatStep(span.toMs, stepMs)}`
+  const incidents = spans.filter(({ health }) => health !== 'healthy' && health !== 'unknown')
+  const hint = `Worst state per ${formatDuration(stepMs)}. Hatched: not recorded`
+  return (
+    <Card title="Health" actions={<small class="muted">{hint}</small>}>
+      <div class="health-history">
+        <div role="img" aria-label={`Health: ${plural(incidents.length, 'period')} with faults`}>
+          {spans.map((span) => (
+            <i
+              key={span.fromMs}
+              class={states[span.health].tone}
+              style={{
+                left: percent(span.fromMs - fromMs),
+                width: percent(span.toMs - span.fromMs),
+              }}
+              title={`${timeOf(span)}: ${states[span.health].label}. ${span.summary}`}
+            />
+          ))}
+        </div>
+        <p>
+          <span>{`${formatDuration(toMs - fromMs)} ago`}</span>
+          <span>Now</span>
+        </p>
+        {incidents.length > 0 && (
+          <ul>
+            {incidents
+              .slice(-maxListed)
+              .reverse()
+              .map((span) => (
+                <li key={span.fromMs}>
+                  <time>{timeOf(span)}</time>
+                  <Badge tone={states[span.health].tone}>{states[span.health].label}</Badge>
+                  <span>{span.summary}</span>
+                </li>
+              ))}
+          </ul>
+        )}
+        {incidents.length > maxListed && (
+          <small class="muted">
+            {plural(incidents.length - maxListed, 'earlier period')}: point at the bar for details.
+          </small>
+        )}
+      </div>
+    </Card>
+  )
+}
