@@ -188,6 +188,7 @@ const classes: Record<string, Calls> = {
     {
       alter: [resource, { 'retention.ms': '1' }, validateOnly],
       describe: [resource, ['retention.ms']],
+      list: ['group'],
     },
   ],
   GroupAdmin: [
@@ -272,7 +273,7 @@ const classes: Record<string, Calls> = {
   UserAdmin: [
     ({ admin }) => admin.users,
     {
-      delete: ['ada'],
+      delete: ['ada', { mechanisms: ['SCRAM-SHA-256'] }],
       find: ['ada'],
       list: [],
       setPassword: ['ada', 'secret', { iterations: 4096 }],

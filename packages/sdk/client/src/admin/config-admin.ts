@@ -66,6 +66,20 @@ export class ConfigAdmin {
   }
 
   /**
+   * Lists the names of all topics, or of the groups that have configs (KIP-1142), in no particular
+   * order. Requires DESCRIBE_CONFIGS on the cluster, and Kafka 4.1.
+   */
+  async list(kind: 'topic' | 'group'): Promise<string[]> {
+    checkArguments('list', arguments, { kind: is.oneOf('topic', 'group') })
+    const type = resourceTypes[kind]
+    const request = { resourceTypes: [type] }
+    const response = await this.#cluster.sendToAnyBroker(apis.listConfigResources, request)
+    checkErrorCode(response.errorCode, `list the configs of ${kind}s`)
+    const resources = response.configResources.filter(({ resourceType }) => resourceType === type)
+    return resources.map(({ resourceName }) => resourceName)
+  }
+
+  /**
    * Describes the given keys, or all keys if `keys` is null. A broker is asked for its own configs,
    * so it must be reachable. Rejects with UNKNOWN_TOPIC_OR_PARTITION for a missing topic.
    */

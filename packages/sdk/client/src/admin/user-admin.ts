@@ -95,11 +95,14 @@ export class UserAdmin {
   }
 
   /**
-   * Deletes all credentials of a user, whose ACLs remain. Naru's brokers close its connections.
-   * Rejects with RESOURCE_NOT_FOUND if the user does not exist.
+   * Deletes the credentials of a user for `mechanisms`, by default all. Its ACLs remain. Naru's
+   * brokers close its connections. Rejects with RESOURCE_NOT_FOUND if the user does not exist.
    */
-  async delete(name: string): Promise<void> {
-    checkArguments('delete', arguments, { name: is.string })
+  async delete(name: string, options: Pick<PasswordOptions, 'mechanisms'> = {}): Promise<void> {
+    checkArguments('delete', arguments, { name: is.string, options: is.options })
+    const { mechanisms = scramMechanismNames } = checkOptions('delete', options, {
+      mechanisms: is.arrayOf(is.oneOf(...scramMechanismNames)),
+    })
     const operation = `delete user ${name}`
     const user = await this.find(name)
     if (user === undefined) {
@@ -108,7 +111,7 @@ export class UserAdmin {
     }
     const requests = this.#ownLast(
       name,
-      user.credentials.map(({ mechanism }) => mechanism),
+      user.credentials.map(({ mechanism }) => mechanism).filter((it) => mechanisms.includes(it)),
     ).map((mechanism) => ({
       deletions: [{ name, mechanism: scramMechanisms[mechanism].code }],
       upsertions: [],

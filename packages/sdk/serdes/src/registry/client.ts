@@ -257,6 +257,11 @@ export class SchemaRegistryClient {
     await this.#transport.request('PUT', pathOf(['config', subject]), config)
   }
 
+  /** Reverts a subject to the global config. Rejects with the status 404 if it has no own one. */
+  async deleteConfig(subject: string): Promise<void> {
+    await this.#transport.request('DELETE', pathOf(['config', subject]))
+  }
+
   /** Fetches the global mode, or a subject's own mode: undefined if it has none. */
   async getMode(subject?: string): Promise<RegistryMode | undefined> {
     return (await this.#find<{ mode: RegistryMode }>(pathOf(['mode', subject])))?.mode
