@@ -6,15 +6,12 @@ import {
   type Environment,
   environmentProvider,
   fileProvider,
-  placeholderPatternOf,
   resolveValue,
 } from '@naru/platform/config-providers'
 import { confine } from './allowed-paths.ts'
 import { fullMatch, type WorkerConfig } from './worker-keys.ts'
 
 export type { Environment }
-
-export const placeholderPattern = placeholderPatternOf(['file', 'dir', 'env'])
 
 export interface ResolvedConfig {
   readonly config: RawConfig

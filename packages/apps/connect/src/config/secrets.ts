@@ -3,9 +3,11 @@ import { inspect } from 'node:util'
 import type { LogFields, Logger } from '@naru/base'
 import type { ConfigKeys, RawConfig } from '@naru/connect-api'
 import { namesOf } from '@naru/connect-api/internal'
-import { placeholderPattern } from './providers.ts'
+import { placeholderPatternOf } from '@naru/platform/config-providers'
 
 export const hidden = '[hidden]'
+
+const placeholderPattern = placeholderPatternOf(['file', 'dir', 'env'])
 
 /** Replaces every known secret in a text. */
 export type Redact = (text: string) => string

@@ -8,6 +8,11 @@ import { version } from '../version.ts'
 import { type Api, configBody, query, route, toConfig } from './requests.ts'
 
 const params = Type.Object({ plugin: Type.String() })
+const validationSchema = {
+  params,
+  body: configBody,
+  querystring: query({ compare: Type.Boolean() }),
+}
 
 export function addPluginRoutes(app: HttpApp, { planner, configs }: Api): void {
   const { plugins } = planner
@@ -50,7 +55,7 @@ export function addPluginRoutes(app: HttpApp, { planner, configs }: Api): void {
   app.put(
     `${path}/validate`,
     // Validation resolves placeholders, so it could probe the worker's secrets.
-    route('alter', 'Validate a config', { params, body: configBody }, { exempt: 'A dry run' }),
+    route('alter', 'Validate a config', validationSchema, { exempt: 'A dry run' }),
     async (request) => {
       const { plugin } = request.params
       const config = toConfig(request.body, { 'connector.class': plugin })
@@ -62,7 +67,13 @@ export function addPluginRoutes(app: HttpApp, { planner, configs }: Api): void {
           `The connector.class ${className} does not match the plugin ${plugin} in the path`,
         )
       }
-      return configInfos(className, config, await planner.validate(await withSecrets(config)))
+      const complete = await withSecrets(config)
+      const infos = configInfos(className, config, await planner.validate(complete))
+      if (request.query.compare !== true) return infos
+      // No other response lets a client find out whether a hidden value has changed.
+      const stored = configs.state.get(config['name'] ?? '')?.config ?? {}
+      const names = Object.keys({ ...stored, ...complete })
+      return { ...infos, changed_keys: names.filter((name) => stored[name] !== complete[name]) }
     },
   )
 }
