@@ -2,6 +2,7 @@ import { metricsPage } from '@naru/metrics'
 import { errorsPage } from '@naru/model'
 import { protocolPage } from '@naru/protocol'
 import { functionsPage } from '@naru/sql'
+import { fileSchema } from '../packages/apps/cli/src/apply/file/file-schema.ts'
 import { configPage } from './config-page.ts'
 
 export function generatedPages(): Record<string, string> {
@@ -10,6 +11,7 @@ export function generatedPages(): Record<string, string> {
     'ERRORS.md': errorsPage(),
     'METRICS.md': metricsPage(),
     'PROTOCOL.md': protocolPage(),
+    'resource-file.schema.json': `${JSON.stringify(fileSchema, undefined, 2)}\n`,
     'SQL-FUNCTIONS.md': functionsPage(),
   }
 }

@@ -17,6 +17,7 @@ const withoutCondition: Readonly<Record<string, RegExp>> = {
     /^(cluster .*|storage replace|quorum (move|transfer|recover|rejoin))$/,
   'move replicas or leaders':
     /^(broker (demote|reinstate|drain|decommission)|partition (elect|move))$/,
+  'compare the cluster with a file': /^(apply|diff)$/,
   'keep what exists already': /^(schema import|security services)$/,
   'end a transaction, whose id remains': /^txn abort$/,
   'replace lost objects, and fail if there are none': /^storage repair$/,

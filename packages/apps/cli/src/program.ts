@@ -106,6 +106,9 @@ export const sections: Readonly<Record<string, CommandTable>> = {
     },
   },
   'Manage a cluster:': {
+    apply: () => import('./commands/apply.ts'),
+    diff: () => import('./commands/diff.ts'),
+    export: () => import('./commands/export.ts'),
     topic: {
       description:
         'topics: create, list, describe, set, set-replicas, add-partitions, delete-records, delete, restore',

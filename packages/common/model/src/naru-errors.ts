@@ -54,6 +54,11 @@ const table = {
     'The command was interrupted before it completed',
     'Records reported as written were acknowledged; rerun the command for the rest',
   ],
+  INVALID_RESOURCES: [
+    'NARU-CLI-006',
+    'A resource file is invalid, or the cluster would reject it; nothing was changed',
+    'Correct the listed lines: docs/reference/RESOURCE-FILES.md describes the format',
+  ],
   HEALTH_UNKNOWN: [
     'NARU-CLI-007',
     'No health check fails, but some could not be run',

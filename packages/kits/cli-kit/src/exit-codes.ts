@@ -6,6 +6,7 @@ export const exitCodes = {
   timedOut: 4,
   notConfirmed: 5,
   unhealthy: 10,
+  drift: 11,
   interrupted: 130,
 } as const
 
@@ -18,4 +19,5 @@ export const exitCodesText = `Exit codes:
   4    timed out
   5    not confirmed (--yes); no changes were made
   10   the cluster is unhealthy
+  11   the cluster differs from the resource file (naru diff)
   130  interrupted before completion`

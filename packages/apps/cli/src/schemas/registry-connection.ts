@@ -6,10 +6,11 @@ import type { RegistryOptions } from './registry-options.ts'
 
 /** Schema ids mean nothing outside their registry, so the default serves only local clusters. */
 export function hasRegistry(options: RegistryOptions & ConnectionOptions): boolean {
-  return (
-    Boolean(options.registry || clientConfig(options).registry) ||
-    /^(localhost|127\.|\[::1\])/.test(bootstrapOf(options).text)
-  )
+  return Boolean(options.registry || clientConfig(options).registry) || isLocalCluster(options)
+}
+
+export function isLocalCluster(options: ConnectionOptions): boolean {
+  return /^(localhost|127\.|\[::1\])/.test(bootstrapOf(options).text)
 }
 
 export function connectRegistry(options: RegistryOptions, retries = 3): SchemaRegistryClient {

@@ -51,7 +51,9 @@ export function serviceCaller(
     if (response.ok) return content
     if (isOptional && response.status === 404) return undefined as T
     const { message = response.statusText } = response.fields()
-    throw new Failure(rejected(response.status), `Cannot ${operation}: ${message}`)
+    throw new Failure(rejected(response.status), `Cannot ${operation}: ${message}`, {
+      cause: { status: response.status },
+    })
   }
 }
 

@@ -1,0 +1,84 @@
+import { entriesOf, type Mechanism, type User, unlisted } from '../state.ts'
+import { type Change, type Planning, transition } from './change.ts'
+import { isPrunablePrincipal } from './ownership.ts'
+
+const allMechanisms: readonly Mechanism[] = ['SCRAM-SHA-256', 'SCRAM-SHA-512']
+const about = (name: string) => ({ kind: 'user', name, path: ['users', name] })
+
+export function planUsers(planning: Planning) {
+  const { declared, observed, prune } = planning
+  const pruned = (prune ? unlisted(declared.users, observed.users) : [])
+    .filter(([name]) => isPrunablePrincipal(`User:${name}`, observed))
+    .map(([name]) => deletion(name, undefined))
+  const users = entriesOf(declared.users)
+  const isOwn = ({ name }: Change) => `User:${name}` === observed.caller.principal
+  const updates = users.flatMap(([name, user]) => planPassword(name, user, planning))
+  const deletions = users.flatMap(([name, user]) => planMechanisms(name, user, planning))
+  return {
+    updates: updates.filter((change) => !isOwn(change)),
+    deletions: [...deletions, ...pruned],
+    /** The brokers close the caller's connections after this change. */
+    ownChanges: updates.filter(isOwn),
+  }
+}
+
+function deletion(name: string, mechanisms: readonly Mechanism[] | undefined): Change {
+  return {
+    ...about(name),
+    kind: mechanisms === undefined ? 'user' : 'credential',
+    action: 'delete',
+    details: mechanisms ?? [],
+    request: { type: 'deleteCredentials', mechanisms },
+  }
+}
+
+/** The mechanisms that a user has, but that its entry omits. */
+function surplusOf(name: string, { mechanisms }: User, { observed }: Planning): Mechanism[] {
+  const current = observed.users?.get(name)?.mechanisms ?? []
+  return current.filter((mechanism) => mechanisms?.includes(mechanism) === false)
+}
+
+function planMechanisms(name: string, user: User, planning: Planning): Change[] {
+  const surplus = surplusOf(name, user, planning)
+  if (surplus.length === 0) return []
+  const isOwn = `User:${name}` === planning.observed.caller.principal
+  if (planning.prune && !isOwn) return [deletion(name, surplus)]
+  const remedy = isOwn ? 'which is kept because you are that user' : 'which --prune deletes'
+  planning.warnings.push(`user ${name} also has a credential for ${surplus}, ${remedy}`)
+  return []
+}
+
+function planPassword(name: string, user: User, planning: Planning): Change[] {
+  const { observed, rewriteSecrets, problems, warnings } = planning
+  const current = observed.users?.get(name)
+  const existing = current?.mechanisms ?? []
+  const { password, iterations = current?.iterations } = user
+  const wanted = user.mechanisms ?? current?.mechanisms ?? allMechanisms
+  const matches = observed.passwordMatches.get(name)
+  const isUnknown = current !== undefined && password !== undefined && matches === undefined
+  const details = [
+    ...wanted.filter((it) => !existing.includes(it)).map((it) => `mechanism: ${it}`),
+    ...(iterations === current?.iterations
+      ? []
+      : [transition('iterations', current?.iterations, iterations)]),
+    ...(matches === false ? ['password: changed'] : []),
+    ...(isUnknown && rewriteSecrets ? ['password: rewritten'] : []),
+  ]
+  if (details.length === 0) {
+    if (isUnknown) {
+      warnings.push(
+        `the password of user ${name} was not compared, because the bootstrap listener accepts none of its mechanisms; --rewrite-secrets sets it`,
+      )
+    }
+    return []
+  }
+  if (password === undefined) {
+    const message = `password is required to ${current ? 'change' : 'create'} user ${name}`
+    problems.push({ path: ['users', name], message })
+    return []
+  }
+  // A credential that is left out would keep the old password valid.
+  const mechanisms = allMechanisms.filter((it) => wanted.includes(it) || existing.includes(it))
+  const request = { type: 'setPassword', user: { password, mechanisms, iterations } } as const
+  return [{ ...about(name), action: current ? 'update' : 'create', details, request }]
+}
