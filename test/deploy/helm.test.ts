@@ -97,6 +97,7 @@ it.for([
   ['broker.config.naru\\.shards=2', 'broker.config must not set naru.shards'],
   ['auth.usersSecret=u', 'auth.usersSecret requires tls.secretName'],
   ['auth.usersSecret=u,tls.secretName=t,services.sql.enabled=true', 'sql.credentialsSecret'],
+  ['auth.usersSecret=u,tls.secretName=t,apply.file=x', 'requires apply.credentialsSecret'],
   ['quorum=controllers', 'quorum=controllers requires controllers.replicas'],
   ['controllers.replicas=1,controllers.config.listeners=x', 'controllers.config must not set'],
   ['networkPolicy.monitoring[0].ipBlock.cidr=10.0.0.0/8', 'requires networkPolicy.clients'],
@@ -115,6 +116,18 @@ it.for([
 it('paces restarts by the catch-up of replicas', async () => {
   const manifests = await kubernetes.helm(['template', chart, '--set', 'image.repository=naru'])
   expect(manifests).toMatch(/readinessProbe:\s+httpGet: { path: \/healthz\/caught-up,/)
+})
+
+it('lets the apply hook lose records in one revision only', async () => {
+  const render = (revision: number) => {
+    const apply = { file: { apiVersion: 'naru/v1' }, allowDataLossInRevision: revision }
+    const values = { image, apply, services: { registry: { enabled: true } } }
+    return kubernetes.helm(['template', 'naru', chart, '-n', 'kafka', '-f', '-'], values)
+  }
+  const manifests = await render(1)
+  expect(manifests).toContain('--registry=http://naru-registry.kafka.svc.cluster.local:8081')
+  expect(manifests).toContain('--allow-data-loss')
+  expect(await render(2)).not.toContain('--allow-data-loss')
 })
 
 it("lets a service accept its names in the cluster, and the user's", async () => {

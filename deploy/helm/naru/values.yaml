@@ -176,3 +176,20 @@ services:
   console:
     port: 8080
     links: { registry: schema.registry.url, connect: connect.url, mirror: mirror.url, sql: sql.url }
+
+# Runs `naru apply` after each installation and upgrade. See docs/guides/APPLY.md.
+apply:
+  # A resource file: its text, as from --set-file, or a map.
+  file: null
+  # By file name, the text of each schema that it names with `file`.
+  schemaFiles: {}
+  # A Secret with an entry NAME for each ${secret:NAME}.
+  secretName: ''
+  # A Secret whose entry `client.properties` has an administrator's SASL settings. Required with auth.
+  credentialsSecret: ''
+  # Deletes the resources that a section of the file omits.
+  prune: false
+  # The one revision of the release that may delete topics and shorten retention.
+  allowDataLossInRevision: 0
+  env: []
+  podAnnotations: {}
