@@ -1,6 +1,6 @@
 /** The settings that `--config` and `--set` give to a broker or a service. */
 
-import { readFileSync } from 'node:fs'
+import { readFileSync, statSync } from 'node:fs'
 import { ConfigError, parseProperties, type Setting } from '@naru/model'
 import type { PropertiesFile } from '@naru/platform/config-providers'
 import { exitCodes } from './exit-codes.ts'
@@ -19,7 +19,7 @@ export function readConfigFile({ config }: StartOptions): PropertiesFile | undef
 export function readProperties(name: string): Setting[] {
   const path = resolveUserPath(name)
   try {
-    return parseProperties(readFileSync(path, 'utf8'), path)
+    return parseProperties(readText(path), path)
   } catch (error) {
     if (error instanceof ConfigError) throw configFailure(error)
     const { code } = error as NodeJS.ErrnoException
@@ -27,6 +27,15 @@ export function readProperties(name: string): Setting[] {
     const options = { exitCode: exitCodes.usage, cause: error }
     throw new Failure('UNREADABLE_CONFIGURATION', message, options)
   }
+}
+
+/** A pipe, such as /dev/stdin, would be empty at the second read, and so disable TLS and SASL. */
+const pipeContents = new Map<string, string>()
+
+function readText(path: string): string {
+  const text = pipeContents.get(path) ?? readFileSync(path, 'utf8')
+  if (!statSync(path).isFile()) pipeContents.set(path, text)
+  return text
 }
 
 export function flagSetting(text: string, index: number): Setting {
