@@ -78,6 +78,14 @@ export default defineConfig({
         testTimeout: 900_000,
         hookTimeout: 300_000,
       }),
+      // Run by `npm run test:pods`, one release at a time, so that a small cluster suffices.
+      project({
+        name: 'pods',
+        include: ['test/pods/*.test.ts'],
+        fileParallelism: false,
+        testTimeout: 1_800_000,
+        hookTimeout: 1_800_000,
+      }),
       ...Object.entries(components).map(([name, { setup = [] }]) =>
         project({
           name,

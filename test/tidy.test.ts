@@ -215,7 +215,7 @@ describe('test components', () => {
     const folders = files.flatMap(
       ({ path }) => /^test\/([^/]+)\/.*\.test\.ts$/.exec(path)?.[1] ?? [],
     )
-    const projects = [...Object.keys(components), 'readme']
+    const projects = [...Object.keys(components), 'readme', 'pods']
     expect(projects).toEqual(expect.arrayContaining([...new Set(folders)]))
   })
 
