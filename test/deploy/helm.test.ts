@@ -161,7 +161,7 @@ it('admits only brokers to the internal ports, and only the listed peers to the 
     return Object.fromEntries(entries)
   }
   const brokers = [pods('broker'), pods('recovery')]
-  const internal = { 'naru:internal': brokers, 'naru:forwarding': brokers }
+  const internal = { 'naru:internal': brokers, 'naru:forwarding': brokers, 'naru:9692': brokers }
   await using open = await install('open', {})
   expect(await peersByPort('open')).toEqual({
     ...internal,
@@ -170,7 +170,7 @@ it('admits only brokers to the internal ports, and only the listed peers to the 
     'naru:http': 'everyone',
   })
   const ports = open.pod('naru-0').spec.containers[0].ports.map(({ name }) => `naru:${name}`)
-  expect(Object.keys(await peersByPort('open')).sort()).toEqual(ports.sort())
+  expect(Object.keys(await peersByPort('open')).sort()).toEqual([...ports, 'naru:9692'].sort())
   await using _ = await install('closed', { networkPolicy, broker: { shards: 2 } })
   expect(await peersByPort('closed')).toEqual({
     ...internal,
@@ -311,6 +311,8 @@ it('delays the stop of a broker while another is down, but not after an uninstal
   await expect.poll(probe, poll).toMatch(/no majority.*replicas: 3.*Waiting for nodes 0/)
   // The resolver rejects an empty label without asking a server.
   await pods.preStop(last, { guard: 'deleted..invalid' })
+  // As in a deleted namespace, no pod is left but the one that waits.
+  await pods.preStop(last, { running: [last] })
   let isDone = false
   const hook = pods.preStop(last, { logFile }).then(() => {
     isDone = true

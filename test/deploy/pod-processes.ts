@@ -142,11 +142,18 @@ export class PodProcesses implements AsyncDisposable {
     await this.#processes.get(pod.name)?.terminate('SIGTERM')
   }
 
-  /** Runs the preStop hook. `guard` replaces the Service's name, and `logFile` the pod's log. */
-  async preStop(pod: Pod, { guard = 'localhost', logFile = '/dev/null' } = {}): Promise<void> {
-    const [, script = '', url = '', , seconds = ''] =
+  /**
+   * Runs the preStop hook. `guard` replaces the Service's name, `logFile` the pod's log, and
+   * `running` the pods that DNS lists.
+   */
+  async preStop(
+    pod: Pod,
+    { guard = 'localhost', logFile = '/dev/null', running = this.pods } = {},
+  ): Promise<void> {
+    const [, script = '', url = '', , seconds = '', , listener = ''] =
       pod.spec.containers[0].lifecycle?.preStop.exec.command ?? []
     const args = [url.replace('127.0.0.1', pod.ip), guard, seconds, logFile]
+    args.push(listener.replace('0.0.0.0', pod.ip), ...running.map(({ ip }) => ip))
     await run(process.execPath, [script.replace('/opt/naru', root), ...args], {
       timeoutMs: 240_000,
     })

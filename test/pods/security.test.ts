@@ -66,11 +66,14 @@ async function runAs(username: string, password: string, command: string): Promi
   return await release.follow(example, { 'admin.properties': file, 'cluster health': command })
 }
 
-scenario('the hook applies the resource file at installation, and then changes nothing', async () => {
-  expect(await client.naru('user list')).toContain('shop')
-  await release.set('apply.prune=false')
-  expect(await namespace.kubectl(['logs', 'job/naru-apply'])).toContain('no changes')
-})
+scenario(
+  'the hook applies the resource file at installation, and then changes nothing',
+  async () => {
+    expect(await client.naru('user list')).toContain('shop')
+    await release.set('apply.prune=false')
+    expect(await namespace.kubectl(['logs', 'job/naru-apply'])).toContain('no changes')
+  },
+)
 
 scenario('helm test logs in as the super user', async () => {
   await namespace.helm(['test', 'naru', '--timeout=10m'])

@@ -8,6 +8,11 @@
 terminationGracePeriodSeconds: {{ add (include "naru.maxStopDelay" (first .)) (last .) }}
 {{- end }}
 
+{{/* Open only while the hook runs, so that the other pods can see that this one is deleted. */}}
+{{- define "naru.stopHookPort" -}}
+9692
+{{- end }}
+
 {{- define "naru.stopHook" -}}
 {{- if include "naru.maxStopDelay" . | int -}}
 lifecycle:
@@ -20,6 +25,9 @@ lifecycle:
         - {{ include "naru.name" . }}-stop-guard.{{ include "naru.domain" . }}.
         - {{ include "naru.maxStopDelay" . | quote }}
         - /proc/1/fd/1
+        - 0.0.0.0:{{ include "naru.stopHookPort" . }}
+        - {{ include "naru.name" . }}-brokers.{{ include "naru.domain" . }}.
+        - {{ include "naru.name" . }}-controllers.{{ include "naru.domain" . }}.
 {{- end }}
 {{- end }}
 

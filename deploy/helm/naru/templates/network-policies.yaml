@@ -22,7 +22,7 @@ spec:
     matchLabels: {{ include "naru.selector" (list . "controller") | fromYaml | toJson }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{ port: internal }]
+    - ports: [{ port: internal }, { port: {{ include "naru.stopHookPort" . }} }]
       from: {{ toJson $nodes }}
     - ports: [{ port: http }]
       from: {{ toJson $scrapers }}
@@ -38,6 +38,8 @@ spec:
   ingress:
     # Without TLS, whoever reaches these ports can act as a broker.
     - ports: {{ include "naru.policyPorts" (list . "internal" "forwarding") }}
+      from: {{ toJson $nodes }}
+    - ports: [{ port: {{ include "naru.stopHookPort" . }} }]
       from: {{ toJson $nodes }}
     - ports: {{ include "naru.policyPorts" (list . "kafka" "grpc") }}
       from: {{ toJson $clients }}
