@@ -68,8 +68,8 @@ export async function checkVerification(
     'delete.enabled': 'true',
     'schema.evolution': 'basic',
   })
-  const env = { CONNECT_URL: cluster.worker.url }
-  const run = (...args: string[]) => naru(['connect', 'verify', 'copy', ...args], { env })
+  const options = { env: { CONNECT_URL: cluster.worker.url }, timeoutMs: 120_000 }
+  const run = (...args: string[]) => naru(['connect', 'verify', 'copy', ...args], options)
   const verify = async (...args: string[]) => {
     const { code, stdout } = await run('--json', ...args)
     const { items } = JSON.parse(stdout) as { items?: TableReport[] }
@@ -121,7 +121,7 @@ export async function checkVerification(
   /** Starts a verification, and resolves when its read of the copy waits for a lock. */
   async function startBlocked() {
     await locker(statements.lock)
-    const command = startNaruOnTerminal(['connect', 'verify', 'copy', types], { env })
+    const command = startNaruOnTerminal(['connect', 'verify', 'copy', types], options)
     const { id } = await eventually('the scan waits', async () =>
       (await target.sql(statements.connections)).find(({ waiting }) => waiting),
     )
