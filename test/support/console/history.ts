@@ -47,7 +47,14 @@ function frameAt(atMs: number, stepMs: number, minutesAgo: number) {
       : ['healthy', '']
   const samples = stepMs / 10_000
   return {
-    ...{ version: 1, stepMs, atMs, samples, responses: samples, health, summary, isPartial: false },
+    version: 1,
+    stepMs,
+    atMs,
+    samples,
+    responses: samples,
+    health,
+    summary,
+    isPartial: false,
     brokers: leaders.map((rate, index) => row(String(index + 1), rate, index + 1)),
     topics: Object.entries(shares).map(([name, rate], index) => row(name, rate, index + 1)),
     lags: hasQuorum ? [['orders billing', Math.round(backlog + 300 * load * noise(5))]] : [],

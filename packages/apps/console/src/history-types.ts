@@ -5,7 +5,7 @@ export const historyRanges = { '15m': 900_000, '1h': 3_600_000, '24h': 86_400_00
 
 export type HistoryRange = keyof typeof historyRanges
 
-/** `unresponsive`: the cluster has not answered the console. */
+/** `unresponsive`: the cluster has not responded to the console. */
 export type RecordedHealth = Cluster['health'] | 'unresponsive'
 
 export interface Line {

@@ -94,7 +94,7 @@ async function examineQueue({ admin }: Client, listing: GroupListing): Promise<E
   }
 }
 
-/** Asks only for the consumed topics, because a broker loads an idle log to answer. */
+/** Asks only for the consumed topics, because a broker loads an idle log to respond. */
 async function measureLogs({ admin }: Client, groups: readonly Examined[]) {
   const consumed = new Set(groups.flatMap(({ partitions }) => partitions.map(({ topic }) => topic)))
   const topics = (await admin.listTopics()).filter(({ name }) => consumed.has(name))

@@ -36,7 +36,7 @@ const shape = Type.Object({
   /** The start of the step. */
   atMs: Type.Integer({ minimum: 0 }),
   samples: Type.Integer({ minimum: 1 }),
-  /** The samples that the cluster has answered. */
+  /** The samples to which the cluster has responded. */
   responses: Type.Integer({ minimum: 0 }),
   health: Type.Union(healthStates.map((state) => Type.Literal(state))),
   summary: Type.String({ maxLength: maxSummaryLength }),
@@ -76,7 +76,7 @@ export function slotOf({ stepMs, atMs }: Pick<Frame, 'stepMs' | 'atMs'>): number
   return firstSlot + ((atMs / stepMs) % slots)
 }
 
-/** The frame of a sample that the cluster has not answered. */
+/** The frame of a sample to which the cluster has not responded. */
 export function outageFrame(atMs: number): Frame {
   const header = { version: 1, stepMs: fine.stepMs, atMs, samples: 1, responses: 0 } as const
   const summary = 'The cluster did not respond to the console.'

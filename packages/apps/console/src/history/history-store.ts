@@ -18,8 +18,8 @@ export interface Omissions {
 }
 
 /**
- * The frames of the last 24 hours, in rings of a fixed size. It is also the buffer of what the topic
- * lacks, so an outage of any length needs no further memory.
+ * The frames of the last 24 hours, in rings of a fixed size. They are also the buffer of what the
+ * topic lacks, so an outage of any length needs no further memory.
  */
 export class HistoryStore {
   readonly brokers = new SeriesTable(2, 'mean')
@@ -99,7 +99,7 @@ export class HistoryStore {
   }
 
   /**
-   * Of two frames for a step, the one with more responses wins, so a console that is cut off cannot
+   * A step keeps the frame with the most responses, so that a console that is cut off cannot
    * overwrite what another has seen. A frame in the future is from before a step of the clock.
    */
   #accepts(frame: FrameHeader, nowMs: number): boolean {
@@ -113,18 +113,18 @@ export class HistoryStore {
     const parts = Array.from({ length: coarse.stepMs / fine.stepMs }, (_, index) =>
       this.header({ stepMs: fine.stepMs, atMs: atMs + index * fine.stepMs }),
     ).filter((part) => part !== undefined)
-    const answered = parts.filter(({ responses }) => responses > 0)
+    const measured = parts.filter(({ responses }) => responses > 0)
     const severity = ({ health }: FrameHeader) => healthStates.indexOf(health)
     const header = {
       ...parts.reduce((worst, part) => (severity(part) > severity(worst) ? part : worst)),
       stepMs: coarse.stepMs,
       atMs,
       samples: parts.length,
-      responses: answered.length,
+      responses: measured.length,
       isPartial: parts.some(({ isPartial }) => isPartial),
     }
     if (!this.#accepts(header, nowMs)) return
-    const [slot, sources] = [slotOf(header), answered.map(slotOf)]
+    const [slot, sources] = [slotOf(header), measured.map(slotOf)]
     for (const table of [this.brokers, this.topics, this.lags]) table.rollUp(slot, sources)
     this.#headers.set(slot, header)
     this.#unsaved.add(slot)

@@ -19,7 +19,7 @@ export class HistoryView {
     this.#headers = Array.from({ length: lengthMs / stepMs }, (_, index) =>
       store.header({ stepMs, atMs: fromMs + index * stepMs }),
     )
-    // The sample of the current step may be under way.
+    // The sample of the current step may be in flight.
     if (this.#headers.at(-1) === undefined) this.#headers.pop()
     this.#slots = this.#headers.map((header) => (header?.responses ? slotOf(header) : undefined))
   }

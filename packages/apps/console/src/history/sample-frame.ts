@@ -38,7 +38,7 @@ export function sampleFrame(atMs: number, last: TimedSample | undefined, now: Ti
   }
 }
 
-/** A partition counts from its first sample. Otherwise each new one would put a gap in the totals. */
+/** A partition counts from its first sample. Otherwise a new one would put a gap in totals. */
 function withoutNewPartitions(now: ClusterSample, before: ClusterSample): ClusterSample {
   const idOf = ({ name, topicId }: ClusterSample['topics'][number]) => `${topicId}/${name}`
   const counts = new Map(before.topics.map((topic) => [idOf(topic), topic.partitions.length]))

@@ -1,4 +1,4 @@
-/** Tells planned stops from failures, by what the brokers have told the controller. */
+/** Distinguishes planned stops from failures, by what brokers have reported to the controller. */
 import type { ClusterEvent } from '@naru/client'
 import { cleanRestartCause } from '@naru/model'
 

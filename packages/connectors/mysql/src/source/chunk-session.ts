@@ -72,7 +72,7 @@ export async function openChunkSession(
   }
 }
 
-/** Its result tells whether the log has delivered all that is visible now. It writes nothing. */
+/** Returns a check that the log has delivered all that is visible now. Writes nothing. */
 export function highWatermark(session: Session, cursor: LogCursor) {
   const hasGtids = binlogPosition(cursor.position).gtids !== undefined
   return (hasGtids ? gtidWatermarks : lockWatermarks)(session, cursor).watermark()

@@ -25,7 +25,7 @@ export async function findRenamed(
   return new Set((await client.query(renamedQuery, [oids, slot])).rows.map(({ oid }) => oid))
 }
 
-/** A rewrite updates the rows of the table and of all its indexes, so the oldest is closest to it. */
+/** A rewrite updates the rows of a table and its indexes, so the oldest is closest to it. */
 const rewriterQuery = `
   SELECT xmin::text AS xid, $1::oid::regclass::text AS name FROM pg_class
   WHERE oid = $1::oid OR oid IN (SELECT indexrelid FROM pg_index WHERE indrelid = $1::oid)
@@ -36,7 +36,7 @@ const unreadableStates = ['42P01', '42601', '42501']
 
 /**
  * Whether the last rewrite of a table may have been SET LOGGED, before which its writes were not
- * logged. ALTER TABLE inserts the rows anew, whereas VACUUM FULL and CLUSTER keep their `xmin`.
+ * logged. ALTER TABLE inserts the rows again, whereas VACUUM FULL and CLUSTER keep their `xmin`.
  * `truncatedBy` is a transaction whose truncation the log has shown.
  */
 export async function mayHaveBeenUnlogged(

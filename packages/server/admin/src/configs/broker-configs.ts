@@ -35,7 +35,7 @@ export class BrokerConfigs {
     this.#options = options
   }
 
-  /** Describes every key, with dynamic values overriding static ones, for a client of `listener`. */
+  /** Describes every key for a client of `listener`. Dynamic values override static ones. */
   describe(listener?: string): DescribedBrokerConfig[] {
     const { nodeId, describeStatic } = this.#options
     const dynamicConfigs = this.#describeDynamic([

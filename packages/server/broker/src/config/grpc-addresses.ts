@@ -50,7 +50,7 @@ export function formatGrpcAddresses(
   return [formatAddress(addressOf(grpc)), ...named].join()
 }
 
-/** Returns a function that selects the entries with a listener name, or with '' the unnamed ones. */
+/** Returns a function that selects the entries of a listener name; '' selects unnamed ones. */
 function entriesOf(setting: SourcedSetting, kafka: readonly Endpoint[]) {
   const names = kafka.map(({ listener }) => listener)
   const entries = listOf(setting.text).map((entry) => {

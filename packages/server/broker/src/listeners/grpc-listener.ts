@@ -11,7 +11,7 @@ import type { Services } from '../services.ts'
 import { connectToCluster, listenInProcess } from './cluster-connection.ts'
 import { addressesOf } from './listen-addresses.ts'
 
-/** Clients discover gRPC through DescribeConfigs, so each is told the port on its own network. */
+/** Clients discover gRPC through DescribeConfigs, so each gets the port on its own network. */
 export function seenFrom(listener: string | undefined, bound: BoundAddresses): BoundAddresses {
   const port = bound.grpc?.named?.find(
     (port) => listener === port.listener || listener === grpcListenerFor(port.listener),

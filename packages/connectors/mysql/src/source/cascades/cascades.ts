@@ -1,4 +1,4 @@
-/** Supplies the changes that InnoDB makes for foreign keys, and does not log. See TABLE-VERSIONS.md. */
+/** Supplies the changes of foreign keys' actions, which InnoDB does not log. See TABLE-VERSIONS.md. */
 import type { SourcePosition } from '@naru/connect-api'
 import type { LogState } from '@naru/relational'
 import type { Session } from '../../connection.ts'
@@ -46,8 +46,8 @@ export class Cascades {
   #areLinksStale = true
   /** Until the log has reached the reading of the links, they may be newer than its changes. */
   #areLinksCurrent: Watermark = async () => true
-  /** Whether a delete or an update has been judged by links that may have been too new. */
-  #hasJudged = false
+  /** Whether a delete or an update has been matched with links that may have been too new. */
+  #hasUsedLinks = false
   /** The generation of the views at which nothing was last waiting for a reload. */
   #flushedAt = 0
 
@@ -84,7 +84,7 @@ export class Cascades {
 
   /** Whether `follow` needs to see the event. */
   concerns({ op }: RowsEvent, logged: LoggedTable): boolean {
-    this.#hasJudged ||= op !== 'c'
+    this.#hasUsedLinks ||= op !== 'c'
     if (this.#areLinksStale) return true
     const table = this.#links.tables.size === 0 ? undefined : this.#entryOf(logged).table
     return table !== undefined && (op !== 'c' || table.references.length > 0)
@@ -116,7 +116,7 @@ export class Cascades {
   /** Call this for a write that was logged as a statement. */
   async followStatement(targets: readonly TableName[]): Promise<void> {
     await this.#refresh()
-    this.#hasJudged = true
+    this.#hasUsedLinks = true
     for (const table of this.#tablesOf(targets)) {
       await this.#miss(table, ['d', 'u'], 'a write was logged as a statement')
     }
@@ -135,8 +135,8 @@ export class Cascades {
     const moves = changes.some(({ type, previous }) => type === 'DROP' || previous !== undefined)
     const mayLink = /\bREFERENCES\b/i.test(sql) || changes.some(({ previous }) => previous)
     if (linked.length === 0 && !dropsKey && !mayLink && database?.type !== 'DROP') return
-    if (await this.#areLinksCurrent()) this.#hasJudged = false
-    if (this.#hasJudged && (dropsKey || moves)) {
+    if (await this.#areLinksCurrent()) this.#hasUsedLinks = false
+    if (this.#hasUsedLinks && (dropsKey || moves)) {
       const reason = 'its foreign keys have changed since'
       for (const table of linked) await this.#miss(table, ['d', 'u'], reason)
       for (const name of dropsKey ? names.filter((it) => catalog.isCaptured(it)) : []) {

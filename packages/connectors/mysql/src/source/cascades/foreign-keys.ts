@@ -110,7 +110,7 @@ export async function readLinks(catalog: Catalog, logger: Logger): Promise<Links
   return link([...declarations.values()], catalog)
 }
 
-/** Their values in the log do not compare as they do in a foreign key. */
+/** Types whose values in the log do not compare as they do in a foreign key. */
 const inexactTypes = /^(float|double|enum|set|bit)/
 
 function link(declarations: readonly Declaration[], catalog: Catalog): Links {

@@ -48,7 +48,7 @@ export class MissedActions {
     if (!known.includes(damage)) this.#tables.set(table, [...known, damage])
   }
 
-  /** Makes the reloads due. One that is under way ends first, or a busy table's never would. */
+  /** Makes the reloads due. A running one ends first, or a busy table's never would. */
   async flush(): Promise<void> {
     for (const [table, damages] of this.#tables) {
       await this.#versions.load(table)

@@ -39,7 +39,7 @@ export const idOf = (table: LinkedTable, row: Row) =>
 /** Stands for text that only its collation can compare with other text. */
 const anyText = '*'
 
-/** Values that are equal in some collation have the same bucket, unless that of one is `anyText`. */
+/** Values that are equal in some collation share a bucket, unless one's bucket is `anyText`. */
 function bucketOf({ child, columns }: ForeignKey, values: Row): string {
   const texts = values.map((value) => (typeof value === 'string' ? value.trimEnd() : value))
   const isPlain = texts.every((text) => typeof text !== 'string' || /^[ -~]*$/.test(text))
