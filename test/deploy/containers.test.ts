@@ -103,7 +103,7 @@ describe.skipIf(reason !== undefined)('the secure compose file', () => {
       await compose(...overlay, 'up', '--build', '--wait')
       await compose(...overlay, 'down')
       await compose(...overlay, 'up', '--wait')
-      const list = compose(...overlay, 'exec', 'console', 'naru', 'user', 'list')
+      const list = compose(...overlay, 'exec', 'registry', 'naru', 'user', 'list')
       await expect(list).rejects.toThrow('CLUSTER_AUTHORIZATION_FAILED')
     },
     2 * buildTimeoutMs,
