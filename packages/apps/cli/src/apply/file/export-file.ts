@@ -3,7 +3,7 @@ import type { Acl, ClientQuota } from '@naru/client'
 import { hidden, redactConfig } from '@naru/connect/secrets'
 import { Document, visit } from 'yaml'
 import { type ConfigKind, isOperational, managedKeys, registryKeys } from '../config-keys.ts'
-import { isServiceSubject } from '../plan/ownership.ts'
+import { isPresumedServiceTopic, isServiceSubject } from '../plan/ownership.ts'
 import { SchemaHistory } from '../plan/schema-history.ts'
 import type { Section } from '../sections.ts'
 import {
@@ -103,6 +103,9 @@ class Writer {
     const { topics, serviceTopics, hiddenTopics } = this.#observed
     if (hiddenTopics.length > 0)
       this.warnings.push(`omitted the topics that you may not describe: ${hiddenTopics.length}`)
+    const presumed = [...serviceTopics].filter(isPresumedServiceTopic).sort()
+    if (presumed.length > 0)
+      this.warnings.push(`omitted these topics, whose names start with _: ${presumed.join(', ')}`)
     return mapOf(topics, ({ partitions, replicas, configs }, name) => {
       if (serviceTopics.has(name)) return undefined
       const overrides = nonEmpty(this.#configs('topic', `topic ${name}`, configs))

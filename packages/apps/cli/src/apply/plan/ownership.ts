@@ -25,6 +25,11 @@ export function serviceTopicsOf(
   return new Set(topics.filter(isServiceTopic))
 }
 
+/** Whether a topic counts as the platform's only because its name starts with `_`. */
+export function isPresumedServiceTopic(name: string): boolean {
+  return /^_(?!_|(naru|confluent|mirror)-|(schemas|idempotency_keys)$)/.test(name)
+}
+
 /** The topic whose permissions a subject has. */
 export function topicOf(subject: string): string {
   return subject.replace(/^:\.[^:]*:/, '').replace(/(?<=.)-(key|value)$/, '')

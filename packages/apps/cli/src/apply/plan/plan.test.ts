@@ -139,6 +139,14 @@ describe('properties', () => {
     )
   const exported = (state: Observation) => declare(exportFile(state, sections).text)
 
+  it("warns of an omitted topic that may be a user's", () => {
+    const names = ['_staging', '_schemas', '__consumer_offsets', '_naru-console-history', 'orders']
+    const topics = new Map(names.map((name) => [name, topic()]))
+    expect(exportFile(cluster({ topics }), sections).warnings).toEqual([
+      'omitted these topics, whose names start with _: _staging',
+    ])
+  })
+
   it('turns any cluster into the export of any other, and then plans nothing', () => {
     const comparable = (state: Observation) => ({
       ...state,
