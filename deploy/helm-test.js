@@ -1,5 +1,5 @@
 // Usage: node helm-test.js BOOTSTRAP [SERVICE_URL...]
-// `helm test`: checks the cluster's health, a round trip through a temporary topic, and the services.
+// `helm test`: checks the cluster's health, a round trip through a new topic, and the services.
 import { spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
