@@ -156,9 +156,9 @@ export class MemoryPool {
     return this.#monitor.watch(client)
   }
 
-  /** Evicts some of the clients that have a backlog. For when the process is short of memory. */
-  shed(): void {
-    this.#monitor.shed()
+  /** Evicts a share, rounded up, of the clients with a backlog, for a process short of memory. */
+  shed(share: number): void {
+    this.#monitor.shed(share)
   }
 
   #freeBytes({ usedBytes }: Account): number {

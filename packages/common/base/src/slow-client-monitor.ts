@@ -19,9 +19,6 @@ const sampleIntervalMs = 250
 const graceSamples = 6
 /** The share of its memory that a client must transfer within the grace period. */
 const minProgress = 1 / 8
-/** The share of the clients with a backlog that one `shed` evicts. */
-const shedShare = 1 / 8
-
 interface Progress {
   transferredBytes: number
   samples: number
@@ -52,10 +49,10 @@ export class SlowClientMonitor<Kind> {
   }
 
   /** The kernel grows a socket's buffers with its traffic, so the busiest clients go first. */
-  shed(): void {
+  shed(share: number): void {
     const clients = [...this.#clients.keys()].filter(({ hasBacklog }) => hasBacklog)
     clients.sort((a, b) => b.transferredBytes - a.transferredBytes)
-    for (const client of clients.slice(0, Math.ceil(clients.length * shedShare))) {
+    for (const client of clients.slice(0, Math.ceil(clients.length * share))) {
       this.#clients.delete(client)
       client.evict('shed')
     }

@@ -96,14 +96,14 @@ it('admits a request with the largest batch', () => {
 })
 
 it.each([
-  { processBytes: 60, socketBytes: 30, isScarce: false, sheds: true },
-  { processBytes: 90, socketBytes: 0, isScarce: true, sheds: true },
-  { processBytes: 50, socketBytes: 30, isScarce: true, sheds: false },
-  { processBytes: 90, socketBytes: 1, isScarce: false, sheds: false },
-])('sheds clients only near the limit and with a backlog: %o', async (usage) => {
+  { processBytes: 55, socketBytes: 30, isScarce: false, shares: [expect.closeTo(0.5)] },
+  { processBytes: 95, socketBytes: 0, isScarce: true, shares: [1] },
+  { processBytes: 45, socketBytes: 30, isScarce: true, shares: [] },
+  { processBytes: 90, socketBytes: 1, isScarce: false, shares: [] },
+])('sheds clients only near the limit and with a backlog (%#)', async (usage) => {
   const memory = { isScarce: usage.isScarce, shed: vi.fn() }
   const readUsage = async () => usage
   using _ = startMemoryGuard({ clock: new SimulatedClock(), memory, limitBytes: 100, readUsage })
   await new Promise(setImmediate)
-  expect(memory.shed).toHaveBeenCalledTimes(Number(usage.sheds))
+  expect(memory.shed.mock.calls.flat()).toEqual(usage.shares)
 })

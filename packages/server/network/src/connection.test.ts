@@ -427,10 +427,9 @@ describe('Connection memory', () => {
     light.send(largeWrite.subarray(0, 100_000))
     busy.send(largeWrite)
     const states = () => [idle, light, busy].map(({ socket }) => socket.state)
-    memory.shed()
+    memory.shed(0.1)
     expect(states()).toEqual(['open', 'open', 'reset'])
-    memory.shed()
-    memory.shed()
+    memory.shed(1)
     expect(states()).toEqual(['open', 'reset', 'reset'])
   })
 

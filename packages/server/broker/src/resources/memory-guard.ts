@@ -6,8 +6,11 @@
 import { type Clock, type MemoryPool, sleep } from '@naru/base'
 import type { MemoryUsage } from '@naru/platform'
 
-/** Leaves room for the kernel's own memory, and for the growth between two samples. */
-const maxUsedShare = 0.85
+/**
+ * Between these shares of the limit, the part of the clients with a backlog that a sample evicts
+ * rises from none to all. The rest is for the kernel's own memory, and the growth between samples.
+ */
+const shedding = { from: 0.8, to: 0.9 }
 /** Socket buffers below this share are not worth closing connections for. */
 const minSocketShare = 0.05
 const busyIntervalMs = 100
@@ -37,7 +40,8 @@ async function guard(
     const { processBytes = 0, socketBytes = 0 } = (await readUsage().catch(() => undefined)) ?? {}
     // Without a backlog, high usage is the broker's own state, or memory that malloc has kept.
     const hasBacklog = memory.isScarce || socketBytes > limitBytes * minSocketShare
-    if (hasBacklog && processBytes + socketBytes > limitBytes * maxUsedShare) memory.shed()
+    const excess = (processBytes + socketBytes) / limitBytes - shedding.from
+    if (hasBacklog && excess > 0) memory.shed(Math.min(1, excess / (shedding.to - shedding.from)))
     await sleep(clock, hasBacklog ? busyIntervalMs : idleIntervalMs, signal)
   }
 }
