@@ -109,7 +109,9 @@ export async function readConnectors(session: Session): Promise<Map<string, Conn
 /** Removes the secrets of a config from a message of the worker, which may not know them all. */
 export function redactorOf(config: Configs, secrets: Secrets): (text: string) => string {
   const names = Object.values(config).flatMap(secretNamesIn)
-  const provided = names.map((name) => secrets.reveal(referenceTo(name)))
+  const values = names.map((name) => secrets.reveal(referenceTo(name)))
+  // The worker splits a list, and may quote one entry.
+  const provided = values.flatMap((value) => [value, ...value.split(',')])
   return createRedactor(config, secrets.revealAll(config), {}, provided)
 }
 
