@@ -1,4 +1,5 @@
 /** Creates and deletes ACLs, without locking the caller out. */
+import { isIP } from 'node:net'
 import type { Acl } from '@naru/client'
 import {
   type AccessRequest,
@@ -18,6 +19,10 @@ type Need = Pick<AccessRequest, 'resourceType' | 'resourceName' | 'operation'>
 export function planAcls(planning: Planning) {
   const { declared, observed, prune, warnings } = planning
   const created = unlisted(observed.acls, declared.acls).map(([, acl]) => acl)
+  for (const acl of created) {
+    for (const message of mismatchesOf(acl))
+      planning.problems.push({ path: ['acls', aclKey(acl)], message })
+  }
   const isUnknownCaller = observed.caller.principal === undefined
   const deleted = (prune ? unlisted(declared.acls, observed.acls) : [])
     .map(([, acl]) => acl)
@@ -53,6 +58,14 @@ function mayRestrict({ resourceType, permission }: Acl, { observed }: Planning):
   if (resourceType !== 'CLUSTER') return false
   const isOpen = !entriesOf(observed.acls).some(([, acl]) => acl.resourceType === 'CLUSTER')
   return permission === 'DENY' || (isOpen && observed.caller.isAllowedByDefault)
+}
+
+/** Brokers accept an ACL that no client can match, so such a denial would silently have no effect. */
+function* mismatchesOf({ host, principal }: Acl): Generator<string> {
+  if (host !== '*' && isIP(host) === 0) yield `host must be one IP address or *, got ${host}`
+  const user = /^user:\s*(.+)$/i.exec(principal)?.[1]
+  if (user !== undefined && principal !== `User:${user}`)
+    yield `principal must be written User:${user}, got ${principal}`
 }
 
 /** Rejects a plan after which the caller could not finish it, or could not apply the file again. */

@@ -21,6 +21,7 @@ const topic = (configs: Configs = {}): Topic => ({ partitions: 1, replicas: 1, c
 function cluster(state: Partial<Observation> = {}): Observation {
   return {
     caller: { principal: 'User:me', isSuperUser: true, isAllowedByDefault: false },
+    configuredPrincipals: [],
     clusterConfigs: {},
     brokerConfigs: mapOf({ 1: {}, 2: {} }),
     staticDefaults: mapOf({ 1: defaults, 2: defaults }),
@@ -308,6 +309,28 @@ describe('access', () => {
       'delete topic old',
       'delete user old',
     ])
+  })
+
+  it('keeps the users of brokers and the super users', () => {
+    const users = mapOf({ broker: user, root: user, old: user })
+    const observed = cluster({ users, configuredPrincipals: ['User:root'] })
+    const { changes, warnings } = plan(declare('users: {}'), observed, { prune: true })
+    expect(changes.map(titleOf)).toEqual(['delete user old'])
+    expect(warnings).toEqual([
+      expect.stringContaining('kept user broker'),
+      expect.stringContaining('kept user root'),
+    ])
+  })
+
+  it.each([
+    ["principal: 'User:a', host: 10.0.0.0/8", 'host must be one IP address or *, got 10.0.0.0/8'],
+    ["principal: 'User:a', host: a.example", 'host must be one IP address or *, got a.example'],
+    ["principal: 'user:a'", 'principal must be written User:a, got user:a'],
+    ["principal: 'User: a'", 'principal must be written User:a, got User: a'],
+  ])('rejects a denial that no client matches: %s', (fields, message) => {
+    const text = `acls: [{ ${fields}, permission: DENY, operations: [READ], topics: [t] }]`
+    const { problems } = plan(declare(text), cluster({ acls: aclsOf() }), {})
+    expect(problems).toMatchObject([{ message }])
   })
 
   it.each([

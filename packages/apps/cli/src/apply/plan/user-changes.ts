@@ -3,12 +3,22 @@ import { type Change, type Planning, transition } from './change.ts'
 import { isPrunablePrincipal } from './ownership.ts'
 
 const allMechanisms: readonly Mechanism[] = ['SCRAM-SHA-256', 'SCRAM-SHA-512']
+/** The brokers' login in the settings of `naru security init`, which a broker does not reveal. */
+const brokerUser = 'broker'
 const about = (name: string) => ({ kind: 'user', name, path: ['users', name] })
 
 export function planUsers(planning: Planning) {
-  const { declared, observed, prune } = planning
+  const { declared, observed, prune, warnings } = planning
   const pruned = (prune ? unlisted(declared.users, observed.users) : [])
     .filter(([name]) => isPrunablePrincipal(`User:${name}`, observed))
+    .filter(([name]) => {
+      if (name !== brokerUser && !observed.configuredPrincipals.includes(`User:${name}`))
+        return true
+      warnings.push(
+        `kept user ${name}, which brokers or their settings may need; \`naru user delete\` deletes it`,
+      )
+      return false
+    })
     .map(([name]) => deletion(name, undefined))
   const users = entriesOf(declared.users)
   const isOwn = ({ name }: Change) => `User:${name}` === observed.caller.principal

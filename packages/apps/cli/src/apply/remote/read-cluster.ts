@@ -34,6 +34,10 @@ export async function readBrokers(session: Session, { isRequired }: { isRequired
     brokerConfigs: byBroker((views) => configsFrom(views, 'broker')),
     staticDefaults: byBroker(staticDefaultsOf),
     caller: callerOf(session, described[0]),
+    configuredPrincipals: described
+      .flat()
+      .filter(({ name }) => name === 'super.users' || name === 'naru.broker.principals')
+      .flatMap(({ value }) => parseSuperUsers(value ?? '')),
     fencedBrokers: brokers.filter(({ isFenced }) => isFenced).map(({ nodeId }) => nodeId),
   }
 }
