@@ -113,6 +113,19 @@ it.for([
   await expect(kubernetes.helm(args)).rejects.toThrow(message)
 })
 
+it.for(['1kafka', 'my.kafka'])('rejects the release name %s', async (name) => {
+  const rendered = kubernetes.helm(['template', name, chart, '-f', '-'], { image })
+  await expect(rendered).rejects.toThrow('must start with a letter and have no dot')
+})
+
+it('renders the largest long exactly', async () => {
+  const broker = { config: { 'log.flush.interval.messages': 2 ** 63 } }
+  const apply = { file: { topics: { a: { configs: { 'flush.ms': 2 ** 63 } } } } }
+  const text = await kubernetes.helm(['template', chart, '-f', '-'], { image, broker, apply })
+  expect(text).toContain('log.flush.interval.messages=9223372036854775807')
+  expect(text).toContain('flush.ms: 9223372036854775807')
+})
+
 it('paces restarts by the catch-up of replicas', async () => {
   const manifests = await kubernetes.helm(['template', chart, '--set', 'image.repository=naru'])
   expect(manifests).toMatch(/readinessProbe:\s+httpGet: { path: \/healthz\/caught-up,/)

@@ -4,6 +4,9 @@
 {{- if gt (len $name) 40 }}
 {{- fail (printf "The release name must yield at most 40 characters, got %s" $name) }}
 {{- end }}
+{{- if not (regexMatch "^[a-z][^.]*$" $name) }}
+{{- fail (printf "The release name must start with a letter and have no dot, like a Service's, got %s" .Release.Name) }}
+{{- end }}
 {{- $name }}
 {{- end }}
 
@@ -94,10 +97,15 @@ readinessProbe:
   timeoutSeconds: 5
 {{- end }}
 
+{{/* Helm reads numbers as floats, which rounds 2^63 - 1, Kafka's "never", out of range. */}}
+{{- define "naru.restoreMaxLong" -}}
+{{ regexReplaceAll "\\b9223372036854776000\\b" . "9223372036854775807" }}
+{{- end }}
+
 {{/* Formats a map as a properties file. toJson keeps large numbers out of exponent notation. */}}
 {{- define "naru.properties" -}}
 {{- range $key, $value := . }}
-{{ $key }}={{ kindIs "string" $value | ternary $value (toJson $value) | replace "\\" "\\\\" | replace "\n" "\\n" }}
+{{ $key }}={{ kindIs "string" $value | ternary $value (toJson $value | include "naru.restoreMaxLong") | replace "\\" "\\\\" | replace "\n" "\\n" }}
 {{- end }}
 {{- end }}
 

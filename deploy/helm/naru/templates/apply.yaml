@@ -7,7 +7,7 @@
 {{- if and .Values.auth.usersSecret (not $apply.credentialsSecret) }}
 {{- fail "auth.usersSecret requires apply.credentialsSecret" }}
 {{- end }}
-{{- $file := kindIs "string" $apply.file | ternary $apply.file (toYaml $apply.file) }}
+{{- $file := kindIs "string" $apply.file | ternary $apply.file (toYaml $apply.file | include "naru.restoreMaxLong") }}
 {{- $urls := dict }}
 {{- range $component := list "registry" "connect" }}
 {{- $service := mergeOverwrite (deepCopy $.Values.serviceDefaults) (get $.Values.services $component | default dict) }}
