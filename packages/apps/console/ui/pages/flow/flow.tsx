@@ -41,7 +41,7 @@ export function Flow() {
               {flow.nodes.length > 0 ? (
                 <Diagram key={url} view={flow} focusHref={focusHref} />
               ) : (
-                <Nothing isSelection={focus + search !== ''} />
+                <Nothing flow={flow} isSelection={focus + search !== ''} />
               )}
               <Omissions flow={flow} />
             </>
@@ -67,7 +67,9 @@ function FocusButton({ id }: { id: string }) {
   )
 }
 
-function Nothing({ isSelection }: { isSelection: boolean }) {
+function Nothing({ flow, isSelection }: { flow: Response; isSelection: boolean }) {
+  if (flow.absent.some(({ reason }) => reason === 'pending'))
+    return <Empty icon="flow" title="Reading the flow…" />
   if (isSelection) return <Empty icon="search" title="Nothing that you may see matches" />
   return (
     <Empty icon="flow" title="No flow yet">
