@@ -1,7 +1,11 @@
-import { type Client, NaruError, type QuorumView } from '@naru/client'
+import { type Clock, sleep } from '@naru/base'
+import { type Client, NaruError, type QuorumView, type TopicView } from '@naru/client'
 import { systemClock } from '@naru/platform'
 import type { ClusterState } from './health-checks.ts'
 import type { ClusterSample } from './partition-logs.ts'
+
+const creationPollMs = 250
+const maxCreationPolls = 8
 
 export async function fetchClusterState(
   client: Client,
@@ -9,12 +13,26 @@ export async function fetchClusterState(
 ): Promise<ClusterState> {
   const quorum = await fetchQuorum(client)
   const cluster = await client.admin.cluster.describe({ symptoms: true })
-  const listed = await client.admin.listTopics()
+  const listed = await listSettledTopics(client, clock)
   // Without a controller, listing the reassignments would only time out.
   const isControllerDown = 'reason' in quorum && quorum.isFailure
   const topics = isControllerDown ? listed : await client.admin.partitions.withAdding(listed)
   const storage = cluster.usesTieredStorage && { storage: await fetchStorage(client) }
   return { quorum, cluster, topics, ...storage, nowMs: clock.now() }
+}
+
+/**
+ * A broker reports no leader for a new partition until it has created its replica, which is not an
+ * outage. A partition that has lost its leader has a higher epoch, and is reported at once.
+ */
+export async function listSettledTopics({ admin }: Client, clock: Clock) {
+  const isBeingCreated = ({ partitions }: TopicView) =>
+    partitions.some(({ leader, leaderEpoch }) => leader < 0 && leaderEpoch === 0)
+  for (let polls = 0; ; polls++) {
+    const topics = await admin.listTopics()
+    if (polls === maxCreationPolls || !topics.some(isBeingCreated)) return topics
+    await sleep(clock, creationPollMs)
+  }
 }
 
 export async function sampleCluster(client: Client, clock = systemClock): Promise<ClusterSample> {
