@@ -3,8 +3,8 @@
 // responds with 503. A StatefulSet deletes a pod even if one with a lower ordinal is down.
 // GUARD is the DNS name of a Service that exists only while the cluster is meant to run. Without
 // it, the last pods of an uninstalled release would wait for the first ones to return.
-// A namespace deletes its pods before that Service. The hook therefore listens on LISTENER, and ends
-// once the hooks of all running pods do, whose addresses the DNS names PODS resolve to.
+// A namespace deletes its pods before that Service. The hook therefore listens on LISTENER, and
+// ends once the hooks of all running pods do, whose addresses the DNS names PODS resolve to.
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { appendFileSync } from 'node:fs'

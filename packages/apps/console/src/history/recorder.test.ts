@@ -91,7 +91,10 @@ class World {
       quorum: { leader: 1, voters: [], observers: [], impairedVoters: [] },
       topics: this.isEmpty ? [] : [{ name: 'orders', topicId: this.topic.topicId, partitions }],
       progress: [{ ...progress, logEnd: BigInt(logEnd), sizeBytes: logEnd * 100 }],
-      ...{ endOffsets: [], directories: new Map(), unreachable: [], nowMs: this.now() },
+      endOffsets: [],
+      directories: new Map(),
+      unreachable: [],
+      nowMs: this.now(),
     } as unknown as ClusterSample
   }
 

@@ -60,7 +60,7 @@ function mayRestrict({ resourceType, permission }: Acl, { observed }: Planning):
   return permission === 'DENY' || (isOpen && observed.caller.isAllowedByDefault)
 }
 
-/** Brokers accept an ACL that no client can match, so such a denial would silently have no effect. */
+/** Brokers accept an ACL that no client can match, so such a denial would have no effect. */
 function* mismatchesOf({ host, principal }: Acl): Generator<string> {
   if (host !== '*' && isIP(host) === 0) yield `host must be one IP address or *, got ${host}`
   const user = /^user:\s*(.+)$/i.exec(principal)?.[1]

@@ -1,4 +1,4 @@
-/** Supplies the changes of foreign keys' actions, which InnoDB does not log. See TABLE-VERSIONS.md. */
+/** Supplies the changes of foreign keys' actions, which the binlog lacks. See TABLE-VERSIONS.md. */
 import type { SourcePosition } from '@naru/connect-api'
 import type { LogState } from '@naru/relational'
 import type { Session } from '../../connection.ts'
