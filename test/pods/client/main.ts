@@ -33,9 +33,11 @@ async function write(bootstrap = '', topic = '', partitions = '', first = ''): P
 async function read(bootstrap = '', topic = ''): Promise<void> {
   await using client = await connect(bootstrap, { ...security, retryTimeoutMs: 120_000 })
   const records = client.consume(topic, { from: 'earliest', untilEnd: true })
-  for await (const { partition, offset, value } of records) {
-    console.log(JSON.stringify({ partition, offset: Number(offset), sequence: Number(value) }))
-  }
+  const lines = await Array.fromAsync(records, ({ partition, offset, value }) =>
+    JSON.stringify({ partition, offset: Number(offset), sequence: Number(value) }),
+  )
+  // Each write would travel through the kubelet and the API server on its own.
+  console.log(lines.join('\n'))
 }
 
 /** Prints the serial number of the certificate that each listener presents. */
