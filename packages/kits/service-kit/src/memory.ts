@@ -14,8 +14,11 @@ interface Definition {
   readonly memoryBounds?: Readonly<Record<string, MemoryBound>>
 }
 
-/** A body is held as bytes, as text, parsed, and in the form that the service gives it. */
-const bufferedBytes: MemoryBound = { max: 64 << 20, min: 8 << 20, cost: 4, percent: 20 }
+/**
+ * A body is held as bytes, as text, parsed, and in the form that the service gives it. A user's
+ * share is half, which must fit a body of the default `max.request.bytes`.
+ */
+const bufferedBytes: MemoryBound = { max: 64 << 20, min: 16 << 20, cost: 4, percent: 20 }
 
 export function memoryProfileOf({ memoryBounds }: Definition): MemoryProfile {
   return { baseBytes: 192 << 20, bounds: { 'max.buffered.bytes': bufferedBytes, ...memoryBounds } }

@@ -30,8 +30,8 @@ it('lowers a default under a memory limit, but not a setting', async () => {
   using limit = vi.spyOn(process, 'constrainedMemory').mockReturnValue(0)
   const buffered = async (setting: string) => (await read(setting))['max.buffered.bytes']
   expect(await buffered('log.level=info')).toBe(64 << 20)
-  limit.mockReturnValue(384 << 20)
-  expect(await buffered('log.level=info')).toBe(16 << 20)
+  limit.mockReturnValue(416 << 20)
+  expect(await buffered('log.level=info')).toBe(24 << 20)
   expect(await buffered('max.buffered.bytes=100MiB')).toBe(100 << 20)
 })
 
