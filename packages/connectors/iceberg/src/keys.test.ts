@@ -1,7 +1,7 @@
 import { configure } from '@naru/connect-api/testing'
 import { expect, it } from 'vitest'
 import { icebergSink } from './iceberg-sink.ts'
-import { catalogProperties } from './keys.ts'
+import { catalogProperties, tableSettings } from './keys.ts'
 
 const base = { 'iceberg.tables': 'db.t', 'iceberg.catalog.uri': 'http://catalog:8181' }
 
@@ -33,7 +33,7 @@ it.each([
   ['iceberg.catalog.type', 'hive'],
   ['iceberg.catalog.catalog-impl', 'org.apache.iceberg.aws.glue.GlueCatalog'],
   ['iceberg.catalog.io-impl', 'org.apache.iceberg.gcp.gcs.GCSFileIO'],
-  ['iceberg.catalog.rest.sigv4-enabled', 'true'],
+  ['iceberg.catalog.rest.access-key-id', 'alone'],
   ['iceberg.catalog.s3.access-key-id', 'alone'],
   ['iceberg.hadoop.fs.s3a.endpoint', 'x'],
   ['iceberg.tables', 'unqualified'],
@@ -46,4 +46,17 @@ it.each([
   ['iceberg.tables.write-props.write.format.default', 'orc'],
 ])('rejects %s=%s by name', (key, value) => {
   expect(() => configure(icebergSink, { ...base, [key]: value })).toThrow(key)
+})
+
+it('requires a region to sign requests for', () => {
+  const signed = { ...base, 'iceberg.catalog.rest.sigv4-enabled': 'true' }
+  expect(() => configure(icebergSink, signed)).toThrow('signing-region must be set')
+  const config = configure(icebergSink, { ...signed, 'iceberg.catalog.client.region': 'eu-west-1' })
+  expect(catalogProperties(config)['rest.sigv4-enabled']).toBe('true')
+})
+
+it("routes by routeRegex, as in Tabular's first releases", () => {
+  const routed = { 'iceberg.tables.route-field': 'type', 'iceberg.table.db.t.routeRegex': 'list' }
+  const config = configure(icebergSink, { ...base, ...routed })
+  expect(tableSettings(config, 'db.t').routeRegex).toBe('list')
 })

@@ -22,7 +22,7 @@ const tableKeys = {
     'Whether the route field, in lower case, names the table.',
   ),
   'iceberg.table.*': text(
-    'For one table: `TABLE.route-regex`, `TABLE.partition-by`, `TABLE.id-columns` or `TABLE.commit-branch`.',
+    'For one table: `TABLE.route-regex` (formerly `routeRegex`), `TABLE.partition-by`, `TABLE.id-columns` or `TABLE.commit-branch`.',
   ),
   'iceberg.tables.default-commit-branch': text('The branch to append to. Default: `main`.'),
   'iceberg.tables.auto-create-enabled': flag('Whether a missing table is created.'),
@@ -94,9 +94,25 @@ export const catalogKeys = {
   'iceberg.catalog.header.*': secret('An HTTP header for every request to the catalog.'),
   'iceberg.catalog.rest.auth.type': {
     ...text('Default: `oauth2` with a token or credential.'),
-    oneOf: ['', 'none', 'oauth2'],
+    oneOf: ['', 'none', 'oauth2', 'sigv4'],
     isCaseInsensitive: true,
   },
+  'iceberg.catalog.rest.sigv4-enabled': {
+    type: 'boolean',
+    default: '',
+    documentation: 'The older form of the type `sigv4`, which signs requests to the catalog.',
+  },
+  'iceberg.catalog.rest.signing-name': text(
+    'The AWS service to sign for, such as `s3tables`. Default: `execute-api`.',
+  ),
+  'iceberg.catalog.rest.signing-region': text(
+    'The region to sign for. Default: `iceberg.catalog.client.region`.',
+  ),
+  'iceberg.catalog.rest.access-key-id': text(
+    "The access key to sign with. Default: the worker's AWS credentials.",
+  ),
+  'iceberg.catalog.rest.secret-access-key': secret('Its secret key.'),
+  'iceberg.catalog.rest.session-token': secret('Its token, if it is temporary.'),
   'iceberg.catalog.token': secret('A bearer token.'),
   'iceberg.catalog.credential': secret('OAuth2 client credentials, as `ID:SECRET`.'),
   'iceberg.catalog.oauth2-server-uri': {
@@ -111,7 +127,7 @@ export const catalogKeys = {
     oneOf: ['', 'org.apache.iceberg.aws.s3.S3FileIO', 'org.apache.iceberg.io.ResolvingFileIO'],
   },
   'iceberg.catalog.client.region': {
-    ...text('The region of the bucket. Default: `us-east-1`.'),
+    ...text('The region of the bucket. Default: the region to sign for, or else `us-east-1`.'),
     aliases: ['iceberg.catalog.s3.region'],
   },
   'iceberg.catalog.s3.endpoint': {
@@ -146,7 +162,7 @@ export type IcebergConfig = ConfigOf<typeof icebergKeys>
 
 const catalogPrefix = 'iceberg.catalog.'
 const tableName = /^[^.]+(\.[^.]+)+$/
-const tableSetting = /^(.+)\.(route-regex|partition-by|commit-branch|id-columns)$/
+const tableSetting = /^(.+)\.(route-regex|routeRegex|partition-by|commit-branch|id-columns)$/
 const writeProperty =
   /^write\.(parquet\.compression-codec|target-file-size-bytes|metadata\.metrics\..+)$/
 
@@ -162,6 +178,11 @@ export function catalogProperties(config: IcebergConfig): Properties {
   ])
 }
 
+/** Whether requests to the catalog have an AWS signature. */
+export function isSigned(properties: Properties): boolean {
+  return properties['rest.sigv4-enabled'] === 'true' || properties['rest.auth.type'] === 'sigv4'
+}
+
 /** Whether the tables keep one row for each key. Otherwise every record is appended. */
 export function isMirror(config: IcebergConfig): boolean {
   return config['iceberg.tables.upsert-mode-enabled'] || config['iceberg.tables.cdc-field'] !== ''
@@ -173,7 +194,7 @@ export function tableSettings(config: IcebergConfig, table: string) {
   const idColumns = own[`${table}.id-columns`] || config['iceberg.tables.default-id-columns']
   return {
     idColumns: idColumns.split(',').flatMap((name) => name.trim() || []),
-    routeRegex: own[`${table}.route-regex`],
+    routeRegex: own[`${table}.route-regex`] ?? own[`${table}.routeRegex`],
     partitionBy: own[`${table}.partition-by`] ?? config['iceberg.tables.default-partition-by'],
     branch:
       own[`${table}.commit-branch`] || config['iceberg.tables.default-commit-branch'] || 'main',
@@ -200,9 +221,14 @@ export function validateConfig(config: IcebergConfig): ConfigProblem[] {
   const version = config['iceberg.tables.auto-create-props.*']['format-version'] ?? '2'
   const versionKey = 'iceberg.tables.auto-create-props.format-version'
   expect(version === '2', versionKey, `must be 2, got ${version}`)
-  const keyId = 'iceberg.catalog.s3.access-key-id'
-  const secretKey = 'iceberg.catalog.s3.secret-access-key'
-  expect(!config[keyId] === !config[secretKey], secretKey, `and ${keyId} must be set together`)
+  for (const user of ['s3', 'rest'] as const) {
+    const keyId = `iceberg.catalog.${user}.access-key-id` as const
+    const secretKey = `iceberg.catalog.${user}.secret-access-key` as const
+    expect(!config[keyId] === !config[secretKey], secretKey, `and ${keyId} must be set together`)
+  }
+  const region = 'iceberg.catalog.rest.signing-region'
+  const hasRegion = Boolean(config[region] || config['iceberg.catalog.client.region'])
+  expect(hasRegion || !isSigned(catalogProperties(config)), region, 'must be set to sign requests')
   return problems
 }
 
@@ -233,13 +259,14 @@ function checkTableSettings(config: IcebergConfig, expect: Expect): void {
   for (const [name, value] of Object.entries(config['iceberg.table.*'])) {
     const key = `iceberg.table.${name}`
     const [, table = '', setting] = tableSetting.exec(name) ?? []
+    const isRoute = setting === 'route-regex' || setting === 'routeRegex'
     if (setting === undefined) expect(false, key, 'is not a supported option')
     else if (config['iceberg.tables.dynamic-enabled'])
-      expect(setting !== 'route-regex', key, 'does not apply to dynamic tables')
+      expect(!isRoute, key, 'does not apply to dynamic tables')
     else expect(config['iceberg.tables'].includes(table), key, 'must name one of iceberg.tables')
     if (setting === 'partition-by') checkTerms(key, value)
     try {
-      if (setting === 'route-regex') routePattern(value)
+      if (isRoute) routePattern(value)
     } catch {
       expect(false, key, `must be a regular expression, got ${value}`)
     }

@@ -50,7 +50,7 @@ function credentialsOf(config: S3ConnectionConfig) {
 }
 
 /** The SDK's default chain, which starts over when its files change. */
-function defaultChain() {
+export function defaultChain() {
   type Chain = ReturnType<typeof fromNodeProviderChain> & { invalidate?(rejected: unknown): void }
   let current: { readonly version: string; readonly chain: Chain } | undefined
   const provider: Chain = (properties) => {

@@ -125,3 +125,28 @@ it('signs with the credentials that are vended for the longest prefix, and renew
   expect(vended).toBe(2)
   await expect(files.read('gs://lake/a')).rejects.toThrow('must be in S3, got gs://lake/a')
 })
+
+it('signs requests as botocore does, and moves the token to another header', async () => {
+  const properties = {
+    warehouse: 'arn:aws/b',
+    token: 'T',
+    'rest.sigv4-enabled': 'true',
+    'rest.signing-name': 's3tables',
+    'rest.signing-region': 'eu-west-1',
+    'rest.access-key-id': 'K',
+    'rest.secret-access-key': 'S',
+    'rest.session-token': 'V',
+  }
+  const respond = ({ headers }: Request) => {
+    expect(headers.get('original-authorization')).toBe('Bearer T')
+    expect(headers.get('x-amz-security-token')).toBe('V')
+    return new Response(table)
+  }
+  const overrides = { prefix: 'arn%3Aaws%2Fb' }
+  const { catalog, requests } = await connect(properties, respond, { overrides })
+  expect(await catalog.commit('db.t', noChange)).toBe('committed')
+  expect(requests.map((request) => /Signature=(\w+)/.exec(request)?.[1])).toEqual([
+    '33afbd6c6268d30161f3927d1289d524ef681f1cdb01a5abc68bfb76b9b512b5',
+    '30ecedebf002efe8360e5b7cc5994269c5d7b69f58d08f06de3e3f3884eb2c31',
+  ])
+})

@@ -1,7 +1,10 @@
 /** Authenticated requests to a REST catalog. */
 import { ConnectError, RetriableError, type TaskContext } from '@naru/connect-api'
+import { RequestSigner } from '@naru/connector-s3/store'
 import { stringifyJson } from '@naru/data'
+import { dateOf } from '@naru/platform'
 import { type Fetch, type HttpRequest, sendRequest, type TextResponse } from '@naru/platform/http'
+import { isSigned } from '../keys.ts'
 import type { Properties } from '../spec/metadata.ts'
 
 export interface SessionContext extends Pick<TaskContext<unknown>, 'clock' | 'logger' | 'signal'> {
@@ -19,6 +22,7 @@ export class RestSession {
   readonly #context: SessionContext
   readonly #headers: Readonly<Record<string, string>>
   readonly #credential: string | undefined
+  readonly #signer: RequestSigner | undefined
   #token: string | undefined
   #renewAtMs = Infinity
 
@@ -30,6 +34,7 @@ export class RestSession {
         .filter(([name]) => name.startsWith('header.'))
         .map(([name, value]) => [name.slice('header.'.length).toLowerCase(), value]),
     )
+    this.#signer = isSigned(properties) ? signerOf(properties) : undefined
     if (properties['rest.auth.type'] === 'none') return
     this.#credential = properties['credential']
     this.#token = properties['token']
@@ -41,13 +46,15 @@ export class RestSession {
    * @throws RetriableError if the request failed, and may or may not have taken effect.
    */
   async send(subject: string, url: string, json?: object): Promise<TextResponse> {
-    const attempt = () => {
-      const headers = {
+    const attempt = async () => {
+      const given = {
         ...(this.#token !== undefined && { authorization: `Bearer ${this.#token}` }),
         ...this.#headers,
       }
       const body = json && stringifyJson(json)
-      return this.#request(subject, url, { method: json ? 'POST' : 'GET', headers, body })
+      const method = json ? 'POST' : 'GET'
+      const headers = await this.#sign(subject, { method, url, headers: given, body })
+      return this.#request(subject, url, { method, headers, body })
     }
     const credential = this.#credential
     if (credential === undefined) return attempt()
@@ -57,6 +64,18 @@ export class RestSession {
     }
     await this.#authenticate(credential)
     return attempt()
+  }
+
+  async #sign(subject: string, request: Parameters<RequestSigner['sign']>[0]) {
+    if (this.#signer === undefined) return request.headers
+    // The signature takes the header, so Iceberg's Java client moves a token to another.
+    const { authorization, ...others } = request.headers
+    const headers = { ...others, ...(authorization && { 'original-authorization': authorization }) }
+    const now = dateOf(this.#context.clock.now())
+    return this.#signer.sign({ ...request, headers }, now).catch((cause: Error) => {
+      const hint = 'Give the worker AWS credentials, or set iceberg.catalog.rest.access-key-id.'
+      throw new RetriableError(`${subject} failed: ${cause.message}`, { cause, hint })
+    })
   }
 
   /** The client credentials grant (RFC 6749 §4.4). */
@@ -96,6 +115,19 @@ export class RestSession {
   }
 }
 
+function signerOf(properties: Properties): RequestSigner {
+  const {
+    'rest.signing-name': service = 'execute-api',
+    'rest.signing-region': region = properties['client.region'] ?? '',
+    'rest.access-key-id': accessKeyId,
+    'rest.secret-access-key': secretAccessKey = '',
+    'rest.session-token': sessionToken,
+  } = properties
+  if (accessKeyId === undefined) return new RequestSigner(service, region)
+  const credentials = { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) }
+  return new RequestSigner(service, region, async () => credentials)
+}
+
 export function rootOf(uri: string): string {
   return `${uri.replace(/\/+$/, '')}/v1`
 }
@@ -104,7 +136,7 @@ export function rejection(subject: string, response: TextResponse): ConnectError
   const { status, statusText } = response
   const { error, error_description: description } = response.fields()
   const detail = String(Object(error).message ?? description ?? error ?? statusText).slice(0, 1000)
-  const hint = 'Check iceberg.catalog.credential or iceberg.catalog.token, and its privileges.'
+  const hint = 'Check iceberg.catalog.credential, the token or the AWS keys, and their privileges.'
   const isDenied = status === 403 || unauthorized.includes(status)
   return new ConnectError(
     `${subject} failed with HTTP ${status}: ${detail}`,

@@ -81,7 +81,11 @@ export class S3Files implements FileIo {
     const encryption = properties['s3.sse.type'] ?? 'none'
     const { config, problems } = parseConfig(s3Keys, {
       's3.bucket.name': bucket,
-      's3.region': properties['client.region'] ?? properties['s3.region'] ?? 'us-east-1',
+      's3.region':
+        properties['client.region'] ??
+        properties['s3.region'] ??
+        properties['rest.signing-region'] ??
+        'us-east-1',
       'store.url': properties['s3.endpoint'] ?? '',
       's3.path.style.access.enabled': properties['s3.path-style-access'] ?? 'true',
       's3.ssea.name': encryptionNames[encryption] ?? encryption,
