@@ -1,4 +1,4 @@
-import { type DataSchema, optional, validateValue } from '@naru/data'
+import { type DataSchema, optional, type Value, validateValue } from '@naru/data'
 import { expect, it } from 'vitest'
 import { buildTransforms } from './index.ts'
 
@@ -42,4 +42,43 @@ it.each([
     expect(result.value).toEqual({ ...row, _cdc: expect.objectContaining(_cdc) })
     if (hasSchema) validateValue(result.schema!, result.value)
   }
+})
+
+function apply(type: string, schema: DataSchema | null, value: Value, options = {}) {
+  const config = { transforms: 't', 'transforms.t.type': type, ...options }
+  const [only] = buildTransforms(config, 'sink').steps
+  const record = { topic: 't', key: { schema: null, value: null }, value: { schema, value } }
+  return only?.apply(record)?.value
+}
+
+it('DmsTransform flattens a change, and drops a control record', () => {
+  const type = 'io.tabular.iceberg.connect.transforms.DmsTransform'
+  const metadata = { operation: 'delete', timestamp: 'T', 'schema-name': 's', 'table-name': 't' }
+  expect(apply(type, null, { data: { id: 1 }, metadata })?.value).toEqual({
+    id: 1,
+    _cdc: { op: 'D', ts: 'T', source: 's.t' },
+  })
+  expect(apply(type, null, { control: {}, metadata })).toBeUndefined()
+})
+
+it('CopyValue copies a field with its schema', () => {
+  const type = 'org.apache.iceberg.connect.transforms.CopyValue'
+  const options = { 'transforms.t.source.field': 'id', 'transforms.t.target.field': 'copy' }
+  expect(apply(type, key, { id: 1 }, options)).toEqual({
+    schema: struct({ id: { type: 'int32' }, copy: { type: 'int32' } }),
+    value: { id: 1, copy: 1 },
+  })
+  expect(apply(type, null, { id: 1 }, options)?.value).toEqual({ id: 1, copy: 1 })
+})
+
+it('ReadToInsertEvent turns only snapshot reads into inserts', () => {
+  const type = 'io.debezium.connector.mysql.transforms.ReadToInsertEvent'
+  const named = { ...envelope, name: 'p.db.t.Envelope' }
+  expect(apply(type, named, { op: 'r', after: { id: 1 } })?.value).toEqual({
+    op: 'c',
+    after: { id: 1 },
+  })
+  expect(apply(type, named, { op: 'u' })?.value).toEqual({ op: 'u' })
+  expect(apply(type, envelope, { op: 'r' })?.value).toEqual({ op: 'r' })
+  expect(apply(type, named, null)?.value).toBeNull()
 })

@@ -1,9 +1,16 @@
-/** The transformation with which Iceberg's Java sink reads change events. */
+/** The transformations that come with Iceberg's Java sink. */
 import { type ConnectRecord, DataError, type SinkRecord } from '@naru/connect-api'
-import { type DataSchema, type Field, Temporal, type Value } from '@naru/data'
+import { type DataSchema, type Field, isStruct, Temporal, type Value } from '@naru/data'
 import { memoize } from '@naru/data/internal'
-import { transformation } from './plugin.ts'
-import { requireStruct, requireStructSchema, schemaAt, valueAt, withFields } from './structs.ts'
+import { type Transform, transformation } from './plugin.ts'
+import {
+  perSchema,
+  requireStruct,
+  requireStructSchema,
+  schemaAt,
+  valueAt,
+  withFields,
+} from './structs.ts'
 
 const text = { type: 'string' } as const
 const metadataFields: readonly Field[] = [
@@ -19,6 +26,11 @@ const operations = new Map<Value, string>([
   ['u', 'U'],
   ['d', 'D'],
   ['t', 'T'],
+])
+
+const dmsOperations = new Map<Value, string>([
+  ['update', 'U'],
+  ['delete', 'D'],
 ])
 
 const noKey: DataSchema = { type: 'struct', fields: [] }
@@ -68,7 +80,45 @@ function transform(record: ConnectRecord, pattern: string): ConnectRecord {
   }
 }
 
-export const icebergTransformations = ['org.apache', 'io.tabular'].map((owner) =>
+/** Flattens an event of AWS's Database Migration Service, and drops its control records. */
+function flattenDmsEvent(record: ConnectRecord): ConnectRecord | null {
+  const { schema, value } = record.value
+  if (value === null) return record
+  if (schema !== null) throw new DataError('Expected a DMS event without a schema')
+  const [row, metadata] = [valueAt(value, ['data']), valueAt(value, ['metadata'])]
+  if (!isStruct(row) || !isStruct(metadata)) return null
+  const at = (name: string) => valueAt(metadata, [name])
+  if (at('operation') === null) throw new DataError('Expected a DMS event with an operation')
+  const _cdc = {
+    op: dmsOperations.get(at('operation')) ?? 'I',
+    ts: at('timestamp'),
+    source: `${at('schema-name')}.${at('table-name')}`,
+  }
+  return { ...record, value: { schema, value: { ...requireStruct(row), _cdc } } }
+}
+
+function copyValue(source: string, target: string): Transform {
+  const copy = perSchema({ 'replace.null.with.default': true }, (schema) => ({
+    schema:
+      schema &&
+      withFields(schema, (fields) => [
+        ...fields,
+        { name: target, schema: schemaAt(schema, [source]) },
+      ]),
+    convert: (value) => ({ ...requireStruct(value), [target]: valueAt(value, [source]) }),
+  }))
+  return (record) => ({ ...record, value: copy(record.value, record) })
+}
+
+export const icebergTransformations = ['org.apache', 'io.tabular'].flatMap((owner) => [
+  transformation(
+    `${owner}.iceberg.connect.transforms.CopyValue`,
+    {
+      'source.field': { type: 'string', documentation: 'The field to copy.' },
+      'target.field': { type: 'string', documentation: 'The name of the copy.' },
+    },
+    (config) => copyValue(config['source.field'], config['target.field']),
+  ),
   transformation(
     `${owner}.iceberg.connect.transforms.DebeziumTransform`,
     {
@@ -80,4 +130,5 @@ export const icebergTransformations = ['org.apache', 'io.tabular'].map((owner) =
     },
     (config) => (record) => transform(record, config['cdc.target.pattern'] || '{db}.{table}'),
   ),
-)
+  transformation(`${owner}.iceberg.connect.transforms.DmsTransform`, {}, () => flattenDmsEvent),
+])
