@@ -9,12 +9,17 @@ const idStrategies = [
   'FullKeyStrategy',
   'ProvidedInKeyStrategy',
   'ProvidedInValueStrategy',
+  'PartialKeyStrategy',
+  'PartialValueStrategy',
 ] as const
 const writeModels = [
   'DefaultWriteModelStrategy',
   'ReplaceOneDefaultStrategy',
   'UpdateOneDefaultStrategy',
   'InsertOneDefaultStrategy',
+  'ReplaceOneBusinessKeyStrategy',
+  'UpdateOneBusinessKeyTimestampStrategy',
+  'DeleteOneBusinessKeyStrategy',
 ] as const
 
 /** A choice of Java classes, with or without their package. The first is the default. */
@@ -29,6 +34,19 @@ const classes = (
     oneOf: names.flatMap((name) => [name, `com.mongodb.kafka.connect.sink.${javaPackage}.${name}`]),
     documentation,
   }) as const
+
+const projectionType = {
+  type: 'string',
+  default: '',
+  oneOf: ['', 'allowlist', 'blocklist', 'whitelist', 'blacklist'],
+  isCaseInsensitive: true,
+  documentation: 'Whether the partial strategy keeps or omits the listed fields.',
+} as const
+const projectionList = {
+  type: 'list',
+  default: '',
+  documentation: 'Those fields, as dotted paths without wildcards.',
+} as const
 
 const handlerPackage = 'com.mongodb.kafka.connect.sink.cdc.debezium.mongodb'
 
@@ -50,6 +68,10 @@ const topicKeys = {
     default: 'false',
     documentation: 'Whether the strategy replaces an `_id` that the value has.',
   },
+  'document.id.strategy.partial.key.projection.type': projectionType,
+  'document.id.strategy.partial.key.projection.list': projectionList,
+  'document.id.strategy.partial.value.projection.type': projectionType,
+  'document.id.strategy.partial.value.projection.list': projectionList,
   'writemodel.strategy': classes(
     writeModels,
     'writemodel.strategy',
@@ -132,6 +154,15 @@ export const idStrategyOf = (config: TopicConfig) =>
 export const writeModelOf = (config: TopicConfig) =>
   simpleName(config['writemodel.strategy']) as (typeof writeModels)[number]
 
+/** Undefined unless the id is a part of the key or of the value. */
+export function projectionOf(config: TopicConfig) {
+  const strategy = idStrategyOf(config)
+  if (!strategy.startsWith('Partial')) return undefined
+  const part = strategy === 'PartialKeyStrategy' ? 'key' : 'value'
+  const prefix = `document.id.strategy.partial.${part}.projection` as const
+  return { prefix, type: config[`${prefix}.type`], paths: config[`${prefix}.list`] }
+}
+
 export function validate(config: SinkConfig): ConfigProblem[] {
   const { problems } = parseOverrides(config)
   return [...validateUri(config['connection.uri']), ...validateTopic(config), ...problems]
@@ -139,10 +170,24 @@ export function validate(config: SinkConfig): ConfigProblem[] {
 
 function validateTopic(config: TopicConfig): ConfigProblem[] {
   const problems: ConfigProblem[] = []
-  if (config['delete.on.null.values'] && !idStrategyOf(config).endsWith('KeyStrategy')) {
-    const key = 'delete.on.null.values'
-    const message = `${key} requires document.id.strategy FullKeyStrategy or ProvidedInKeyStrategy`
-    problems.push({ key, message })
+  const reject = (key: string, reason: string) =>
+    problems.push({ key, message: `${key} ${reason}` })
+  const deletes = 'delete.on.null.values'
+  if (config[deletes] && !idStrategyOf(config).endsWith('KeyStrategy')) {
+    reject(
+      deletes,
+      'requires document.id.strategy FullKeyStrategy, PartialKeyStrategy or ProvidedInKeyStrategy',
+    )
+  }
+  if (config[deletes] && writeModelOf(config).includes('BusinessKey')) {
+    reject(deletes, `deletes by _id, which ${writeModelOf(config)} does not write`)
+  }
+  const projection = projectionOf(config)
+  if (projection !== undefined) {
+    const { prefix, type, paths } = projection
+    if (type === '') reject(`${prefix}.type`, `must be set with ${idStrategyOf(config)}`)
+    if (paths.length === 0 || paths.some((path) => path.includes('*')))
+      reject(`${prefix}.list`, `must list fields without wildcards, got '${paths}'`)
   }
   return problems
 }

@@ -58,7 +58,7 @@ async function writesOf(records: readonly SinkRecord[], config: TopicConfig, con
   const writes: Write[] = []
   for (const record of records) {
     try {
-      const operations = operationsOf(record, config)
+      const operations = operationsOf(record, config, context.clock.now())
       if (operations === undefined)
         context.reportDropped(record, 'it is a tombstone, and delete.on.null.values is false')
       for (const operation of operations ?? []) writes.push({ record, operation })

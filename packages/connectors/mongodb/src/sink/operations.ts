@@ -1,19 +1,34 @@
 import { DataError, type SinkRecord } from '@naru/connect-api'
-import { type Bson, bsonField } from '@naru/data/internal'
+import { type Bson, bsonDocument, bsonField } from '@naru/data/internal'
 import { BSON } from 'mongodb'
 import { toDriverDocument } from '../bson/to-driver.ts'
-import { idStrategyOf, type TopicConfig, writeModelOf } from './config.ts'
+import { byBusinessKey, project } from './business-keys.ts'
+import { idStrategyOf, projectionOf, type TopicConfig, writeModelOf } from './config.ts'
 import { changeOperations } from './debezium-events.ts'
 import { toBson } from './to-bson.ts'
-import { byId, type Operation, replaceOne, requireDocument, withId, withoutId } from './writes.ts'
+import {
+  byId,
+  type Operation,
+  replacement,
+  replaceOne,
+  requireDocument,
+  withId,
+  withoutId,
+} from './writes.ts'
 
 const maxDocumentBytes = 16 << 20
 
 /** Returns undefined for a tombstone that is skipped. @throws DataError */
-export function operationsOf(record: SinkRecord, config: TopicConfig): Operation[] | undefined {
+export function operationsOf(
+  record: SinkRecord,
+  config: TopicConfig,
+  nowMs: number,
+): Operation[] | undefined {
   try {
     const isChange = config['change.data.capture.handler'] !== ''
-    const operations = isChange ? changeOperations(record) : documentOperations(record, config)
+    const operations = isChange
+      ? changeOperations(record)
+      : documentOperations(record, config, nowMs)
     // The driver would reject the whole batch for one document that it cannot encode.
     if (operations?.some((operation) => BSON.serialize(operation).length >= maxDocumentBytes)) {
       throw new Error('the document exceeds 16 MiB')
@@ -24,7 +39,11 @@ export function operationsOf(record: SinkRecord, config: TopicConfig): Operation
   }
 }
 
-function documentOperations(record: SinkRecord, config: TopicConfig): Operation[] | undefined {
+function documentOperations(
+  record: SinkRecord,
+  config: TopicConfig,
+  nowMs: number,
+): Operation[] | undefined {
   if (record.value.value === null) {
     if (!config['delete.on.null.values']) return undefined
     return [{ deleteOne: { filter: byId(idOf(record, undefined, config)) } }]
@@ -34,7 +53,21 @@ function documentOperations(record: SinkRecord, config: TopicConfig): Operation[
   const keepsId = given !== undefined && !config['document.id.strategy.overwrite.existing']
   const id = keepsId ? given : idOf(record, given, config)
   const fields = withoutId(document)
+  const byKey = () => byBusinessKey(id, projectionOf(config) !== undefined)
   switch (writeModelOf(config)) {
+    case 'ReplaceOneBusinessKeyStrategy':
+      return [{ replaceOne: { filter: byKey(), replacement: replacement(fields), upsert: true } }]
+    case 'UpdateOneBusinessKeyTimestampStrategy': {
+      const now: Bson = { type: 'date', value: BigInt(Math.floor(nowMs)) }
+      const own = fields.fields.filter(([name]) => name !== '_modifiedTS')
+      const update = {
+        $set: toDriverDocument(bsonDocument([...own, ['_modifiedTS', now]])),
+        $setOnInsert: toDriverDocument(bsonDocument([['_insertedTS', now]])),
+      }
+      return [{ updateOne: { filter: byKey(), update, upsert: true } }]
+    }
+    case 'DeleteOneBusinessKeyStrategy':
+      return [{ deleteOne: { filter: byKey() } }]
     case 'InsertOneDefaultStrategy':
       return [{ insertOne: { document: withId(id, fields) } }]
     case 'UpdateOneDefaultStrategy': {
@@ -57,7 +90,16 @@ function idOf(record: SinkRecord, inValue: Bson | undefined, config: TopicConfig
     if (id === undefined) throw new Error(`${subject} is missing`)
     return id
   }
+  const partOf = (part: 'key' | 'value') => {
+    const { type = '', paths = [] } = projectionOf(config) ?? {}
+    const keeps = type === 'allowlist' || type === 'whitelist'
+    return project(requireDocument(toBson(record[part]), `the ${part}`), paths, keeps)
+  }
   switch (idStrategyOf(config)) {
+    case 'PartialKeyStrategy':
+      return partOf('key')
+    case 'PartialValueStrategy':
+      return partOf('value')
     case 'BsonOidStrategy':
       return { type: 'objectId', value: new BSON.ObjectId().toHexString() }
     case 'UuidStrategy':

@@ -21,12 +21,24 @@ export function withoutId({ fields }: BsonDocument): BsonDocument {
 }
 
 /** The document to insert, or to replace another with. */
-export function withId(id: Bson, { fields }: BsonDocument): Document {
+export function withId(id: Bson, fields: BsonDocument): Document {
+  return toDriverDocument(bsonDocument([['_id', id], ...storedFields(fields)]))
+}
+
+/** A document to replace another with, which keeps its `_id`. */
+export function replacement(fields: BsonDocument): Document {
+  // The driver would take it for an update, and reject the whole batch.
+  if (fields.fields.some(([name]) => name.startsWith('$')))
+    throw new Error('the value must not have a field with $')
+  return toDriverDocument(bsonDocument(storedFields(fields)))
+}
+
+function storedFields({ fields }: BsonDocument) {
   const isEmptyTimestamp = (value: Bson) =>
     isBson('timestamp', value) && value.seconds === 0 && value.increment === 0
   if (fields.some(([, value]) => isEmptyTimestamp(value)))
     throw new Error('MongoDB would replace the timestamp 0 with the current time')
-  return toDriverDocument(bsonDocument([['_id', id], ...fields]))
+  return fields
 }
 
 export function replaceOne(id: Bson, fields: BsonDocument): Operation {
