@@ -42,7 +42,7 @@ export {
 } from './capture/filters.ts'
 export { type InitialValue, initialValueOf, unknownValue } from './capture/initial-value.ts'
 export { LogCursor } from './capture/log-cursor.ts'
-export { adjustName } from './capture/names.ts'
+export { adjustName, changeTopic } from './capture/names.ts'
 export { type QueueContext, ReceiveQueue } from './capture/receive-queue.ts'
 export { isRepeat } from './capture/reread.ts'
 export { overrideOf, reportUnusedOverrides, widenRows } from './capture/select-overrides.ts'

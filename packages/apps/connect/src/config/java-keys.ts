@@ -27,7 +27,7 @@ export const javaWorkerKeys = {
 }
 
 const debezium = list(`
-  converters post.processors sourceinfo.struct.maker source.struct.version=v2 topic.delimiter=.
+  converters post.processors sourceinfo.struct.maker source.struct.version=v2
   topic.naming.strategy=io.debezium.schema.DefaultTopicNamingStrategy
   topic.heartbeat.name heartbeat.topics.prefix=__debezium-heartbeat transaction.topic
   transaction.metadata.factory provide.transaction.metadata=false notification.enabled.channels=log
@@ -76,7 +76,8 @@ const mongoDb = list(`
 
 const iceberg = list(`
   iceberg.connect.group-id iceberg.table.write-props.*
-  iceberg.catalog.rest.sigv4-enabled=false iceberg.catalog.rest.client.*-ms=* iceberg.catalog.rest.*
+  iceberg.catalog.rest-metrics-reporting-enabled=false
+  iceberg.catalog.rest.client.*-ms=* iceberg.catalog.rest.*
   iceberg.catalog.rest-* iceberg.catalog.s3.remote-signing-enabled=false iceberg.catalog.s3.sse.*
   iceberg.catalog.s3.acl iceberg.catalog.s3.write.* iceberg.catalog.s3.delete* iceberg.catalog.s3.access-*
   iceberg.catalog.s3.signer.* iceberg.catalog.s3.client-factory-impl iceberg.catalog.client.*
@@ -145,9 +146,11 @@ const classes: Readonly<Record<string, readonly string[]>> = {
   'com.mongodb.kafka.connect.MongoSinkConnector': [
     ...mongoDb,
     ...list(`
-      change.data.capture.handler.* csfle.enabled=false document.id.strategy.* field.renamer.*=[]
+      change.data.capture.handler.* csfle.enabled=false field.renamer.*=[]
+      document.id.strategy.uuid.format=string document.id.strategy.*
       delete.writemodel.strategy=com.mongodb.kafka.connect.sink.writemodel.strategy.DeleteOneDefaultStrategy
-      field.value.transformer key.projection.type=none value.projection.type=none namespace.mapper*
+      field.value.transformer key.projection.type=none value.projection.type=none
+      namespace.mapper=com.mongodb.kafka.connect.sink.namespace.mapping.DefaultNamespaceMapper
       rate.limiting.*=0 timeseries.timefield topic.override.*
     `),
   ],

@@ -79,6 +79,7 @@ export const keys = {
   'tombstones.on.delete': captureKeys['tombstones.on.delete'],
   'schema.name.adjustment.mode': captureKeys['schema.name.adjustment.mode'],
   'heartbeat.interval.ms': captureKeys['heartbeat.interval.ms'],
+  'topic.delimiter': captureKeys['topic.delimiter'],
   'topic.heartbeat.prefix': captureKeys['topic.heartbeat.prefix'],
   'max.batch.size': { ...int(2048, 'Maximum records per batch.'), min: 1 },
   'provide.transaction.metadata': {

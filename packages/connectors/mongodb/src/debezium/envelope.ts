@@ -10,7 +10,13 @@ import {
   isBson,
   stringifyExtendedJson,
 } from '@naru/data/internal'
-import { adjustName, sourceFields, sourceSchema, transactionSchema } from '@naru/relational'
+import {
+  adjustName,
+  changeTopic,
+  sourceFields,
+  sourceSchema,
+  transactionSchema,
+} from '@naru/relational'
 import type { RawDocument } from '../bson/raw-document.ts'
 import { type Namespace, nameOf, namespaceOf } from '../capture/capture.ts'
 import type { CdcConfig } from './config.ts'
@@ -147,7 +153,7 @@ export class Envelopes {
   #collection(ns: Namespace): CapturedCollection {
     const known = this.#collections.get(nameOf(ns))
     if (known !== undefined) return known
-    const topic = `${this.#config['topic.prefix']}.${nameOf(ns)}`.replace(/[^\w.-]/g, '_')
+    const topic = changeTopic(this.#config, nameOf(ns))
     const mode = this.#config['schema.name.adjustment.mode']
     const name = topic.replace(/[^.]+/g, (part) => adjustName(part, mode))
     const collection = {

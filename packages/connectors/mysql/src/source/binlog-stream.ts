@@ -6,7 +6,7 @@ import { decompress } from './binlog/compression.ts'
 import { type BinlogEvent, EventDecoder, type FilePosition } from './binlog/events.ts'
 import type { BinlogPosition } from './binlog-position.ts'
 import { ReplicationConnection } from './replication-connection.ts'
-import type { SourceContext } from './source-config.ts'
+import { replicaId, type SourceContext } from './source-config.ts'
 
 /** Random access to the log, beside the stream that the connector follows. */
 export interface BinlogFiles {
@@ -28,7 +28,7 @@ export class Binlog implements BinlogFiles {
 
   /** Streams the events after `start` without end. Yields empty batches while the log is idle. */
   async *follow(start: BinlogPosition): AsyncGenerator<BinlogEvent[]> {
-    yield* decompress(this.#dump(start, this.#context.config['database.server.id']))
+    yield* decompress(this.#dump(start, replicaId(this.#context)))
     throw new RetriableError('MySQL ended the binlog stream')
   }
 

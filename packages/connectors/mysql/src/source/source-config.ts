@@ -1,3 +1,4 @@
+import { crc32 } from 'node:zlib'
 import {
   type ConfigKeys,
   type ConfigOf,
@@ -24,9 +25,11 @@ export const sourceKeys = {
   },
   'database.server.id': {
     type: 'long',
+    default: '',
     min: 1,
     max: 2 ** 32 - 1,
-    documentation: "The connector's id as a replica, which must be unique in the MySQL cluster.",
+    documentation:
+      "The connector's id as a replica, which must be unique in the MySQL cluster. Default: a hash of its name and `topic.prefix`.",
   },
   'database.ssl.mode': {
     type: 'string',
@@ -110,6 +113,13 @@ export const sourceKeys = {
 
 export type SourceConfig = ConfigOf<typeof sourceKeys>
 export type SourceContext = SourceTaskContext<typeof sourceKeys>
+
+/** A derived id is at least 2^31, above those that people choose for their servers. */
+export function replicaId(context: Pick<SourceContext, 'config' | 'connectorName'>): number {
+  const { config, connectorName } = context
+  const hash = crc32(`${config['topic.prefix']} ${connectorName}`)
+  return config['database.server.id'] ?? 2 ** 31 + (hash % 2 ** 31)
+}
 
 export function openSession(context: SourceContext): Promise<Session> {
   const { config } = context

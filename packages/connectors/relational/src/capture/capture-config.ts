@@ -24,6 +24,12 @@ export const captureKeys = {
     format: { pattern: /^[\w.-]+$/, description: 'letters, digits, dots, hyphens or underscores' },
     documentation: 'The first part of the topic names. It also identifies the stored offset.',
   },
+  'topic.delimiter': {
+    type: 'string',
+    default: '.',
+    format: { pattern: /^[\w.-]+$/, description: 'letters, digits, dots, hyphens or underscores' },
+    documentation: 'Joins the parts of the names of change, heartbeat and transaction topics.',
+  },
   'table.include.list': listKey('Patterns of the qualified tables to capture.', 'table.whitelist'),
   'table.exclude.list': listKey('Patterns of the qualified tables to skip.', 'table.blacklist'),
   'column.include.list': listKey(
@@ -100,7 +106,7 @@ export const captureKeys = {
   'topic.heartbeat.prefix': {
     type: 'string',
     default: '__debezium-heartbeat',
-    documentation: 'Heartbeats go to this prefix, followed by a dot and `topic.prefix`.',
+    documentation: 'Heartbeats go to this prefix, followed by the delimiter and `topic.prefix`.',
   },
   'heartbeat.action.query': {
     type: 'string',
@@ -135,7 +141,8 @@ export const captureKeys = {
     type: 'string',
     default: 'transaction',
     format: { pattern: /^[\w.-]+$/, description: 'letters, digits, dots, hyphens or underscores' },
-    documentation: 'BEGIN and END events go to `topic.prefix`, followed by a dot and this name.',
+    documentation:
+      'BEGIN and END events go to `topic.prefix`, followed by the delimiter and this name.',
   },
   'snapshot.select.statement.overrides': {
     type: 'list',

@@ -42,6 +42,11 @@ function capture(columns: Column<string>[], raw: Record<string, string> = {}) {
 const eventOf = (record?: ConnectRecord) => record?.value.value as Record<string, Value>
 
 describe('CapturedTable', () => {
+  it('joins the parts of the topic and of schema names with topic.delimiter', () => {
+    const [record] = capture([id], { 'topic.delimiter': '_' })('c', null, ['1'])
+    expect([record?.topic, record?.key.schema?.name]).toEqual(['p_s_1t', 'p_s_1t.Key'])
+  })
+
   it('keeps a null from becoming the default in a converter', () => {
     const [record] = capture([id, { ...n, default: 5 }])('c', null, ['1', null])
     const converter = jsonConverter()

@@ -26,7 +26,7 @@ import {
   withInitialValue,
 } from './initial-value.ts'
 import { formatKeyTraits, KeySchema, keepsNull } from './key-schema.ts'
-import { adjustName } from './names.ts'
+import { adjustName, changeTopic } from './names.ts'
 import type { ShapeColumn, TableShape } from './table-state.ts'
 import { unavailableHeader } from './unavailable.ts'
 
@@ -94,7 +94,7 @@ export class CapturedTable<Raw> {
     const { config, logger } = context
     this.#context = context
     this.#definition = definition
-    this.#topic = `${config['topic.prefix']}.${definition.name}`.replace(/[^\w.-]/g, '_')
+    this.#topic = changeTopic(config, definition.name)
     const isIncluded = nameFilter(config['column.include.list'], config['column.exclude.list'])
     const columns = definition.columns.flatMap(({ type, ...column }, index) => {
       if (type === undefined) {

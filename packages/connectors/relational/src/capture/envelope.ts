@@ -154,7 +154,7 @@ export function transactionEvent(
     ts_ms: BigInt(timestampMs),
   }
   return {
-    topic: `${config['topic.prefix']}.${config['topic.transaction']}`,
+    topic: [config['topic.prefix'], config['topic.transaction']].join(config['topic.delimiter']),
     key: { schema: transactionKey, value: { id } },
     value: { schema: transactionValue, value },
   }
@@ -174,11 +174,13 @@ const heartbeatValue: DataSchema = {
 }
 
 export function heartbeat(
-  config: Pick<CaptureConfig, 'topic.prefix' | 'topic.heartbeat.prefix'>,
+  config: Pick<CaptureConfig, 'topic.prefix' | 'topic.delimiter' | 'topic.heartbeat.prefix'>,
   nowMs: number,
 ): ConnectRecord {
   return {
-    topic: `${config['topic.heartbeat.prefix']}.${config['topic.prefix']}`,
+    topic: [config['topic.heartbeat.prefix'], config['topic.prefix']].join(
+      config['topic.delimiter'],
+    ),
     key: { schema: heartbeatKey, value: { serverName: config['topic.prefix'] } },
     value: { schema: heartbeatValue, value: { ts_ms: BigInt(Math.floor(nowMs)) } },
   }

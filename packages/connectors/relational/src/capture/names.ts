@@ -10,3 +10,12 @@ export function adjustName(name: string, mode: string): string {
     (character) => `_u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
   )
 }
+
+/** The topic of `schema.table`, `database.table` or `database.collection`. */
+export function changeTopic(
+  config: { readonly 'topic.prefix': string; readonly 'topic.delimiter': string },
+  name: string,
+): string {
+  const { 'topic.prefix': prefix, 'topic.delimiter': delimiter } = config
+  return `${prefix}${delimiter}${name.replace('.', delimiter)}`.replace(/[^\w.-]/g, '_')
+}
