@@ -388,6 +388,13 @@ describe('topics', () => {
   })
 })
 
+it("topic list shows the platform's own topics only with --internal", async () => {
+  await ok(['topic', 'create', '_naru-console-history'])
+  expect(await ok(['topic', 'list'])).not.toContain('_naru-console-history')
+  expect(await ok(['topic', 'list', '--internal'])).toContain('_naru-console-history')
+  await ok(['topic', 'delete', '_naru-console-history', '--yes'])
+})
+
 describe.skipIf(!isInstalled('script'))('on a terminal', () => {
   it.each([
     ['another\n', 5, 'Not confirmed: no changes were made'],

@@ -31,6 +31,9 @@ const view: View<TopicView> = {
   ],
 }
 
+/** The console and the SQL server create topics with this prefix without being asked. */
+const isInternal = (name: string) => isInternalTopic(name) || name.startsWith('_naru-')
+
 export const command = clientCommand('list', view)
   .description('list topics')
   .option('--internal', 'include internal topics')
@@ -39,7 +42,7 @@ export const command = clientCommand('list', view)
 command.action((options) => {
   return withClient(options, 'list topics', async ({ admin }) => {
     const allTopics = await admin.partitions.withAdding(await admin.listTopics())
-    const topics = allTopics.filter(({ name }) => options.internal || !isInternalTopic(name))
+    const topics = allTopics.filter(({ name }) => options.internal || !isInternal(name))
     await printRows(view, topics, options)
     if (topics.length === 0) printHint('No topics found; create one with naru topic create NAME')
   })
