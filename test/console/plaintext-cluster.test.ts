@@ -5,6 +5,7 @@ import { startCluster } from '@naru/testing'
 import type { Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
 import { audit, openBrowser } from '../support/console/browser.ts'
+import { flowNode } from '../support/console/flow.ts'
 import { historyTopic } from '../support/console/history.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 
@@ -109,6 +110,13 @@ it('creates a mirror, adds a topic, and shows its state and lag', async () => {
   await page.getByRole('row', { name: /eu\.payments mirroring/i }).waitFor()
   await see('naru mirror delete eu')
   await audit(page, 'mirrors')
+  // The flow appears although its SQL server does not respond.
+  await page.getByRole('link', { name: 'Show flow' }).click()
+  await flowNode(page, /^eu Mirror Mirroring/, /^To eu.orders \(lag 0\) and eu.payments/).waitFor()
+  await page
+    .getByText('The SQL server is unavailable, so queries are missing.', { exact: true })
+    .waitFor()
+  await audit(page, 'flow-unavailable')
   await mirror.terminate('SIGKILL')
 })
 

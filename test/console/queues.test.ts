@@ -5,6 +5,7 @@ import { startService } from '@naru/service-kit'
 import { expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { audit, openBrowser } from '../support/console/browser.ts'
+import { flowNode } from '../support/console/flow.ts'
 import { suiteSettings } from '../support/shared-kafka.ts'
 
 const poll = { timeout: 60_000, interval: 100 }
@@ -50,6 +51,8 @@ it('lists and redrives failed jobs, and pauses and resumes their queue', async (
   expect(done).toEqual([])
 
   await page.getByRole('link', { name: 'mailers' }).click()
+  await page.getByRole('link', { name: 'Show flow' }).click()
+  await flowNode(page, /^mailers Queue Paused/, /^From emails \(depth \d.*To dlq.mailers/).click()
   await click('Resume')
   await click('Resume deliveries')
   await expect.poll(() => done, poll).toEqual(['ada'])

@@ -3,13 +3,14 @@ import { connect } from '@naru/client'
 import { apis } from '@naru/protocol'
 import { startCluster } from '@naru/testing'
 import { expect, it } from 'vitest'
-import { openBrowser } from '../support/console/browser.ts'
+import { audit, openBrowser } from '../support/console/browser.ts'
+import { flowNode, flowNodes } from '../support/console/flow.ts'
 import { isExtended } from '../support/run-length.ts'
 import { WireClient } from '../support/wire-client.ts'
 
 const topicCount = isExtended ? 5000 : 1000
 
-it(`renders one page of ${topicCount} topics, and the beginning of a 1 MB record`, async () => {
+it(`renders one page of ${topicCount} topics, their flow, and the beginning of a 1 MB record`, async () => {
   await using cluster = await startCluster({ startupTimeoutMs: 120_000 })
   await using client = await connect(cluster.bootstrap, {
     retryTimeoutMs: 120_000,
@@ -62,5 +63,39 @@ it(`renders one page of ${topicCount} topics, and the beginning of a 1 MB record
   await page.goto('/#/?range=24h')
   await page.getByRole('img', { name: /^Records per second: Broker 1 \d/ }).waitFor()
   await report('overview')
+
+  const consume = (groupId: string, topics: string[]) => {
+    const position = { partition: 0, offset: 0n, leaderEpoch: -1, metadata: '' }
+    return client.admin.groups.commit(
+      groupId,
+      topics.map((topic) => ({ topic, ...position })),
+    )
+  }
+  await consume('archive', names.slice(0, 300))
+  await Promise.all(names.slice(300, 400).map((name, index) => consume(`service-${index}`, [name])))
+  await page.goto('/#/flow')
+  await see('Showing 150 of 202 nodes')
+  await see(`Not drawn: ${(topicCount - 400).toLocaleString('en')} unconnected topics`)
+  await report('flow')
+  const lastNode = page.locator('.flow-node > a').last()
+  await lastNode.press('Shift+Tab')
+  const isInFrame = `(() => {
+    const { x, y } = document.activeElement.getBoundingClientRect()
+    return document.elementFromPoint(x + 5, y + 5)?.closest('li') === document.activeElement.closest('li')
+  })()`
+  await expect.poll(() => page.evaluate(isInFrame), { timeout: 60_000 }).toBe(true)
+  await page.keyboard.press('0')
+  const places = () =>
+    page.locator('.flow-node').evaluateAll((all) => all.map((node) => node.getAttribute('style')))
+  const before = await places()
+  await producer.send({ topic: names[0]!, value: 'new' })
+  await page.locator('.flow-lag', { hasText: 'lag 1' }).waitFor()
+  expect(await places()).toEqual(before)
+  await page.getByRole('searchbox').fill('archive')
+  await expect.poll(() => flowNodes(page), { timeout: 60_000 }).toEqual(['300 topics', 'archive'])
+  await audit(page, 'flow-bundle')
+  await flowNode(page, /^300 topics/).click()
+  await see('Showing 150 of 301 nodes')
+  await report('bundle')
   expect(browser.problems).toEqual([])
 })

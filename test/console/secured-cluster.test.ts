@@ -12,6 +12,7 @@ import type { Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest'
 import type { Throughput } from '../../packages/apps/console/src/history-types.ts'
 import { audit, openBrowser } from '../support/console/browser.ts'
+import { flowNode, flowNodes } from '../support/console/flow.ts'
 import { recordDay } from '../support/console/history.ts'
 import { openShop, shipmentSchemas } from '../support/console/shop.ts'
 import { eventually } from '../support/eventually.ts'
@@ -82,6 +83,7 @@ beforeAll(async () => {
 afterEach(() => expect(browser.problems.splice(0)).toEqual([]))
 afterAll(() => resources.disposeAsync(), 120_000)
 
+const poll = { timeout: 90_000, interval: 100 }
 const visit = (path: string) => page.goto(`/#${path}`)
 const see = (text: string | RegExp) => page.getByText(text).first().waitFor()
 const click = (name: string) => page.getByRole('button', { name, exact: true }).last().click()
@@ -545,6 +547,56 @@ it('shows the throughput, lag and health of the last 24 hours', async () => {
   await audit(page, 'history-group')
 })
 
+it('draws the flow, leads to its pages, and hides the topics and groups of the services', async () => {
+  const ksql = `CREATE STREAM large WITH (KAFKA_TOPIC='big-spenders', PARTITIONS=1)
+    AS SELECT * FROM orders WHERE total > 100;`
+  expect((await page.request.post('/api/sql/ksql', { data: { ksql } })).status()).toBe(200)
+  const config = { 'connector.class': 'Datagen', 'kafka.topic': 'ratings', quickstart: 'ratings' }
+  await page.request.post('/api/connect/connectors', { data: { name: 'generator', config } })
+  await client.admin.createTopic('_staging', { partitions: 1 })
+  await visit('/flow')
+  await flowNode(page, /^ratings/, /^From generator/).waitFor()
+  await flowNode(page, /^CSAS_LARGE/, /^From orders \(lag \d.*To big-spenders/).waitFor()
+  await flowNode(page, /^payments-archive Sink/, /^From payments \(lag \d/).waitFor()
+  await flowNode(page, /^orders Topic [\d.]+\/s/, /billing \(lag \d/).waitFor()
+  await flowNode(page, /^lines Source Failed/).waitFor()
+  expect((await flowNodes(page)).join()).not.toMatch(/connect-|_naru|_schemas/)
+  // The mirror worker is not configured.
+  expect((await (await page.request.get('/api/flow')).json()).absent).not.toContainEqual(
+    expect.objectContaining({ source: 'mirror' }),
+  )
+  await audit(page, 'flow')
+  await page.getByLabel('Show internal').check()
+  await flowNode(page, /^connect-payments-archive Group/).waitFor()
+  await page.getByLabel('Show internal').uncheck()
+
+  await flowNode(page, /^CSAS_LARGE/).press('Enter')
+  await page.getByRole('textbox', { name: 'SQL' }).press('Control+Enter')
+  await see('big-spenders')
+  await page.getByRole('link', { name: /^Show flow of CSAS_LARGE/ }).click()
+  await expect
+    .poll(() => flowNodes(page), poll)
+    .toEqual(['orders', expect.stringMatching(/^CSAS/), 'big-spenders'])
+  await flowNode(page, /^orders/).click()
+  await page.getByRole('link', { name: 'Show flow', exact: true }).click()
+  await flowNode(page, /^reporting/).focus()
+  await page.keyboard.press('Tab')
+  await page.keyboard.press('Enter')
+  await expect.poll(() => flowNodes(page), poll).toHaveLength(3)
+  await page.reload()
+  await flowNode(page, /^payments Topic/).waitFor()
+  await audit(page, 'flow-focus')
+
+  const listed = () => page.locator('tbody a').allTextContents()
+  await visit('/groups')
+  await expect.poll(listed, poll).toEqual(['billing', 'reporting'])
+  await page.getByLabel('Show internal').check()
+  await see('connect-payments-archive')
+  await visit('/topics')
+  await see('_staging')
+  expect((await listed()).filter((name) => /^_|^connect-/.test(name))).toEqual(['_staging'])
+})
+
 it('a new user sees only what its ACLs allow', async () => {
   await visit('/security')
   await click('Create user')
@@ -605,6 +657,31 @@ it('shows a narrow user the history of its topics, and no fault for what it may 
   expect(await health('--until', 'healthy')).toMatchObject({
     code: 1,
     stderr: expect.stringContaining('cannot check the quorum without DESCRIBE on the cluster'),
+  })
+})
+
+it('the flow of a narrow user names nothing that is hidden, and reports no fault', async () => {
+  const subject = {
+    principal: 'User:alice',
+    host: '*',
+    permission: 'ALLOW',
+    operation: 'DESCRIBE',
+  } as const
+  await client.admin.acls.create([
+    { ...subject, resourceType: 'GROUP', resourceName: 'reporting', patternType: 'LITERAL' },
+  ])
+  await visit('/flow?internal=1')
+  await flowNode(page, /^reporting/, /^From orders \(lag [^,]*\)\.$/).waitFor()
+  await flowNode(page, /^CSAS_LARGE/, /^From orders \(lag unknown\)\.$/).waitFor()
+  await see('Your permissions do not cover connectors')
+  expect(await page.locator('.notice').count()).toBe(0)
+  await audit(page, 'flow-narrow')
+  const flow = await (await page.request.get('/api/flow?internal=true')).json()
+  expect(JSON.stringify(flow)).not.toMatch(/payments|billing|big-spenders|ratings|_naru/)
+  expect(flow).toMatchObject({
+    omitted: 0,
+    unconnected: { topics: 0, groups: 0 },
+    unexaminedGroups: 0,
   })
 })
 
