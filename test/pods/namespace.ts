@@ -66,7 +66,13 @@ export class Namespace {
 
   /** Waits for the end, which shows that the last pods do not wait for the first to return. */
   async delete(): Promise<void> {
-    await this.kubectl(['delete', 'namespace', this.name, '--ignore-not-found'])
+    const remove = ['delete', 'namespace', this.name, '--ignore-not-found']
+    await this.kubectl([...remove, '--wait=false'])
+    await waitFor(async () => (await this.list<Pod>('pods')).map(({ metadata }) => metadata.name))
+    // The controller expects pods to use their long grace period, and looks again only after five
+    // minutes or a change. The namespace may already be gone.
+    await this.kubectl(['annotate', 'namespace', this.name, 'pods=ended']).catch(() => {})
+    await this.kubectl(remove)
   }
 
   kubectl(args: readonly string[], input = ''): Promise<string> {
