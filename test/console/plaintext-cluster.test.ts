@@ -124,7 +124,8 @@ it('explains a service that does not respond, and a cluster without an authorize
   await page.goto('/#/sql')
   await see('The SQL server does not respond')
   await page.goto('/#/security?tab=acls')
-  await page.locator('.notice.neutral', { hasText: 'This cluster has no authorizer' }).waitFor()
+  await see('This cluster has no authorizer')
+  expect(await page.getByRole('alert').count()).toBe(0)
 })
 
 it('a live tail continues without a gap after a restart of the console', async () => {
