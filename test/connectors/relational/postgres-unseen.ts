@@ -2,7 +2,8 @@
 import type { ConnectRecord } from '@naru/connect-api'
 import type { SourceDriver } from '@naru/connect-api/testing'
 import { tableVersionOf } from '@naru/relational'
-import { expect, it } from 'vitest'
+import pg from 'pg'
+import { expect, it, vi } from 'vitest'
 import { eventOf, insertIds, readSnapshot, summarize, type TestDatabase } from './test-database.ts'
 
 const create = (name: string, ...ids: number[]) =>
@@ -54,6 +55,24 @@ export function unseenScenarios(createDatabase: () => Promise<TestDatabase>): vo
       'public.t_created': 'c1',
       'public.t_owned': 'c1',
     })
+  })
+
+  it('follows a column that is added between the queries of a reading of the catalog', async () => {
+    await using db = await createDatabase()
+    await db.sql(create('t', 1))
+    const source = db.source({ 'table.include.list': 'public.t' })
+    await readSnapshot(source)
+    const { query } = pg.Client.prototype
+    using spy = vi.spyOn(pg.Client.prototype, 'query')
+    spy.mockImplementation(function (this: pg.Client, ...args) {
+      const run = () => query.apply(this, args)
+      // The query for the tables' facts follows the one for their published columns.
+      if (!String(args[0]).includes('isAttached')) return run()
+      spy.mockRestore()
+      return db.sql('ALTER TABLE t ADD c serial').then(run)
+    })
+    await db.sql(create('unrelated', 1))
+    expect(await readReloads(source, ['t'])).toEqual({ 'public.t': 'r1repeat' })
   })
 
   it.each(['false', 'true'])(

@@ -165,7 +165,8 @@ export class CatalogWatcher {
     }
     const readings = await this.#readAll()
     for (const [name, reading] of tables) {
-      if (!isDeepStrictEqual(reading?.facts, readings.get(name)?.facts)) continue
+      // DDL between the queries of a reading pairs new facts with the old published columns.
+      if (!isDeepStrictEqual(reading, readings.get(name))) continue
       if (reading === undefined) {
         this.#requireGone(name)
         versions.update(name, { rows: 'dropped', facts: null })
