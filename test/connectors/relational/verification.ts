@@ -133,6 +133,8 @@ export async function checkVerification(
   await interrupted.until(`% ${types}: comparing checksums`)
   interrupted.child.stdin.write('\x03')
   expect((await interrupted.exited).code).toBe(130)
+  // MySQL does not notice a closed connection while its read waits for a lock.
+  if (statements === mysqlStatements) await locker(statements.unlock)
   await eventually('the worker closes its connection', async () => {
     const connections = await target.sql(statements.connections)
     return connections.every(({ id }) => id !== interrupted.id) || undefined
