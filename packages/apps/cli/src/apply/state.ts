@@ -92,7 +92,7 @@ export interface Registration {
 /** What a plan needs to know of a cluster, besides the resources that a file can declare. */
 export interface Observation extends State {
   readonly caller: Caller
-  /** Those of `super.users` and `naru.broker.principals`. Empty if the caller may not know. */
+  /** From `super.users` and `naru.broker.principals`. Empty if the caller may not know. */
   readonly configuredPrincipals: readonly string[]
   /** By broker, the topic configs that its properties imply. Empty if the caller may not know. */
   readonly staticDefaults: ReadonlyMap<string, Configs>
