@@ -1,5 +1,5 @@
-import { beforeAll, expect, it } from 'vitest'
-import { roundCount, seed } from '../../support/run-length.ts'
+import { beforeAll, expect, it, vi } from 'vitest'
+import { isExtended, roundCount, seed } from '../../support/run-length.ts'
 import { installPyIceberg } from '../lake.ts'
 import { installMongoDb } from '../servers/mongodb.ts'
 import { installMySql } from '../servers/mysql.ts'
@@ -18,6 +18,9 @@ const installers = [
 ]
 
 beforeAll(() => Promise.all(installers.map((install) => install())))
+
+/** A short round takes half of the usual timeout on an idle machine. */
+vi.setConfig({ testTimeout: isExtended ? 1_800_000 : 600_000 })
 
 it(`copies and snapshots of generated tables equal their sources (seed ${seed})`, async () => {
   const length = Math.min(roundCount({ short: 12, extended: seedsPerRound }), seedsPerRound)
