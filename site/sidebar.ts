@@ -47,7 +47,9 @@ export function sidebarsOf(pages: readonly Page[], api: Item[]): Record<string, 
     for (const prefix of prefixes) sidebars[prefix] = [...groups, overview]
   }
 
-  const omitted = [...unlisted].map(({ path }) => path).filter((path) => path.startsWith('docs/'))
+  const omitted = [...unlisted]
+    .map(({ path }) => path)
+    .filter((path) => /^docs\/.*\.md$/.test(path))
   if (omitted.length > 0) throw new Error(`docs/README.md does not list ${omitted.join(', ')}`)
   return { ...sidebars, '/': repositorySidebar([...unlisted]) }
 }
