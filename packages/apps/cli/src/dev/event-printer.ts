@@ -1,13 +1,14 @@
 import { messageOf, printHint, warn } from '@naru/cli-kit'
 import { warnOfError } from '@naru/cli-kit/client'
 import { type Client, connect, type SecurityOptions } from '@naru/client'
+import { systemClock } from '@naru/platform'
 import { eventLine } from '../cluster/event-rows.ts'
 
 /**
  * Covers request latency: the broker measures age from the request's arrival, which can be delayed
  * right after a broker failure.
  */
-const maxAgeMs = 1_000
+const maxAgeMs = 60_000
 
 /** Prints new cluster events while enabled. */
 export class EventPrinter {
@@ -58,8 +59,10 @@ export class EventPrinter {
     await using connected = client
     const { cluster } = connected.admin
     const line = eventLine('table')
+    // The brokers run on this machine, so their timestamps are from the same clock.
+    const startMs = systemClock.now()
     for await (const event of cluster.events({ maxAgeMs, follow: true, signal })) {
-      process.stdout.write(line(event))
+      if ((event.timestampMs ?? startMs) >= startMs) process.stdout.write(line(event))
     }
   }
 
