@@ -12,8 +12,7 @@ import { writeLine } from './thread-logger.ts'
  */
 export type ThreadGroup = 'persistent' | 'transient' | 'slow'
 
-/** Each thread has its own heap and its own copy of the code. */
-/** `ksql.query.threads` if it is 0. */
+/** `ksql.query.threads` if it is 0. Each thread has its own heap and its own copy of the code. */
 export const defaultThreads = Math.min(Math.max(2, availableParallelism()), 4)
 /** A job whose threads end for no known reason may be that reason. */
 const maxAttempts = 3
