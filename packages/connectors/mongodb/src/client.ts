@@ -47,12 +47,14 @@ const fileOption = new RegExp(`^(${fileOptions.join('|')})$`, 'i')
 const authMechanisms = /^(DEFAULT|SCRAM-SHA-(1|256)|PLAIN|MONGODB-X509)$/i
 
 function optionsOf(uri: string): [string, string][] {
-  return [...new URLSearchParams(uri.includes('?') ? uri.slice(uri.indexOf('?') + 1) : '')]
+  return [
+    ...new URLSearchParams(uri.includes('?') ? uri.slice(uri.indexOf('?') + 1).trimEnd() : ''),
+  ]
 }
 
 /** Messages never quote the URI, which may hold a password. */
 export function validateUri(uri: string, key = 'connection.uri'): ConfigProblem[] {
-  if (!/^mongodb(\+srv)?:\/\/\S+$/.test(uri)) {
+  if (!/^mongodb(\+srv)?:\/\/\S+$/.test(uri.trim())) {
     return [{ key, message: `${key} must start with mongodb:// or mongodb+srv://` }]
   }
   return optionsOf(uri).flatMap(([name, value]) => {
@@ -82,7 +84,8 @@ export async function connect(
   }
   const query = options.toString().replaceAll('+', '%20')
   const client = new MongoClient(
-    uri.replace(/\?.*/, () => `?${query}`),
+    // A key of type password keeps its surrounding whitespace, which Java removes.
+    uri.trim().replace(/\?.*/, () => `?${query}`),
     { ...clientOptions, ...tls },
   )
   const close = () => client.close().catch(() => {})
