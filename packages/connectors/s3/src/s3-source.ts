@@ -19,6 +19,7 @@ export const s3Source = defineSource({
       'locale',
     ),
     ...ignoredKeys('The store is always S3.', 'storage.class'),
+    ...ignoredKeys('Only a sink projects records onto another schema.', 'schema.compatibility'),
   },
   validate: (config) => [...validateS3Connection(config), ...validateRestoreConfig(config)],
   supportsExactlyOnce: () => true,
