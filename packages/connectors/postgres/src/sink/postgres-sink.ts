@@ -52,6 +52,7 @@ export function settingsOf(
 ): ConnectionSettings & { currentSchema: string } {
   const supported = [
     'currentSchema',
+    'options',
     'ssl',
     'sslmode',
     'sslrootcert',
@@ -89,8 +90,18 @@ export function settingsOf(
     sslCert: parameters['sslcert'] ?? '',
     sslKey: parameters['sslkey'] ?? '',
     sslPassword: parameters['sslpassword'] ?? '',
-    currentSchema: parameters['currentSchema'] ?? '',
+    currentSchema: searchPathOf(parameters),
   }
+}
+
+/** Other settings in `options` are rejected, because they could change the text of values. */
+function searchPathOf({ currentSchema, options }: Readonly<Record<string, string>>): string {
+  const path = options ? /^(?:-c *|--)search_path=([^\s\\]+)$/.exec(options)?.[1] : ''
+  if (path === undefined) {
+    throw new ConnectError('connection.url parameter options must be -c search_path=SCHEMAS')
+  }
+  // The server applies `options` before the driver's own parameters.
+  return currentSchema ?? path
 }
 
 /** Both ends of a foreign key have triggers. */
