@@ -78,6 +78,11 @@ describe('a config for a Java class', () => {
     const config = { ...source, 'connector.class': 'io.debezium.connector.db2.Db2Connector' }
     await expect(planner.plan(config)).rejects.toThrow('JAVA-CONNECTORS.md')
   })
+
+  it("with a transform that is missing here points to Kafka's worker", async () => {
+    const config = transform('com.example.Anonymize', 'field')
+    await expect(planner.plan(config)).rejects.toThrow('JAVA-CONNECTORS.md')
+  })
 })
 
 describe("Apicurio's converter", () => {

@@ -15,7 +15,7 @@ import { withPrefix } from '../config/connector-keys.ts'
 import { javaKeysOf } from '../config/java-keys.ts'
 import { checkUnused } from '../config/unused-keys.ts'
 import { isInvalidData } from '../plugins/invalid-data.ts'
-import { findPlugin, problemOf, simpleName } from '../plugins/lookup.ts'
+import { findPlugin, javaPluginHint, problemOf, simpleName } from '../plugins/lookup.ts'
 import type { Plugin, PluginContext, Predicate, Transform } from './plugin.ts'
 import { predicates } from './predicates.ts'
 import { transformations } from './transformations.ts'
@@ -209,10 +209,10 @@ class ChainReader {
     const names = plugins.map(({ name }) => simpleName(name))
     const wanted = simpleName(type)
     const nearest = names.find((name) => name === `${wanted}$Value`) ?? nearestName(wanted, names)
-    const suggestion = nearest === undefined ? '' : `; did you mean ${nearest}?`
+    const suggestion = nearest === undefined ? '.' : `; did you mean ${nearest}?`
     return this.reject(
       key,
-      `must be a built-in class or one in plugin.path, got ${type}${suggestion}`,
+      `must be a built-in class or one in plugin.path, got ${type}${suggestion} ${javaPluginHint}`,
     )
   }
 }

@@ -12,6 +12,12 @@ export interface JdbcUrl {
 
 /** Parses `jdbc:SCHEME://HOST[:PORT][/DATABASE][?PARAMETERS]`. Errors never quote a password. */
 export function parseJdbcUrl(text: string, scheme: string, supported: readonly string[]): JdbcUrl {
+  const other = /^jdbc:(?!postgres|mysql|mariadb)(\w+):/.exec(text)?.[1]
+  if (other !== undefined) {
+    throw new ConnectError(
+      `connection.url must be for PostgreSQL, MySQL or MariaDB, got jdbc:${other}. For other databases, run Kafka's own worker (docs/guides/JAVA-CONNECTORS.md)`,
+    )
+  }
   const url = URL.parse(text.replace(/^jdbc:/, ''))
   if (url?.protocol !== `${scheme}:` || url.hostname === '') {
     throw new ConnectError(`connection.url must have the form jdbc:${scheme}://HOST:PORT/DATABASE`)
