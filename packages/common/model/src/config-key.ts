@@ -130,7 +130,8 @@ function validateChoice(key: ConfigKey, values: readonly string[]): string | und
   const { oneOf } = key
   if (oneOf === undefined) return undefined
   const unknownValue = values.find((value) => !oneOf.includes(value))
-  return unknownValue === undefined ? undefined : `must be one of ${oneOf.join(', ')}`
+  if (unknownValue === undefined) return undefined
+  return `must be one of ${oneOf.filter((choice) => choice !== '').join(', ')}`
 }
 
 /** Returns the closest match for a misspelled name within `maxDistance` edits. */

@@ -68,6 +68,12 @@ it('reports every problem with its source, and gives an invalid key no value', (
   expect(values['timeout.ms']).toBeUndefined()
 })
 
+it('omits the empty value from the choices in an error', () => {
+  const mode = { ...keys.mode, oneOf: ['', 'fast'] }
+  const { problems } = resolveSettings({ mode }, settingsOf('mode=slow'))
+  expect(problems[0]?.message).toContain('must be one of fast')
+})
+
 it('trims a password unless keepsPasswords is set', () => {
   const settings = settingsOf('password= a ')
   expect(resolveSettings(keys, settings).values.password).toBe('a')
