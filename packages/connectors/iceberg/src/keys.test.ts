@@ -48,6 +48,13 @@ it.each([
   expect(() => configure(icebergSink, { ...base, [key]: value })).toThrow(key)
 })
 
+it.each([
+  ['iceberg.catalog.type', 'hadoop'],
+  ['iceberg.catalog.catalog-impl', 'org.apache.iceberg.nessie.NessieCatalog'],
+])('names the alternatives to %s=%s', (key, value) => {
+  expect(() => configure(icebergSink, { ...base, [key]: value })).toThrow('JAVA-CONNECTORS.md')
+})
+
 it('requires a region to sign requests for', () => {
   const signed = { ...base, 'iceberg.catalog.rest.sigv4-enabled': 'true' }
   expect(() => configure(icebergSink, signed)).toThrow('signing-region must be set')

@@ -10,6 +10,8 @@ const flag = (documentation: string) =>
 const exactly = (value: string, documentation: string) =>
   ({ ...text(documentation), oneOf: ['', value] }) as const
 const url = { pattern: /^(https?:\/\/[^\s@?#]+)?$/, description: 'an HTTP URL without credentials' }
+const otherCatalogs =
+  "Use the catalog's REST endpoint, or Iceberg's Java sink in Kafka's own worker (docs/guides/JAVA-CONNECTORS.md)"
 
 const tableKeys = {
   'iceberg.tables': {
@@ -82,12 +84,13 @@ const tableKeys = {
 export const catalogKeys = {
   'iceberg.catalog.type': {
     ...exactly('rest', 'The kind of catalog. Hive, Glue, JDBC, Hadoop and Nessie are rejected.'),
+    format: { pattern: /^(rest)?$/, description: `rest. ${otherCatalogs}` },
     isCaseInsensitive: true,
   },
-  'iceberg.catalog.catalog-impl': exactly(
-    'org.apache.iceberg.rest.RESTCatalog',
-    'The same, as a class.',
-  ),
+  'iceberg.catalog.catalog-impl': {
+    ...exactly('org.apache.iceberg.rest.RESTCatalog', 'The same, as a class.'),
+    format: { pattern: /^$|RESTCatalog$/, description: `a RESTCatalog. ${otherCatalogs}` },
+  },
   'iceberg.catalog.uri': { type: 'string', format: url, documentation: 'The URL before `/v1`.' },
   'iceberg.catalog.warehouse': text('The warehouse to ask the catalog for.'),
   'iceberg.catalog.prefix': text('The path after `/v1`, unless the catalog sets it.'),
