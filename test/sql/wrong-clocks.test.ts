@@ -116,3 +116,12 @@ it.each(Object.entries(statements))(
     }
   },
 )
+
+it.each([
+  ['the start', []],
+  ['a pause', [{ id: 0, g: 'idle', ts: now - hour }]],
+])('a TTL keeps the rows of a fast clock that follow %s', async (_, earlier) => {
+  const rows = [now + 4000, now + 5000, now].map((ts) => ({ id: 0, g: 'a', ts }))
+  const { results } = await run(statements['a TTL'], [...earlier, ...rows], new SeededRandom(1))
+  expect(results).toContain('"a" {"N":3}')
+})

@@ -63,9 +63,13 @@ export function expiryOf(name: string, ttlMs: number | undefined): Expiry {
       times.put(clockId, [now])
       sweep(now, rowsPerRecord)
       const latest = timeOf(id)
-      if (latest === undefined) enqueue(id, time)
+      // Stream time is stale if only rows from the future have arrived since the start or a pause.
+      // A key that was dated by it would expire as soon as time advances.
+      const seenAt =
+        timestamp > time ? Math.max(time, Math.min(timestamp, task.wallClockTime)) : time
+      if (latest === undefined) enqueue(id, seenAt)
       else if (time - latest >= ttlMs) forget(id, time)
-      times.put(id, [Math.max(time, latest ?? time)])
+      times.put(id, [Math.max(seenAt, latest ?? seenAt)])
     }
   }
   return { stores: [timesStore, queueStore], open }

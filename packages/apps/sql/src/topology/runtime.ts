@@ -81,7 +81,7 @@ export const inTime = { keepsTimestamps: true } as const
 /** What the state of an operator needs of its task, with or without timers. */
 export type OperatorTask = Pick<
   TimerContext<unknown, unknown>,
-  'getStore' | 'schedule' | 'streamTime' | 'watermark'
+  'getStore' | 'schedule' | 'streamTime' | 'wallClockTime' | 'watermark'
 >
 
 export const positionIn = (tasks: Iterable<TaskContext>) =>

@@ -14,7 +14,10 @@ import { apply } from './stateless.ts'
 import { TimerQueue } from './timer-queue.ts'
 
 export interface TimerContext<K, V>
-  extends Pick<ProcessorContext<K, V>, 'forward' | 'getStore' | 'schedule' | 'streamTime'> {
+  extends Pick<
+    ProcessorContext<K, V>,
+    'forward' | 'getStore' | 'schedule' | 'streamTime' | 'wallClockTime'
+  > {
   /** Undefined if no watermark reaches the processor. */
   readonly watermark: number | undefined
   /** The watermark, less the grace period. All earlier timers fire before the next record. */
@@ -125,6 +128,9 @@ function withTimers<K, V, K2, V2, Cursor>(
     },
     getStore: (store) => context.getStore(store),
     schedule: (schedule, punctuator) => context.schedule(schedule, punctuator),
+    get wallClockTime() {
+      return context.wallClockTime
+    },
     get watermark() {
       return context.watermark
     },
