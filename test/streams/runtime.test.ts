@@ -287,6 +287,21 @@ describeOnNaruAndKafka((broker) => {
     await expect(start()).rejects.toThrow(`${changelog} was deleted`)
   })
 
+  it('does not apply its input twice after its group was deleted', async () => {
+    const { groups } = broker.client.admin
+    const app = await application()
+    await app.send()
+    const first = await app.start(count, exactlyOnce)
+    await expectCounts(first, 1)
+    await first.close()
+    const offsets = await groups.offsets(app.id, { requireStable: true })
+    await groups.delete(app.id)
+    await expect(app.start(count, exactlyOnce)).rejects.toThrow('have expired or were deleted')
+    await groups.commit(app.id, offsets)
+    await app.send()
+    await expectCounts(await app.start(count, exactlyOnce), 2)
+  })
+
   it('rebuilds local state that may have missed compacted tombstones', async () => {
     const app = await application()
     const define: Definition = (input) =>

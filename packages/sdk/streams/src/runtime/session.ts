@@ -6,6 +6,7 @@ import { checkNoReroutes, checkUnchanged, type Deployment, guardedTopicsOf } fro
 import { EndOffsetProbe } from './end-offset-probe.ts'
 import { StaleAssignmentError } from './failures.ts'
 import { LocalState, type RestoreProgress } from './local-state.ts'
+import { checkOffsetsNotLost } from './lost-offsets.ts'
 import { Maintenance } from './maintenance.ts'
 import { PositionMarks } from './position-marks.ts'
 import type { SessionProgress } from './recoveries.ts'
@@ -128,6 +129,7 @@ export class Session {
       await this.#producer.initialize()
       // Before joining, so that an instance that keeps failing here does not prevent a reset.
       await this.#marks.check(this.#consumer)
+      await checkOffsetsNotLost(this.#client, this.#consumer, this.deployment, config)
       await this.tasks.openGlobalStores()
       this.group.run().catch(this.#fail)
       this.#maintenance.run(config, directory, this.#ended.signal).catch(this.#fail)
