@@ -419,6 +419,18 @@ describe('persistent queries', () => {
     await executeSql(server, 'DROP TABLE best DELETE TOPIC;')
   })
 
+  it('warn if rows since their start time may have been deleted', async () => {
+    const before = Date.now()
+    await executeSql(server, `${stream('trimmed')} ${insert('trimmed', ['a', 1])}`)
+    await client.admin.deleteRecords('trimmed', await client.offsets('trimmed', 'latest'))
+    const [{ warnings }] = await executeSql(
+      server,
+      `CREATE STREAM remains WITH (START_FROM=${before}) AS SELECT * FROM trimmed;
+       DROP STREAM remains DELETE TOPIC;`,
+    )
+    expect(warnings).toEqual([{ message: expect.stringContaining('below 1 were deleted') }])
+  })
+
   it('keep the results of a replay of old rows, or warn that brokers will not', async () => {
     const [, kept, brief] = await executeSql(
       server,

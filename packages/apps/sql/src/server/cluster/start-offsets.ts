@@ -1,5 +1,5 @@
 /** Where a new query starts. The offsets are committed before its command, so all servers agree. */
-import type { Position, TopicPartition } from '@naru/client'
+import { formatPartition, type Position, type TopicPartition } from '@naru/client'
 import { fence, findUndrained } from '@naru/streams/internal'
 import { SqlError } from '../../errors.ts'
 import type { ClusterContext } from '../config.ts'
@@ -26,6 +26,26 @@ export async function startAt(
     for (const [partition, offset] of found) offsets.push({ topic, partition, offset })
   }
   await commit(context, applicationId, offsets)
+}
+
+/** Warns of each topic whose deleted records may include some from `timestamp` on. */
+export async function deletedInputWarnings(
+  { client }: ClusterContext,
+  topics: readonly string[],
+  timestamp: number,
+): Promise<string[]> {
+  const warnings: string[] = []
+  for (const topic of topics) {
+    const found = await client.offsets(topic, { timestamp: BigInt(timestamp) })
+    for (const [partition, offset] of await client.offsets(topic, 'earliest')) {
+      if (offset === 0n || (found.get(partition) ?? offset) > offset) continue
+      warnings.push(
+        `${formatPartition({ topic, partition })} has no record from before START_FROM, and its offsets below ${offset} were deleted, so the query may miss rows`,
+      )
+      break
+    }
+  }
+  return warnings
 }
 
 /**

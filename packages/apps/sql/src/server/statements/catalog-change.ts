@@ -6,7 +6,7 @@ import type { StatementPlan } from '../../engine/plan.ts'
 import type { CatalogStatement } from '../../engine/plan-statement.ts'
 import { SqlError } from '../../errors.ts'
 import type { Backend } from '../backend.ts'
-import { startAfter, startAt } from '../cluster/start-offsets.ts'
+import { deletedInputWarnings, startAfter, startAt } from '../cluster/start-offsets.ts'
 import { authorize, authorizeSources, permissionsOf } from '../permissions.ts'
 import type { Session } from '../session.ts'
 import { commandIdOf } from './command-id.ts'
@@ -28,16 +28,21 @@ export async function changeCatalog(
   const id = commandIdOf(statement)
   // The winner of a race may adopt a topic of the loser, so the loser cleans up only at the end.
   await using lostAttempts = new AsyncDisposableStack()
-  const { plan, version } = await backend.log.update(async (catalog) => {
+  const { plan, version, startWarnings } = await backend.log.update(async (catalog) => {
     await authorizeSources(session.caller, statement, catalog)
     const plan = await planAsCaller(backend, statement, catalog, session)
     await authorize(session.caller, permissionsOf(plan, catalog))
     await authorizeAliases(backend, plan, session)
     if (plan.command !== undefined) await backend.policy.admit(session.caller, plan.command)
+    const { start } = plan
+    const startWarnings =
+      start === undefined || 'queryId' in start
+        ? []
+        : await deletedInputWarnings(backend.context, start.topics, start.timestamp)
     const isDone =
       plan.command === undefined ||
       (await commit(backend, catalog, plan, { id, session, lostAttempts }))
-    return isDone ? { plan, version: catalog.version } : undefined
+    return isDone ? { plan, version: catalog.version, startWarnings } : undefined
   })
   const { command, message, queryId = null, warnings = [] } = plan
   if (command === undefined) return warning(message)
@@ -50,7 +55,7 @@ export async function changeCatalog(
     commandId: id,
     commandStatus: { status: 'SUCCESS', message, queryId },
     commandSequenceNumber: version,
-    warnings: warnings.map((message) => ({ message })),
+    warnings: [...warnings, ...startWarnings].map((message) => ({ message })),
   }
 }
 
