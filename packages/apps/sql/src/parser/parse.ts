@@ -55,6 +55,25 @@ export function onlyStatement([statement, extra]: readonly Statement[]): Stateme
   throw new SqlError('SYNTAX', 'Expected exactly one statement', { at: extra?.at })
 }
 
+/**
+ * Rejects Flink's hints that change a result, which would be ignored as comments. The parser itself
+ * accepts them, because a stored query may have one.
+ */
+export function checkQueryHints(script: string, { at }: Statement): void {
+  const source = script.slice(at.start, at.end)
+  if (!source.includes('/*+') && !script.slice(at.end).trimStart().startsWith('/*+')) return
+  // A hint can follow the last token of its statement.
+  for (const { 0: text, index } of script.slice(at.start).matchAll(roughToken)) {
+    if (text === ';') return
+    const name = text.startsWith('/*+') && /\b(STATE_TTL|OPTIONS)\s*\(/i.exec(text)?.[1]
+    if (!name) continue
+    throw new SqlError('SYNTAX', `The hint ${name} is not supported`, {
+      at: { start: at.start + index, end: at.start + index + text.length },
+      hint: 'Set a property such as STATE_TTL or START_FROM in the WITH clause of the query.',
+    })
+  }
+}
+
 function checkLength(length: number): void {
   if (length <= maxScriptLength) return
   throw new SqlError('LIMIT_EXCEEDED', `A script must have at most ${maxScriptLength} characters`)

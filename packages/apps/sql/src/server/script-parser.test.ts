@@ -27,3 +27,11 @@ it('pauses between the statements of a long script, and lets a short one pass', 
   await clock.drive(long)
   expect(finished).toEqual([50, 100])
 })
+
+it("rejects Flink's hints that change a result, and ignores the others", async () => {
+  const parser = new ScriptParser(new SimulatedClock())
+  const parse = (query: string) => parser.parse(`SHOW STREAMS; SELECT ${query};`)
+  await expect(parse("/*+ STATE_TTL('s' = '1d') */ a FROM s")).rejects.toThrow('hint STATE_TTL')
+  await expect(parse("a FROM s /*+ OPTIONS('k' = 'v') */")).rejects.toThrow('hint OPTIONS')
+  expect(await parse("/*+ BROADCAST(s) */ '/*+ OPTIONS() */' FROM s")).toHaveLength(2)
+})

@@ -1,7 +1,7 @@
 import { type Clock, TimeSlicer } from '@naru/base'
 import { SqlError } from '../errors.ts'
 import type { Statement } from '../parser/ast.ts'
-import { statementsOf } from '../parser/parse.ts'
+import { checkQueryHints, statementsOf } from '../parser/parse.ts'
 
 const maxStatements = 10_000
 /** A statement is parsed without a pause, at a few microseconds per token. */
@@ -24,6 +24,7 @@ export class ScriptParser {
     }
     await pause()
     for (const statement of statementsOf(script, variables, maxTokens)) {
+      checkQueryHints(script, statement)
       if (statements.push(statement) > maxStatements)
         throw new SqlError('LIMIT_EXCEEDED', `A request must have <= ${maxStatements} statements`)
       await pause()
