@@ -1,4 +1,5 @@
 /** Each logical type, through each converter and transform, into each sink's values. No servers. */
+
 import type { RawConfig } from '@naru/connect-api'
 import { parseConfig } from '@naru/connect-api/internal'
 import {
@@ -12,6 +13,7 @@ import {
 } from '@naru/data'
 import { nanosOf, semanticTimeOf, temporalNanosOf } from '@naru/data/internal'
 import { describe, expect, it } from 'vitest'
+import { converters as workerConverters } from '../../packages/apps/connect/src/plugins/converters.ts'
 import { testPlanner } from '../../packages/apps/connect/src/testing/planner.ts'
 import { buildTransforms } from '../../packages/apps/connect/src/transforms/index.ts'
 import { typeOfSchema } from '../../packages/connectors/iceberg/src/records/inference.ts'
@@ -217,4 +219,20 @@ it('writes a count to a SQL column that is an integer', () => {
   const record = { topic: 't', key: { schema: null, value: null }, value: rowOf(sample) }
   const change = rowChange(record as never, parseConfig(sinkKeys, {}).config)
   expect(withCounts(change as never, new Set(['c'])).cells[0]?.value).toBe(sample.value)
+})
+
+it("ProtobufConverter keeps the nulls of a table's rows, also in an existing subject", async () => {
+  const { keys, create } = workerConverters.find(({ name }) => name === 'ProtobufConverter')!
+  const { config } = parseConfig(keys, { 'schema.registry.url': 'http://registry' })
+  const { fetch } = new FakeRegistry()
+  const converter = (followMigrations: boolean) =>
+    create(config, { part: 'value', fetch, followMigrations } as never)
+  const row = rowOf({ schema: { type: 'int32', optional: true }, value: null })
+  for (const [isTable, c] of [
+    [false, 0],
+    [true, null],
+  ] as const) {
+    const bytes = await converter(isTable).serialize('t', row)
+    expect((await converter(false).deserialize('t', bytes)).value).toEqual({ c })
+  }
 })

@@ -92,7 +92,7 @@ function registryConverter<const Keys extends ConfigKeys>(
   className: string,
   schemaType: SchemaType,
   keys: Keys,
-  mapping: (config: ConfigOf<Keys>) => data.MappingOptions,
+  mapping: (config: ConfigOf<Keys>, registersRows: boolean) => data.MappingOptions,
 ): WorkerConverter {
   return {
     name: className.slice(className.lastIndexOf('.') + 1),
@@ -114,12 +114,15 @@ function registryConverter<const Keys extends ConfigKeys>(
       const strategyName = config[`${isKey ? 'key' : 'value'}.subject.name.strategy`]
         .split('.')
         .at(-1)
+      const autoRegisterSchemas = config['auto.register.schemas'] && !config['use.latest.version']
+      // Another schema would move keys to other partitions, or not be the one that was registered.
+      const registersRows = followMigrations === true && !isKey && autoRegisterSchemas
       return new data.RegistryConverter(registry, {
-        ...mapping(untyped as ConfigOf<Keys>),
+        ...mapping(untyped as ConfigOf<Keys>, registersRows),
         schemaType,
         isKey,
         followMigrations,
-        autoRegisterSchemas: config['auto.register.schemas'] && !config['use.latest.version'],
+        autoRegisterSchemas,
         scrubInvalidNames: config['scrub.invalid.names'],
         replaceNullWithDefault:
           config['replace.null.with.default'] && !config['ignore.default.for.nullables'],
@@ -275,8 +278,9 @@ export const converters: readonly WorkerConverter[] = [
       'wrapper.for.nullables': flag(false, 'Whether optional fields use wrapper messages.'),
       'wrapper.for.raw.primitives': flag(true, 'Whether a wrapper message is read as a scalar.'),
     },
-    (config) => {
-      const keyword = config['optional.for.nullables'] ? 'optional' : 'zero'
+    (config, registersRows) => {
+      // Without the keyword, a column's NULL is read as 0 or as an empty string.
+      const keyword = config['optional.for.nullables'] || registersRows ? 'optional' : 'zero'
       return {
         enhancedSchemaSupport: config['enhanced.protobuf.schema.support'],
         nullables: config['wrapper.for.nullables'] ? 'wrapper' : keyword,
