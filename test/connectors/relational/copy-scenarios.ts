@@ -44,6 +44,13 @@ const reload = (version: number) => ({ rewritten: version, reloaded: version })
 const stopped = (text: string) => ({ name: 'ConnectError', message: expect.stringContaining(text) })
 
 export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void {
+  it('writes a value that only looks like the placeholder', async () => {
+    await using db = await createDatabase()
+    const row = { id: 1, a: '__debezium_unavailable_value' }
+    await db.sink(evolving).put([at(1)('c', row)])
+    expect(await db.sql(rows)).toEqual([row])
+  })
+
   it('follows truncations, columns and keys while another task lags', async () => {
     await using db = await createDatabase()
     const [first, lagging] = [db.sink(evolving), db.sink(evolving)]

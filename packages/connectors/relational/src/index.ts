@@ -65,7 +65,12 @@ export {
   timeType,
 } from './capture/temporal-types.ts'
 export type { TransactionMetadata } from './capture/transaction-metadata.ts'
-export { isPlaceholder, unavailableFields, unavailableValue } from './capture/unavailable.ts'
+export {
+  isPlaceholder,
+  mayHavePlaceholders,
+  unavailableFields,
+  unavailableValue,
+} from './capture/unavailable.ts'
 export type * from './incremental/chunk-session.ts'
 export {
   checkedInt64,

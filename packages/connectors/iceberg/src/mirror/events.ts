@@ -4,6 +4,7 @@ import { type DataSchema, isStruct, nullData, type SchemaAndValue, type Value } 
 import { getOwn } from '@naru/data/internal'
 import {
   isPlaceholder,
+  mayHavePlaceholders,
   type TableVersion,
   tableVersionOf,
   unavailableFields,
@@ -82,7 +83,7 @@ export function eventOf(record: SinkRecord, options: EventOptions): RowEvent | s
       hint: 'Check key.converter, or set iceberg.tables.default-id-columns.',
     })
   }
-  const unknown = unknownFields(record, values)
+  const unknown = unknownFields(record, values, version)
   const unknownKey = key === values && names.find((name) => unknown.includes(name))
   if (unknownKey) throw new DataError(`The value of key field ${unknownKey} is unavailable`)
   const unavailable = op === 'write' ? unknown.filter((name) => !names.includes(name)) : []
@@ -142,7 +143,11 @@ function operationOf(struct: Struct, cdcField: string): 'write' | 'delete' | 'tr
 }
 
 /** Debezium's own sources have only the placeholder, and no header. */
-function unknownFields({ headers }: SinkRecord, data: SchemaAndValue): string[] {
+function unknownFields(
+  { headers, value }: SinkRecord,
+  data: SchemaAndValue,
+  version: TableVersion | undefined,
+): string[] {
   if (!isStruct(data.value)) return []
   const struct = data.value as Struct
   let listed: unknown[]
@@ -151,7 +156,8 @@ function unknownFields({ headers }: SinkRecord, data: SchemaAndValue): string[] 
   } catch (cause) {
     throw new DataError(`Invalid header: ${(cause as Error).message}`, { cause })
   }
+  const isUnsure = mayHavePlaceholders(version, listed, data === value ? undefined : data.value)
   const isUnknown = ({ name, schema }: NamedSchema) =>
-    listed.includes(name) || isPlaceholder(schema, struct[name] ?? null, placeholder)
+    listed.includes(name) || (isUnsure && isPlaceholder(schema, struct[name] ?? null, placeholder))
   return (fieldsOf(data) ?? []).filter(isUnknown).map(({ name }) => name)
 }

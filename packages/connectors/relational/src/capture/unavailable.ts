@@ -1,4 +1,5 @@
 /** How an event marks the values that the log omits, for sources and for sinks. */
+
 import type { ConnectHeader } from '@naru/connect-api'
 import {
   type DataSchema,
@@ -9,6 +10,7 @@ import {
   Temporal,
   type Value,
 } from '@naru/data'
+import type { TableVersion } from './table-version.ts'
 
 /** Lists the unknown fields of `after`, or of a delete's `before`, as a JSON array. */
 const headerKey = '__naru.unavailable'
@@ -24,6 +26,19 @@ export function unavailableFields(headers: readonly ConnectHeader[] | undefined)
   const fields = Array.isArray(value) ? value : JSON.parse(String(value))
   if (Array.isArray(fields)) return fields
   throw new SyntaxError(`${headerKey} must be an array`)
+}
+
+/**
+ * Whether a value that equals the placeholder may be one. A source with table versions lists every
+ * unknown field, so any other has data, unless a transform has renamed or copied a listed one.
+ * @param after The row, if it is still in its envelope.
+ */
+export function mayHavePlaceholders(
+  version: TableVersion | undefined,
+  listed: readonly unknown[],
+  after: Value | undefined,
+): boolean {
+  return version === undefined || listed.some((name) => !Object.hasOwn(Object(after), String(name)))
 }
 
 /** The placeholder in a form that fits the schema. Undefined if the type has no room for one. */

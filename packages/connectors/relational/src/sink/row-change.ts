@@ -3,7 +3,7 @@ import type { DataSchema, SchemaAndValue, Value } from '@naru/data'
 import { countUnitOf } from '@naru/data/internal'
 import { isRepeat } from '../capture/reread.ts'
 import { type TableVersion, tableVersionOf } from '../capture/table-version.ts'
-import { isPlaceholder, unavailableFields } from '../capture/unavailable.ts'
+import { isPlaceholder, mayHavePlaceholders, unavailableFields } from '../capture/unavailable.ts'
 import { keyModeOf, policyOf, type SinkConfig } from './sink-config.ts'
 import { type SqlValue, sqlType, sqlValue } from './sql-values.ts'
 
@@ -58,8 +58,11 @@ export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | s
   const values = op === 'delete' ? [] : fieldsOf(row)
   if (values === undefined) throw new DataError('The record value must be a struct or an object')
   const unknown = unknownFields(record)
-  const toCell = (field: NamedValue) =>
-    cellOf(field, config['unavailable.value.placeholder'], unknown.includes(field.name))
+  const after = row === record.value ? undefined : row.value
+  const placeholder = mayHavePlaceholders(version, unknown, after)
+    ? config['unavailable.value.placeholder']
+    : undefined
+  const toCell = (field: NamedValue) => cellOf(field, placeholder, unknown.includes(field.name))
   const key = requireKey(version, config, () => keyOf(record, values, config)).map(toCell)
   const unknownKey = key.find((cell) => cell.isUnavailable)
   if (unknownKey) throw new DataError(`The value of key field ${unknownKey.name} is unavailable`)
@@ -157,10 +160,10 @@ function unknownFields({ headers }: SinkRecord): unknown[] {
 
 function cellOf(
   { name, schema, value }: NamedValue,
-  placeholder: string,
+  placeholder: string | undefined,
   isUnknown: boolean,
 ): Cell {
-  const hasPlaceholder = isPlaceholder(schema, value, placeholder)
+  const hasPlaceholder = placeholder !== undefined && isPlaceholder(schema, value, placeholder)
   if (hasPlaceholder || isUnknown) {
     // Only `insert.mode=insert` writes this value, because its new row has nothing to keep.
     const isText = schema === null || ['string', 'bytes'].includes(sqlType(schema).kind)
