@@ -3,7 +3,7 @@ import type { SinkInput } from '@naru/connect-api/testing'
 import type { DataSchema } from '@naru/data'
 import { type TableVersion, tableVersionHeader } from '@naru/relational'
 import { expect, it } from 'vitest'
-import type { Struct, TestDatabase } from './test-database.ts'
+import { readSnapshot, type Struct, type TestDatabase } from './test-database.ts'
 
 const mirror = { 'insert.mode': 'upsert', 'delete.enabled': 'true' }
 const evolving = { ...mirror, 'schema.evolution': 'basic' }
@@ -44,6 +44,34 @@ const reload = (version: number) => ({ rewritten: version, reloaded: version })
 const stopped = (text: string) => ({ name: 'ConnectError', message: expect.stringContaining(text) })
 
 export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void {
+  it('refuses to mirror into the source table, or into one that a foreign key changes', async () => {
+    await using db = await createDatabase()
+    await db.sql(`CREATE TABLE test (id int PRIMARY KEY); INSERT INTO test VALUES (1);
+      CREATE TABLE child (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES test (id) ON DELETE CASCADE)`)
+    const records = await readSnapshot(db.source({ 'topic.prefix': db.name }))
+    const copyTo = (table: string) =>
+      db.sink({ ...evolving, 'table.name.format': table }, tolerant).put(records)
+    await expect(copyTo('test')).rejects.toMatchObject(stopped('the source table itself'))
+    await expect(copyTo('child')).rejects.toMatchObject(stopped('ON DELETE action'))
+    await copyTo('other')
+  })
+
+  it('merges tables whose names coincide only with truncate.enabled=false', async () => {
+    await using db = await createDatabase()
+    await db.sink(evolving).put([at(1)('c', { id: 1 })])
+    const tombstone = {
+      ...at(1, { table: 'other.test' })('d', { id: 1 }),
+      value: { schema: null, value: null },
+    }
+    const byName = { ...evolving, 'table.name.format': `\${source.table}` }
+    const refusal = stopped('its copy is that of p:s.t')
+    await expect(db.sink(byName).put([tombstone])).rejects.toMatchObject(refusal)
+    const upperCase = at(1, { table: 's.T' })('c', { id: 2 })
+    await expect(db.sink(evolving).put([upperCase])).rejects.toMatchObject(refusal)
+    await db.sink({ ...byName, 'truncate.enabled': 'false' }).put([tombstone])
+    expect(await db.sql(rows)).toEqual([])
+  })
+
   it('writes a value that only looks like the placeholder', async () => {
     await using db = await createDatabase()
     const row = { id: 1, a: '__debezium_unavailable_value' }

@@ -94,6 +94,7 @@ export {
 } from './polling/polling-config.ts'
 export { type ColumnLimits, integerLimits } from './sink/column-limits.ts'
 export { type JdbcUrl, parseJdbcUrl } from './sink/jdbc-url.ts'
+export { sourceLockOf } from './sink/mirror-checks.ts'
 export { jdbcSinkClasses, type SinkConfig, sinkKeys, validateSink } from './sink/sink-config.ts'
 export {
   type SinkColumn,

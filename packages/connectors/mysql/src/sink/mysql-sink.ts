@@ -167,6 +167,33 @@ async function describe(query: Session['query'], { schema, name }: TableName) {
   }
 }
 
+function lookupsOf(
+  query: Session['query'],
+): Pick<SinkDatabase, 'isAccessible' | 'nameInSource' | 'cascadingKeys'> {
+  return {
+    async isAccessible({ schema, name }) {
+      const sql = `SELECT 1 FROM information_schema.TABLES ${where}`
+      return (await query(sql, [schema ?? null, name])).length > 0
+    },
+    async nameInSource({ schema, name }, lock) {
+      const [row] = await query<{ db: string }[]>(
+        'SELECT COALESCE(?, DATABASE()) AS db FROM DUAL WHERE IS_USED_LOCK(?)',
+        [schema ?? null, `naru.source.${lock}`],
+      )
+      return row && `${row.db}.${name}`
+    },
+    async cascadingKeys({ schema, name }) {
+      const keys = await query<{ name: string }[]>(
+        `SELECT CONSTRAINT_NAME AS name FROM information_schema.REFERENTIAL_CONSTRAINTS
+         WHERE CONSTRAINT_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ?
+           AND DELETE_RULE IN ('CASCADE', 'SET NULL') AND @@foreign_key_checks`,
+        [schema ?? null, name],
+      )
+      return keys.map((key) => key.name)
+    },
+  }
+}
+
 function databaseOf(query: Session['query']): SinkDatabase {
   return {
     async execute(sql, parameters = []) {
@@ -174,10 +201,7 @@ function databaseOf(query: Session['query']): SinkDatabase {
     },
     describe: (table) => describe(query, table),
     select: (sql, parameters = []) => query(sql, [...parameters]),
-    async isAccessible({ schema, name }) {
-      const sql = `SELECT 1 FROM information_schema.TABLES ${where}`
-      return (await query(sql, [schema ?? null, name])).length > 0
-    },
+    ...lookupsOf(query),
     async exclusively(lock, action) {
       const name = `'naru.sink.${lock}'`
       // The result is null if the wait is killed.

@@ -1,11 +1,12 @@
 import { ConnectError, type SourcePosition } from '@naru/connect-api'
-import type {
-  ChangeLog,
-  ChangeSource,
-  ChunkSession,
-  LogCursor,
-  LogState,
-  Snapshot,
+import {
+  type ChangeLog,
+  type ChangeSource,
+  type ChunkSession,
+  type LogCursor,
+  type LogState,
+  type Snapshot,
+  sourceLockOf,
 } from '@naru/relational'
 import type { Session } from '../connection.ts'
 import { lostBinlogHint } from '../errors.ts'
@@ -46,6 +47,11 @@ export class MySqlDatabase implements ChangeSource<unknown> {
         hint: `Set ${name} in the server's configuration, and reconnect the sessions that write.`,
       })
     }
+    const lock = `naru.source.${sourceLockOf(context.config['topic.prefix'])}`
+    // Galera can refuse named locks, and capture does not depend on this one.
+    await session
+      .query('DO GET_LOCK(?, 0)', [lock])
+      .catch((err) => context.logger.warn('source-lock-refused', { err }))
     await new Catalog(context, session).reportUnmatchedFilters()
     return new MySqlDatabase(context, session, settings.lower_case_table_names === '1')
   }

@@ -119,6 +119,19 @@ const uniqueKeysQuery = `
   ) AS columns
   FROM pg_index JOIN pg_class ON oid = indexrelid WHERE indrelid = to_regclass($1) AND indisunique`
 
+const sourceNameQuery = `
+  SELECT nspname || '.' || relname AS name
+  FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+  WHERE c.oid = to_regclass($1) AND EXISTS (
+    SELECT FROM pg_locks JOIN pg_database d ON d.oid = database AND datname = current_database()
+    WHERE locktype = 'advisory' AND (classid::bigint << 32 | objid::bigint) = $2)`
+
+/** A session in the role of a replica runs no actions. */
+const cascadingKeysQuery = `
+  SELECT conname AS name FROM pg_constraint
+  WHERE conrelid = to_regclass($1) AND confdeltype IN ('c', 'n', 'd')
+    AND current_setting('session_replication_role') <> 'replica'`
+
 /** A statement that follows a lock must see what the lock's previous holder has committed. */
 const beginLocking = 'BEGIN ISOLATION LEVEL READ COMMITTED'
 
@@ -153,6 +166,10 @@ function databaseOf(
       const sql = "SELECT has_table_privilege(to_regclass($1), 'UPDATE') AS granted"
       return (await query(sql, [qualified(table)])).rows[0].granted === true
     },
+    nameInSource: async (table, lock) =>
+      (await query(sourceNameQuery, [qualified(table), lock])).rows[0]?.name,
+    cascadingKeys: async (table) =>
+      (await query(cascadingKeysQuery, [qualified(table)])).rows.map(({ name }) => name),
     exclusively: (lock, action) =>
       enclose(
         [`${beginLocking}; SELECT pg_advisory_xact_lock(${lock})`, 'COMMIT', 'ROLLBACK'],

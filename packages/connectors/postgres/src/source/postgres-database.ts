@@ -5,13 +5,14 @@ import {
   type SourcePosition,
   sleep,
 } from '@naru/connect-api'
-import type {
-  ChangeLog,
-  ChangeSource,
-  ChunkSession,
-  LogCursor,
-  LogState,
-  Snapshot,
+import {
+  type ChangeLog,
+  type ChangeSource,
+  type ChunkSession,
+  type LogCursor,
+  type LogState,
+  type Snapshot,
+  sourceLockOf,
 } from '@naru/relational'
 import { type Client, connect, disconnect } from '../connection.ts'
 import { lostSlotHint } from '../errors.ts'
@@ -66,6 +67,8 @@ export class PostgresDatabase implements ChangeSource<string> {
       const hint = 'Set wal_level = logical and restart the server.'
       throw new ConnectError(`wal_level must be logical, got ${level}`, { hint })
     }
+    const lock = sourceLockOf(context.config['topic.prefix'])
+    await client.query('SELECT pg_try_advisory_lock_shared($1)', [lock])
     const database = new PostgresDatabase(context, client)
     if (context.config['snapshot.mode'] !== 'initial_only') {
       await preparePublication(context, client, await database.#catalog.listTables())

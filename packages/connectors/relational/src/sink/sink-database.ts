@@ -47,6 +47,10 @@ export interface SinkDatabase {
   select(sql: string, parameters?: readonly SqlValue[]): Promise<Record<string, unknown>[]>
   /** Whether the table exists, and the user has been granted access to it. */
   isAccessible(table: TableName): Promise<boolean>
+  /** The table's qualified name, if a source holds `lock` where the table is. */
+  nameInSource(table: TableName, lock: bigint): Promise<string | undefined>
+  /** The table's foreign keys that delete or change its rows when their parent is deleted. */
+  cascadingKeys(table: TableName): Promise<string[]>
   /** Runs `action` while no other task does so for this lock. Do not nest it in a transaction. */
   exclusively<T>(lock: bigint, action: () => Promise<T>): Promise<T>
   /** Within `exclusively`, undoes the statements of an `action` that fails. */

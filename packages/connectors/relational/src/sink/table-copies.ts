@@ -2,11 +2,13 @@
  * Keeps the tasks of a sink at one version of each table. A task decides from cached states, and
  * confirms them under a shared lock in each transaction. A transition holds the lock exclusively.
  */
+
 import { hash } from 'node:crypto'
 import { ConnectError, DataError, type Logger, type SinkRecord } from '@naru/connect-api'
 import { lacksRows } from '../capture/table-version.ts'
 import { type Alteration, alter, isApplied, planAlteration } from './alteration.ts'
 import { admit, type CopyState, isReady, othersOf, transition } from './copy-state.ts'
+import { requireDistinctName, requireSafeTarget } from './mirror-checks.ts'
 import { isSelected, type RowChange } from './row-change.ts'
 import { type Policy, policyOf, type SinkConfig } from './sink-config.ts'
 import { quoteTable, type SinkDatabase } from './sink-database.ts'
@@ -60,6 +62,8 @@ export class TableCopies {
   /** @throws ConnectError, but never a DataError: skipping the record would skip the change. */
   async advance(name: string, record: SinkRecord, change: RowChange): Promise<void> {
     const { schema, name: table } = (await this.#tables.describe(name)).name
+    const source = this.#policy.mirrors ? change.version : undefined
+    if (source) await requireSafeTarget(this.#database, { schema, name: table }, source)
     const store = this.#stores.get(schema) ?? new StateTable(this.#database, schema)
     this.#stores.set(schema, store)
     if (change.isCaptured) await store.create()
@@ -73,6 +77,7 @@ export class TableCopies {
       const copy = await this.#database.exclusively(lockOf(name), async () => {
         const current = await this.#recover(name, await readCopy(store, table))
         if (isReady(current.states, record, change, this.#policy)) return current
+        if (source) requireDistinctName(current.states, source, this.#config)
         const rejection = await this.#transit(name, current, record, change)
         return rejection ?? this.#recover(name, await readCopy(store, table))
       })
