@@ -1,7 +1,7 @@
 import { defineSink, type TaskContext } from '@naru/connect-api'
 import { systemRandom } from '@naru/platform'
 import { createFetch } from '@naru/platform/http'
-import { catalogProperties, icebergKeys, validateConfig } from './keys.ts'
+import { catalogProperties, icebergKeys, isMirror, validateConfig } from './keys.ts'
 
 export const icebergSink = defineSink({
   name: 'IcebergSink',
@@ -11,6 +11,7 @@ export const icebergSink = defineSink({
   ],
   keys: icebergKeys,
   validate: validateConfig,
+  requiresAllRecords: isMirror,
   async start(context) {
     const { IcebergTask } = await import('./task/iceberg-task.ts')
     return IcebergTask.start({ ...context, catalog: await connect(context), random: systemRandom })

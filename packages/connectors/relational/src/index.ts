@@ -95,7 +95,13 @@ export {
 export { type ColumnLimits, integerLimits } from './sink/column-limits.ts'
 export { type JdbcUrl, parseJdbcUrl } from './sink/jdbc-url.ts'
 export { sourceLockOf } from './sink/mirror-checks.ts'
-export { jdbcSinkClasses, type SinkConfig, sinkKeys, validateSink } from './sink/sink-config.ts'
+export {
+  jdbcSinkClasses,
+  policyOf,
+  type SinkConfig,
+  sinkKeys,
+  validateSink,
+} from './sink/sink-config.ts'
 export {
   type SinkColumn,
   type SinkDatabase,

@@ -1,5 +1,5 @@
 import type { TopicPartition } from '@naru/model'
-import type { ConfigKeys } from './config.ts'
+import type { ConfigKeys, ConfigOf } from './config.ts'
 import type { ConnectorBase, TaskContext } from './connector.ts'
 import type { DataError } from './errors.ts'
 import type { SinkRecord } from './record.ts'
@@ -75,6 +75,11 @@ export interface SinkConnector<Keys extends ConfigKeys = ConfigKeys> extends Con
    * `reportError`. Default: false.
    */
   readonly reportsResults?: boolean
+  /**
+   * Whether the target stays wrong if a record is missed, as the copy of a table does. A task then
+   * fails if unread records were deleted, unless `consumer.override.auto.offset.reset` is set.
+   */
+  requiresAllRecords?(config: ConfigOf<Keys>): boolean
   /**
    * Starts one task. A `RetriableError`, from here or from a method of the task, restarts the task
    * from its committed offsets; any other error fails it.

@@ -16,6 +16,7 @@ import { describeRecord, ErrorHandler } from './error-handler.ts'
 import { isTransient, messageOf } from './failures.ts'
 import { type Decoded, RecordPipeline } from './record-pipeline.ts'
 import { openReporter, type Report } from './reporter.ts'
+import { reportGap } from './sink-gaps.ts'
 import { checkPositions, checkStoredOffset, commitMarked, withMarks } from './sink-marks.ts'
 import { SinkSpans } from './sink-spans.ts'
 import { sessionOptions, sinkGroupOf, type TaskRun } from './task.ts'
@@ -111,10 +112,12 @@ class SinkRunner {
     const topics =
       settings.topics.length > 0 ? settings.topics : fullMatch(settings['topics.regex'])
     const autoOffsetReset = settings['consumer.override.auto.offset.reset']
+    const onOutOfRange = (at: PartitionOffset, next: bigint) => reportGap(this.#run, at, next)
+    const options = { signal, autoOffsetReset, onOutOfRange }
     const ticking = this.#tick(signal)
     try {
       let pendingRecords = 0
-      for await (const batch of this.#consumer.batches(topics, { signal, autoOffsetReset })) {
+      for await (const batch of this.#consumer.batches(topics, options)) {
         pendingRecords = (this.#pending.length === 0 ? 0 : pendingRecords) + batch.records.length
         this.#pending.push(batch)
         const delivered = this.#call((task) => this.#deliver(task))

@@ -4,6 +4,7 @@ import {
   type JdbcUrl,
   jdbcSinkClasses,
   parseJdbcUrl,
+  policyOf,
   type SinkConfig,
   type SinkDatabase,
   type SqlType,
@@ -42,6 +43,7 @@ export const mysqlSink = defineSink({
     },
   },
   validate: (config) => validateSink(config, settingsOf),
+  requiresAllRecords: (config) => policyOf(config).mirrors,
   openTables: async (context) =>
     sinkCopies(context.config, await openCopyDatabase(context, settingsOf(context.config))),
   async start(context) {

@@ -2,6 +2,7 @@ import { abortable, ConnectError, defineSink } from '@naru/connect-api'
 import {
   jdbcSinkClasses,
   parseJdbcUrl,
+  policyOf,
   type SinkConfig,
   type SinkDatabase,
   type SqlType,
@@ -31,6 +32,7 @@ export const postgresSink = defineSink({
     },
   },
   validate: (config) => validateSink(config, settingsOf),
+  requiresAllRecords: (config) => policyOf(config).mirrors,
   openTables: async (context) =>
     sinkCopies(context.config, await openCopyDatabase(context, settingsOf(context.config))),
   async start(context) {
