@@ -42,6 +42,15 @@ function capture(columns: Column<string>[], raw: Record<string, string> = {}) {
 const eventOf = (record?: ConnectRecord) => record?.value.value as Record<string, Value>
 
 describe('CapturedTable', () => {
+  it('gives a zero date in a required column the same value after a null', () => {
+    const change = capture([
+      id,
+      { ...n, optional: false, type: { ...n.type, convert: () => null } },
+    ])
+    change('c', null, ['1', null])
+    expect(eventOf(change('c', null, ['2', '0000-00-00'])[0])['after']).toEqual({ id: 2, n: 0 })
+  })
+
   it('joins the parts of the topic and of schema names with topic.delimiter', () => {
     const [record] = capture([id], { 'topic.delimiter': '_' })('c', null, ['1'])
     expect([record?.topic, record?.key.schema?.name]).toEqual(['p_s_1t', 'p_s_1t.Key'])

@@ -311,7 +311,7 @@ export class CapturedTable<Raw> {
           const placeholder = isAfter ? column.unavailable : undefined
           setOwn(struct, column.field, placeholder ?? absentValue(column))
         } else {
-          const value = raw === null ? null : (column.type.convert(raw) ?? absentValue(column))
+          const value = raw === null ? null : (column.type.convert(raw) ?? zeroDateOf(column))
           if (value === null && !keepsNull(column.schema)) this.#allowNull(column)
           setOwn(struct, column.field, value)
         }
@@ -390,6 +390,11 @@ function requireDistinctFields<Raw>(table: string, columns: readonly MappedColum
 /** What Debezium puts in a field without a value. The event's header names those omitted. */
 function absentValue<Raw>({ schema, type }: MappedColumn<Raw>): Value {
   return schema.optional ? null : (schema.default ?? type.zero ?? zeroOf(schema))
+}
+
+/** Follows the definition, because an earlier null may have relaxed the schema. */
+function zeroDateOf<Raw>(column: MappedColumn<Raw>): Value {
+  return absentValue({ ...column, schema: keySchemaOf(column) })
 }
 
 function keyNames<Raw>(config: CaptureConfig, table: TableDefinition<Raw>): readonly string[] {
