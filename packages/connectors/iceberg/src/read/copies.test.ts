@@ -93,3 +93,11 @@ it('rejects a sink that only appends', async () => {
   const { copies } = await setUp({ 'iceberg.tables.upsert-mode-enabled': 'false' })
   expect(() => copies.tableOf(recordOf(values))).toThrow('upsert-mode-enabled')
 })
+
+it('tells apart the values that their column cannot hold', async () => {
+  const { copies, write } = await setUp()
+  await write(recordOf({ n: [{ type: 'int32' }, 1, 2] }))
+  const texts: Columns = { n: [{ type: 'string' }, 'a', 'b'] }
+  const copy = await copies.open(recordOf(texts))
+  expect(copy.rowOf(recordOf(texts))).not.toEqual(copy.rowOf(recordOf(texts, 'n')))
+})

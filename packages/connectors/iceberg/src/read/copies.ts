@@ -8,7 +8,7 @@ import {
   type SinkTable,
   type SinkTables,
 } from '@naru/connect-api'
-import type { SchemaAndValue, Value } from '@naru/data'
+import { type SchemaAndValue, stringifyJson, type Value } from '@naru/data'
 import { keyTextOf } from '@naru/relational'
 import { MissingFileError, Table, type TableContext } from '../commit/table.ts'
 import { type IcebergConfig, isMirror, tableSettings } from '../keys.ts'
@@ -37,7 +37,7 @@ interface Binding {
 
 /** A batch of the reader can have 30,000 rows. */
 const maxRows = 1024
-/** The text of a value that is unavailable, or that its column cannot hold. No column has it. */
+/** Starts the text of a value that its column cannot hold. No column has it. */
 const unknownText = '\ud800'
 
 export function icebergCopies(context: Context): SinkTables {
@@ -153,7 +153,8 @@ class IcebergCopy implements SinkTable {
     const values = this.#values.map(({ field, converted }) => {
       const value = (event.row.value as Struct)[field] ?? null
       const row = whole ?? this.#tryConvert({ schema: event.row.schema, value: { [field]: value } })
-      return row === undefined ? unknownText : valueText(row[converted])
+      // Unequal samples must stay unequal, or a field that describes the change is compared.
+      return row === undefined ? unknownText + stringifyJson(value) : valueText(row[converted])
     })
     return { key, values }
   }
