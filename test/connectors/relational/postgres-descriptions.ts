@@ -1,7 +1,10 @@
 /** How PostgresSource describes tables: publications, partitions, keys and past versions. */
+
 import { silentLogger } from '@naru/base'
-import type { ConnectRecord } from '@naru/connect-api'
+import type { ConnectRecord, SourceConnector } from '@naru/connect-api'
+import { parseConfig } from '@naru/connect-api/internal'
 import type { StructSchema } from '@naru/data'
+import { systemClock } from '@naru/platform'
 import { expect, it } from 'vitest'
 import { eventOf, insertIds, readSnapshot, summarize, type TestDatabase } from './test-database.ts'
 
@@ -41,6 +44,21 @@ export function descriptionScenarios(createDatabase: () => Promise<TestDatabase>
       'filter-unmatched table.include.list typo',
       'table-not-published public.other dbz_publication',
     ])
+
+    await using resources = new AsyncDisposableStack()
+    const { keys, openTables } = db.dialect.connectors.find(
+      ({ type }) => type === 'source',
+    ) as SourceConnector
+    const { config } = parseConfig(keys, db.dialect.sourceConfig)
+    const { signal } = new AbortController()
+    const tables = await openTables!({
+      config,
+      resources,
+      signal,
+      logger,
+      clock: systemClock,
+    } as never)
+    expect((await tables.open('public.t')).omittedColumns).toEqual(['secret'])
   })
 
   it.each([

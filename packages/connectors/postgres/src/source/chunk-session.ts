@@ -137,6 +137,7 @@ export class PostgresChunkSession implements ChunkSession<string> {
       columns: new Map(
         columns.map((name) => [name, table.includes(name) ? this.quote(name) : 'NULL']),
       ),
+      unlogged: current.columns.filter((name) => !columns.includes(name)),
       key: table.primaryKey.map((name) => ({
         name,
         text: this.quote(name),

@@ -21,6 +21,8 @@ export interface ChunkTable<Raw> {
   readonly where: string
   /** The names of the columns, and the expressions that select them. */
   readonly columns: ReadonlyMap<string, string>
+  /** The columns that the log lacks, such as generated ones. */
+  readonly unlogged?: readonly string[]
   readonly key: readonly KeyColumn[]
   /** Selects the id of a row's partition, as a `TableChange` has it. */
   readonly part?: string

@@ -92,7 +92,7 @@ export class CapturedTables<Raw> implements SourceTables {
     return {
       estimatedRows,
       samples: [sample, asLaterUpdate(sample)],
-      omittedColumns: first.table.shape.omitted,
+      omittedColumns: [...first.table.shape.omitted, ...(first.unlogged ?? [])],
       problem: problemOf(this.#context.config, name, first),
       scan: (keys) => this.#scan(parts, shape, keys),
     }
