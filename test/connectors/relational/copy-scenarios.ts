@@ -44,6 +44,14 @@ const reload = (version: number) => ({ rewritten: version, reloaded: version })
 const stopped = (text: string) => ({ name: 'ConnectError', message: expect.stringContaining(text) })
 
 export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void {
+  it('creates a table whose key has four strings', async () => {
+    await using db = await createDatabase()
+    const row = { a: 'a'.repeat(300), b: 'b', c: 'c', d: 'd' }
+    const data = { schema: schemaOf(row), value: row }
+    await db.sink(evolving).put([{ key: data, value: data }])
+    expect(await db.sql(rows)).toEqual([row])
+  })
+
   it('refuses to mirror into the source table, or into one that a foreign key changes', async () => {
     await using db = await createDatabase()
     await db.sql(`CREATE TABLE test (id int PRIMARY KEY); INSERT INTO test VALUES (1);

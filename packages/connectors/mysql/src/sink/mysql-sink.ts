@@ -266,6 +266,14 @@ function databaseOf(query: Session['query']): SinkDatabase {
       return `ON DUPLICATE KEY UPDATE ${[guard, ...assignments].join(', ')}`
     },
     columnType,
+    fitKey(key) {
+      // An index holds 3072 bytes. Short columns leave room for those that have to widen.
+      if (key.filter(({ type }) => type.startsWith('VAR')).length < 3) return key
+      return key.map((column) => ({
+        ...column,
+        type: column.type.replace(/^(VAR\w+)\(\d+\)/, '$1(40)'),
+      }))
+    },
   }
 }
 

@@ -91,6 +91,8 @@ export interface SinkDatabase {
    */
   hasIndependentRows?(table: string): Promise<boolean>
   columnType(type: SqlType, isKey: boolean): string
+  /** Narrows the columns of a new table's key, if an index could not hold them together. */
+  fitKey?(key: readonly ColumnDefinition[]): readonly ColumnDefinition[]
 }
 
 export function quoteTable(database: SinkDatabase, { schema, name }: TableName): string {

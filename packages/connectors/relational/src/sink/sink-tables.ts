@@ -122,9 +122,12 @@ export class SinkTables {
       const hint = 'Create the table, correct table.name.format, or set auto.create=true.'
       throw new ConnectError(`Table ${name} does not exist`, { hint })
     }
-    const definitions: string[] = []
-    for (const field of key) definitions.push(await this.#definitionText(field, true))
-    for (const field of others) definitions.push(await this.#definitionText(field, false))
+    const keyColumns = await Promise.all(key.map((field) => this.definition(field, true)))
+    const fitted = this.#policy.evolves ? this.#database.fitKey?.(keyColumns) : undefined
+    const definitions = (fitted ?? keyColumns).map(
+      (column) => `${this.#database.quote(column.name)} ${column.type}`,
+    )
+    for (const field of others) definitions.push(await this.#definitionText(field))
     const keyNames = key.map((field) => this.#database.quote(this.#newName(field.name)))
     if (key.length > 0) definitions.push(`PRIMARY KEY (${keyNames.join(', ')})`)
     await this.#database.execute(`CREATE TABLE ${name} (${definitions.join(', ')})`)
@@ -147,8 +150,8 @@ export class SinkTables {
     return { name: this.#newName(name), type, isKey, initial }
   }
 
-  async #definitionText(field: RecordField, isKey: boolean): Promise<string> {
-    const definition = await this.definition(field, isKey)
+  async #definitionText(field: RecordField): Promise<string> {
+    const definition = await this.definition(field, false)
     return `${this.#database.quote(definition.name)} ${typeClause(definition)}`
   }
 
@@ -189,7 +192,7 @@ export class SinkTables {
     }
     const clauses: string[] = []
     for (const cell of missing) {
-      clauses.push(`ADD COLUMN ${await this.#definitionText(cell, false)}`)
+      clauses.push(`ADD COLUMN ${await this.#definitionText(cell)}`)
       if (initialSqlValue(cell) === undefined) {
         this.#logger.warn('column-not-backfilled', { table: name, column: cell.name })
       }
