@@ -11,8 +11,9 @@ const dataErrors = [1265, 1364, 1366, 1644, 3819, 3988]
 export const privilegeErrors = [1044, 1142, 1143, 1227]
 
 export const lostBinlogHint =
-  'The changes since the stored offset cannot be read. To take a new snapshot, stop the connector ' +
-  'and reset its offsets, or set snapshot.mode=when_needed. Consider raising ' +
+  'The changes since the stored offset cannot be read. To take a new snapshot, set ' +
+  'snapshot.mode=when_needed. If you instead stop the connector and reset its offsets, copies ' +
+  'keep the rows that were deleted meanwhile, until naru connect verify --repair. Consider raising ' +
   'binlog_expire_logs_seconds.'
 
 export function undecodable(cause: Error): ConnectError {

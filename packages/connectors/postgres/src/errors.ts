@@ -7,8 +7,9 @@ const transientStates = /^(08|40|53|57|58|55P03|55006|25006)/
 const dataStates = /^(21|22|23|44|54000|P0001)/
 
 export const lostSlotHint =
-  'The changes since the stored offset cannot be read. To take a new snapshot, stop the connector ' +
-  'and reset its offsets, or set snapshot.mode=when_needed.'
+  'The changes since the stored offset cannot be read. To take a new snapshot, set ' +
+  'snapshot.mode=when_needed. If you instead stop the connector and reset its offsets, copies ' +
+  'keep the rows that were deleted meanwhile, until naru connect verify --repair.'
 
 /** Explains a driver's error. `credentials` names the keys of the user and the password. */
 export function explainError(error: unknown, credentials: string): unknown {

@@ -1,7 +1,9 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Producer, ProducerRecord } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
 import { RetriableError } from '@naru/connect-api'
 import { nullData } from '@naru/data'
+import { kafkaErrors } from '@naru/model'
 import { describe, expect, it } from 'vitest'
 import { SourceWriter } from './source-writer.ts'
 
@@ -67,6 +69,15 @@ describe('source writer', () => {
     await write(1)
     await writer.commitMarks()
     expect(events).toEqual(['marks '])
+  })
+
+  it('names the remedy for a record that is too large', async () => {
+    const { acknowledgement, writer, write } = setUp(false)
+    await write(1)
+    acknowledgement.reject(brokerError(kafkaErrors.MESSAGE_TOO_LARGE, 'write'))
+    await expect(writer.commit()).rejects.toMatchObject({
+      hint: expect.stringContaining('max.message.bytes'),
+    })
   })
 
   it('commits nothing after a failed send', async () => {

@@ -2,6 +2,7 @@ import { SerialQueue } from '@naru/async'
 import { assert, type Clock } from '@naru/base'
 import {
   formatPartition,
+  NaruError,
   type Producer,
   type ProducerRecord,
   type RecordMetadata,
@@ -176,8 +177,13 @@ export class SourceWriter {
     return this.#failed.cause
   }
 
-  /** A restart would read the same records, such as a snapshot, and time out again. */
   #explain(cause: unknown): unknown {
+    if (NaruError.is(cause) && cause.kafka?.name === 'MESSAGE_TOO_LARGE') {
+      const hint =
+        'Run naru topic set TOPIC max.message.bytes=BYTES, and restart the task. For new topics, set topic.creation.default.max.message.bytes'
+      return new ConnectError(cause.message, { cause, hint })
+    }
+    // A restart would read the same records, such as a snapshot, and time out again.
     if (this.#transactions === undefined || this.#isAtOffset || !isTransient(cause)) return cause
     const { clock, timeoutMs } = this.#transactions
     if (clock.monotonic() - this.#transactionStartMs < timeoutMs) return cause
