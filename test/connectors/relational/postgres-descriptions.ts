@@ -24,6 +24,14 @@ function columnsOf({ value }: ConnectRecord) {
 }
 
 export function descriptionScenarios(createDatabase: () => Promise<TestDatabase>): void {
+  it('logs the tables whose updates its new publication blocks', async () => {
+    await using db = await createDatabase()
+    await db.sql('CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE other (id int)')
+    const { warnings, logger } = recordWarnings()
+    await readSnapshot(db.source({ 'table.include.list': 'public.t' }, { logger }))
+    expect(warnings).toEqual(['publication-blocks-updates public.other dbz_publication'])
+  })
+
   it('snapshots the tables, rows and columns that the publication has', async () => {
     await using db = await createDatabase()
     await db.sql(`CREATE TABLE t (id int PRIMARY KEY, secret text, g int GENERATED ALWAYS AS (id * 2) STORED);

@@ -3,6 +3,15 @@ import type pg from 'pg'
 import type { SourceContext } from './source-config.ts'
 import { type ListedTable, quoteTable, type TableName, tableFilter } from './table-list.ts'
 
+/** PostgreSQL rejects every UPDATE and DELETE of these tables, even if they are not captured. */
+const withoutIdentityQuery = `
+  SELECT schemaname || '.' || tablename AS table FROM pg_publication_tables
+  JOIN pg_namespace n ON nspname = schemaname
+  JOIN pg_class c ON relnamespace = n.oid AND relname = tablename
+  WHERE pubname = $1 AND relkind = 'r' AND relreplident <> 'f' AND NOT EXISTS (
+    SELECT FROM pg_index WHERE indrelid = c.oid AND indimmediate
+      AND (indisreplident OR indisprimary AND relreplident = 'd'))`
+
 /** Must precede the slot's creation: decoding looks the publication up as of each change. */
 export async function preparePublication(
   { config, logger }: SourceContext,
@@ -35,6 +44,9 @@ export async function preparePublication(
     await client.query(
       `CREATE PUBLICATION "${name}" FOR ${mode === 'filtered' ? listOf(roots) : 'ALL TABLES'} WITH (${options})`,
     )
+    for (const { table } of (await client.query(withoutIdentityQuery, [name])).rows) {
+      logger.warn('publication-blocks-updates', { table, publication: name })
+    }
     return
   }
   if (viaRoot && !existing.pubviaroot) {
