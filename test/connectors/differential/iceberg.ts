@@ -22,7 +22,8 @@ function icebergStore({ config, pyiceberg }: Lake, namespace: string): Store {
       'iceberg.tables.upsert-mode-enabled': 'true',
       'iceberg.tables.auto-create-enabled': 'true',
       'iceberg.tables.evolve-schema-enabled': 'true',
-      'iceberg.control.commit.interval-ms': '1000',
+      // With many tables, a commit every second would leave the worker no time for the sources.
+      'iceberg.control.commit.interval-ms': String(Math.max(1000, 300 * (ids.length - 10))),
     }),
     async read(table) {
       const found = await pyiceberg('read_text', `${namespace}.${table}`)

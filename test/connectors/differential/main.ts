@@ -42,6 +42,7 @@ const tally = new Tally()
 const missingFor = ({ source, targets }: (typeof pairs)[number]) =>
   count - Math.min(...targets.map((target) => tally.histories(source, target)))
 for (let seed = firstSeed; pairs.some((pair) => missingFor(pair) > 0); ) {
+  if (seed > firstSeed) console.log(tally.outcomes)
   const wanted = count === 1 ? 1 : Math.ceil(Math.max(...pairs.map(missingFor)) * 1.4) + 5
   const length = Math.min(wanted, seedsPerRound - (seed % seedsPerRound))
   const seeds = Array.from({ length }, () => seed++)

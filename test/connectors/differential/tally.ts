@@ -44,11 +44,16 @@ export class Tally {
     })
   }
 
+  /** A line for each source and target. */
+  get outcomes(): string {
+    return [...this.#pairs].map(([pair, outcomes]) => `${pair}: ${list(outcomes)}`).join('\n')
+  }
+
   toString(): string {
     return [
       `Histories by feature: ${list(new Map([...this.#features].sort()))}`,
       `Stops by reason: ${list(this.#reasons) || 'none'}`,
-      ...[...this.#pairs].map(([pair, outcomes]) => `${pair}: ${list(outcomes)}`),
+      this.outcomes,
     ].join('\n')
   }
 
