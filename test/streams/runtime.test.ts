@@ -287,6 +287,20 @@ describeOnNaruAndKafka((broker) => {
     await expect(start()).rejects.toThrow(`${changelog} was deleted`)
   })
 
+  it('does not start from a changelog that another cleanup policy has trimmed', async () => {
+    const { client } = broker
+    const app = await application()
+    const topic = `${app.id}-counts-changelog`
+    await app.send()
+    const first = await app.start(count)
+    await expectCounts(first, 1)
+    await first.close()
+    await client.admin.alterTopicConfigs(topic, { 'cleanup.policy': 'delete' })
+    const ends = await client.offsets(topic, 'latest')
+    await poll(() => client.admin.deleteRecords(topic, ends)).toBeDefined()
+    await expect(app.start(count)).rejects.toThrow(`${topic} has lost records`)
+  })
+
   it('does not apply its input twice after its group was deleted', async () => {
     const { groups } = broker.client.admin
     const app = await application()

@@ -105,6 +105,27 @@ async function checkNotDeleted(
   )
 }
 
+/** A store that is restored from a changelog without its first records silently lacks keys. */
+async function checkNotTrimmed(
+  client: Client,
+  { applicationId }: StreamsConfig,
+  { name, config }: InternalTopic,
+): Promise<void> {
+  if (config['cleanup.policy'] !== 'compact') return
+  const starts = await client.offsets(name, 'earliest')
+  if (starts.values().every((start) => start === 0n)) return
+  // Compaction can raise the start offset too.
+  const actual = await client.admin
+    .describeTopicConfigs(name)
+    .catch(ignoring(kafkaErrors.TOPIC_AUTHORIZATION_FAILED))
+  const policy = actual?.find((entry) => entry.name === 'cleanup.policy')?.value
+  if (!policy?.includes('delete')) return
+  const remedy = 'To continue without them, set cleanup.policy=compact'
+  throw new TopologyError(
+    `Internal topic ${name} has lost records: its cleanup.policy must be compact, got ${policy}. To reprocess, ${resetHint(applicationId)}. ${remedy}`,
+  )
+}
+
 /** Ignores topics that were never written, such as those of an upgrade that the group rejected. */
 async function checkOrphans(
   client: Client,
@@ -158,7 +179,10 @@ async function ensureTopic(
     await admin
       .createTopic(name, { partitions, replicas, configs })
       .catch(ignoring(kafkaErrors.TOPIC_ALREADY_EXISTS))
-  } else await ensureRetention(client, config, topic)
+  } else {
+    await checkNotTrimmed(client, config, topic)
+    await ensureRetention(client, config, topic)
+  }
   const view = await admin.describeTopic(name)
   if (view.partitions.length === partitions) return view
   if (isGatheredTopic(name)) {
