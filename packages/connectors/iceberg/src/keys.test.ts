@@ -55,6 +55,11 @@ it.each([
   expect(() => configure(icebergSink, { ...base, [key]: value })).toThrow('JAVA-CONNECTORS.md')
 })
 
+it('requires a route to mirror several tables', () => {
+  const mirrors = { 'iceberg.tables': 'db.a,db.b', 'iceberg.tables.upsert-mode-enabled': 'true' }
+  expect(() => configure(icebergSink, { ...base, ...mirrors })).toThrow('route-field must be set')
+})
+
 it('requires a region to sign requests for', () => {
   const signed = { ...base, 'iceberg.catalog.rest.sigv4-enabled': 'true' }
   expect(() => configure(icebergSink, signed)).toThrow('signing-region must be set')

@@ -243,6 +243,9 @@ function checkTables(config: IcebergConfig, expect: Expect): void {
   const dynamic = 'iceberg.tables.dynamic-enabled'
   expect(tables.length > 0 !== isDynamic, 'iceberg.tables', `or ${dynamic} must be set, not both`)
   expect(!isDynamic || config[routeField] !== '', routeField, `must be set with ${dynamic}`)
+  // Each mirror would get the rows of every source table, and rows of one key would collide.
+  const isMixed = isMirror(config) && tables.length > 1 && config[routeField] === ''
+  expect(!isMixed, routeField, `must be set to mirror several tables, got ${tables.length}`)
   for (const table of tables) {
     expect(tableName.test(table), 'iceberg.tables', `must be NAMESPACE.TABLE names, got ${table}`)
     const isRouted = tableSettings(config, table).routeRegex !== undefined
