@@ -98,13 +98,19 @@ export function parseDecimal(text: string): Decimal {
   throw invalid(text, 'a DECIMAL')
 }
 
+/** Consecutive rows mostly share their date, and validating one costs as much as parsing a row. */
+let lastDate = { text: '1970-01-01', days: 0 }
+
 /** Parses `yyyy[-MM[-dd]]` to days since the epoch. */
 export function parseDate(text: string): number {
+  if (text === lastDate.text) return lastDate.days
   const [, year, month = '01', day = '01'] = /^(\d{4})(?:-(\d\d)(?:-(\d\d))?)?$/.exec(text) ?? []
   const date = `${year}-${month}-${day}`
   const days = Date.parse(date) / millisPerDay
-  if (!Number.isNaN(days) && formatDate(days) === date) return days
-  throw invalid(text, 'a DATE of the form yyyy-MM-dd')
+  if (Number.isNaN(days) || formatDate(days) !== date)
+    throw invalid(text, 'a DATE of the form yyyy-MM-dd')
+  lastDate = { text: date, days }
+  return days
 }
 
 /** Parses `HH[:mm[:ss[.SSS]]]` to milliseconds since midnight. */
