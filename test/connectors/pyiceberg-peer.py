@@ -155,6 +155,8 @@ def edit(name, edits, key):
         key_of = lambda it: [text_of(it[column][0]) for column in key]
         if (field.nullable or each["value"] is not None) and key_of(row) not in map(key_of, others):
             rows[each["n"] + ("+" if each["op"] == "duplicate" else "")] = row
+    # PyIceberg computes bounds as Python's dates, which cannot hold PostgreSQL's infinities.
+    table.metadata.properties["write.metadata.metrics.default"] = "counts"
     with warnings.catch_warnings(action="ignore"):
         table.overwrite(pa.concat_tables([data.slice(0, 0), *rows.values()]).combine_chunks())
 
