@@ -72,10 +72,10 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
       value: { schema: null, value: null },
     }
     const byName = { ...evolving, 'table.name.format': `\${source.table}` }
-    const refusal = stopped('its copy is that of p:s.t')
-    await expect(db.sink(byName).put([tombstone])).rejects.toMatchObject(refusal)
+    const rejection = stopped('its copy is that of p:s.t')
+    await expect(db.sink(byName).put([tombstone])).rejects.toMatchObject(rejection)
     const upperCase = at(1, { table: 's.T' })('c', { id: 2 })
-    await expect(db.sink(evolving).put([upperCase])).rejects.toMatchObject(refusal)
+    await expect(db.sink(evolving).put([upperCase])).rejects.toMatchObject(rejection)
     await db.sink({ ...byName, 'truncate.enabled': 'false' }).put([tombstone])
     expect(await db.sql(rows)).toEqual([])
   })
