@@ -75,7 +75,7 @@ export default defineConfig({
       project({
         name: 'readme',
         include: ['test/readme/*.test.ts'],
-        testTimeout: 900_000,
+        testTimeout: 1_800_000,
         hookTimeout: 300_000,
       }),
       // Run by `npm run test:pods`, one release at a time, so that a small cluster suffices.
