@@ -31,8 +31,10 @@ function readCoverage(): Map<string, Map<string, boolean>> {
   return packages
 }
 
-console.log('\nLine coverage of the unit tests, without child processes and worker threads:')
-for (const [name, lines] of [...readCoverage()].sort(([a], [b]) => a.localeCompare(b))) {
+const coverage = readCoverage()
+if (coverage.size > 0)
+  console.log('\nLine coverage of the unit tests, without child processes and worker threads:')
+for (const [name, lines] of [...coverage].sort(([a], [b]) => a.localeCompare(b))) {
   const percent = (100 * [...lines.values()].filter(Boolean).length) / lines.size
   console.log(`  ${name.padEnd(30)}${percent.toFixed(0).padStart(3)}% of ${lines.size}`)
 }

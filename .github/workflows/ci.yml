@@ -30,4 +30,4 @@ jobs:
           go-version-file: examples/go/go.mod
           cache-dependency-path: '**/go.sum'
       - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/run
+      - run: .ci/run --coverage
