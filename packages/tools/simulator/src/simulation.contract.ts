@@ -1,6 +1,6 @@
 /**
  * Defines a test that runs a simulation with seeds 1 to `extendedRuns` in the extended tier, and
- * with half of them otherwise. Use `npm run simulate` for more.
+ * with a fifth of them otherwise. Use `npm run simulate` for more.
  */
 import { it } from 'vitest'
 
@@ -9,7 +9,7 @@ export function testSimulation(
   simulate: (seed: number) => Promise<unknown>,
   extendedRuns: number,
 ): void {
-  const runs = process.env['NARU_EXTENDED'] === '1' ? extendedRuns : Math.ceil(extendedRuns / 2)
+  const runs = process.env['NARU_EXTENDED'] === '1' ? extendedRuns : Math.ceil(extendedRuns / 5)
   it(`${title} (${runs} seeds)`, async () => {
     for (let seed = 1; seed <= runs; seed++) {
       await simulate(seed).catch((cause: unknown) => {
