@@ -5,6 +5,7 @@ import { executableOf, launchTemporaryCluster } from '@naru/launcher'
 import { parseProperties } from '@naru/model'
 import { startCluster } from '@naru/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { isExtended } from '../support/run-length.ts'
 import type { Project } from './project.ts'
 import type { Runtime, Toolchain } from './toolchain.ts'
 
@@ -82,7 +83,10 @@ export function testRuntimes(
   afterAll(() => clusters.disposeAsync())
 
   describe.each(['node20', 'node22', 'node24', 'bun'] as const)('on %s', (runtime) => {
-    it.each(['main.cjs', 'main.mjs'])('runs %s', (file) =>
+    // In the short form, only the oldest Node and Bun run both module systems.
+    const both = ['main.cjs', 'main.mjs']
+    const short = { node20: both, node22: ['main.cjs'], node24: ['main.mjs'], bun: both }
+    it.each(isExtended ? both : short[runtime])('runs %s', (file) =>
       expectToWork(runtime, join(project.path, file)),
     )
   })
