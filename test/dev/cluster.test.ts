@@ -10,6 +10,7 @@ import { isListening, leasePorts, securityFiles } from '@naru/launcher'
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
+import { isExtended } from '../support/run-length.ts'
 
 let directory: string
 let port: number
@@ -79,20 +80,23 @@ it('starts a three-broker cluster and preserves it across restarts', async () =>
   await restarted.stop()
 })
 
-it('prints the brokers and the quorum in text mode', async () => {
-  const { child, exited, until } = start('-n', '3', '--port', String(port), '--no-json')
-  await until('Press Ctrl-C to stop')
-  child.kill('SIGINT')
-  const { code, stdout } = await exited
-  expect(code).toBe(0)
-  for (const nodeId of [1, 2, 3]) {
-    expect(stdout).toContain(`✓ broker ${nodeId}   kafka localhost:${port + nodeId - 1}`)
-  }
-  expect(stdout).toMatch(
-    /✓ quorum {5}leader [123] · epoch \d+ · 3\/3 voters {8}ready in \d+\.\d s\n/,
-  )
-  expect(stdout).toContain('stopped; data is preserved')
-})
+// test/readme/readme.test.ts checks this banner too, at `npm start` in GETTING-STARTED.md.
+if (isExtended) {
+  it('prints the brokers and the quorum in text mode', async () => {
+    const { child, exited, until } = start('-n', '3', '--port', String(port), '--no-json')
+    await until('Press Ctrl-C to stop')
+    child.kill('SIGINT')
+    const { code, stdout } = await exited
+    expect(code).toBe(0)
+    for (const nodeId of [1, 2, 3]) {
+      expect(stdout).toContain(`✓ broker ${nodeId}   kafka localhost:${port + nodeId - 1}`)
+    }
+    expect(stdout).toMatch(
+      /✓ quorum {5}leader [123] · epoch \d+ · 3\/3 voters {8}ready in \d+\.\d s\n/,
+    )
+    expect(stdout).toContain('stopped; data is preserved')
+  })
+}
 
 it('reports a killed broker and keeps running', async () => {
   const { cluster, readyEvents, until, events, stop } = await startCluster(
