@@ -11,6 +11,7 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { hasJavaTools } from '../support/java-tools.ts'
 import { uniqueName } from '../support/naru-and-kafka.ts'
+import { isExtended } from '../support/run-length.ts'
 import { sharedKafka, suiteSettings } from '../support/shared-kafka.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 import { weekMs } from './flights/week.ts'
@@ -206,7 +207,8 @@ describe('joined and windowed flights equal a batch computation', { timeout: 280
     await runWithFaults(cluster.bootstrap, killEachBroker)
   })
 
-  it.skipIf(!hasJavaTools())(
+  // In the short form, the test on Naru covers these faults, and runtime.test.ts covers Kafka.
+  it.runIf(isExtended && hasJavaTools())(
     'on Apache Kafka, while instances are killed, wiped and paused',
     async () => {
       await using kafka = await sharedKafka()
