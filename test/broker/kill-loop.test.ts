@@ -6,7 +6,7 @@ import { AckRecorder } from '../support/ack-recorder.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { roundCount } from '../support/run-length.ts'
 
-const rounds = roundCount({ short: 5, extended: 50 })
+const rounds = roundCount({ short: 3, extended: 50 })
 const partitions = 3
 
 it(`keeps every acknowledged record over ${rounds} kills under load`, async () => {

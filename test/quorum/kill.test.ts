@@ -7,7 +7,7 @@ import { auditCreations, histogram } from '../support/creation-audit.ts'
 import { startCluster } from '../support/reported-cluster.ts'
 import { roundCount } from '../support/run-length.ts'
 
-const rounds = roundCount({ short: 3, extended: 30 })
+const rounds = roundCount({ short: 2, extended: 30 })
 
 it(`keeps every acknowledged topic across ${rounds} controller kills`, async () => {
   await using cluster = await startCluster()

@@ -4,7 +4,7 @@ import { connect } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
-import { AckRecorder } from '../support/ack-recorder.ts'
+import { AckRecorder, backgroundLoad } from '../support/ack-recorder.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
 import { auditRecords } from '../support/record-audit.ts'
@@ -59,7 +59,7 @@ it.each([
       await topics.waitForFullIsr(cluster, topic)
     }
     await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 20_000 })
-    const recorder = new AckRecorder(client, { topic: 'load', partitions })
+    const recorder = new AckRecorder(client, { topic: 'load', partitions, ...backgroundLoad })
     recorder.start()
     await recorder.until(300)
     const { leader, partition } = await findPartition(cluster, byController)

@@ -1,4 +1,8 @@
 import type { Client, Producer, RecordMetadata } from '@naru/client'
+import { isExtended } from './run-length.ts'
+
+/** Paces a recorder in the short form. An unpaced one takes all the CPU time that it can get. */
+export const backgroundLoad = { lingerMs: isExtended ? 0 : 50 }
 
 interface Acknowledged {
   readonly value: number

@@ -5,7 +5,7 @@ import { crc32 } from 'node:zlib'
 import { type Client, connect } from '@naru/client'
 import { Kafka, logLevel } from 'kafkajs'
 import { beforeAll, expect, it } from 'vitest'
-import { AckRecorder } from '../support/ack-recorder.ts'
+import { AckRecorder, backgroundLoad } from '../support/ack-recorder.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru } from '../support/naru.ts'
@@ -80,7 +80,7 @@ it.runIf(hasHistory)(
     await cluster.startAll()
     await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 60_000 })
     await client.admin.createTopic(topic, { partitions, replicas: 3 })
-    const recorder = new AckRecorder(client, { topic, partitions })
+    const recorder = new AckRecorder(client, { topic, partitions, ...backgroundLoad })
     recorder.start()
     await using seen = await startGroupMember(cluster.bootstrap)
     const upgrade = () => naru(['cluster', 'upgrade', '--yes', '-b', first.bootstrap])
