@@ -251,6 +251,8 @@ async function checkMirror(table: string, peers: readonly [Peer, ...Peer[]]) {
       const id = typeof row === 'number' ? row : row.id
       const key = { schema: null, value: { id } }
       const headers = [tableVersionHeader(version)]
+      if (typeof row !== 'number' && !('tags' in row))
+        headers.push({ key: '__naru.unavailable', schema: string, value: '["tags"]' })
       if (typeof row === 'number') model.delete(id)
       else model.set(id, { ...model.get(id), ...row })
       const toast = { tags: ['__debezium_unavailable_value'] }
