@@ -8,6 +8,8 @@ const passed = 'a pass'
 const settingsOf = () => [
   'offsets.topic.num.partitions=1',
   'transaction.state.log.num.partitions=1',
+  // The records of the cases are dated 1970, so retention would delete them during a run.
+  'log.retention.check.interval.ms=86400000',
 ]
 
 /** The cases in `sql/rest`, which run on a server and a broker. */
