@@ -2,9 +2,9 @@ import { ConnectError, DataError, RetriableError } from '@naru/connect-api'
 
 /**
  * Too many connections, shutdowns, lock timeouts, deadlocks, a read-only server, kills, and DDL at
- * the start of a snapshot.
+ * the start of a snapshot or during a read of the catalog.
  */
-const transientErrors = [1040, 1053, 1205, 1213, 1290, 1317, 1412, 1927, 3169, 4031]
+const transientErrors = [1040, 1053, 1205, 1213, 1290, 1317, 1412, 1684, 1927, 3169, 4031]
 /** Rejected values that lack a SQLSTATE of class 22 or 23. */
 const dataErrors = [1265, 1364, 1366, 1644, 3819, 3988]
 /** The server denied access to a database, a table, a column or a command. */
