@@ -24,6 +24,8 @@ for (const clients of [10, 100]) {
       const exec = ['exec', '-i', 'client', '--', ...command, `--clients=${clients}`]
       const report: Report = JSON.parse(await namespace.kubectl(exec, program))
       expect(report.lost).toBe(0)
+      const acknowledged = report.acknowledgedBatches + report.acknowledgedRecords
+      if (clients === 10) expect(acknowledged).toBeGreaterThan(0)
       return JSON.stringify(report)
     },
   )
