@@ -1,7 +1,10 @@
 // End-to-end tests of the cluster and broker commands.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
-import { type CommandResult, naru } from '../support/naru.ts'
+import { useCommandHost } from '../support/command-host/index.ts'
+import type { CommandResult } from '../support/naru.ts'
+
+const hostedNaru = useCommandHost()
 
 let broker: BrokerProcess
 
@@ -15,7 +18,7 @@ afterAll(async () => {
 })
 
 function run(...args: readonly string[]): Promise<CommandResult> {
-  return naru(args, { env: { NARU_BOOTSTRAP: broker.bootstrap } })
+  return hostedNaru(args, { env: { NARU_BOOTSTRAP: broker.bootstrap } })
 }
 
 /** Runs a command, asserts success and returns its stdout. */

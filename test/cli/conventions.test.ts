@@ -3,9 +3,12 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
+import { useCommandHost } from '../support/command-host/index.ts'
 import { isInstalled } from '../support/installed.ts'
 import { type CommandResult, naru, startNaru, startNaruOnTerminal } from '../support/naru.ts'
 import { reservePort } from '../support/reserved-ports.ts'
+
+const hostedNaru = useCommandHost()
 
 /** Prefix of ANSI color sequences. */
 const ansiPrefix = '\x1b['
@@ -25,7 +28,7 @@ afterAll(async () => {
 })
 
 function run(args: readonly string[], input = ''): Promise<CommandResult> {
-  return naru(args, { env, input })
+  return hostedNaru(args, { env, input })
 }
 
 /** Runs a command, asserts success and returns its stdout. */
@@ -104,7 +107,7 @@ describe('formats', () => {
     [['version'], 'platform'],
   ])('help of %j is printed without a cluster', async (command, field) => {
     const unreachable = { env: { NARU_BOOTSTRAP: 'nohost.invalid:1' } }
-    const { code, stdout } = await naru([...command, '--format', 'help'], unreachable)
+    const { code, stdout } = await hostedNaru([...command, '--format', 'help'], unreachable)
     expect(code).toBe(0)
     expect(stdout).toContain('"apiVersion":"naru/v1"')
     expect(stdout).toMatch(new RegExp(`^${RegExp.escape(field)} `, 'm'))
@@ -217,7 +220,7 @@ describe('usage', () => {
       [[], { NARU_BOOTSTRAP: '', KAFKA_BOOTSTRAP_SERVERS: address }],
     ]
     const results = await Promise.all(
-      cases.map(([flags, vars]) => naru(['topic', 'list', ...flags], { env: vars })),
+      cases.map(([flags, vars]) => hostedNaru(['topic', 'list', ...flags], { env: vars })),
     )
     expect(results.map(({ code }) => code)).toEqual([0, 0, 0, 0])
   })
@@ -270,7 +273,10 @@ describe('help', () => {
         .join(' ')
         .match(/'[^']*'|\S+/g)
         ?.map((w) => w.replaceAll("'", ''))
-      const { code, stderr } = await run(unquoted ?? [], input.repeat(5))
+      const { code, stderr } = await run(
+        unquoted ?? [],
+        args[0] === 'produce' ? input.repeat(5) : '',
+      )
       expect({ line, code, stderr }).toMatchObject({ line, code: 0 })
     }
   })

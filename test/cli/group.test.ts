@@ -1,9 +1,12 @@
 // End-to-end tests of `naru group` and `naru consume -g` against three brokers.
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { useCommandHost } from '../support/command-host/index.ts'
 import { eventually } from '../support/eventually.ts'
-import { type CommandResult, naru, startNaru } from '../support/naru.ts'
+import { type CommandResult, startNaru } from '../support/naru.ts'
 import { TestCluster } from '../support/test-cluster.ts'
+
+const hostedNaru = useCommandHost()
 
 let cluster: TestCluster
 let client: Client
@@ -25,7 +28,7 @@ afterAll(async () => {
 const env = () => ({ NARU_BOOTSTRAP: cluster.bootstrap })
 
 function run(...args: readonly string[]): Promise<CommandResult> {
-  return naru(args, { env: env() })
+  return hostedNaru(args, { env: env() })
 }
 
 async function ok(...args: readonly string[]): Promise<string> {

@@ -6,7 +6,10 @@ import { join } from 'node:path'
 import tls from 'node:tls'
 import { afterAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
+import { useCommandHost } from '../support/command-host/index.ts'
 import { naru } from '../support/naru.ts'
+
+const hostedNaru = useCommandHost()
 
 const servers: net.Server[] = []
 
@@ -31,7 +34,7 @@ async function expectFailure(
   expected: { exit: number; code: string; message: string; hint: string },
 ): Promise<void> {
   const args = ['topic', 'list', '-b', address, '--timeout', '500ms', '--format', 'json']
-  const { code, stdout, stderr } = await naru(args)
+  const { code, stdout, stderr } = await hostedNaru(args)
   const { error } = JSON.parse(stdout)
   expect({ code, error }).toMatchObject({
     code: expected.exit,
@@ -57,7 +60,7 @@ it('reports a refused connection', async () => {
 })
 
 it('reports an unresolvable host name', async () => {
-  const { code, stderr } = await naru(['topic', 'list', '-b', 'nohost.invalid:9092'])
+  const { code, stderr } = await hostedNaru(['topic', 'list', '-b', 'nohost.invalid:9092'])
   expect(code).toBe(3)
   expect(stderr).toMatch(
     /the host name nohost\.invalid cannot be resolved \((ENOTFOUND|EAI_AGAIN)\)/,
@@ -150,7 +153,7 @@ it('reports a request timeout', async () => {
 it('reports the error of each bootstrap address', async () => {
   const address = await listen(net.createServer((socket) => socket.end()))
   const both = `127.0.0.1:1,${address}`
-  const { code, stderr } = await naru(['topic', 'list', '-b', both])
+  const { code, stderr } = await hostedNaru(['topic', 'list', '-b', both])
   expect(code).toBe(3)
   expect(stderr).toContain('127.0.0.1:1 refused the connection (ECONNREFUSED); ')
   expect(stderr).toContain(`${address} closed the connection without a response`)
@@ -160,10 +163,10 @@ it('diagnoses an unreachable advertised listener', async () => {
   await using broker = await BrokerProcess.start([
     'advertised.listeners=PLAINTEXT://kafka-1.invalid:9092',
   ])
-  const flags = ['-b', broker.bootstrap, '--timeout', '500ms']
+  const flags = ['-b', broker.bootstrap, '--timeout', '2s']
   // Requests that the bootstrap broker can handle still succeed.
-  expect((await naru(['topic', 'create', 'orders', ...flags])).code).toBe(0)
-  expect((await naru(['topic', 'list', ...flags])).stdout).toContain('orders')
+  expect((await hostedNaru(['topic', 'create', 'orders', ...flags])).code).toBe(0)
+  expect((await hostedNaru(['topic', 'list', ...flags])).stdout).toContain('orders')
   const results = await Promise.all([
     naru(['consume', 'orders', '-e', ...flags]),
     naru(['topic', 'describe', 'orders', ...flags]),

@@ -2,11 +2,14 @@
 // broker failures.
 import { apis } from '@naru/protocol'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { useCommandHost } from '../support/command-host/index.ts'
 import { eventually } from '../support/eventually.ts'
 import { isInstalled } from '../support/installed.ts'
-import { type CommandResult, naru, startNaruOnTerminal } from '../support/naru.ts'
+import { type CommandResult, startNaruOnTerminal } from '../support/naru.ts'
 import { create, newTopic } from '../support/requests.ts'
 import { TestCluster } from '../support/test-cluster.ts'
+
+const hostedNaru = useCommandHost()
 
 let cluster: TestCluster
 
@@ -38,7 +41,7 @@ async function createAssignedTopic(
 const env = () => ({ NARU_BOOTSTRAP: cluster.active.map(({ bootstrap }) => bootstrap).join(',') })
 
 function run(...args: readonly string[]): Promise<CommandResult> {
-  return naru(args, { env: env() })
+  return hostedNaru(args, { env: env() })
 }
 
 async function ok(...args: readonly string[]): Promise<string> {
@@ -287,7 +290,7 @@ describe('usage', () => {
     [['move', 'orders:0', '--to', '1,x'], '--to must be an integer'],
     [['list', '--leader', '-1'], '--leader must be an integer'],
   ])('rejects %j', async (args, message) => {
-    const { code, stdout, stderr } = await naru(['partition', ...args])
+    const { code, stdout, stderr } = await hostedNaru(['partition', ...args])
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
     expect(stderr).toContain(message)
   })
@@ -299,7 +302,7 @@ describe('usage', () => {
     ['elect', 'result'],
     ['move', 'removing'],
   ])('help of %s is printed without a cluster', async (command, field) => {
-    const { code, stdout } = await naru(['partition', command, '--format', 'help'])
+    const { code, stdout } = await hostedNaru(['partition', command, '--format', 'help'])
     expect(code).toBe(0)
     expect(stdout).toMatch(new RegExp(`^${RegExp.escape(field)} `, 'm'))
   })

@@ -4,9 +4,12 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
+import { useCommandHost } from '../support/command-host/index.ts'
 import { isInstalled } from '../support/installed.ts'
 import { type CommandResult, naru, startNaru, startNaruOnTerminal } from '../support/naru.ts'
 import { root } from '../support/sources.ts'
+
+const hostedNaru = useCommandHost()
 
 let broker: BrokerProcess
 let env: Record<string, string>
@@ -21,7 +24,7 @@ afterAll(async () => {
 })
 
 function run(args: readonly string[], input: string | Buffer = ''): Promise<CommandResult> {
-  return naru(args, { env, input })
+  return hostedNaru(args, { env, input })
 }
 
 async function ok(args: readonly string[], input: string | Buffer = ''): Promise<string> {
@@ -37,7 +40,10 @@ async function createTopicWith(
   ...flags: string[]
 ): Promise<void> {
   await ok(['topic', 'create', topic, ...flags])
-  if (lines.length > 0) await ok(['produce', topic], lines.map((line) => `${line}\n`).join(''))
+  if (lines.length === 0) return
+  const file = join(broker.directory, `${topic}.txt`)
+  writeFileSync(file, lines.map((line) => `${line}\n`).join(''))
+  await ok(['produce', topic, file])
 }
 
 describe('produce', () => {
@@ -161,8 +167,8 @@ describe('produce', () => {
 
   it('reports lines with an unknown outcome and exits with 4 when the broker stalls', async () => {
     await using other = await BrokerProcess.start()
-    const flags = ['-b', other.bootstrap, '--timeout', '600ms']
-    expect((await naru(['topic', 'create', 'outage', ...flags])).code).toBe(0)
+    const flags = ['-b', other.bootstrap, '--timeout', '2s']
+    expect((await hostedNaru(['topic', 'create', 'outage', '-b', other.bootstrap])).code).toBe(0)
     const { child, exited, until } = startNaru([
       'produce',
       'outage',
@@ -187,7 +193,7 @@ describe('produce', () => {
   it('survives a broker restart', async () => {
     await using other = await BrokerProcess.start()
     const flags = ['-b', other.bootstrap]
-    expect((await naru(['topic', 'create', 'again', ...flags])).code).toBe(0)
+    expect((await hostedNaru(['topic', 'create', 'again', ...flags])).code).toBe(0)
     const { child, exited, until } = startNaru(['produce', 'again', '--format', 'ndjson', ...flags])
     child.stdin.write('1\n')
     await until('"line":"1"')
@@ -195,7 +201,7 @@ describe('produce', () => {
     child.stdin.end('2\n')
     await other.restart()
     expect((await exited).code).toBe(0)
-    const { stdout } = await naru(['consume', 'again', '-e', '-f', '%v ', ...flags])
+    const { stdout } = await hostedNaru(['consume', 'again', '-e', '-f', '%v ', ...flags])
     expect(stdout).toBe('1 2 ')
   })
 
@@ -334,9 +340,9 @@ describe('consume', () => {
 
   it('embeds the error in the JSON document when the broker dies', async () => {
     await using other = await BrokerProcess.start()
-    const flags = ['-b', other.bootstrap, '--timeout', '600ms']
-    expect((await naru(['topic', 'create', 'outage', ...flags])).code).toBe(0)
-    expect((await naru(['produce', 'outage', ...flags], { input: 'x\n' })).code).toBe(0)
+    const flags = ['-b', other.bootstrap, '--timeout', '2s']
+    expect((await hostedNaru(['topic', 'create', 'outage', '-b', other.bootstrap])).code).toBe(0)
+    expect((await hostedNaru(['produce', 'outage', ...flags], { input: 'x\n' })).code).toBe(0)
     const args = ['consume', 'outage', '-o', 'start', '--format', 'json', ...flags]
     const { exited, until } = startNaru(args)
     await until('"x"')

@@ -4,17 +4,19 @@ import { connect } from '@naru/client'
 import { SchemaRegistryClient } from '@naru/serdes'
 import { startCluster } from '@naru/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { useCommandHost } from '../support/command-host/index.ts'
 import { runConsoleExamples } from '../support/guide-examples.ts'
-import { naru } from '../support/naru.ts'
 import { run } from '../support/run.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 import { root } from '../support/sources.ts'
+
+const hostedNaru = useCommandHost()
 
 const resources = new AsyncDisposableStack()
 const env = { NARU_BOOTSTRAP: '', SCHEMA_REGISTRY_URL: '', INIT_CWD: '' }
 let registry: SchemaRegistryClient
 
-const cli = (line: string, input = '') => naru(line.split(' '), { env, input })
+const cli = (line: string, input = '') => hostedNaru(line.split(' '), { env, input })
 const save = (file: string, text: string) => writeFileSync(join(env.INIT_CWD, file), text)
 
 async function stdoutOf(line: string, input?: string): Promise<string> {

@@ -6,7 +6,10 @@ import { type CommandUnknownOpts, loadAllCommands } from '@naru/cli-kit/program'
 import { launchTemporaryCluster, type TemporaryCluster } from '@naru/launcher'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { sections } from '../../packages/apps/cli/src/program.ts'
+import { useCommandHost } from '../support/command-host/index.ts'
 import { executable, naru } from '../support/naru.ts'
+
+const hostedNaru = useCommandHost()
 
 const commands = await loadAllCommands(Object.values(sections))
 const commandsWith = (flag: string) =>
@@ -51,9 +54,9 @@ afterAll(async () => {
   rmSync(directory, { recursive: true })
 })
 
-async function json(args: string | readonly string[]) {
+async function json(args: string | readonly string[], run = hostedNaru) {
   const words = typeof args === 'string' ? args.split(' ') : args
-  const { code, stdout, stderr } = await naru([...words, '--json'], { env })
+  const { code, stdout, stderr } = await run([...words, '--json'], { env })
   return { code, stderr, ...JSON.parse(stdout) }
 }
 
@@ -130,7 +133,9 @@ it('does not take the 404 of another service for a missing resource', async () =
 })
 
 it('attempts every name, and exits with 1 if one has failed', async () => {
-  const { code, stdout, stderr } = await naru(['topic', 'create', 'a', 'in/valid', 'b'], { env })
+  const { code, stdout, stderr } = await hostedNaru(['topic', 'create', 'a', 'in/valid', 'b'], {
+    env,
+  })
   expect({ code, stdout }).toEqual({
     code: 1,
     stdout: '✓ created a · 1 partition · 1 replica\n✓ created b · 1 partition · 1 replica\n',
@@ -147,7 +152,7 @@ it('attempts every name, and exits with 1 if one has failed', async () => {
 
 it('lists the name of a user once, whatever its mechanisms', async () => {
   await json('user create carol')
-  const { stdout } = await naru(['user', 'list', '--format', 'name'], { env })
+  const { stdout } = await hostedNaru(['user', 'list', '--format', 'name'], { env })
   expect(stdout.match(/^carol$/gm)).toHaveLength(1)
 })
 
@@ -156,7 +161,9 @@ it('reports that removing no ACL has changed nothing', async () => {
 })
 
 it('lets concurrent scripts create the same topic', async () => {
-  const results = await Promise.all([1, 2, 3].map(() => json('topic create once --if-not-exists')))
+  const results = await Promise.all(
+    [1, 2, 3].map(() => json('topic create once --if-not-exists', naru)),
+  )
   expect(results.map(({ code }) => code)).toEqual([0, 0, 0])
   expect(results.filter(({ applied }) => applied)).toHaveLength(1)
 })
