@@ -2,6 +2,7 @@
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
+import { useCommandHost } from '../support/command-host/index.ts'
 import { eventually } from '../support/eventually.ts'
 import { type CommandResult, naru, startNaru } from '../support/naru.ts'
 import { reservePort } from '../support/reserved-ports.ts'
@@ -12,10 +13,16 @@ const script = `${root}/packages/tools/bench/src/main.ts`
 const maxRunMs = 200_000
 const shortRun = ['--warm-up', '1ms', '--duration', '300ms', '--megabytes', '1', '--format', 'json']
 
+const immediateJoin = ['group.initial.rebalance.delay.ms=0']
+const hostedBench = useCommandHost({
+  script,
+  program: `${root}/packages/tools/bench/src/program.ts`,
+})
+
 let broker: BrokerProcess
 
 beforeAll(async () => {
-  broker = await BrokerProcess.start()
+  broker = await BrokerProcess.start(immediateJoin)
 })
 
 afterAll(async () => {
@@ -30,8 +37,13 @@ function bench(...args: readonly string[]): Promise<CommandResult> {
   })
 }
 
+/** Like `bench`, for commands that start no broker. */
+function benchInHost(...args: readonly string[]): Promise<CommandResult> {
+  return hostedBench(args, { env: { NARU_BOOTSTRAP: broker.bootstrap }, timeoutMs: maxRunMs })
+}
+
 async function runBenchmark(...args: readonly string[]) {
-  const { code, stdout, stderr } = await bench(...args)
+  const { code, stdout, stderr } = await benchInHost(...args)
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
   const { kind, items, errors } = JSON.parse(stdout)
   expect({ kind, errors }).toEqual({ kind: 'BenchReport', errors: [] })
@@ -123,7 +135,7 @@ it(
     expect(await runBenchmark('consume', '--topic', 'orders', ...time)).toHaveLength(1)
     const { stdout } = await naru(['topic', 'list', '--format', 'name'], { env })
     expect(stdout).toBe('orders\n')
-    const misspelt = await bench('consume', '--topic', 'ordres', ...time)
+    const misspelt = await benchInHost('consume', '--topic', 'ordres', ...time)
     expect(misspelt).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('Did you mean orders?'),
@@ -227,7 +239,7 @@ it.each([
 ])(
   'rejects %j',
   async (args, text) => {
-    const { code, stdout, stderr } = await bench(...args)
+    const { code, stdout, stderr } = await benchInHost(...args)
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
     expect(stderr).toContain(text)
   },
@@ -237,12 +249,12 @@ it.each([
 it(
   'reports broker errors and unreachable brokers',
   async () => {
-    const large = await bench('produce', '--batch', '3', '--size', '1000000', ...shortRun)
+    const large = await benchInHost('produce', '--batch', '3', '--size', '1000000', ...shortRun)
     expect(large).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('(MESSAGE_TOO_LARGE, 10)'),
     })
-    const unreachable = await bench('e2e', '-b', `127.0.0.1:${await reservePort()}`)
+    const unreachable = await benchInHost('e2e', '-b', `127.0.0.1:${await reservePort()}`)
     expect(unreachable).toMatchObject({ code: 3, stderr: expect.stringContaining('refused') })
   },
   maxRunMs,
@@ -260,8 +272,7 @@ function waitForEndOffsetAbove({ admin }: Client, offset: bigint): Promise<bigin
 it(
   '`clients` measures every library and operation',
   async () => {
-    await using own = await BrokerProcess.start()
-    const args = ['-b', own.bootstrap, '--records', '2000', '--rounds', '1', '--json']
+    const args = ['--records', '2000', '--rounds', '1', '--json']
     const { code, stdout, stderr } = await bench('clients', ...args)
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
     const { items } = JSON.parse(stdout)
@@ -282,7 +293,7 @@ it('`transactions` commits from concurrent producers', async () => {
 it(
   '`streams` measures a workload and deletes its topics',
   async () => {
-    await using own = await BrokerProcess.start()
+    await using own = await BrokerProcess.start(immediateJoin)
     const args = ['--workload', 'join', '--records', '20000', '--rounds', '1', '--json']
     const { code, stdout, stderr } = await bench('streams', '-b', own.bootstrap, ...args)
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })

@@ -1,25 +1,42 @@
 // End-to-end tests of `naru demo`, which kills and restarts brokers and audits the records.
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  mkdtempDisposableSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { connect } from '@naru/client'
 import { leasePorts } from '@naru/launcher'
 import { Kafka, logLevel } from 'kafkajs'
-import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  onTestFinished,
+} from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
+import { useCommandHost } from '../support/command-host/index.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
 
+const hostedNaru = useCommandHost()
+
 let directory: string
-let resources: AsyncDisposableStack
 
 beforeEach(() => {
-  resources = new AsyncDisposableStack()
   directory = mkdtempSync(join(tmpdir(), 'naru-demo-test-'))
 })
 
-afterEach(async () => {
-  await resources.disposeAsync()
+afterEach(() => {
   rmSync(directory, { recursive: true, force: true })
 })
 
@@ -90,26 +107,6 @@ it('exits and cleans up when interrupted during a broker restart', async () => {
   expect(readdirSync(directory)).toEqual([])
 }, 240_000)
 
-it('fails when acknowledged records are deleted, and restarts the killed broker through its launcher', async () => {
-  const { launcher, bootstrap } = await startDev()
-  const demo = naru(['demo', 'failover', '-b', bootstrap, '--format', 'json'], {
-    timeoutMs: maxRunMs,
-  })
-  await deleteRecords(bootstrap, 7)
-  const { code, stdout, stderr } = await demo
-  expect(code).toBe(1)
-  expect(stderr).toContain('✗ Record audit failed: 7 are missing (0, 1, 2, 3, 4, …)')
-  const { items, errors } = JSON.parse(stdout)
-  expect(errors).toMatchObject([{ reason: 'GUARANTEE_VIOLATED' }])
-  expect(items).toMatchObject([{ ...clean, lost: [0, 1, 2, 3, 4, 5, 6] }])
-  const [{ killed }] = items[0].rounds
-  expect(launcher.output.stdout).toMatch(
-    new RegExp(`"exited","nodeId":${killed[0]}.*"ready","nodeId":${killed[0]}`, 's'),
-  )
-  launcher.child.kill('SIGINT')
-  expect(await launcher.exited).toMatchObject({ code: 0 })
-}, 240_000)
-
 it('--compose prints a hint when no container is running', async () => {
   writeFileSync(join(directory, 'docker'), '#!/bin/sh\n', { mode: 0o755 })
   const env = { PATH: `${directory}:${process.env['PATH']}` }
@@ -117,15 +114,6 @@ it('--compose prints a hint when no container is running', async () => {
   expect(code).toBe(1)
   expect(stderr).toContain('hint: Start the brokers with docker compose up --wait')
 })
-
-it('exits with the broker error when every record is rejected', async () => {
-  const { bootstrap } = await startDev({ KAFKA_MESSAGE_MAX_BYTES: '1' })
-  const { code, stderr } = await naru(['demo', 'failover', '-b', bootstrap], {
-    timeoutMs: maxRunMs,
-  })
-  expect(code).toBe(1)
-  expect(stderr).toContain('MESSAGE_TOO_LARGE')
-}, 240_000)
 
 it('refuses to kill a broker that was started by hand', async () => {
   await using broker = await BrokerProcess.start()
@@ -137,38 +125,71 @@ it('refuses to kill a broker that was started by hand', async () => {
   expect(stderr).toContain('hint: Brokers started by hand are not restarted')
 }, 240_000)
 
-it('performs a rolling restart without errors while `naru top` shows the load', async () => {
-  const { launcher, bootstrap } = await startDev()
-  const format = ['-b', bootstrap, '--format', 'json']
-  const demo = naru(['demo', 'rolling-restart', ...format], { timeoutMs: maxRunMs })
-  const findActiveTopic = async () => {
-    const { stdout } = await naru(['top', ...format])
-    const [{ topics = [] } = {}] = JSON.parse(stdout).items ?? []
-    return topics.find(({ recordsPerS }: { recordsPerS: number }) => recordsPerS > 0)
-  }
-  const load = await eventually('the load', findActiveTopic, maxRunMs)
-  expect(load).toMatchObject({ topic: expect.stringMatching(/^naru-demo-/), partitions: 1 })
-  const { code, stdout, stderr } = await demo
-  expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
-  const [{ restarts, ...audit }] = JSON.parse(stdout).items
-  expect(audit).toMatchObject(clean)
-  expect(restarts.map(({ broker }: { broker: number }) => broker).toSorted()).toEqual([1, 2, 3])
-  launcher.child.kill('SIGINT')
-  expect(await launcher.exited).toMatchObject({ code: 0 })
-}, 240_000)
+describe('against `naru dev`', () => {
+  const resources = new AsyncDisposableStack()
+  let launcher: ReturnType<typeof startNaru>
+  let bootstrap: string
 
-/** Runs `naru dev` until the end of the test. */
-async function startDev(env: Record<string, string> = {}) {
-  const lease = resources.use(await leasePorts(3))
-  const flags = ['--no-console', '--directory', directory, '--port', `${lease.basePort}`, '--json']
-  const launcher = startNaru(['dev', ...flags], { env, timeoutMs: maxRunMs })
-  resources.defer(async () => {
-    launcher.child.kill('SIGINT')
-    await launcher.exited
+  beforeAll(async () => {
+    const { path } = resources.use(mkdtempDisposableSync(join(tmpdir(), 'naru-demo-dev-')))
+    const { basePort } = resources.use(await leasePorts(3))
+    const flags = ['--no-console', '--directory', path, '--port', `${basePort}`, '--json']
+    launcher = startNaru(['dev', ...flags], { timeoutMs: 3 * maxRunMs })
+    resources.defer(async () => {
+      launcher.child.kill('SIGINT')
+      expect(await launcher.exited).toMatchObject({ code: 0 })
+    })
+    await launcher.until('cluster-ready')
+    bootstrap = `localhost:${basePort}`
   })
-  await launcher.until('cluster-ready')
-  return { launcher, bootstrap: `localhost:${lease.basePort}` }
-}
+
+  afterAll(() => resources.disposeAsync())
+
+  it('fails when acknowledged records are deleted, and restarts the killed broker through its launcher', async () => {
+    const demo = naru(['demo', 'failover', '-b', bootstrap, '--format', 'json'], {
+      timeoutMs: maxRunMs,
+    })
+    await deleteRecords(bootstrap, 7)
+    const { code, stdout, stderr } = await demo
+    expect(code).toBe(1)
+    expect(stderr).toContain('✗ Record audit failed: 7 are missing (0, 1, 2, 3, 4, …)')
+    const { items, errors } = JSON.parse(stdout)
+    expect(errors).toMatchObject([{ reason: 'GUARANTEE_VIOLATED' }])
+    expect(items).toMatchObject([{ ...clean, lost: [0, 1, 2, 3, 4, 5, 6] }])
+    const [{ killed }] = items[0].rounds
+    expect(launcher.output.stdout).toMatch(
+      new RegExp(`"exited","nodeId":${killed[0]}.*"ready","nodeId":${killed[0]}`, 's'),
+    )
+  }, 240_000)
+
+  it('performs a rolling restart without errors while `naru top` shows the load', async () => {
+    const format = ['-b', bootstrap, '--format', 'json']
+    const demo = naru(['demo', 'rolling-restart', ...format], { timeoutMs: maxRunMs })
+    const findActiveTopic = async () => {
+      const { stdout } = await hostedNaru(['top', ...format])
+      const [{ topics = [] } = {}] = JSON.parse(stdout).items ?? []
+      return topics.find(({ recordsPerS }: { recordsPerS: number }) => recordsPerS > 0)
+    }
+    const load = await eventually('the load', findActiveTopic, maxRunMs)
+    expect(load).toMatchObject({ topic: expect.stringMatching(/^naru-demo-/), partitions: 1 })
+    const { code, stdout, stderr } = await demo
+    expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
+    const [{ restarts, ...audit }] = JSON.parse(stdout).items
+    expect(audit).toMatchObject(clean)
+    expect(restarts.map(({ broker }: { broker: number }) => broker).toSorted()).toEqual([1, 2, 3])
+  }, 240_000)
+
+  // Runs last, because the limit stays.
+  it('exits with the broker error when every record is rejected', async () => {
+    await using client = await connect(bootstrap)
+    await client.admin.configs.alter({ kind: 'broker', name: '' }, { 'message.max.bytes': '1' })
+    const { code, stderr } = await naru(['demo', 'failover', '-b', bootstrap], {
+      timeoutMs: maxRunMs,
+    })
+    expect(code).toBe(1)
+    expect(stderr).toContain('MESSAGE_TOO_LARGE')
+  }, 240_000)
+})
 
 /** Deletes the first `count` records of the demo topic once they exist. */
 async function deleteRecords(bootstrap: string, count: number): Promise<void> {

@@ -66,7 +66,11 @@ async function startCluster(...flags: string[]) {
   return { cluster, clusterIds, readyEvents, events, until, stop }
 }
 
-it('starts a three-broker cluster and preserves it across restarts', async () => {
+// Covered by test/dev/relocation.test.ts:
+// "keeps a copy out of the original cluster while that runs"
+// test/dev/cluster.test.ts:
+// "expands a single-broker cluster"
+it.runIf(isExtended)('starts a three-broker cluster and preserves it across restarts', async () => {
   const first = await startCluster('--port', String(port))
   expect(first.cluster).toMatchObject({ brokers: [1, 2, 3], quorum: { voters: [1, 2, 3] } })
   expect(first.clusterIds.size).toBe(1)
@@ -98,7 +102,11 @@ if (isExtended) {
   })
 }
 
-it('reports a killed broker and keeps running', async () => {
+// Covered by test/dev/keys.test.ts:
+// "kills a broker, shows the resulting events, restarts it and quits"
+// test/dev/relocation.test.ts:
+// "keeps a copy out of the original cluster while that runs"
+it.runIf(isExtended)('reports a killed broker and keeps running', async () => {
   const { cluster, readyEvents, until, events, stop } = await startCluster(
     ...['-n', '3', '--port', String(port)],
   )

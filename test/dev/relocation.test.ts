@@ -15,9 +15,12 @@ import { tmpdir } from 'node:os'
 import { basename, join, relative } from 'node:path'
 import { leasePorts, portsOf } from '@naru/launcher'
 import { expect, it, onTestFinished } from 'vitest'
+import { useCommandHost } from '../support/command-host/index.ts'
 import { eventually } from '../support/eventually.ts'
 import { snapshotTree } from '../support/file-tree.ts'
 import { naru, startNaru } from '../support/naru.ts'
+
+const hostedNaru = useCommandHost()
 
 /** Has the separators and escapes of lists, properties files, URLs and shells. */
 const awkward = (name: string) => `${name}, it's 100% a\\b é`
@@ -40,7 +43,10 @@ async function startDev(project: string, ...flags: string[]) {
     pidOf: (nodeId: number): number => events.find((event) => event.nodeId === nodeId).pid,
     urlOf: (name: string): string => services.find((s: { name: string }) => s.name === name).url,
     async run(args: string | readonly string[], input = '') {
-      const result = await naru(typeof args === 'string' ? args.split(' ') : args, { env, input })
+      const result = await hostedNaru(typeof args === 'string' ? args.split(' ') : args, {
+        env,
+        input,
+      })
       expect(result, String(args)).toMatchObject({ code: 0 })
       return result.stdout
     },
@@ -93,7 +99,7 @@ it('stores no absolute path in any mode, and a copy leaves the original as it wa
   await second.run('topic delete orders --yes')
   // The cordon of the other directory is still in force.
   const drain = ['broker', 'drain', '--host', 'host-1', join(copy, '.naru/broker-1/data')]
-  expect((await naru(drain, { env: second.env })).stderr).toContain('no other log directory')
+  expect((await hostedNaru(drain, { env: second.env })).stderr).toContain('no other log directory')
   expect(await second.stop()).toBe(0)
   expect(snapshotTree(original)).toEqual(before)
   expect(readdirSync(root.path).sort()).toEqual([basename(copy), basename(original)])

@@ -6,8 +6,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { servicePort } from '@naru/launcher'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { useCommandHost } from '../support/command-host/index.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { occupyPort, reservePort } from '../support/reserved-ports.ts'
+import { isExtended } from '../support/run-length.ts'
+
+const hostedNaru = useCommandHost()
 
 let directory: string
 
@@ -32,8 +36,15 @@ it('prints example commands and preserves the port and data across restarts', as
   const dev = async (...flags: string[]) => {
     const { child, exited, until } = start('--no-json', ...flags)
     await until('Press Ctrl-C to stop')
-    const result = await naru(['topic', 'list', '-b', `localhost:${port}`, '--format', 'name'])
-    await naru(['topic', 'create', 'kept', '-b', `localhost:${port}`])
+    const result = await hostedNaru([
+      'topic',
+      'list',
+      '-b',
+      `localhost:${port}`,
+      '--format',
+      'name',
+    ])
+    await hostedNaru(['topic', 'create', 'kept', '-b', `localhost:${port}`])
     child.kill('SIGINT')
     return { topics: result.stdout, ...(await exited) }
   }
@@ -145,7 +156,9 @@ it('reports the exit of its only broker and exits', async () => {
   expect(stdout).toContain('"event":"exited","nodeId":1,"code":null,"signal":"SIGKILL"')
 })
 
-it('stops the broker when the launcher is killed', async () => {
+// Covered by test/dev/cluster.test.ts:
+// "SIGKILL of … stops the broker and keeps its log"
+it.runIf(isExtended)('stops the broker when the launcher is killed', async () => {
   const port = await reservePort()
   const { child, exited, until } = start('--port', String(port))
   await until('cluster-ready')

@@ -17,6 +17,7 @@ import {
 } from '../support/example-programs.ts'
 import { ExampleWorkload } from '../support/example-workload.ts'
 import { createReplicated, waitForFullIsr } from '../support/replicated-topic.ts'
+import { isExtended } from '../support/run-length.ts'
 import { root } from '../support/sources.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
@@ -67,7 +68,11 @@ describe('while each broker is killed and restarted', () => {
     // Every broker leads a partition of each topic; one is the group coordinator, and one serves
     // the member's stream.
     for (const broker of cluster.brokers) {
+      // The kill must meet records in flight.
+      for (const run of runs) run.isPaced = false
+      await waitForProgress()
       await broker.kill()
+      for (const run of runs) run.isPaced = !isExtended
       await waitForProgress()
       await broker.start()
       for (const { topic } of runs) await waitForFullIsr(cluster, topic)
@@ -143,6 +148,9 @@ describe('documentation snippets', () => {
     const out = mkdtempSync(join(tmpdir(), 'naru-stubs-'))
     const directory = join(root, 'examples', 'go')
     try {
+      // buf starts the plugins concurrently, and each would compile the packages that they share.
+      for (const plugin of ['protoc-gen-go', 'protoc-gen-go-grpc'])
+        execFileSync('go', ['tool', plugin, '--version'], { cwd: directory })
       execFileSync(join(root, 'node_modules/.bin/buf'), ['generate', '-o', out], { cwd: directory })
       const differing = globSync('**/*.go', { cwd: out }).filter(
         (file) =>

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { connect } from '@naru/client'
 import { startCluster } from '@naru/testing'
 import { expect, it } from 'vitest'
@@ -12,6 +13,8 @@ import { run } from '../support/run.ts'
 import { root } from '../support/sources.ts'
 
 const timeoutMs = 120_000
+/** Each poll reads the whole output, and would compete with Flink for the CPU. */
+const pollDelayMs = 300
 
 /** Runs the example until it is disposed, which kills it. */
 function startJob(classpath: string, args: readonly string[]) {
@@ -61,6 +64,7 @@ it.skipIf(!hasJavaTools())(
       await using _ = startJob(classpath, args)
       const isInTransaction = async () => {
         await sendWords()
+        await delay(pollDelayMs)
         const [all, committed] = [await output('read_uncommitted'), await output('read_committed')]
         return (committed.length > 0 && all.length > committed.length) || undefined
       }
@@ -68,8 +72,10 @@ it.skipIf(!hasJavaTools())(
     }
     await sendWords()
     await using _ = startJob(classpath, args)
-    const isComplete = async () =>
-      new Set(await output('read_committed')).size >= expected.length || undefined
+    const isComplete = async () => {
+      await delay(pollDelayMs)
+      return new Set(await output('read_committed')).size >= expected.length || undefined
+    }
     await eventually('every count', isComplete, timeoutMs)
     expect((await output('read_committed')).sort()).toEqual(expected.sort())
   },

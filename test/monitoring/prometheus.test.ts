@@ -29,7 +29,7 @@ async function produce(signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     const timestamp = BigInt(Date.now() - 90_000)
     await producer.send({ topic: 'orders', value: 'x', timestamp }).catch(() => {})
-    await delay(100)
+    await delay(500)
   }
 }
 
@@ -78,8 +78,8 @@ beforeAll(async () => {
   }
   // Only the durations differ from the shipped rules.
   const rules = read('alerts.yml')
-    .replace(/for: \w+/g, 'for: 5s')
-    .replace('[2m]', '[15s]')
+    .replace(/for: \w+/g, 'for: 2s')
+    .replace('[2m]', '[8s]')
   const files = { 'prometheus.yml': JSON.stringify(config), 'alerts.yml': rules }
   prometheus = resources.use(await startPrometheus(files))
 })

@@ -7,12 +7,16 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { type Language, startExample } from './example-programs.ts'
 
+const pauseMs = 100
+
 export class ExampleWorkload implements AsyncDisposable {
   readonly topic: string
   /** The location of each number, as `TOPIC/PARTITION@OFFSET`. */
   readonly written: string[] = []
   /** The first value consumed at each location. Records may be redelivered. */
   readonly read = new Map<string, number>()
+  /** Whether the producer pauses between records. Otherwise one is always in flight. */
+  isPaced = true
   readonly #producer: ChildProcessWithoutNullStreams
   readonly #consumer: ChildProcessWithoutNullStreams
   #stderr = ''
@@ -28,7 +32,8 @@ export class ExampleWorkload implements AsyncDisposable {
     }
     createInterface(this.#producer.stdout).on('line', (location) => {
       this.written.push(location)
-      this.#writeNext()
+      if (this.isPaced) setTimeout(() => this.#writeNext(), pauseMs)
+      else this.#writeNext()
     })
     createInterface(this.#consumer.stdout).on('line', (line) => {
       const [location = '', value = ''] = line.split('  ')
