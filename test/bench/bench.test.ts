@@ -13,7 +13,6 @@ const script = `${root}/packages/tools/bench/src/main.ts`
 const maxRunMs = 200_000
 const shortRun = ['--warm-up', '1ms', '--duration', '300ms', '--megabytes', '1', '--format', 'json']
 
-const immediateJoin = ['group.initial.rebalance.delay.ms=0']
 const hostedBench = useCommandHost({
   script,
   program: `${root}/packages/tools/bench/src/program.ts`,
@@ -22,7 +21,7 @@ const hostedBench = useCommandHost({
 let broker: BrokerProcess
 
 beforeAll(async () => {
-  broker = await BrokerProcess.start(immediateJoin)
+  broker = await BrokerProcess.start()
 })
 
 afterAll(async () => {
@@ -293,7 +292,7 @@ it('`transactions` commits from concurrent producers', async () => {
 it(
   '`streams` measures a workload and deletes its topics',
   async () => {
-    await using own = await BrokerProcess.start(immediateJoin)
+    await using own = await BrokerProcess.start()
     const args = ['--workload', 'join', '--records', '20000', '--rounds', '1', '--json']
     const { code, stdout, stderr } = await bench('streams', '-b', own.bootstrap, ...args)
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
