@@ -14,7 +14,8 @@ const hostedNaru = useCommandHost()
 let cluster: TestCluster
 
 beforeAll(async () => {
-  cluster = await TestCluster.prepare()
+  // The tests name the leaders, so a saturated machine must not move them.
+  cluster = await TestCluster.prepare({ settings: { 'broker.session.timeout.ms': '15000' } })
   await cluster.enableGrpc()
   await cluster.startAll()
   await createAssignedTopic('orders', [
