@@ -4,12 +4,15 @@ import { connect, securityOptions } from '@naru/client'
 import { Kafka, logLevel, Partitioners, type SASLOptions } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { hasLibrdkafka, python } from '../faults/clients/librdkafka-consumer.ts'
+import { useAdminTools } from '../support/admin-tools.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
 import { isInstalled } from '../support/installed.ts'
-import { hasJavaTools, javaOptions, javaTool } from '../support/java-tools.ts'
+import { hasJavaTools, javaOptions, quickJdkTool } from '../support/java-tools.ts'
 import { run } from '../support/run.ts'
 import { passwords, type SecuredBroker, startSecuredBroker } from '../support/secured-broker.ts'
+
+const adminTool = useAdminTools()
 
 type Properties = Record<string, string>
 
@@ -160,7 +163,7 @@ describe.skipIf(!hasJavaTools())('Java', () => {
     const address = broker.addresses.SASL_SSL
     const common = ['--bootstrap-server', address, '--command-config', fileOf(login('PLAIN'))]
     const configs = (...args: string[]) =>
-      javaTool('configs', [...common, '--entity-type', 'users', '--entity-name', 'bob', ...args])
+      adminTool('configs', [...common, '--entity-type', 'users', '--entity-name', 'bob', ...args])
     const loginAsBob = () =>
       connect(address, {
         ssl: { ca: broker.pki.authority.cert },
@@ -179,7 +182,16 @@ it.skipIf(!isInstalled('keytool')).each(['RSA', 'EC'])(
   async (algorithm) => {
     const path = (name: string) => join(broker.pki.directory, `${algorithm}-${name}`)
     const keytool = (store: string, ...args: string[]) =>
-      run('keytool', ['-keystore', path(store), '-storepass', 'changeit', '-alias', 'key', ...args])
+      run('keytool', [
+        ...quickJdkTool,
+        '-keystore',
+        path(store),
+        '-storepass',
+        'changeit',
+        '-alias',
+        'key',
+        ...args,
+      ])
     const subject = ['-dname', 'CN=Jo\\, Inc,OU=Ops,C=DE', '-ext', 'san=ip:127.0.0.1']
     await keytool('keys.p12', '-genkeypair', '-keyalg', algorithm, ...subject)
     await keytool('keys.p12', '-exportcert', '-file', path('cert'))

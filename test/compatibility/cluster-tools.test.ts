@@ -3,10 +3,13 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { apis } from '@naru/protocol'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { useAdminTools } from '../support/admin-tools.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
-import { hasJavaTools, javaTool } from '../support/java-tools.ts'
+import { hasJavaTools } from '../support/java-tools.ts'
 import { TestCluster } from '../support/test-cluster.ts'
+
+const adminTool = useAdminTools()
 
 describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
   let cluster: TestCluster
@@ -49,7 +52,7 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
 
   /** Followers lag while a metadata record is in flight, which can be at any moment. */
   async function describeQuorum(broker: ClusterBroker, flag: string): Promise<string[]> {
-    const text = await javaTool('metadata-quorum', [...bootstrapArgs(broker), 'describe', flag])
+    const text = await adminTool('metadata-quorum', [...bootstrapArgs(broker), 'describe', flag])
     return text.trim().split('\n')
   }
 
@@ -103,7 +106,7 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
         '--controller-directory-id',
         directoryId,
       ]
-      return javaTool('metadata-quorum', [
+      return adminTool('metadata-quorum', [
         ...bootstrapArgs(other),
         'remove-controller',
         ...voterArgs,
@@ -116,25 +119,25 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
       return status?.observers.some(({ replicaId }) => replicaId === other.id) || undefined
     })
     const add = ['--command-config', controllerFile(other), 'add-controller']
-    await javaTool('metadata-quorum', [...bootstrapArgs(controller), ...add])
+    await adminTool('metadata-quorum', [...bootstrapArgs(controller), ...add])
     const after = await cluster.quorumSeenBy(controller)
     expect(after?.currentVoters.map(({ replicaId }) => replicaId).sort()).toEqual([1, 2, 3])
-    const duplicate = javaTool('metadata-quorum', [...bootstrapArgs(controller), ...add])
+    const duplicate = adminTool('metadata-quorum', [...bootstrapArgs(controller), ...add])
     await expect(duplicate).rejects.toThrow('DuplicateVoterException')
   })
 
   it('topics and configs work through a non-controller broker', async () => {
     const topic = ['--topic', 'created']
     const topics = (...args: string[]) =>
-      javaTool('topics', [...bootstrapArgs(other), ...args, ...topic])
+      adminTool('topics', [...bootstrapArgs(other), ...args, ...topic])
     await topics('--create', '--partitions', '3', '--replication-factor', '1')
-    const output = await javaTool('topics', [...bootstrapArgs(controller), '--describe', ...topic])
+    const output = await adminTool('topics', [...bootstrapArgs(controller), '--describe', ...topic])
     expect(output).toContain('PartitionCount: 3')
     await expect(topics('--create')).rejects.toThrow('TopicExistsException')
     const entity = ['--entity-type', 'topics', '--entity-name', 'created']
     const change = ['--alter', '--add-config', 'retention.ms=99000']
-    await javaTool('configs', [...bootstrapArgs(other), ...entity, ...change])
-    const described = await javaTool('configs', [
+    await adminTool('configs', [...bootstrapArgs(other), ...entity, ...change])
+    const described = await adminTool('configs', [
       ...bootstrapArgs(controller),
       ...entity,
       '--describe',
@@ -143,37 +146,38 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
     const brokers = ['--entity-type', 'brokers', '--entity-name', String(controller.id), '--all']
     // The tool sends DescribeConfigs to the broker that is being described.
     expect(
-      await javaTool('configs', [...bootstrapArgs(other), ...brokers, '--describe']),
+      await adminTool('configs', [...bootstrapArgs(other), ...brokers, '--describe']),
     ).toContain(`node.id=${controller.id}`)
   })
 
   it('broker-api-versions and cluster work against all brokers', async () => {
-    const versions = await javaTool('broker-api-versions', bootstrapArgs(other))
+    const versions = await adminTool('broker-api-versions', bootstrapArgs(other))
     for (const { kafkaPort } of cluster.brokers) {
       expect(versions).toContain(`127.0.0.1:${kafkaPort} (id: `)
     }
     expect(versions).not.toContain('ERROR')
     const ids = await Promise.all(
       cluster.brokers.map((broker) =>
-        javaTool('cluster', ['cluster-id', ...bootstrapArgs(broker)]),
+        adminTool('cluster', ['cluster-id', ...bootstrapArgs(broker)]),
       ),
     )
     expect(new Set(ids).size).toBe(1)
     const unregister = ['unregister', ...bootstrapArgs(other), '--id', '9']
-    await expect(javaTool('cluster', unregister)).rejects.toThrow('Broker 9 is not registered')
+    await expect(adminTool('cluster', unregister)).rejects.toThrow('Broker 9 is not registered')
   })
 
   it('leader-election and reassign: execute, list, cancel and clear throttles', async () => {
     const election = (...args: string[]) =>
-      javaTool('leader-election', [...bootstrapArgs(other), '--election-type', ...args])
+      adminTool('leader-election', [...bootstrapArgs(other), '--election-type', ...args])
     const assignment = (name: string, replicas: number[]) => {
       const file = join(cluster.directory, `${name}-${replicas}.json`)
       const partitions = [{ topic: name, partition: 0, replicas }]
       writeFileSync(file, JSON.stringify({ version: 1, partitions }))
       return ['--reassignment-json-file', file]
     }
-    const reassign = (...args: string[]) => javaTool('reassign', [...bootstrapArgs(other), ...args])
-    const topics = (...args: string[]) => javaTool('topics', [...bootstrapArgs(other), ...args])
+    const reassign = (...args: string[]) =>
+      adminTool('reassign', [...bootstrapArgs(other), ...args])
+    const topics = (...args: string[]) => adminTool('topics', [...bootstrapArgs(other), ...args])
     await topics('--create', '--topic', 'spread', '--replica-assignment', '1:2:3')
     const swap = assignment('spread', [2, 1, 3])
     const partitionArgs = ['--topic', 'spread', '--partition', '0'] as const
@@ -209,7 +213,8 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
   })
 
   it('features: lists naru.version alongside metadata.version', async () => {
-    const features = (...args: string[]) => javaTool('features', [...bootstrapArgs(other), ...args])
+    const features = (...args: string[]) =>
+      adminTool('features', [...bootstrapArgs(other), ...args])
     const output = await features('describe')
     expect(output).toMatch(/^Feature: metadata\.version .*FinalizedVersionLevel: 4\.2-IV1 /m)
     expect(output).toMatch(/^Feature: naru\.version .*FinalizedVersionLevel: 14\s/m)

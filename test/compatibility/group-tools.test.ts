@@ -2,11 +2,14 @@
 import { connect } from '@naru/client'
 import { Kafka } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { useAdminTools } from '../support/admin-tools.ts'
 import { eventually } from '../support/eventually.ts'
 import { kafkajs } from '../support/group-member.ts'
-import { hasJavaTools, javaTool } from '../support/java-tools.ts'
+import { hasJavaTools } from '../support/java-tools.ts'
 import { createReplicated } from '../support/replicated-topic.ts'
 import { TestCluster } from '../support/test-cluster.ts'
+
+const adminTool = useAdminTools()
 
 const topic = 'orders'
 const group = 'billing'
@@ -16,7 +19,7 @@ let cluster: TestCluster
 let middle: Date
 
 const groups = (...args: string[]) =>
-  javaTool('consumer-groups', ['--bootstrap-server', cluster.bootstrap, ...args])
+  adminTool('consumer-groups', ['--bootstrap-server', cluster.bootstrap, ...args])
 
 async function produceHalf(): Promise<void> {
   await using client = await connect(cluster.bootstrap)

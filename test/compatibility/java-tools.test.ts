@@ -2,8 +2,11 @@
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { useAdminTools } from '../support/admin-tools.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { hasJavaTools, javaTool } from '../support/java-tools.ts'
+
+const adminTool = useAdminTools()
 
 let broker: BrokerProcess
 const bootstrapArgs = () => ['--bootstrap-server', broker.bootstrap]
@@ -19,7 +22,7 @@ describe.skipIf(!hasJavaTools())('Kafka tools', () => {
 
   it('topics: creates, lists, describes, adds partitions and deletes', async () => {
     const topic = ['--topic', 'created']
-    await javaTool('topics', [
+    await adminTool('topics', [
       ...bootstrapArgs(),
       '--create',
       ...topic,
@@ -28,18 +31,18 @@ describe.skipIf(!hasJavaTools())('Kafka tools', () => {
       '--config',
       'retention.ms=99000',
     ])
-    expect(await javaTool('topics', [...bootstrapArgs(), '--list'])).toContain('created')
-    await javaTool('topics', [...bootstrapArgs(), '--alter', ...topic, '--partitions', '4'])
-    const described = await javaTool('topics', [...bootstrapArgs(), '--describe', ...topic])
+    expect(await adminTool('topics', [...bootstrapArgs(), '--list'])).toContain('created')
+    await adminTool('topics', [...bootstrapArgs(), '--alter', ...topic, '--partitions', '4'])
+    const described = await adminTool('topics', [...bootstrapArgs(), '--describe', ...topic])
     expect(described).toContain('PartitionCount: 4')
     expect(described).toContain('Configs: retention.ms=99000')
-    await javaTool('topics', [...bootstrapArgs(), '--delete', ...topic])
-    expect(await javaTool('topics', [...bootstrapArgs(), '--list'])).not.toContain('created')
+    await adminTool('topics', [...bootstrapArgs(), '--delete', ...topic])
+    expect(await adminTool('topics', [...bootstrapArgs(), '--list'])).not.toContain('created')
   })
 
   it('rejects invalid topics with the same errors as Kafka', async () => {
     const create = (...args: string[]) =>
-      javaTool('topics', [...bootstrapArgs(), '--create', '--topic', ...args])
+      adminTool('topics', [...bootstrapArgs(), '--create', '--topic', ...args])
     await expect(create('bad name')).rejects.toThrow('InvalidTopicException')
     await expect(create('wide', '--replication-factor', '3')).rejects.toThrow(
       'InvalidReplicationFactor',
@@ -65,7 +68,7 @@ describe.skipIf(!hasJavaTools())('Kafka tools', () => {
     expect((await javaTool('console-consumer', [...bootstrapArgs(), ...read])).trim()).toBe(input)
     const offset = async (time: string) =>
       (
-        await javaTool('get-offsets', [...bootstrapArgs(), '--topic', 'console', '--time', time])
+        await adminTool('get-offsets', [...bootstrapArgs(), '--topic', 'console', '--time', time])
       ).trim()
     expect(await offset('latest')).toBe('console:0:30')
     expect(await offset('earliest')).toBe('console:0:0')
@@ -74,18 +77,18 @@ describe.skipIf(!hasJavaTools())('Kafka tools', () => {
 
   it('configs: describes and alters', async () => {
     const topic = ['--entity-type', 'topics', '--entity-name', 'console']
-    await javaTool('configs', [
+    await adminTool('configs', [
       ...bootstrapArgs(),
       ...topic,
       '--alter',
       '--add-config',
       'max.message.bytes=2000',
     ])
-    expect(await javaTool('configs', [...bootstrapArgs(), ...topic, '--describe'])).toContain(
+    expect(await adminTool('configs', [...bootstrapArgs(), ...topic, '--describe'])).toContain(
       'max.message.bytes=2000',
     )
     const brokers = ['--entity-type', 'brokers', '--entity-name', '1', '--all']
-    expect(await javaTool('configs', [...bootstrapArgs(), ...brokers, '--describe'])).toContain(
+    expect(await adminTool('configs', [...bootstrapArgs(), ...brokers, '--describe'])).toContain(
       'log.segment.bytes=1048576',
     )
   })
@@ -94,36 +97,36 @@ describe.skipIf(!hasJavaTools())('Kafka tools', () => {
     const plan = { version: 1, partitions: [{ topic: 'console', partition: 0, offset: 12 }] }
     const file = join(broker.directory, 'plan.json')
     writeFileSync(file, JSON.stringify(plan))
-    const output = await javaTool('delete-records', [
+    const output = await adminTool('delete-records', [
       ...bootstrapArgs(),
       '--offset-json-file',
       file,
     ])
     expect(output).toContain('low_watermark: 12')
     const start = ['--topic', 'console', '--time', 'earliest']
-    expect((await javaTool('get-offsets', [...bootstrapArgs(), ...start])).trim()).toBe(
+    expect((await adminTool('get-offsets', [...bootstrapArgs(), ...start])).trim()).toBe(
       'console:0:12',
     )
   })
 
   it('log-dirs and broker-api-versions describe the broker', async () => {
-    const directories = await javaTool('log-dirs', [...bootstrapArgs(), '--describe'])
+    const directories = await adminTool('log-dirs', [...bootstrapArgs(), '--describe'])
     expect(directories).toContain(broker.dataDirectory)
     expect(directories).toContain('"partition":"console-0"')
-    const versions = await javaTool('broker-api-versions', bootstrapArgs())
+    const versions = await adminTool('broker-api-versions', bootstrapArgs())
     expect(versions).toContain('Produce(0): 0 to 13')
     expect(versions).not.toContain('ERROR')
   })
 
   it('cluster and features describe the cluster', async () => {
-    expect(await javaTool('cluster', ['cluster-id', ...bootstrapArgs()])).toMatch(
+    expect(await adminTool('cluster', ['cluster-id', ...bootstrapArgs()])).toMatch(
       /^Cluster ID: [\w-]{22}$/m,
     )
     const endpoints = ['list-endpoints', ...bootstrapArgs(), '--include-fenced-brokers']
-    expect(await javaTool('cluster', endpoints)).toMatch(
+    expect(await adminTool('cluster', endpoints)).toMatch(
       /^1 +127\.0\.0\.1 +\d+ +null +unfenced +broker/m,
     )
-    const features = await javaTool('features', [...bootstrapArgs(), 'describe'])
+    const features = await adminTool('features', [...bootstrapArgs(), 'describe'])
     expect(features).toMatch(/^Feature: metadata\.version\s+SupportedMinVersion: 3\.3-IV3\s/m)
   })
 
@@ -138,7 +141,12 @@ describe.skipIf(!hasJavaTools())('Kafka tools', () => {
       '--throughput',
       '-1',
     ]
-    await javaTool('producer-perf', [...bootstrapArgs(), ...load, '--command-property', 'acks=all'])
+    await adminTool('producer-perf', [
+      ...bootstrapArgs(),
+      ...load,
+      '--command-property',
+      'acks=all',
+    ])
     expect(await broker.stop()).toBe(0)
     const directory = join(broker.dataDirectory, 'perf-0')
     const names = readdirSync(directory).filter((name) =>
@@ -147,7 +155,7 @@ describe.skipIf(!hasJavaTools())('Kafka tools', () => {
     expect(names.filter((name) => name.endsWith('.log')).length).toBeGreaterThan(1)
     expect(names.some((name) => name.endsWith('.snapshot'))).toBe(true)
     const files = names.map((name) => join(directory, name)).join(',')
-    const dump = await javaTool('dump-log', ['--deep-iteration', '--files', files])
+    const dump = await adminTool('dump-log', ['--deep-iteration', '--files', files])
     expect(/mismatch|out of order|isvalid: false|corrupt/i.exec(dump)?.[0]).toBeUndefined()
     expect(dump.match(/\bsequence: \d+/g) ?? []).toHaveLength(6000)
     expect(/producerId: \d+ producerEpoch: 0 coordinatorEpoch/.test(dump)).toBe(true)

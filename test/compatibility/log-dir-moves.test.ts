@@ -4,9 +4,12 @@ import { join } from 'node:path'
 import { connect } from '@naru/client'
 import { moveThrottleKey } from '@naru/model'
 import { expect, it } from 'vitest'
+import { useAdminTools } from '../support/admin-tools.ts'
 import { eventually } from '../support/eventually.ts'
-import { hasJavaTools, javaTool } from '../support/java-tools.ts'
+import { hasJavaTools } from '../support/java-tools.ts'
 import { placementOf, startTwoDiskCluster } from '../support/two-disk-cluster.ts'
+
+const adminTool = useAdminTools()
 
 const topic = 'orders'
 
@@ -19,7 +22,7 @@ it.skipIf(!hasJavaTools())(
     const [a = '', b = ''] = cluster.broker(1).logDirectories
     const bootstrap = ['--bootstrap-server', cluster.broker(1).bootstrap]
     const cordon = (id: number, path: string) =>
-      javaTool('configs', [
+      adminTool('configs', [
         ...bootstrap,
         ...['--alter', '--broker', String(id), '--add-config', `cordoned.log.dirs=${path}`],
       ])
@@ -27,7 +30,7 @@ it.skipIf(!hasJavaTools())(
       const file = join(cluster.directory, 'plan.json')
       const partitions = [{ topic, partition: 0, replicas: [nodeId], log_dirs: [path] }]
       writeFileSync(file, JSON.stringify({ version: 1, partitions }))
-      return javaTool('reassign', [...bootstrap, '--reassignment-json-file', file, ...args])
+      return adminTool('reassign', [...bootstrap, '--reassignment-json-file', file, ...args])
     }
     const untilPlaced = (nodeId: number, expected: string[][]) =>
       eventually(`broker ${nodeId} has ${JSON.stringify(expected)}`, async () => {
@@ -43,7 +46,12 @@ it.skipIf(!hasJavaTools())(
     await cordon(1, a)
 
     await reassign(1, b, '--execute', '--replica-alter-log-dirs-throttle', '1000')
-    const described = await javaTool('log-dirs', [...bootstrap, '--describe', '--broker-list', '1'])
+    const described = await adminTool('log-dirs', [
+      ...bootstrap,
+      '--describe',
+      '--broker-list',
+      '1',
+    ])
     const { logDirs } = JSON.parse(described.slice(described.indexOf('{'))).brokers[0]
     expect(logDirs).toContainEqual(
       expect.objectContaining({

@@ -4,8 +4,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ReplicaStatus } from '@naru/admin'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { useAdminTools } from '../support/admin-tools.ts'
 import { FakeCluster } from '../support/fake-cluster.ts'
-import { hasJavaTools, javaTool } from '../support/java-tools.ts'
+import { hasJavaTools } from '../support/java-tools.ts'
+
+const adminTool = useAdminTools()
 
 const clusterId = 'X_hdXF_XQKmjkjpNGM9bCA'
 
@@ -47,7 +50,7 @@ describe.skipIf(!hasJavaTools())("Kafka's tools", () => {
   })
 
   it('metadata-quorum shows the status', async () => {
-    const text = await javaTool('metadata-quorum', [...bootstrapArgs, 'describe', '--status'])
+    const text = await adminTool('metadata-quorum', [...bootstrapArgs, 'describe', '--status'])
     const lines = new Map(text.trim().split('\n').map(splitLabel))
     expect(Object.fromEntries(lines)).toMatchObject({
       ClusterId: clusterId,
@@ -67,7 +70,7 @@ describe.skipIf(!hasJavaTools())("Kafka's tools", () => {
   })
 
   it('metadata-quorum shows the log end offset and lag of each replica', async () => {
-    const text = await javaTool('metadata-quorum', [...bootstrapArgs, 'describe', '--replication'])
+    const text = await adminTool('metadata-quorum', [...bootstrapArgs, 'describe', '--replication'])
     const rows = text.trim().split('\n').slice(1)
     const cells = rows.map((row) => row.split(/\s+/).filter((cell) => cell !== ''))
     expect(cells.map(([id, , end, lag, , , role]) => [id, end, lag, role])).toEqual([
@@ -86,15 +89,15 @@ describe.skipIf(!hasJavaTools())("Kafka's tools", () => {
         '--controller-directory-id',
         directoryId,
       ]
-      return javaTool('metadata-quorum', [...bootstrapArgs, 'remove-controller', ...voterArgs])
+      return adminTool('metadata-quorum', [...bootstrapArgs, 'remove-controller', ...voterArgs])
     }
     await expect(remove(3, directoryOf(9))).rejects.toThrow('VoterNotFoundException')
     await remove(3, directoryOf(3))
     expect(model.status.voters.map(({ nodeId }) => nodeId)).toEqual([2, 1])
     const add = [...bootstrapArgs, '--command-config', controllerFile(4), 'add-controller']
-    await javaTool('metadata-quorum', add)
+    await adminTool('metadata-quorum', add)
     expect(model.status.voters.map(({ nodeId }) => nodeId)).toEqual([2, 1, 4])
-    await expect(javaTool('metadata-quorum', add)).rejects.toThrow('DuplicateVoterException')
+    await expect(adminTool('metadata-quorum', add)).rejects.toThrow('DuplicateVoterException')
   })
 
   /** The tool reads the controller's identity from its config and `meta.properties`. */
@@ -120,17 +123,17 @@ describe.skipIf(!hasJavaTools())("Kafka's tools", () => {
 
   it('cluster lists fenced brokers and unregisters one', async () => {
     const list = (...args: string[]) =>
-      javaTool('cluster', ['list-endpoints', ...bootstrapArgs, ...args])
+      adminTool('cluster', ['list-endpoints', ...bootstrapArgs, ...args])
     expect(await list()).not.toContain(' fenced')
     expect(await list('--include-fenced-brokers')).toMatch(/^3 .* fenced +broker/m)
-    const unregister = () => javaTool('cluster', ['unregister', ...bootstrapArgs, '--id', '3'])
+    const unregister = () => adminTool('cluster', ['unregister', ...bootstrapArgs, '--id', '3'])
     expect(await unregister()).toContain('Broker 3 is no longer registered')
     expect(model.image.brokers.has(3)).toBe(false)
     await expect(unregister()).rejects.toThrow('broker 3 is not registered')
   })
 
   it('features shows levels, upgrades and downgrades', async () => {
-    const features = (...args: string[]) => javaTool('features', [...bootstrapArgs, ...args])
+    const features = (...args: string[]) => adminTool('features', [...bootstrapArgs, ...args])
     expect(await features('describe')).toMatch(/metadata\.version.*FinalizedVersionLevel: 4\.3-IV0/)
     await features('upgrade', '--feature', 'metadata.version=31', '--dry-run')
     expect(model.updated).toEqual([])

@@ -5,13 +5,16 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
+import { useAdminTools } from '../support/admin-tools.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
-import { hasJavaTools, javaTool } from '../support/java-tools.ts'
+import { hasJavaTools } from '../support/java-tools.ts'
 import { partitionsOf } from '../support/replicated-topic.ts'
 import { startCluster } from '../support/reported-cluster.ts'
 import { batch, describeConfigs, produce } from '../support/requests.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
+
+const adminTool = useAdminTools()
 
 const megabytes = 20
 const topicType = 2
@@ -26,7 +29,7 @@ it.skipIf(!hasJavaTools())(
     const leader = cluster.broker(1)
     const bootstrapArgs = ['--bootstrap-server', leader.bootstrap]
     const create = (topic: string, replicas: string) =>
-      javaTool('topics', [
+      adminTool('topics', [
         ...bootstrapArgs,
         '--create',
         '--topic',
@@ -42,7 +45,7 @@ it.skipIf(!hasJavaTools())(
     const file = join(cluster.directory, 'move.json')
     const partitions = [{ topic: 'heavy', partition: 0, replicas: [3, 2] }]
     writeFileSync(file, JSON.stringify({ version: 1, partitions }))
-    const reassign = (...args: string[]) => javaTool('reassign', [...bootstrapArgs, ...args])
+    const reassign = (...args: string[]) => adminTool('reassign', [...bootstrapArgs, ...args])
     const plan = ['--reassignment-json-file', file]
     // Slow enough to stay in progress while the tools inspect it.
     await reassign('--execute', ...plan, '--throttle', '200000')

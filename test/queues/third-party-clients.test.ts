@@ -5,12 +5,15 @@ import { resourceTypes } from '@naru/model'
 import { apis } from '@naru/protocol'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClientProcess } from '../faults/clients/client-process.ts'
+import { useAdminTools } from '../support/admin-tools.ts'
 import { eventually } from '../support/eventually.ts'
 import { hasJavaTools, javaTool } from '../support/java-tools.ts'
 import { createReplicated, leaderOf } from '../support/replicated-topic.ts'
 import { alter, operations } from '../support/requests.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 import { shareWorkers } from './clients/share-workers.ts'
+
+const adminTool = useAdminTools()
 
 const topic = 'jobs'
 const partitions = [0, 1, 2]
@@ -81,7 +84,9 @@ async function expectDeliveries(group: string, round: number): Promise<void> {
 
 function tool(name: 'groups' | 'share-groups' | 'console-share-consumer', command: string) {
   const args = ['--bootstrap-server', cluster.bootstrap, ...command.split(' ')]
-  return javaTool(name, args, { timeoutMs })
+  return name === 'console-share-consumer'
+    ? javaTool(name, args, { timeoutMs })
+    : adminTool(name, args)
 }
 
 const shareGroups = (command: string) => tool('share-groups', `--timeout 60000 ${command}`)

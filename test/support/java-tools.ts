@@ -6,7 +6,7 @@ import { isInstalled } from './installed.ts'
 import { run } from './run.ts'
 import { root } from './sources.ts'
 
-const tools = {
+export const tools = {
   acls: 'org.apache.kafka.tools.AclCommand',
   'broker-api-versions': 'org.apache.kafka.tools.BrokerApiVersionsCommand',
   cluster: 'org.apache.kafka.tools.ClusterTool',
@@ -65,7 +65,7 @@ export function downloadDependencies(project: string, directory: string): void {
   writeFileSync(marker, manifest)
 }
 
-type Tool = keyof typeof tools
+export type Tool = keyof typeof tools
 
 export function javaTool(
   name: Tool,

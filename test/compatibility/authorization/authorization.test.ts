@@ -15,13 +15,16 @@ import {
   startAclKafka,
   superUser,
 } from '../../support/acl-broker.ts'
+import { useAdminTools } from '../../support/admin-tools.ts'
 import { eventually } from '../../support/eventually.ts'
-import { hasJavaTools, javaTool } from '../../support/java-tools.ts'
+import { hasJavaTools } from '../../support/java-tools.ts'
 import { batch } from '../../support/requests.ts'
 import type { SecuredBroker } from '../../support/secured-broker.ts'
 import { ServiceProcess } from '../../support/service-process.ts'
 import { WireClient } from '../../support/wire-client.ts'
 import { sampleRequest, type Target } from './sample-requests.ts'
+
+const adminTool = useAdminTools()
 
 const common: AclOperation[] = ['DESCRIBE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS', 'ALL']
 const operations: [Acl['resourceType'], AclOperation[]][] = [
@@ -305,10 +308,10 @@ describe.skipIf(!hasJavaTools())("Kafka's tools", () => {
       '--command-config',
       file,
     ]
-    return javaTool(name, [...connection, ...line.split(' ')])
+    return adminTool(name, [...connection, ...line.split(' ')])
   }
 
-  it.concurrent('acls adds, lists and removes ACLs', async () => {
+  it('acls adds, lists and removes ACLs', async () => {
     const selection =
       '--allow-principal User:tool --producer --topic t. --resource-pattern-type prefixed'
     await tool('acls', `--add ${selection}`)
@@ -319,7 +322,7 @@ describe.skipIf(!hasJavaTools())("Kafka's tools", () => {
     expect(await root.admin.acls.list({ principal: 'User:tool' })).toEqual([])
   })
 
-  it.concurrent('configs alters and describes quotas', async () => {
+  it('configs alters and describes quotas', async () => {
     const entity = '--entity-type users --entity-name tool --entity-type clients --entity-default'
     await tool(
       'configs',
