@@ -1,9 +1,20 @@
 // Usage: node dev/prepare-tests.ts
-// Downloads and compiles what the global setup of the slow tier needs, which then finds it cached.
+// Downloads and compiles what the slow tier needs, which then finds it cached.
+import { devNull } from 'node:os'
+import { join } from 'node:path'
 import { hasLibrdkafka } from '../test/faults/clients/librdkafka-consumer.ts'
-import { prepareExamples } from '../test/support/example-programs.ts'
+import { isPrepared, prepareExamples } from '../test/support/example-programs.ts'
 import { setup as downloadKafkaAndFlink } from '../test/support/flink-ready.ts'
+import { installProject } from '../test/support/npm-project.ts'
+import { run } from '../test/support/run.ts'
+import { root } from '../test/support/sources.ts'
 
 await prepareExamples()
 await hasLibrdkafka()
 downloadKafkaAndFlink()
+for (const project of ['registry/clients', 'kafkajs/nestjs'])
+  await installProject(join(root, 'test', project))
+if (isPrepared('go')) {
+  const project = join(root, 'test/queues/clients/franz-go')
+  await run('go', ['-C', project, 'build', '-o', devNull], { timeoutMs: 900_000 })
+}

@@ -14,7 +14,7 @@ import {
 } from '@naru/serdes'
 import { startCluster } from '@naru/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { run } from '../support/run.ts'
+import { installProject } from '../support/npm-project.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 import { root } from '../support/sources.ts'
 
@@ -53,12 +53,11 @@ const encode = (topic: string, value: unknown, options: SerializerOptions) =>
   new SchemaSerializer(registry, options).serialize(value, { topic, isKey: false })
 
 beforeAll(async () => {
-  const flags = ['--no-save', '--ignore-scripts', '--no-audit', '--prefer-offline']
-  await run('npm', ['install', '--prefix', project, ...flags], { timeoutMs: 300_000 })
+  await installProject(project)
   const cluster = resources.use(await startCluster())
   url = resources.use(await ServiceProcess.start('registry', cluster.bootstrap)).url
   registry = new SchemaRegistryClient({ urls: url })
-}, 360_000)
+})
 afterAll(() => resources.disposeAsync())
 
 describe('@confluentinc/schemaregistry', () => {
@@ -68,12 +67,14 @@ describe('@confluentinc/schemaregistry', () => {
   const serde = (name: string, config = {}) =>
     new (library()[name])(newClient(), library().SerdeType.VALUE, config)
 
+  let descriptorSet: Buffer | undefined
+
   function protoMessage(name: string, json: object) {
     const { createFileRegistry, fromBinary, fromJson } = load('@bufbuild/protobuf')
     const { FileDescriptorSetSchema } = load('@bufbuild/protobuf/wkt')
     const args = ['build', '--exclude-source-info', '--as-file-descriptor-set', '-o', '-']
-    const set = execFileSync(join(root, 'node_modules/.bin/buf'), args, { cwd: project })
-    const types = createFileRegistry(fromBinary(FileDescriptorSetSchema, set))
+    descriptorSet ??= execFileSync(join(root, 'node_modules/.bin/buf'), args, { cwd: project })
+    const types = createFileRegistry(fromBinary(FileDescriptorSetSchema, descriptorSet))
     return { types, message: fromJson(types.getMessage(name), json) }
   }
 
