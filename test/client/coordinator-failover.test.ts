@@ -3,6 +3,7 @@ import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { fastHeartbeats, GroupReader } from '../support/group-reader.ts'
+import { smallInternalTopics } from '../support/internal-topics.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const partitions = 4
@@ -12,7 +13,14 @@ let cluster: TestCluster
 let client: Client
 
 beforeAll(async () => {
-  cluster = await TestCluster.start()
+  cluster = await TestCluster.start({
+    settings: {
+      ...smallInternalTopics,
+      'group.consumer.assignment.interval.ms': '0',
+      'group.consumer.min.heartbeat.interval.ms': '500',
+      'group.consumer.heartbeat.interval.ms': '500',
+    },
+  })
   client = await connect(cluster.bootstrap)
 })
 

@@ -3,6 +3,7 @@
 import { type Client, connect, NaruError } from '@naru/client'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ApacheKafka } from '../support/apache-kafka.ts'
+import { eventually } from '../support/eventually.ts'
 import { hasJavaTools } from '../support/java-tools.ts'
 import { naru } from '../support/naru.ts'
 
@@ -30,10 +31,7 @@ describe.skipIf(!hasJavaTools())('the quorum of Apache Kafka', () => {
   })
 
   async function until(condition: () => Promise<boolean>): Promise<void> {
-    const deadline = performance.now() + 30_000
-    while (!(await condition())) {
-      if (performance.now() > deadline) throw new Error('Condition not met within 30 s')
-    }
+    await eventually(String(condition), async () => (await condition()) || undefined)
   }
 
   /** Resolves with the name of the Kafka error that `attempt` rejects with. */

@@ -1,17 +1,24 @@
 // The Naru consumer with follower fetching (KIP-392) and leader epochs (KIP-320): it selects the
 // right replica and delivers every record once and in order.
 import { type Client, type ConsumedRecord, connect } from '@naru/client'
-import { TcpProxy } from '@naru/fakes'
-import { expect, it } from 'vitest'
+import { beforeEach, expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru } from '../support/naru.ts'
-import { rackOf, startRackAwareCluster } from '../support/racks.ts'
+import { useProxiedRacks } from '../support/proxied-racks.ts'
+import { rackOf } from '../support/racks.ts'
 import { RecordedFetches } from '../support/recorded-fetches.ts'
 import { leaderOf, partitionsOf, waitForFullIsr } from '../support/replicated-topic.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
-const topic = 'near'
+const { clusterWith, proxyOf } = useProxiedRacks()
+const portOf = (broker: ClusterBroker) => proxyOf(broker).port
+let topicCount = 0
+let topic: string
+
+beforeEach(() => {
+  topic = `near-${++topicCount}`
+})
 
 /** Produces records whose value equals their offset. */
 class SequenceProducer {
@@ -55,8 +62,8 @@ class RecordingConsumer implements AsyncDisposable {
   }
 
   /** The fetches sent to a broker at or after an offset. */
-  fetchesTo({ kafkaPort }: ClusterBroker, from = 0n) {
-    return this.fetches.all.filter(({ port, offset }) => port === kafkaPort && offset >= from)
+  fetchesTo(broker: ClusterBroker, from = 0n) {
+    return this.fetches.all.filter(({ port, offset }) => port === portOf(broker) && offset >= from)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -84,8 +91,29 @@ function numberOf(value: ConsumedRecord['value'], offset: bigint): number {
 const epochOf = async (cluster: TestCluster) =>
   (await partitionsOf(cluster, topic))?.[0]?.leaderEpoch ?? -1
 
+it('naru consume --rack fetches from the rack-local replica', async () => {
+  const cluster = await clusterWith(topic)
+  await using client = await connect(cluster.bootstrap)
+  await new SequenceProducer(client).produce(20)
+  const leader = await leaderOf(cluster, topic)
+  const [local, remote] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
+  const args = ['consume', topic, '-e', '-f', '%v ', '-b', cluster.bootstrap, '--rack']
+  const expected = Array.from({ length: 20 }, (_, index) => `${index} `).join('')
+  const bytesFrom = (broker: ClusterBroker) => proxyOf(broker).downstream.bytes
+  for (const [rack, usesFollower] of [
+    [rackOf(local), true],
+    [rackOf(leader), false],
+    ['elsewhere', false],
+  ] as const) {
+    const before = { local: bytesFrom(local), remote: bytesFrom(remote) }
+    expect(await naru([...args, rack])).toMatchObject({ code: 0, stdout: expected })
+    expect(bytesFrom(local) > before.local).toBe(usesFollower)
+    expect(bytesFrom(remote)).toBe(before.remote)
+  }
+})
+
 it('fetches from the rack-local follower, and from the leader only while that is down', async () => {
-  await using cluster = await startRackAwareCluster(topic)
+  const cluster = await clusterWith(topic)
   await using client = await connect(cluster.bootstrap)
   const producer = new SequenceProducer(client)
   const leader = await leaderOf(cluster, topic)
@@ -96,8 +124,8 @@ it('fetches from the rack-local follower, and from the leader only while that is
   const epoch = await epochOf(cluster)
   const expected = { rackId: rackOf(local), currentLeaderEpoch: epoch }
   // The leader received one fetch and redirected it; the follower served all records.
-  expect(consumer.fetchesTo(leader)).toEqual([{ ...expected, port: leader.kafkaPort, offset: 0n }])
-  expect(consumer.fetchesTo(local)[0]).toEqual({ ...expected, port: local.kafkaPort, offset: 0n })
+  expect(consumer.fetchesTo(leader)).toEqual([{ ...expected, port: portOf(leader), offset: 0n }])
+  expect(consumer.fetchesTo(local)[0]).toEqual({ ...expected, port: portOf(local), offset: 0n })
 
   await local.kill()
   await producer.produce(20)
@@ -112,12 +140,12 @@ it('fetches from the rack-local follower, and from the leader only while that is
   await consumer.until(60)
   expect(consumer.fetchesTo(local, 59n)).not.toEqual([])
   expect(consumer.fetchesTo(remote)).toEqual([])
-}, 120_000)
+})
 
 it.each(['in the rack of a follower', 'without a rack'] as const)(
   'a consumer %s resumes in the next leader epoch',
   async (placement) => {
-    await using cluster = await startRackAwareCluster(topic)
+    const cluster = await clusterWith(topic)
     await using client = await connect(cluster.bootstrap)
     const producer = new SequenceProducer(client)
     const leader = await leaderOf(cluster, topic)
@@ -140,32 +168,4 @@ it.each(['in the rack of a follower', 'without a rack'] as const)(
     expect(epochs.at(-1)).toBeGreaterThan(before)
     expect(epochs).toEqual(epochs.toSorted((a, b) => a - b))
   },
-  120_000,
 )
-
-it('naru consume --rack fetches from the rack-local replica', async () => {
-  await using proxies = new AsyncDisposableStack()
-  const proxyByBroker = new Map<ClusterBroker, TcpProxy>()
-  await using cluster = await startRackAwareCluster(topic, async (broker) => {
-    const proxy = proxies.use(await TcpProxy.start({ host: '127.0.0.1', port: broker.kafkaPort }))
-    broker.settings.set('advertised.listeners', `PLAINTEXT://127.0.0.1:${proxy.port}`)
-    proxyByBroker.set(broker, proxy)
-  })
-  await using client = await connect(cluster.bootstrap)
-  await new SequenceProducer(client).produce(20)
-  const leader = await leaderOf(cluster, topic)
-  const [local, remote] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
-  const args = ['consume', topic, '-e', '-f', '%v ', '-b', cluster.bootstrap, '--rack']
-  const expected = Array.from({ length: 20 }, (_, index) => `${index} `).join('')
-  const bytesFrom = (broker: ClusterBroker) => proxyByBroker.get(broker)?.downstream.bytes ?? 0
-  for (const [rack, usesFollower] of [
-    [rackOf(local), true],
-    [rackOf(leader), false],
-    ['elsewhere', false],
-  ] as const) {
-    const before = { local: bytesFrom(local), remote: bytesFrom(remote) }
-    expect(await naru([...args, rack])).toMatchObject({ code: 0, stdout: expected })
-    expect(bytesFrom(local) > before.local).toBe(usesFollower)
-    expect(bytesFrom(remote)).toBe(before.remote)
-  }
-}, 120_000)

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { useAdminTools } from '../support/admin-tools.ts'
 import { eventually } from '../support/eventually.ts'
 import { kafkajs } from '../support/group-member.ts'
+import { smallInternalTopics } from '../support/internal-topics.ts'
 import { hasJavaTools } from '../support/java-tools.ts'
 import { createReplicated } from '../support/replicated-topic.ts'
 import { TestCluster } from '../support/test-cluster.ts'
@@ -39,7 +40,7 @@ async function committed(): Promise<string | undefined> {
 
 describe.skipIf(!hasJavaTools())('consumer-groups', () => {
   beforeAll(async () => {
-    cluster = await TestCluster.start()
+    cluster = await TestCluster.start({ settings: smallInternalTopics })
     await createReplicated(cluster, topic, 1)
     await produceHalf()
     await new Promise((resolve) => setTimeout(resolve, 10))

@@ -11,6 +11,7 @@ import {
   kcat,
   platformatic,
 } from '../support/group-member.ts'
+import { smallInternalTopics } from '../support/internal-topics.ts'
 import { createReplicated } from '../support/replicated-topic.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
@@ -27,7 +28,15 @@ let cluster: TestCluster
 let client: Client
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ settings: { 'group.initial.rebalance.delay.ms': '100' } })
+  cluster = await TestCluster.start({
+    settings: {
+      ...smallInternalTopics,
+      'group.initial.rebalance.delay.ms': '100',
+      'group.consumer.assignment.interval.ms': '0',
+      'group.consumer.min.heartbeat.interval.ms': '500',
+      'group.consumer.heartbeat.interval.ms': '500',
+    },
+  })
   client = await connect(cluster.bootstrap)
 })
 

@@ -7,6 +7,7 @@ import { eventually } from '../support/eventually.ts'
 import { isPrepared, startExample } from '../support/example-programs.ts'
 import { GrpcStub, type StubStream } from '../support/grpc-stub.ts'
 import { leaderOf } from '../support/replicated-topic.ts'
+import { isExtended } from '../support/run-length.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 interface Delivery {
@@ -243,7 +244,8 @@ it('the state topic is compacted while a queue is busy', async () => {
 })
 
 it('no confirmed record is delivered again after the share coordinator is killed', async () => {
-  await createQueue('failover', numbered(600), { partitions: 3 })
+  const count = isExtended ? 600 : 210
+  await createQueue('failover', numbered(count), { partitions: 3 })
   const coordinator = await leaderOf(cluster, shareGroupStateTopic)
   const survivor = cluster.brokers.indexOf(cluster.others(coordinator)[0]!) + 1
   const worker = new Worker('failover', { creditRecords: 10 }, survivor)
@@ -261,8 +263,8 @@ it('no confirmed record is delivered again after the share coordinator is killed
   })
   worker.acceptAll()
   const delivered = () => new Set(values.values()).size
-  const isDone = () => delivered() === 600 || undefined
-  await eventually(() => `600 records, got ${delivered()}`, isDone, longTimeoutMs)
+  const isDone = () => delivered() === count || undefined
+  await eventually(() => `${count} records, got ${delivered()}`, isDone, longTimeoutMs)
   await killed
   expect(repeated).toEqual([])
 })

@@ -3,6 +3,7 @@ import { type Client, connect, type QueueRecord, RejectError } from '@naru/clien
 import { deadLetterTopicConfigs } from '@naru/model'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
+import { smallInternalTopicSettings } from '../support/internal-topics.ts'
 import { naru } from '../support/naru.ts'
 import { uniqueName } from '../support/naru-and-kafka.ts'
 import { suiteSettings } from '../support/shared-kafka.ts'
@@ -13,7 +14,9 @@ let bootstrap: string
 let client: Client
 
 beforeAll(async () => {
-  bootstrap = resources.use(await BrokerProcess.start(suiteSettings)).bootstrap
+  bootstrap = resources.use(
+    await BrokerProcess.start([...suiteSettings, ...smallInternalTopicSettings]),
+  ).bootstrap
   client = resources.use(await connect(bootstrap))
 })
 afterAll(() => resources.disposeAsync())

@@ -2,6 +2,7 @@
 import type { QueueContext } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { smallInternalTopics } from '../support/internal-topics.ts'
 import { naru } from '../support/naru.ts'
 import { type Job, numbered, QueueFixture } from '../support/queue-fixture.ts'
 import { TestCluster } from '../support/test-cluster.ts'
@@ -10,6 +11,7 @@ let cluster: TestCluster
 
 beforeAll(async () => {
   const settings = {
+    ...smallInternalTopics,
     'group.share.assignment.interval.ms': '0',
     'group.share.min.heartbeat.interval.ms': '100',
     'group.share.heartbeat.interval.ms': '200',

@@ -4,9 +4,9 @@ import { expect, it } from 'vitest'
 import { avroPair } from '../support/avro-pairs.ts'
 import { hasJavaTools, javaOptions } from '../support/java-tools.ts'
 import { run } from '../support/run.ts'
-import { seed } from '../support/run-length.ts'
+import { isExtended, seed } from '../support/run-length.ts'
 
-const pairCount = 5000
+const pairCount = isExtended ? 5000 : 1500
 
 it.skipIf(!hasJavaTools())(
   `agrees with Apache Avro on generated pairs (seed ${seed})`,

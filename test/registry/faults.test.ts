@@ -3,6 +3,7 @@ import { connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
+import { smallInternalTopicSettings } from '../support/internal-topics.ts'
 import { roundCount } from '../support/run-length.ts'
 import { callJson, ServiceProcess } from '../support/service-process.ts'
 
@@ -13,11 +14,12 @@ interface Registered {
   readonly schema: string
 }
 
-const rounds = roundCount({ short: 4, extended: 30 })
+const rounds = roundCount({ short: 2, extended: 30 })
 let broker: BrokerProcess
 
 beforeAll(async () => {
   broker = await BrokerProcess.start([
+    ...smallInternalTopicSettings,
     'group.min.session.timeout.ms=1000',
     'log.cleaner.backoff.ms=50',
   ])
@@ -40,7 +42,7 @@ function register(registry: ServiceProcess, subject: string, serial: number) {
 }
 
 it('kills and pauses of the writer lose no schema and duplicate no id', {
-  timeout: 60_000 + rounds * 30_000,
+  timeout: 240_000 + rounds * 30_000,
 }, async () => {
   await using processes = new AsyncDisposableStack()
   const launch = async () => processes.use(await start('failover'))

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
 import { GrpcStub } from '../support/grpc-stub.ts'
+import { smallInternalTopicSettings } from '../support/internal-topics.ts'
 import { reservePort } from '../support/reserved-ports.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 import { TestPki } from '../support/test-pki.ts'
@@ -53,7 +54,7 @@ beforeAll(async () => {
       `confluent.schema.registry.url=http://127.0.0.1:${await reservePort()},${url}`,
       `confluent.ssl.truststore.location=${pki.caFile}`,
       'naru.grpc.listeners=127.0.0.1:0',
-      'group.initial.rebalance.delay.ms=0',
+      ...smallInternalTopicSettings,
     ]),
   )
   const keystore = `listeners.https.ssl.keystore.location=${pki.writeKeystore('r.pem', pki.broker)}`
@@ -78,7 +79,7 @@ beforeAll(async () => {
   await client.admin.createTopic('orders', { partitions: 1, configs: validated })
   valid = await register('orders-value', 'Order')
   foreign = await register('refunds-value', 'Refund')
-}, 120_000)
+})
 afterAll(() => resources.disposeAsync())
 
 it('rejects only the sends without a valid schema id for the topic', async () => {
@@ -197,4 +198,4 @@ it('delays only unknown ids while the registry is down', async () => {
   expect(await sendEach('plain', [{ value: 'text' }])).toEqual(['written'])
   await startRegistry()
   expect(await delayed).toMatchObject({ offset: 0n })
-}, 120_000)
+})

@@ -7,11 +7,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import net from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { libraries, quickJvm } from './java-tools.ts'
+import { javaOptions } from './java-tools.ts'
 import { reservePort } from './reserved-ports.ts'
 import { run } from './run.ts'
 
-const startupTimeoutMs = 60_000
+const startupTimeoutMs = 180_000
 
 interface Node {
   readonly nodeId: number
@@ -24,8 +24,6 @@ interface Node {
   readonly controllerPort: number
   readonly settings: readonly string[]
 }
-
-const jvmOptions = [...quickJvm, '-cp', `${libraries}/*`]
 
 export class ApacheKafka implements AsyncDisposable {
   readonly bootstrap: string
@@ -70,8 +68,11 @@ export class ApacheKafka implements AsyncDisposable {
     const file = join(directory, 'server.properties')
     writeFileSync(file, propertiesOf(node, directory).join('\n'))
     const format = ['format', '-t', node.clusterId, '-c', file, node.membership]
+    // Most of the server's classes are not in the archive, and verifying them slows its start.
+    const noVerification = ['-XX:+UnlockDiagnosticVMOptions', '-XX:-BytecodeVerificationRemote']
+    const jvmOptions = [...javaOptions(), '-Xmx512M', ...noVerification]
     await run('java', [...jvmOptions, 'kafka.tools.StorageTool', ...format])
-    const child = spawn('java', ['-Xmx512M', ...jvmOptions, 'kafka.Kafka', file], {
+    const child = spawn('java', [...jvmOptions, 'kafka.Kafka', file], {
       stdio: 'ignore',
     })
     await waitForPort(node.port)

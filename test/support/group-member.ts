@@ -31,13 +31,16 @@ export interface ClientFamily {
   join(membership: Membership): Promise<GroupMember>
 }
 
+/** In milliseconds. A rebalance waits for the next heartbeat, by default for up to 3 s. */
+const heartbeatInterval = 500
+
 export const kafkajs: ClientFamily = {
   name: 'kafkajs',
   isAvailable: true,
   async join({ bootstrap, group, topic }) {
     const kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.NOTHING })
-    // By default kafkajs heartbeats every 3 s and long-polls for 5 s, which slows rebalances.
-    const timing = { heartbeatInterval: 500, maxWaitTimeInMs: 100 }
+    // By default kafkajs long-polls for 5 s, which slows rebalances.
+    const timing = { heartbeatInterval, maxWaitTimeInMs: 100 }
     const consumer = kafka.consumer({ groupId: group, ...timing })
     const read: ReadRecord[] = []
     await consumer.connect()
@@ -58,7 +61,8 @@ export function platformatic(groupProtocol: 'classic' | 'consumer'): ClientFamil
     isAvailable: true,
     async join({ bootstrap, group, topic }) {
       const consumer = new Consumer({
-        groupProtocol,
+        ...(groupProtocol === 'classic' ? { groupProtocol, heartbeatInterval } : { groupProtocol }),
+        maxWaitTime: 500,
         clientId: 'test',
         groupId: group,
         bootstrapBrokers: bootstrap.split(','),
@@ -95,6 +99,8 @@ export const kcat: ClientFamily = {
       '-b',
       bootstrap,
       ...reset,
+      '-X',
+      `heartbeat.interval.ms=${heartbeatInterval}`,
       '-q',
       '-u',
       '-f',
@@ -118,6 +124,8 @@ export function consoleConsumer(protocol: 'classic' | 'consumer'): ClientFamily 
         `print.${field}=true`,
       ])
       const options = ['--from-beginning', '--command-property', `group.protocol=${protocol}`]
+      if (protocol === 'classic')
+        options.push('--command-property', `heartbeat.interval.ms=${heartbeatInterval}`)
       const args = [...sourceArgs, ...options, ...formatArgs]
       return joinAsProcess('java', javaArguments('console-consumer', args))
     },

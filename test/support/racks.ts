@@ -4,7 +4,7 @@ import { createReplicated, waitForFullIsr } from './replicated-topic.ts'
 import { prepareCluster } from './reported-cluster.ts'
 import type { TestCluster } from './test-cluster.ts'
 
-const rackAware = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
+export const rackAware = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
 export const rackOf = ({ id }: ClusterBroker) => `rack-${id}`
 

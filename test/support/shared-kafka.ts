@@ -13,6 +13,7 @@ const variable = 'NARU_TEST_KAFKA'
 export const suiteSettings = [
   'group.initial.rebalance.delay.ms=0',
   'group.min.session.timeout.ms=1000',
+  'group.consumer.assignment.interval.ms=0',
   'group.consumer.min.session.timeout.ms=1000',
   'group.consumer.session.timeout.ms=3000',
   'group.consumer.min.heartbeat.interval.ms=100',

@@ -11,6 +11,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { scratchDirectory } from '../docs/programs.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
+import { smallInternalTopicSettings } from '../support/internal-topics.ts'
 import { embedded, RestClient, startProxy } from '../support/rest-client.ts'
 import { callJson, ServiceProcess } from '../support/service-process.ts'
 import { suiteSettings } from '../support/shared-kafka.ts'
@@ -27,7 +28,9 @@ let proxy: RestClient
 let worker: { readonly url: string }
 
 beforeAll(async () => {
-  broker = resources.use(await BrokerProcess.start(suiteSettings))
+  broker = resources.use(
+    await BrokerProcess.start([...suiteSettings, ...smallInternalTopicSettings]),
+  )
   client = resources.use(await connect(broker.bootstrap, { tracing: false }))
   spans = resources.use(new RecordedSpans())
   proxy = resources.use(await startProxy(broker.bootstrap))
@@ -203,7 +206,7 @@ it('a mirror copies headers unchanged', async () => {
     { topic: 'origin', value: 'traced', headers },
     { topic: 'origin', value: 'plain' },
   ])
-  await using target = await BrokerProcess.start(suiteSettings)
+  await using target = await BrokerProcess.start([...suiteSettings, ...smallInternalTopicSettings])
   await using reader = await connect(target.bootstrap, { tracing: false })
   await using _ = await startService(mirrorWorker, {
     config: {

@@ -5,6 +5,7 @@ import { KafkaStreams, StreamsBuilder, type StreamsOptions } from '@naru/streams
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
+import { smallInternalTopicSettings } from '../support/internal-topics.ts'
 import { suiteSettings } from '../support/shared-kafka.ts'
 import { headersOf, inSpan, RecordedSpans, traceparentOf } from './recorded-spans.ts'
 
@@ -14,7 +15,9 @@ let client: Client
 let spans: RecordedSpans
 
 beforeAll(async () => {
-  broker = resources.use(await BrokerProcess.start(suiteSettings))
+  broker = resources.use(
+    await BrokerProcess.start([...suiteSettings, ...smallInternalTopicSettings]),
+  )
   client = resources.use(await connect(broker.bootstrap))
   spans = resources.use(new RecordedSpans())
 })
