@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { apis } from '@naru/protocol'
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { useAdminTools } from '../support/admin-tools.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
@@ -131,18 +131,17 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
     const topics = (...args: string[]) =>
       adminTool('topics', [...bootstrapArgs(other), ...args, ...topic])
     await topics('--create', '--partitions', '3', '--replication-factor', '1')
-    const output = await adminTool('topics', [...bootstrapArgs(controller), '--describe', ...topic])
-    expect(output).toContain('PartitionCount: 3')
+    // A tool reads from any broker, which may not have the change yet.
+    await expect
+      .poll(() => adminTool('topics', [...bootstrapArgs(controller), '--describe', ...topic]))
+      .toContain('PartitionCount: 3')
     await expect(topics('--create')).rejects.toThrow('TopicExistsException')
     const entity = ['--entity-type', 'topics', '--entity-name', 'created']
     const change = ['--alter', '--add-config', 'retention.ms=99000']
     await adminTool('configs', [...bootstrapArgs(other), ...entity, ...change])
-    const described = await adminTool('configs', [
-      ...bootstrapArgs(controller),
-      ...entity,
-      '--describe',
-    ])
-    expect(described).toContain('retention.ms=99000')
+    await expect
+      .poll(() => adminTool('configs', [...bootstrapArgs(controller), ...entity, '--describe']))
+      .toContain('retention.ms=99000')
     const brokers = ['--entity-type', 'brokers', '--entity-name', String(controller.id), '--all']
     // The tool sends DescribeConfigs to the broker that is being described.
     expect(
@@ -179,13 +178,19 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
       adminTool('reassign', [...bootstrapArgs(other), ...args])
     const topics = (...args: string[]) => adminTool('topics', [...bootstrapArgs(other), ...args])
     await topics('--create', '--topic', 'spread', '--replica-assignment', '1:2:3')
+    for (const broker of cluster.brokers)
+      await expect
+        .poll(() => cluster.topicsSeenBy(broker))
+        .toContainEqual(expect.objectContaining({ name: 'spread' }))
     const swap = assignment('spread', [2, 1, 3])
     const partitionArgs = ['--topic', 'spread', '--partition', '0'] as const
     expect(await election('preferred', ...partitionArgs)).toContain('Valid replica already elected')
     expect(await reassign('--execute', ...swap)).toContain('Successfully started')
-    const verified = await reassign('--verify', ...swap)
-    expect(verified).toContain('Reassignment of partition spread-0 is completed')
-    expect(verified).toContain('Clearing topic-level throttles on topic spread')
+    await vi.waitFor(async () => {
+      const verified = await reassign('--verify', ...swap)
+      expect(verified).toContain('Reassignment of partition spread-0 is completed')
+      expect(verified).toContain('Clearing topic-level throttles on topic spread')
+    }, 20_000)
     const elected = await election('preferred', '--all-topic-partitions')
     expect(elected).toMatch(/Successfully completed leader election .* spread-0$/m)
     expect(await election('unclean', ...partitionArgs)).toContain('Valid replica already elected')
@@ -201,12 +206,12 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
     const limits = { timeoutMs: 10_000, allowReplicationFactorChange: true }
     await other.request(apis.alterPartitionReassignments, 1, { ...limits, topics: [reassignment] })
     const inProgress = 'pair-0: replicas: 3,2,1. adding: 3. removing: 1.'
-    expect(await reassign('--list')).toContain(inProgress)
+    await expect.poll(() => reassign('--list')).toContain(inProgress)
     expect(await reassign('--verify', ...toDeadBroker)).toContain('is still in progress')
     // Without --preserve-throttles the tool would wait to clear the dead broker's throttles.
     const cancelled = await reassign('--cancel', '--preserve-throttles', ...toDeadBroker)
     expect(cancelled).toContain('Successfully cancelled')
-    expect(await reassign('--list')).toContain('No partition reassignments found')
+    await expect.poll(() => reassign('--list')).toContain('No partition reassignments found')
     const toUnknownBroker = assignment('pair', [9])
     await expect(reassign('--execute', ...toUnknownBroker)).rejects.toThrow('Unknown broker id 9')
     await third.start()
@@ -224,7 +229,9 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
     const release = features('upgrade', '--release-version', '4.3')
     await expect(release).rejects.toThrow('the controller does not support this feature')
     await features('upgrade', '--feature', 'metadata.version=30')
-    expect(await features('describe')).toMatch(/metadata\.version.*FinalizedVersionLevel: 4\.3-IV0/)
+    await expect
+      .poll(() => features('describe'))
+      .toMatch(/metadata\.version.*FinalizedVersionLevel: 4\.3-IV0/)
   })
 })
 

@@ -73,7 +73,9 @@ it.skipIf(!hasJavaTools())(
     await reassign(2, remote, '--execute')
     await untilPlaced(2, [['0'], []])
     await untilPlaced(1, [[], []])
-    expect(await reassign(2, remote, '--verify')).toContain('orders-0-2 completed successfully')
+    await expect
+      .poll(() => reassign(2, remote, '--verify'))
+      .toContain('orders-0-2 completed successfully')
     expect((await producer.send({ topic, value: 'last' })).offset).toBe(20n)
   },
   300_000,

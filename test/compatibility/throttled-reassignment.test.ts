@@ -51,16 +51,18 @@ it.skipIf(!hasJavaTools())(
     await reassign('--execute', ...plan, '--throttle', '200000')
     const inProgress = 'heavy-0: replicas: 3,2,1. adding: 3. removing: 1.'
     expect(await reassign('--list')).toContain(inProgress)
-    expect(await throttlesOf(cluster)).toEqual([
-      'heavy: follower.replication.throttled.replicas=0:3',
-      'heavy: leader.replication.throttled.replicas=0:1,0:2',
-      ...['1', '2', '3'].flatMap((id) => [
-        `${id}: follower.replication.throttled.rate=200000`,
-        `${id}: leader.replication.throttled.rate=200000`,
-      ]),
-    ])
+    await expect
+      .poll(() => throttlesOf(cluster))
+      .toEqual([
+        'heavy: follower.replication.throttled.replicas=0:3',
+        'heavy: leader.replication.throttled.replicas=0:1,0:2',
+        ...['1', '2', '3'].flatMap((id) => [
+          `${id}: follower.replication.throttled.rate=200000`,
+          `${id}: leader.replication.throttled.rate=200000`,
+        ]),
+      ])
     // This unthrottled topic shares the replication stream between brokers 1 and 3.
-    for (let i = 0; i < 10; i++) await write(leader, 'light', megabyte)
+    for (let i = 0; i < megabytes; i++) await write(leader, 'light', megabyte)
     expect((await partitionsOf(cluster, 'light'))?.[0]?.isrNodes.toSorted()).toEqual([1, 3])
     expect(await reassign('--list')).toContain(inProgress)
 
@@ -69,8 +71,10 @@ it.skipIf(!hasJavaTools())(
       const moved = (await partitionsOf(cluster, 'heavy'))?.[0]
       return String(moved?.replicaNodes) === '3,2' || undefined
     })
-    expect(await reassign('--verify', ...plan)).toContain('partition heavy-0 is completed')
-    expect(await throttlesOf(cluster)).toEqual([])
+    await expect
+      .poll(() => reassign('--verify', ...plan))
+      .toContain('partition heavy-0 is completed')
+    await expect.poll(() => throttlesOf(cluster)).toEqual([])
   },
 )
 

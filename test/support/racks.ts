@@ -8,19 +8,10 @@ export const rackAware = 'org.apache.kafka.common.replica.RackAwareReplicaSelect
 
 export const rackOf = ({ id }: ClusterBroker) => `rack-${id}`
 
-/**
- * Starts three brokers and creates a single-partition topic replicated on all of them. `prepare`
- * can reconfigure each broker before startup.
- */
-export async function startRackAwareCluster(
-  topic: string,
-  prepare: (broker: ClusterBroker) => Promise<void> = async () => {},
-): Promise<TestCluster> {
+/** Starts three brokers and creates a single-partition topic replicated on all of them. */
+export async function startRackAwareCluster(topic: string): Promise<TestCluster> {
   const cluster = await prepareCluster({ settings: { 'replica.selector.class': rackAware } })
-  for (const broker of cluster.brokers) {
-    broker.settings.set('broker.rack', rackOf(broker))
-    await prepare(broker)
-  }
+  for (const broker of cluster.brokers) broker.settings.set('broker.rack', rackOf(broker))
   await cluster.startAll()
   await createReplicated(cluster, topic, 1)
   await waitForFullIsr(cluster, topic)
