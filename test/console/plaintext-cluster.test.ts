@@ -7,6 +7,7 @@ import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
 import { audit, openBrowser } from '../support/console/browser.ts'
 import { flowNode } from '../support/console/flow.ts'
 import { historyTopic } from '../support/console/history.ts'
+import { smallInternalTopics } from '../support/internal-topics.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 
 const resources = new AsyncDisposableStack()
@@ -24,7 +25,9 @@ async function startConsole(): Promise<void> {
 }
 
 beforeAll(async () => {
-  cluster = resources.use(await startCluster({ brokers: 3, startupTimeoutMs: 120_000 }))
+  cluster = resources.use(
+    await startCluster({ brokers: 3, config: smallInternalTopics, startupTimeoutMs: 120_000 }),
+  )
   client = resources.use(
     await connect(cluster.bootstrap, { retryTimeoutMs: 120_000, requestTimeoutMs: 60_000 }),
   )
@@ -55,8 +58,9 @@ it('explains the pages of a new cluster, and remembers the theme', async () => {
   await audit(page, 'palette')
   await page.keyboard.press('Escape')
 
-  await using other = await openBrowser(service.url)
-  const tab = await other.context.newPage()
+  await using other = await browser.context.browser()!.newContext({ baseURL: service.url })
+  other.setDefaultTimeout(90_000)
+  const tab = await other.newPage()
   await tab.goto('/')
   await tab.getByRole('button', { name: 'Use the dark theme' }).click()
   await tab.reload()

@@ -45,6 +45,7 @@ beforeAll(async () => {
       `listeners=http://127.0.0.1:${servicePort + index}`,
     )
   appendFileSync(join(directory, 'connect.properties'), `\nfile.allowed.paths=${directory}`)
+  appendFileSync(join(directory, 'sql.properties'), '\nksql.query.threads=1')
   const launcher = startNaru(
     ['dev', '--secure', `--port=${basePort}`, `--directory=${directory}`, `--with=${services}`],
     {

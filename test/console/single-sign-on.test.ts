@@ -72,6 +72,7 @@ beforeAll(async () => {
       ...clientProperties(superUser),
       'authentication.sub.claim.name=preferred_username',
       'authentication.cache.ms=1000',
+      'ksql.query.threads=1',
     ]),
   )
   const cluster = {

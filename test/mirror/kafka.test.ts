@@ -15,6 +15,7 @@ import {
   untilCaughtUp,
   untilCommitted,
 } from '../support/mirrors.ts'
+import { isExtended } from '../support/run-length.ts'
 import { callJson } from '../support/service-process.ts'
 
 const resources = new AsyncDisposableStack()
@@ -50,7 +51,10 @@ async function consumeWithJava(servers: string, count: number): Promise<string[]
   return Array.from(output.matchAll(/Partition:(\d+)\tOffset:(\d+)/g), ([, p, o]) => `${p}:${o}`)
 }
 
-it('the guides run as printed', async () => {
+// Covered by test/mirror/mirror.test.ts:
+// "the guides run as printed, beside the target's registry and Connect"
+// test/mirror/kafka.test.ts: "migrates under load while workers and brokers are killed"
+it.runIf(isExtended)('the guides run as printed', async () => {
   await using naru = await startCluster({ config: fastCoordinators })
   await using worker = await startWorker(naru.bootstrap)
   await runMirrorGuides({ client: kafka, bootstrap }, naru.bootstrap, worker)
@@ -71,7 +75,7 @@ it('migrates under load while workers and brokers are killed', async () => {
       const records = Array.from({ length: 12 }, (_, i) => recordOf(i))
       await transaction.sendAll(topics.flatMap((topic) => records.map((r) => ({ topic, ...r }))))
       await (++rounds % 3 === 0 ? transaction.abort() : transaction.commit())
-      await new Promise((resolve) => setTimeout(resolve, 50))
+      await new Promise((resolve) => setTimeout(resolve, isExtended ? 50 : 150))
     }
   })()
   resources.defer(() => load.abort())
@@ -88,7 +92,7 @@ it('migrates under load while workers and brokers are killed', async () => {
   let [older, newer] = await Promise.all([start(), start()])
   await createMirror(older, { name: 'kafka', source: bootstrap, topics })
   const consumed = await consumeWithJava(bootstrap, 100)
-  for (const nodeId of [1, 2, 3]) {
+  for (const nodeId of isExtended ? [1, 2, 3] : [1, 2]) {
     const ends = await kafka.offsets('ledger', 'latest')
     await eventually('the mirror advances', async () => {
       const copied = await target.offsets('ledger', 'latest')

@@ -83,6 +83,11 @@ async function untilSynced(topic: string): Promise<void> {
   }
 }
 
+/** Deletes a mirror that is finished, whose passes would slow down all later tests. */
+async function discard(name: string): Promise<void> {
+  expect(await callJson(worker, `DELETE /mirrors/${name}`)).toEqual({})
+}
+
 /** Resolves once no worker copies the topic. */
 async function pause(name: string, topic: string): Promise<void> {
   await post(`${name}/remove`, { topics: [topic] })
@@ -251,6 +256,7 @@ describe('an offset-preserving mirror', { timeout: 120_000 }, () => {
       expect(await post(`${name}/verify`)).toMatchObject([{ error: null }])
       expect(await hasKey(target, copy)).toBe(false)
     }
+    await discard('tp')
   })
 })
 
@@ -321,6 +327,7 @@ describe('a promotion', { timeout: 120_000 }, () => {
         error: expect.stringContaining('offset 4 was not copied before the promotion'),
       },
     ])
+    await discard(topic)
   })
 
   it('fails if another topic has replaced the copy', async () => {
@@ -405,6 +412,7 @@ describe('a prefixed mirror', { timeout: 120_000 }, () => {
       return result.records === sizes.length ? result : undefined
     })
     expect(verified).toMatchObject({ error: null })
+    await discard(topic)
   })
 
   it('follows the log start of a source that has a size limit', async () => {
@@ -415,6 +423,7 @@ describe('a prefixed mirror', { timeout: 120_000 }, () => {
     await eventually('the copies are deleted', async () => {
       return (await target.offsets('limited.limited', 'earliest')).get(0) === 3n || undefined
     })
+    await discard('limited')
   })
 
   it('reports a foreign record in verify', async () => {
@@ -467,6 +476,7 @@ describe('a prefixed mirror', { timeout: 120_000 }, () => {
     await eventually('the records are copied once', async () => {
       return (await recordsIn(target, 'ahead.ahead')).length === 2 || undefined
     })
+    await discard('ahead')
   })
 
   it('leaves no topics to a successor of the other mode', async () => {

@@ -2,7 +2,9 @@ import { type Client, connect } from '@naru/client'
 import { startCluster } from '@naru/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { smallInternalTopics } from '../support/internal-topics.ts'
 import { embedded, RestClient, startProxy } from '../support/rest-client.ts'
+import { isExtended } from '../support/run-length.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 
 const resources = new AsyncDisposableStack()
@@ -12,7 +14,7 @@ let first: RestClient
 let second: RestClient
 
 beforeAll(async () => {
-  cluster = resources.use(await startCluster({ brokers: 3 }))
+  cluster = resources.use(await startCluster({ brokers: 3, config: smallInternalTopics }))
   client = resources.use(await connect(cluster.bootstrap))
   first = resources.use(await startProxy(cluster.bootstrap))
   second = resources.use(await startProxy(cluster.bootstrap))
@@ -83,7 +85,7 @@ it('deduplicates v3 streams and batches', async () => {
 it('writes each record once when the proxy and a leader crash with requests in flight', async () => {
   await using doomed = await ServiceProcess.start('rest', cluster.bootstrap)
   const { leader } = (await client.admin.describeTopic('faults')).partitions[0]!
-  const keys = Array.from({ length: 60 }, (_, index) => `key-${index}`)
+  const keys = Array.from({ length: isExtended ? 60 : 30 }, (_, index) => `key-${index}`)
   await Promise.any(keys.map((key) => send(new RestClient(doomed.url), 'faults', key)))
   await Promise.all([doomed.terminate('SIGKILL'), cluster.kill(leader)])
   const retries = keys.map((key) =>

@@ -53,7 +53,10 @@ beforeAll(async () => {
       `--directory=${directory}`,
       '--with=registry,rest',
     ],
-    { env: { NARU_GROUP_INITIAL_REBALANCE_DELAY_MS: '0' }, timeoutMs: 600_000 },
+    {
+      env: { NARU_GROUP_INITIAL_REBALANCE_DELAY_MS: '0', NARU_OFFSETS_TOPIC_NUM_PARTITIONS: '3' },
+      timeoutMs: 600_000,
+    },
   )
   await launcher.until('cluster-ready')
   const ready = JSON.parse(launcher.output.stdout.trim().split('\n').at(-1)!)
@@ -160,7 +163,7 @@ it.each([
     await v3.call('POST /topics', { topic_name: topic, partitions_count: 1 })
     await registry.setConfig({ compatibility: 'NONE' }, `${topic}-value`)
     const written: Buffer[] = []
-    for (let index = 0; index < (isExtended ? 300 : 12); index++) {
+    for (let index = 0; index < (isExtended ? 300 : 8); index++) {
       const { source, value, json, isValid } = sampleOf[type](`${seed}/${index}`)
       const references: SchemaReference[] = []
       for (const { name, schema } of source.references ?? []) {

@@ -8,6 +8,7 @@ import { issueCertificate, type KeyPair } from '@naru/platform/tls'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { GrpcStub } from '../support/grpc-stub.ts'
+import { smallInternalTopics } from '../support/internal-topics.ts'
 import { enableHttp, waitForProbe } from '../support/probes.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 import { executeSql, queryRows } from '../support/sql-client.ts'
@@ -44,6 +45,7 @@ beforeAll(async () => {
   const prepared = await TestCluster.prepare({
     settings: {
       ...pki.settings,
+      ...smallInternalTopics,
       'listener.security.protocol.map':
         'PLAINTEXT:SASL_SSL,CONTROLLER:SASL_SSL,HTTP:PLAINTEXT,GRPC:PLAINTEXT',
       'sasl.enabled.mechanisms': 'PLAIN,OAUTHBEARER',
@@ -126,6 +128,7 @@ it('brokers and a service with its threads follow renewed passwords', async () =
     `sasl.password=${provided('alice')}`,
     `ssl.truststore.location=${pki.caFile}`,
     'authentication.method=none',
+    'ksql.query.threads=1',
     `ksql.streams.state.dir=${join(pki.directory, 'state')}`,
   ])
   expect(await (await fetch(`${service.url}/metrics`)).text()).toContain(

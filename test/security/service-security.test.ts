@@ -441,6 +441,7 @@ describe('SQL', () => {
       `ksql.streams.state.dir=${broker.pki.directory}/sql`,
       `ksql.schema.registry.url=${services.get('leader')?.url}`,
       'authentication.cache.ms=1s',
+      'ksql.query.threads=1',
     ])
     services.set('sql', server)
     const table =

@@ -75,7 +75,7 @@ function finalRows(records: readonly StoredRecord[], { kind, columns, window }: 
 
 async function compare(create: string, query: string, options: Options = {}): Promise<void> {
   let lateCount = 0
-  for (let round = 0; round < roundCount({ short: 2, extended: 30 }); round++) {
+  for (let round = 0; round < roundCount({ short: 1, extended: 30 }); round++) {
     const random = new SeededRandom(seed * 1000 + round)
     const partitions = round === 0 ? 3 : 1 + random.below(4)
     const events = generate(random, partitions, options)

@@ -5,6 +5,7 @@ import { Decimal, SchemaRegistryClient, schemaSerde } from '@naru/serdes'
 import { startCluster } from '@naru/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { runConsoleExamples } from '../support/guide-examples.ts'
+import { smallInternalTopics } from '../support/internal-topics.ts'
 import { naru, startNaruOnTerminal } from '../support/naru.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 
@@ -29,7 +30,9 @@ async function write(topic: string, values: readonly (string | Buffer | null)[])
 }
 
 beforeAll(async () => {
-  const { bootstrap, directory } = resources.use(await startCluster())
+  const { bootstrap, directory } = resources.use(
+    await startCluster({ config: smallInternalTopics }),
+  )
   const { url } = resources.use(await ServiceProcess.start('registry', bootstrap))
   client = resources.use(await connect(bootstrap))
   Object.assign(env, {
@@ -132,6 +135,7 @@ it('reads schemas of another context, and those that a header names', async () =
 it("sees the catalog's streams and tables, with their declared types", async () => {
   await using server = await ServiceProcess.start('sql', env.NARU_BOOTSTRAP, [
     `ksql.streams.state.dir=${join(env.TMPDIR, 'state')}`,
+    'ksql.query.threads=1',
   ])
   const named = ['--server', server.url, '--format', 'csv']
   const online = (sql: string) => naru(['sql', '-e', sql, ...named], { env, timeoutMs: 60_000 })

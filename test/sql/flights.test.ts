@@ -4,6 +4,8 @@ import { type Flight, loadFlights } from '@naru/demo/flights'
 import { startCluster } from '@naru/testing'
 import { expect, it } from 'vitest'
 import { weekMs } from '../streams/flights/week.ts'
+import { smallInternalTopics } from '../support/internal-topics.ts'
+import { isExtended } from '../support/run-length.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 import { executeSql, queryRows } from '../support/sql-client.ts'
 
@@ -53,9 +55,11 @@ function batchResult(flights: readonly Flight[]) {
 it('a windowed join and aggregate equals the batch result after one of two servers is killed', {
   timeout: 400_000,
 }, async () => {
-  const { flights } = await loadFlights()
+  const quarter = isExtended ? 5000 : 1250
+  const flights = (await loadFlights()).flights.slice(0, 4 * quarter)
   await using cluster = await startCluster({
     config: {
+      ...smallInternalTopics,
       'group.min.session.timeout.ms': 1000,
       'log.retention.ms': -1,
     },
@@ -64,6 +68,7 @@ it('a windowed join and aggregate equals the batch result after one of two serve
     ServiceProcess.start('sql', cluster.bootstrap, [
       `state.dir=${join(cluster.directory, name)}`,
       'session.timeout.ms=4000',
+      ...(isExtended ? [] : ['ksql.query.threads=1']),
     ])
   await using survivor = await start('a')
   await using victim = await start('b')
@@ -91,7 +96,7 @@ it('a windowed join and aggregate equals the batch result after one of two serve
     }
   }
 
-  const early = flights.slice(0, 5000)
+  const early = flights.slice(0, quarter)
   await send(early)
   const partial = batchResult(early).weekly
   await expect.poll(() => weekly(survivor), poll).toEqual(partial)
@@ -104,10 +109,12 @@ it('a windowed join and aggregate equals the batch result after one of two serve
   const written = async () =>
     (await client.offsets('CONNECTIONS', 'latest')).values().reduce((a, b) => a + b)
   const before = await written()
-  await send(flights.slice(5000, 15_000))
-  await expect.poll(written, { ...poll, interval: 10 }).toBeGreaterThan(before + 500n)
+  await send(flights.slice(quarter, 3 * quarter))
+  await expect
+    .poll(written, { ...poll, interval: 10 })
+    .toBeGreaterThan(before + BigInt(quarter / 10))
   await victim.terminate('SIGKILL')
-  await send(flights.slice(15_000))
+  await send(flights.slice(3 * quarter))
 
   const expected = batchResult(flights)
   await expect.poll(() => weekly(survivor), poll).toEqual(expected.weekly)

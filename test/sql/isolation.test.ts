@@ -1,14 +1,18 @@
 // Hostile queries beside innocent ones, with one thread per group so that they must share it.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, connect } from '@naru/client'
 import { type Cluster, startCluster } from '@naru/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { smallInternalTopics } from '../support/internal-topics.ts'
 import { callJson, ServiceProcess } from '../support/service-process.ts'
 import { executeSql, fromEarliest, openQuery, postJson, queryRows } from '../support/sql-client.ts'
 
 const poll = { timeout: 100_000, interval: 50 }
+/** Unpaced requests would take the CPU time that a hostile query needs to reach its limit. */
+const paceMs = 100
 const long = { timeout: 240_000 }
 const resources = new AsyncDisposableStack()
 let cluster: Cluster
@@ -52,6 +56,7 @@ async function awaitFailure(sink: string) {
     expect(await lookUp()).toHaveLength(1)
     const query = await queryOf(sink)
     if (query.state === 'ERROR') return query
+    await sleep(paceMs)
   }
 }
 
@@ -63,7 +68,7 @@ async function expectInnocentTable() {
 }
 
 beforeAll(async () => {
-  cluster = resources.use(await startCluster())
+  cluster = resources.use(await startCluster({ config: smallInternalTopics }))
   client = resources.use(await connect(cluster.bootstrap))
   const extensions = join(cluster.directory, 'extensions')
   mkdirSync(extensions)
@@ -149,6 +154,7 @@ it('lookups and probes respond while statements of clients are stopped', long, a
   while (pending > 0) {
     expect(await lookUp()).toEqual([[counted]])
     expect(await callJson(server, 'GET /healthz/live')).toEqual({ status: 'live' })
+    await sleep(paceMs)
   }
   // On a slow machine, allocating can reach the limit of CPU time first.
   expect(await Promise.all(failures)).toEqual(

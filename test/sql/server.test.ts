@@ -9,12 +9,14 @@ import { type Cluster, startCluster } from '@naru/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { runConsoleExamples, runCurlExamples } from '../support/guide-examples.ts'
+import { smallInternalTopics } from '../support/internal-topics.ts'
+import { isExtended } from '../support/run-length.ts'
 import { callJson } from '../support/service-process.ts'
 import { root } from '../support/sources.ts'
 import { executeSql, fromEarliest, openQuery, postJson, queryRows } from '../support/sql-client.ts'
 
 const guide = 'docs/guides/SQL.md'
-const poll = { timeout: 50_000, interval: 50 }
+const poll = { timeout: 50_000, interval: 150 }
 const resources = new AsyncDisposableStack()
 let cluster: Cluster
 let client: Client
@@ -29,6 +31,8 @@ function startServer(serviceId: string, config = {}) {
       'ksql.service.id': serviceId,
       'ksql.schema.registry.url': registry.url,
       'ksql.streams.state.dir': join(cluster.directory, `sql-${++serverCount}`),
+      // Each thread loads the engine. Only the shared server has the default number.
+      ...(serviceId !== 'default_' && { 'ksql.query.threads': 1 }),
       ...config,
     },
   })
@@ -45,7 +49,7 @@ const groupsLike = async (pattern: RegExp) =>
   (await client.admin.groups.list()).map(({ groupId }) => groupId).filter((id) => pattern.test(id))
 
 beforeAll(async () => {
-  cluster = resources.use(await startCluster())
+  cluster = resources.use(await startCluster({ config: smallInternalTopics }))
   client = resources.use(await connect(cluster.bootstrap))
   registry = resources.use(
     await startService(schemaRegistry, { config: { 'bootstrap.servers': cluster.bootstrap } }),
@@ -77,6 +81,7 @@ it('the guide has commands that print what it shows', { timeout: 180_000 }, asyn
       ['ada', 'CAKE!'],
       ['bob', 'TEA!'],
     ])
+  await executeSql(server, 'DROP TABLE udf;')
 })
 
 it('a rejected write is skipped, is a dead letter or stops its query, as the policy says', async () => {
@@ -173,13 +178,14 @@ it('running queries learn of a wider column, another writer and a join of their 
 })
 
 it('a chain of queries counts an ordered history exactly, and waits for a paused query', async () => {
+  const size = isExtended ? 4000 : 1200
   const source = (name: string) => stream(name).replace('PARTITIONS=2', 'PARTITIONS=4')
   await executeSql(server, `${source('early')} ${source('held')}`)
   const start = Math.floor(Date.now() / 1000 - 7200) * 1000
   await using producer = client.producer()
   const load = (topic: string) =>
     producer.sendAll(
-      Array.from({ length: 4000 }, (_, index) => ({
+      Array.from({ length: size }, (_, index) => ({
         topic,
         partition: index % 4,
         key: `k${index}`,
@@ -212,9 +218,9 @@ it('a chain of queries counts an ordered history exactly, and waits for a paused
        WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 1 DAY, GRACE PERIOD 0 SECONDS) GROUP BY v % 2;`,
     fromEarliest,
   )
-  await expect.poll(() => total('SELECT n FROM witness'), poll).toBe(4000)
+  await expect.poll(() => total('SELECT n FROM witness'), poll).toBe(size)
   await executeSql(server, `RESUME ${queryId};`)
-  await expect.poll(() => total('SELECT n FROM per_second'), poll).toBe(8000)
+  await expect.poll(() => total('SELECT n FROM per_second'), poll).toBe(2 * size)
   const dropped = ['TABLE witness', 'TABLE per_second', 'STREAM early_copy', 'STREAM held_by_v']
   await executeSql(server, dropped.map((name) => `DROP ${name};`).join(''))
 })
@@ -551,6 +557,8 @@ describe('persistent queries', () => {
     await expect.poll(async () => (await ends('tardy')).some(Boolean), poll).toBe(true)
     const listing = async () => JSON.stringify(await executeSql(server, 'SHOW QUERIES;'))
     await expect.poll(listing, poll).toContain('"lateRecords":1')
+    // The query would follow the clock, and commit, for the rest of the file.
+    await executeSql(server, 'DROP TABLE finals;')
   })
 
   it('are created once by competing servers, and survive the loss of both', async () => {

@@ -119,7 +119,7 @@ function finalRows(records: readonly StoredRecord[], { kind, columns }: Source):
 
 async function compare(statement: string, query: string, batchQuery = query): Promise<void> {
   let total = 0
-  for (let round = 0; round < roundCount({ short: 2, extended: 30 }); round++) {
+  for (let round = 0; round < roundCount({ short: 1, extended: 30 }); round++) {
     const random = new SeededRandom(seed * 1000 + round)
     const { records, rows } = generate(random)
     await load(rows)

@@ -9,10 +9,11 @@ import {
   type SimulatedInput,
   TaskSimulator,
 } from '../../packages/sdk/streams/src/testing/task-simulator.ts'
-import { roundCount, seed } from '../support/run-length.ts'
+import { isExtended, roundCount, seed } from '../support/run-length.ts'
 
 const startTime = 1_700_000_000_000
 const dayMs = 86_400_000
+const rowsPerTopic = isExtended ? 60 : 40
 const columns = 'id INT, k INT, v INT, n INT, ts TIMESTAMP'
 const json = (value: unknown) => (value === null ? null : Buffer.from(JSON.stringify(value)))
 
@@ -24,7 +25,7 @@ function generate(random: SeededRandom) {
   for (const topic of ['a', 'b', 't', 'u']) {
     const rows = new Map<number, string>()
     const isTable = topic === 't' || topic === 'u'
-    for (let count = 0, time = startTime; count < 60; count++) {
+    for (let count = 0, time = startTime; count < rowsPerTopic; count++) {
       time += random.pick([0, 0, 500, 500, 1000, 4000])
       const ts = time - (isTable ? 0 : random.pick([0, 0, 1, 500, 2000]))
       const [id, k, v] = [random.below(10), random.pick([null, 0, 1, 2]), random.below(5)]
@@ -34,7 +35,7 @@ function generate(random: SeededRandom) {
       records.push({ topic, key: json(id), value: json(value), timestamp: ts })
     }
     inserts.push(`CREATE OR REPLACE TABLE ${topic} (${columns});`)
-    inserts.push(...[...rows.values()].map((row) => `INSERT INTO ${topic} VALUES ${row};`))
+    if (rows.size > 0) inserts.push(`INSERT INTO ${topic} VALUES ${[...rows.values()]};`)
   }
   return { records, script: inserts.join('\n') }
 }

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { compileTimePattern, timeZoneOf } from '@naru/data/internal'
 import { expect, it } from 'vitest'
 import { isInstalled } from '../support/installed.ts'
+import { quickJvm } from '../support/java-tools.ts'
 
 /** Java parses these as a zone with another offset, such as Africa/Abidjan. */
 const misparsedByJava = / (HADT|IST|Irish Standard Time|British Summer Time)$/
@@ -12,13 +13,20 @@ it.skipIf(!isInstalled('java'))('the names of time zones are those of Java', () 
   const regions = Intl.supportedValuesOf('timeZone').filter((id) => !/Coyhaique|Windhoek/.test(id))
   const zones = [...regions, 'Asia/Kolkata', 'UTC', 'GMT', 'Z', '+0200', 'UTC-5', 'Etc/GMT+5']
   const program = join(import.meta.dirname, 'ZoneNames.java')
-  const output = execFileSync('java', ['-Dfile.encoding=UTF-8', program, ...zones]).toString()
+  const output = execFileSync('java', [
+    ...quickJvm,
+    '-Dfile.encoding=UTF-8',
+    program,
+    ...zones,
+  ]).toString()
+  const compiled = new Map<string, ReturnType<typeof compileTimePattern>>()
   const differences = output
     .trim()
     .split('\n')
     .flatMap((line) => {
       const [zone = '', pattern = '', time = '', text = '', parsed = ''] = line.split('|')
-      const { format, parse } = compileTimePattern(pattern)
+      if (!compiled.has(pattern)) compiled.set(pattern, compileTimePattern(pattern))
+      const { format, parse } = compiled.get(pattern)!
       const own = format(Date.parse(time), timeZoneOf(zone))
       if (own !== text) return `${zone}: ${own} instead of ${text}`
       const isSame = misparsedByJava.test(text) || parse(text) === Date.parse(parsed)

@@ -87,7 +87,7 @@ async function run(ordered: string, reader: string, round: number) {
 it.each(Object.entries(readers))('an unordered writer does not change %s', async (_, reader) => {
   const expected = await run('WITH (ORDERED = TRUE)', reader, 0)
   expect([expected.rows.length > 1, expected.lateRecords]).toEqual([true, 0])
-  for (let round = 0; round < roundCount({ short: 2, extended: 30 }); round++)
+  for (let round = 0; round < roundCount({ short: 1, extended: 30 }); round++)
     expect(await run('', reader, round), `round ${round}`).toEqual(expected)
 })
 

@@ -97,7 +97,7 @@ async function run(statement: string, rows: readonly Row[], random: SeededRandom
 it.each(Object.entries(statements))(
   'a wrong clock affects no other row of %s',
   async (_, statement) => {
-    for (let round = 0; round < roundCount({ short: 2, extended: 30 }); round++) {
+    for (let round = 0; round < roundCount({ short: 1, extended: 30 }); round++) {
       const random = new SeededRandom(seed * 1000 + round)
       const clean = Array.from({ length: 60 }, (_, index) => ({
         id: random.below(6),

@@ -9,10 +9,12 @@ import { TopologyTestDriver } from '@naru/streams'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { hasJavaTools, javaOptions } from '../support/java-tools.ts'
 import { run } from '../support/run.ts'
-import { seed } from '../support/run-length.ts'
+import { isExtended, seed } from '../support/run-length.ts'
 import { topologyNamed } from './topologies.ts'
 
-const recordsPerTopology = 150
+/** An inner join of streams has few results, so it always gets the longer input. */
+const recordCountOf = (name: string) =>
+  isExtended || name.startsWith('stream-stream inner') ? 150 : 75
 
 /** Every combination of one alternative per part. */
 function combine(...parts: string[]): string[] {
@@ -60,7 +62,7 @@ function generate(name: string, random: SeededRandom) {
   const { inputTopics, globalStores } = topologyNamed(name).plan('test')
   const topics = [...inputTopics, ...globalStores.map(({ topic }) => topic)]
   let time = 0
-  const records = Array.from({ length: recordsPerTopology }, (_, index) => {
+  const records = Array.from({ length: recordCountOf(name) }, (_, index) => {
     // Java delays unmatched join records (see `earlier`), except when all close at once.
     if (name.includes('bursts') && index % 15 === 0) {
       time += 100

@@ -9,6 +9,7 @@ import { type Airport, type Flight, loadFlights } from '@naru/demo/flights'
 import type { RestoreProgress, StreamsOptions, TaskStatus } from '@naru/streams'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { smallInternalTopics } from '../support/internal-topics.ts'
 import { hasJavaTools } from '../support/java-tools.ts'
 import { uniqueName } from '../support/naru-and-kafka.ts'
 import { isExtended } from '../support/run-length.ts'
@@ -195,16 +196,21 @@ async function runWithFaults(bootstrap: string, brokerFaults: (() => Promise<unk
 describe('joined and windowed flights equal a batch computation', { timeout: 280_000 }, () => {
   beforeAll(async () => {
     ;({ flights, airports } = await loadFlights())
+    if (!isExtended) flights = flights.slice(0, 5000)
   }, 360_000)
 
   it('on Naru, while instances are killed, wiped and paused, and brokers are killed', async () => {
     const settings = Object.fromEntries(suiteSettings.map((setting) => setting.split('=')))
-    await using cluster = await TestCluster.start({ size: 3, settings })
-    const killEachBroker = cluster.brokers.map((broker) => async () => {
+    await using cluster = await TestCluster.start({
+      size: 3,
+      settings: { ...settings, ...smallInternalTopics },
+    })
+    const victims = cluster.brokers.slice(0, isExtended ? 3 : 2)
+    const brokerKills = victims.map((broker) => async () => {
       await broker.kill()
       await broker.start()
     })
-    await runWithFaults(cluster.bootstrap, killEachBroker)
+    await runWithFaults(cluster.bootstrap, brokerKills)
   })
 
   // In the short form, the test on Naru covers these faults, and runtime.test.ts covers Kafka.

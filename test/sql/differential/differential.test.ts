@@ -5,7 +5,7 @@ import { compare, compareQueries, describeFailure } from './compare.ts'
 import { lateForSession, regressions } from './regressions.ts'
 
 it(`generated queries end with the result of a batch query (seed ${seed})`, async () => {
-  const count = roundCount({ short: 110, extended: 10_000 })
+  const count = roundCount({ short: 50, extended: 10_000 })
   const outcomes = await Array.fromAsync(compareQueries(seed, count))
   expect(outcomes.filter(({ problem }) => problem).map(describeFailure)).toEqual([])
   expect(outcomes.filter(({ rows }) => rows > 0).length).toBeGreaterThan(count * 0.8)

@@ -10,15 +10,19 @@ const timeoutMs = 90_000
 /** If set, the directory for a screenshot of each audited view in each theme. */
 const screenshots = process.env['NARU_SCREENSHOTS']
 
+/** No page needs a GPU, whose emulation costs CPU time. */
+const args = ['--disable-gpu', '--disable-software-rasterizer']
+
 /** @param provider The origin of an identity provider, which the browser may also visit. */
 export async function openBrowser(origin: string, provider = origin) {
   const executablePath = execFileSync('sh', ['-c', 'command -v chromium'], {
     encoding: 'utf8',
   }).trim()
-  const browser = await chromium.launch({ executablePath })
+  const browser = await chromium.launch({ executablePath, args })
   const context = await browser.newContext({
     baseURL: origin,
     viewport: { width: 1360, height: 860 },
+    reducedMotion: 'reduce',
   })
   context.setDefaultTimeout(timeoutMs)
   /** Uncaught errors, violations of the Content-Security-Policy and requests to other origins. */

@@ -4,7 +4,7 @@ import type { Client } from '@naru/client'
 const topics = { orders: 6, payments: 3, 'page-views': 6, shipments: 3, inventory: 3 }
 const customers = ['ada', 'grace', 'linus', 'margaret', 'dennis', 'barbara', 'edsger']
 const items = ['espresso machine', 'kettle', 'grinder', 'filter papers', 'scale']
-const tickMs = 200
+const tickMs = 500
 
 const fields = [
   { name: 'id', type: 'long' },
