@@ -7,6 +7,7 @@ import { BrokerProcess } from '../support/broker-process.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
 import { contentOf, leaderOf, waitForFullIsr } from '../support/replicated-topic.ts'
+import { isExtended } from '../support/run-length.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const keys = 50
@@ -77,7 +78,9 @@ it('retains the latest record of each key across a crash', async () => {
   expect(after.offsets.length).toBeLessThanOrEqual(actual.offsets.length)
 })
 
-it('a restarted follower catches up from a compacted leader log', async () => {
+// Covered by packages/server/replicas/src/partitions/deleted-records.test.ts:
+// "follower preserves the offsets and gaps of a compacted leader log (D17)"
+it.runIf(isExtended)('a restarted follower catches up from a compacted leader log', async () => {
   await using cluster = await TestCluster.start({ settings: cleanerSettings })
   await using client = await connect(cluster.bootstrap)
   await client.admin.createTopic('state', { partitions: 1, configs: topicConfigs })
@@ -99,4 +102,4 @@ it('a restarted follower catches up from a compacted leader log', async () => {
       actual.set(String(record.key), stripPadding(record.value))
   }
   expect(actual).toEqual(expected)
-}, 120_000)
+})

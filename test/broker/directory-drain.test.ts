@@ -1,11 +1,13 @@
 // `naru broker drain`, and the removal of a drained log directory.
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, connect } from '@naru/client'
 import { cordonKey } from '@naru/model'
 import { expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
+import { isExtended } from '../support/run-length.ts'
 import { placementOf, startTwoDiskCluster } from '../support/two-disk-cluster.ts'
 
 const timeoutMs = 300_000
@@ -28,6 +30,8 @@ async function transact(client: Client, isDone: () => boolean): Promise<string[]
     await producer
       .transaction(async (tx) => {
         await Promise.all(values.map((value, partition) => tx.send({ topic, partition, value })))
+        // The short form paces the load while a transaction is open, so that moves still meet one.
+        if (!isExtended) await sleep(200)
         if (serial % 3 === 2) throw abort
       })
       .then(

@@ -7,21 +7,19 @@ import { BrokerDriver, requireResponse } from '../support/broker-driver.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { startNaru } from '../support/naru.ts'
 import { fetch, metadata } from '../support/requests.ts'
+import { TestCluster } from '../support/test-cluster.ts'
 
 it.each(['SIGTERM', 'SIGINT', 'SIGHUP'] as const)(
   '%s under load loses no records',
   async (signal) => {
-    await using broker = await BrokerProcess.start(['num.partitions=3'])
-    await broker.stop()
+    await using cluster = await TestCluster.prepare({ size: 1 })
+    const broker = cluster.broker(1)
     // The signal goes to a broker that was started by hand: under a launcher, it ignores SIGINT.
-    const settings = [
-      `log.dirs=${broker.dataDirectory}`,
-      `listeners=PLAINTEXT://${broker.bootstrap}`,
-    ]
+    const settings = [...broker.settings].map((entry) => entry.join('='))
     const standalone = startNaru(['start', ...settings.flatMap((setting) => ['--set', setting])])
     onTestFinished(() => void standalone.child.kill('SIGKILL'))
     await standalone.until('broker-ready')
-    await using client = await connect(broker.bootstrap, { retryTimeoutMs: 20_000 })
+    await using client = await connect(broker.bootstrap, { retryTimeoutMs: 60_000 })
     await client.admin.createTopic('load', { partitions: 3 })
     const recorder = new AckRecorder(client, { topic: 'load', partitions: 3 })
     recorder.start()
@@ -29,7 +27,7 @@ it.each(['SIGTERM', 'SIGINT', 'SIGHUP'] as const)(
     standalone.child.kill(signal)
     expect(await standalone.exited).toMatchObject({ code: 0 })
     const before = recorder.acknowledged
-    await broker.restart()
+    await broker.start()
     await recorder.until(before + 200)
     const { byPartition, failures } = await recorder.stop()
     expect(failures).toEqual([])

@@ -3,6 +3,7 @@ import { residentMb } from '@naru/bench'
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
+import { isExtended } from '../support/run-length.ts'
 
 /** The allowed broker memory growth during an attack. */
 const maxGrowthMegabytes = 200
@@ -55,11 +56,23 @@ it.each<[string, () => Buffer[]]>([
     () => [Buffer.from([0, 0, 0, 14, 0, 3, 0, 1, 0, 0, 0, 1, 0xff, 0xff, 0x7f, 0xff, 0xff, 0xff])],
   ],
   ['a frame that never ends', () => [Buffer.from([0, 0x10, 0, 0]), Buffer.alloc(500_000)]],
-  [
-    'a million tiny requests',
-    () => [Buffer.concat(Array.from({ length: 200_000 }, () => metadataRequest))],
-  ],
-])('%s', { timeout: 180_000 }, async (_, chunks) => {
+  ['25,000 tiny requests', () => tinyRequests(5_000)],
+])('%s', (_, chunks) => expectToWithstand(chunks))
+
+// Covered by packages/server/network/src/connection.test.ts:
+// "pauses reading at the in-flight limit and resumes afterwards"
+// Covered by packages/server/network/src/connection.test.ts:
+// "applies the in-flight limit to requests within a single chunk"
+it.runIf(isExtended)('a million tiny requests', async () => {
+  await expectToWithstand(() => tinyRequests(200_000))
+})
+
+function tinyRequests(count: number): Buffer[] {
+  return [Buffer.concat(Array.from({ length: count }, () => metadataRequest))]
+}
+
+/** Attacks over five connections at once. */
+async function expectToWithstand(chunks: () => Buffer[]): Promise<void> {
   await expectHealthy()
   const before = await residentMb(broker.pid)
   const attacks = Array.from({ length: 5 }, () => attack(chunks()))
@@ -67,7 +80,7 @@ it.each<[string, () => Buffer[]]>([
   await Promise.all(attacks)
   await expectHealthy()
   expect((await residentMb(broker.pid)) - before).toBeLessThan(maxGrowthMegabytes)
-})
+}
 
 it('a client that never reads its responses uses bounded memory', async () => {
   await using producer = client.producer()

@@ -34,7 +34,12 @@ async function withBroker(
   use?: (client: BrokerDriver) => Promise<void>,
   features = supportedFeatures,
 ) {
-  const all = { listeners: 'PLAINTEXT://127.0.0.1:0', ...logDirs('a', 'b'), ...settings }
+  const all = {
+    listeners: 'PLAINTEXT://127.0.0.1:0',
+    'naru.journal.file.bytes': String(1 << 20),
+    ...logDirs('a', 'b'),
+    ...settings,
+  }
   const config = resolveConfig(
     Object.entries(all).map(([name, value]) => ({ name, value, where: 'test' })),
   )
@@ -96,10 +101,10 @@ beforeAll(async () => {
     await client.createTopic('orders', { numPartitions: 2 })
     for (const partition of [0, 1]) await client.write('orders', batch(['x']), partition)
   })
-  // A clean shutdown needs no journal, which is most of the bytes to copy.
+  // A clean shutdown needs no journal or ballast, which are most of the bytes to copy and hash.
   fs.cpSync(pathOf(''), join(root, 'template'), {
     recursive: true,
-    filter: (path) => !path.endsWith('.journal'),
+    filter: (path) => !path.endsWith('.journal') && !path.endsWith('naru-ballast'),
   })
 })
 

@@ -17,7 +17,7 @@ const topic = 'load'
 const partitions = 4
 const diskMb = 256
 /** A long election timeout, because a dozen processes share the machine with other tests. */
-const settings = { 'controller.quorum.election.timeout.ms': '1500', ...groupSettings }
+const baseSettings = { 'controller.quorum.election.timeout.ms': '1500', ...groupSettings }
 /** Every subprocess and mounted disk registers an exit listener. */
 const maxListeners = 100
 /** Applies at startup and after each fault. A JVM starts slowly on a busy machine. */
@@ -34,6 +34,10 @@ export interface RunOptions {
   readonly rates?: Rates | undefined
   /** The minimum time between the starts of two steps. */
   readonly intervalMs?: number | undefined
+  /** The pause after each fault of a group member. */
+  readonly memberPauseMs?: number
+  /** Additional broker configs. */
+  readonly settings?: Readonly<Record<string, string>>
   /** The number of dedicated controllers. By default, the brokers vote. */
   readonly controllers?: number | undefined
   /** An alternative broker entry point and its arguments. */
@@ -65,6 +69,7 @@ export async function runFaults(options: RunOptions): Promise<RunResult> {
   process.setMaxListeners(maxListeners)
   using disks = new DisposableStack()
   const { shards, controllers } = options
+  const settings = { ...baseSettings, ...options.settings }
   const layout = { hasProxies: true, settings, shards, controllers }
   await using cluster = await TestCluster.prepare(layout)
   for (const node of cluster.nodes) node.entryPoint = options.entryPoint
@@ -167,6 +172,7 @@ async function injectFaults(
   const annotate = (text: string) => history.add({ kind: 'note', atMs: Date.now(), text })
   const memberFaults = injectMemberFaults(clients.members, shutdown.signal, {
     seed: options.seed,
+    pauseMs: options.memberPauseMs ?? 0,
     log: annotate,
   })
   const brokerFaults = injectBrokerFaults(context, clients, history, options)

@@ -15,7 +15,9 @@ const seed = 21059
 const shardSeed = 21962
 const rounds = roundCount({ short: 1, extended: 3 })
 /** Groups commit after every poll, so the default rates keep two cores busy. */
-const rates = isExtended ? undefined : { kafkajs: 400, java: 32 }
+const rates = isExtended ? undefined : { kafkajs: 200, java: 12 }
+/** Most member faults start a process, so an unbroken series of them keeps a core busy. */
+const memberPauseMs = isExtended ? 0 : 4_000
 
 async function expectNoAnomalies(
   steps: number,
@@ -28,6 +30,8 @@ async function expectNoAnomalies(
     ...options,
     directory,
     rates,
+    memberPauseMs,
+    settings: isExtended ? {} : { 'offsets.topic.num.partitions': '6' },
     isDone: (done) => done === steps,
     log: (line) => lines.push(line),
   })
@@ -44,9 +48,16 @@ it.skipIf(!hasStandaloneConsumer())(
   rounds * 600_000,
 )
 
-it.skipIf(!hasStandaloneConsumer())(
+// Covered by packages/tools/simulator/src/replication/sharded-hosts.test.ts:
+// "hosts of several shards keep replicas apart, and lose no records when they fail"
+// Covered by test/broker/shards.test.ts:
+// "the supervisor restarts a shard that is killed, and only that one"
+// Covered by test/broker/shards.test.ts:
+// "shards die with their supervisor"
+it.runIf(isExtended)(
   'clients observe no anomalies when hosts, shards and supervisors are killed',
-  async () => {
+  async ({ skip }) => {
+    if (!hasStandaloneConsumer()) skip('needs Java or kcat')
     const faults = ['kill leader', 'kill shard', 'kill supervisor', 'freeze shard'] as const
     const options = { seed: shardSeed, faults, shards: 2 }
     expect(await expectNoAnomalies(rounds * faults.length, options)).toBeGreaterThan(100)

@@ -7,6 +7,8 @@ const names = ['leave', 'kill', 'freeze'] as const
 
 export interface MemberFaultOptions {
   readonly seed: number
+  /** The pause after each fault. */
+  readonly pauseMs: number
   readonly log: (text: string) => void
 }
 
@@ -14,7 +16,7 @@ export interface MemberFaultOptions {
 export async function injectMemberFaults(
   members: readonly GroupMember[],
   signal: AbortSignal,
-  { seed, log }: MemberFaultOptions,
+  { seed, pauseMs, log }: MemberFaultOptions,
 ): Promise<void> {
   const sleep = (ms: number) => setTimeout(ms, undefined, { signal }).catch(() => {})
   // The step's `partition` serves as the member index.
@@ -36,5 +38,6 @@ export async function injectMemberFaults(
       await sleep(durationMs)
       await member.join()
     }
+    await sleep(pauseMs)
   }
 }

@@ -39,6 +39,7 @@ const settings = {
   'offsets.retention.check.interval.ms': '1000',
   'offsets.topic.num.partitions': '4',
   'offsets.topic.segment.bytes': String(8 << 20),
+  'share.coordinator.state.topic.num.partitions': '4',
   'transaction.state.log.num.partitions': '4',
   'transaction.remove.expired.transaction.cleanup.interval.ms': '1000',
   'transactional.id.expiration.ms': '5000',

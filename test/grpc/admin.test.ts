@@ -13,7 +13,12 @@ let kafka: Client
 const stubs: GrpcStub[] = []
 
 beforeAll(async () => {
-  cluster = await TestCluster.prepare()
+  cluster = await TestCluster.prepare({
+    settings: {
+      'offsets.topic.num.partitions': '3',
+      'share.coordinator.state.topic.num.partitions': '3',
+    },
+  })
   addresses = await cluster.enableGrpc()
   for (const { id, settings } of cluster.brokers) settings.set('broker.rack', `rack-${id}`)
   await cluster.startAll()

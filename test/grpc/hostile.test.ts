@@ -8,15 +8,16 @@ import { eventually } from '../support/eventually.ts'
 import { GrpcMember } from '../support/grpc-member.ts'
 import { GrpcStub, methodsOf, type ServiceName } from '../support/grpc-stub.ts'
 import { memory } from '../support/process-memory.ts'
+import { isExtended } from '../support/run-length.ts'
 
 /** 1 GB in total, which would cost the broker 2 GB without a limit. */
 const largeMessages = 60
 const maxFloodMegabytes = 1_200
-const streams = 10_000
+const streams = isExtended ? 10_000 : 2_000
 const maxStreams = 100
 const connections = 5
 /**
- * The allowed broker memory growth during the stream flood. Serving every stream would need 7 GB.
+ * The allowed broker memory growth during the stream flood. Serving 1,000 streams needs 700 MB.
  */
 const maxGrowthMegabytes = 500
 /** 100 MB in total. */

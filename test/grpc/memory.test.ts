@@ -16,6 +16,8 @@ let broker: BrokerProcess
 beforeAll(async () => {
   broker = await BrokerProcess.start([
     'naru.grpc.listeners=127.0.0.1:0',
+    'offsets.topic.num.partitions=1',
+    'share.coordinator.state.topic.num.partitions=1',
     `queued.max.request.bytes=${16 << 20}`,
   ])
   await using client = await connect(broker.bootstrap)

@@ -7,6 +7,7 @@ import { eventually } from '../support/eventually.ts'
 import { GroupReader } from '../support/group-reader.ts'
 import { GrpcMember } from '../support/grpc-member.ts'
 import { GrpcStub, type Message, type ServiceName } from '../support/grpc-stub.ts'
+import { roundCount } from '../support/run-length.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 let cluster: TestCluster
@@ -20,6 +21,7 @@ beforeAll(async () => {
       'group.consumer.min.heartbeat.interval.ms': '500',
       'group.consumer.heartbeat.interval.ms': '500',
       'min.insync.replicas': '2',
+      'offsets.topic.num.partitions': '3',
       // A paused broker blocks writes for this long.
       'broker.session.timeout.ms': '5000',
     },
@@ -343,7 +345,7 @@ it('records are written exactly once across repeated leader changes', async () =
     }
   }
   const writers = Array.from({ length: 12 }, (_, writer) => write(writer))
-  for (let round = 0; round < 12; round++) {
+  for (let round = 0; round < roundCount({ short: 6, extended: 12 }); round++) {
     const replicas = [0, 1, 2].map((index) => ((round + index) % 3) + 1)
     await client.admin.partitions.reassign(topicPartition, replicas)
     await client.admin.partitions.elect('preferred', [topicPartition])

@@ -3,6 +3,7 @@ import { appendFile, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Clock, Logger } from '@naru/base'
 import type { Client } from '@naru/client'
 import { connectWorker } from '@naru/connect'
@@ -87,7 +88,7 @@ async function proxy(environment: Environment): Promise<Pipeline[]> {
   const polling = new AbortController()
   environment.resources.defer(() => polling.abort())
   void (async () => {
-    while (!polling.signal.aborted) await poll().catch(() => {})
+    while (!polling.signal.aborted) await poll().catch(() => sleep(100))
   })()
   const { id: eventId } = await api.events(streamed.name, 'limit=0')
   // A single response, which must stay open.

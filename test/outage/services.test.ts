@@ -14,7 +14,7 @@ import { SkippingClock } from './skipping-clock.ts'
 const outageMs = 300_000
 /** Each step of the short form gives the services real time to act on their expired timers. */
 const step = isExtended ? { realMs: 1000, skippedMs: 0 } : { realMs: 150, skippedMs: 3850 }
-const writeIntervalMs = 100
+const writeIntervalMs = isExtended ? 100 : 500
 const recoveryTimeoutMs = 120_000
 
 const resources = new AsyncDisposableStack()
@@ -55,7 +55,7 @@ class Feed {
       expect(arrived.join(), `${name} delivered ${ids}`).toBe(expected.join())
       await checkHealth?.()
     }
-    await vi.waitFor(check, { timeout: recoveryTimeoutMs, interval: 250 })
+    await vi.waitFor(check, { timeout: recoveryTimeoutMs, interval: 1_000 })
   }
 
   async #write(): Promise<true | undefined> {

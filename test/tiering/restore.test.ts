@@ -79,6 +79,7 @@ it('a restore brings back settings and committed data, and fences the old cluste
         'naru.remote.storage.sweep.interval.ms=1000',
         'remote.log.manager.task.interval.ms=100',
         'offsets.topic.num.partitions=1',
+        'share.coordinator.state.topic.num.partitions=1',
         'transaction.state.log.num.partitions=1',
         'log.retention.check.interval.ms=3600000',
         ...settings,

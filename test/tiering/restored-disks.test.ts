@@ -4,8 +4,9 @@ import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Client, connect } from '@naru/client'
-import { afterEach, beforeEach, expect, it, onTestFailed } from 'vitest'
+import { afterEach, expect, it, onTestFailed } from 'vitest'
 import { naru } from '../support/naru.ts'
+import { isExtended } from '../support/run-length.ts'
 import { hasBackup } from '../support/stored-backups.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
@@ -14,21 +15,21 @@ const tiered = { 'remote.storage.enable': 'true' }
 let cluster: TestCluster
 let bucket: string
 
-beforeEach(async () => {
+async function startCluster(size: number): Promise<void> {
   const settings = {
     'remote.log.storage.system.enable': 'true',
     'remote.log.manager.task.interval.ms': '50',
     'naru.remote.upload.interval.ms': '100',
     'log.retention.check.interval.ms': '50',
   }
-  cluster = await TestCluster.prepare({ size: 3, settings })
+  cluster = await TestCluster.prepare({ size, settings })
   onTestFailed(() => console.error(cluster.report))
   bucket = mkdtempSync(join(cluster.directory, 'bucket-'))
   for (const broker of cluster.brokers)
     broker.settings.set('naru.remote.storage.url', pathToFileURL(bucket).href)
   await cluster.enableGrpc()
   await cluster.startAll()
-})
+}
 afterEach(() => cluster[Symbol.asyncDispose]())
 
 /** Clients do not outlive a restore. */
@@ -96,18 +97,19 @@ async function awaitBackup({ admin }: Client, topic: string, endOffset: bigint):
 }
 
 const topics = {
-  replicated: { replicas: 3, configs: tiered },
+  replicated: { configs: tiered },
   single: { replicas: 1, configs: tiered },
-  prices: { replicas: 3, configs: { 'cleanup.policy': 'compact' } },
-  plain: { replicas: 3 },
+  prices: { configs: { 'cleanup.policy': 'compact' } },
+  plain: {},
 }
 const names = Object.keys(topics)
 
 /** Restores copies that lack a record of each topic, and the topic `later`. */
 async function fallBehind(end: 'stop' | 'kill'): Promise<void> {
+  const replicas = cluster.brokers.length
   await withClient(async ({ admin }) => {
     for (const [topic, options] of Object.entries(topics))
-      await admin.createTopic(topic, { partitions: 1, ...options })
+      await admin.createTopic(topic, { partitions: 1, replicas, ...options })
   })
   await write('before', names)
   const restore = await copyDisks(end)
@@ -120,6 +122,7 @@ async function fallBehind(end: 'stop' | 'kill'): Promise<void> {
 }
 
 it('a cluster that is behind its store serves no writes, and then takes what it lacks', async () => {
+  await startCluster(3)
   await fallBehind('kill')
   await using impatient = await connect(cluster.bootstrap, { retryTimeoutMs: 500 })
   await expect(impatient.producer().send({ topic: 'plain', value: 'early' })).rejects.toThrow()
@@ -139,6 +142,7 @@ it('a cluster that is behind its store serves no writes, and then takes what it 
 })
 
 it('choosing the disks cuts the store back, and a later move needs no command', async () => {
+  await startCluster(isExtended ? 3 : 1)
   await fallBehind('stop')
   expect(await restoreCommand('--from', 'disks', '--yes')).toMatchObject({ code: 0 })
   await write('after', names)

@@ -240,6 +240,7 @@ it.skipIf(!hasClients)(
       'naru.remote.upload.interval.ms': '1000',
       'remote.log.manager.task.interval.ms': '200',
       'log.retention.check.interval.ms': '500',
+      'offsets.topic.num.partitions': '3',
     }
     await using cluster = await TestCluster.start({ settings })
     onTestFailed(() => console.error(cluster.report))
