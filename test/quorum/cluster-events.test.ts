@@ -1,9 +1,12 @@
 // `naru events` reads the cluster's event history from any voter, and survives the failure of the
 // controller or of the serving broker.
+
+import { connect } from '@naru/client'
 import { expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
+import { leaderOf } from '../support/replicated-topic.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
 import { reservePorts } from '../support/reserved-ports.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
@@ -18,8 +21,8 @@ interface EventItem {
   readonly details: Readonly<Record<string, unknown>>
 }
 
-async function startGrpcCluster(): Promise<TestCluster> {
-  const cluster = await prepareCluster()
+async function startGrpcCluster(size = 3): Promise<TestCluster> {
+  const cluster = await prepareCluster({ size })
   await cluster.enableGrpc()
   await cluster.startAll()
   return cluster
@@ -38,9 +41,8 @@ async function eventsAt(bootstrap: string, ...args: readonly string[]): Promise<
 
 /** Creates three fully replicated partitions, one led by each broker. */
 async function createTopic(cluster: TestCluster, name: string): Promise<void> {
-  const [{ bootstrap }] = cluster.brokers as [ClusterBroker]
-  const created = await naru(['topic', 'create', name, '-p', '3', '-b', bootstrap])
-  expect(created.code).toBe(0)
+  await using client = await connect(cluster.broker(1).bootstrap)
+  await client.admin.createTopic(name, { partitions: 3 })
 }
 
 function eventsForNode(events: readonly EventItem[], name: string, nodeId: number): EventItem[] {
@@ -58,6 +60,7 @@ it('lists fencing and leader elections in order after the controller is killed',
   const killedMs = Date.now()
   await controller.kill()
   const [survivor] = survivors as [ClusterBroker]
+  for (const partition of [0, 1, 2]) await leaderOf(cluster, 'orders', partition)
   const fenced = await eventually('the old controller is fenced', async () => {
     const events = await eventsAt(survivor.bootstrap, '--since', '10m')
     const fenceEvents = eventsForNode(events, 'brokerFenced', controller.id)
@@ -122,7 +125,7 @@ it('lists fencing and leader elections in order after the controller is killed',
       new RegExp(`^\\d{4}-\\S+Z  broker ${controller.id} {6}fenced \\([^)]+\\)$`),
     ),
   )
-}, 120_000)
+})
 
 it('--follow fails over to another voter', async () => {
   await using cluster = await startGrpcCluster()
@@ -146,23 +149,23 @@ it('--follow fails over to another voter', async () => {
     .map((line) => JSON.parse(line) as EventItem)
   const history = await eventsAt(second.bootstrap)
   expect(streamed).toEqual(history.slice(0, streamed.length))
-}, 120_000)
+})
 
 it('reads from a voter when bootstrapped at an observer, and fails if no voter serves gRPC', async () => {
-  await using cluster = await startGrpcCluster()
+  await using cluster = await startGrpcCluster(1)
   const observer = await cluster.add(4)
   const [port] = (await reservePorts(1)) as [number]
   observer.settings.set('naru.grpc.listeners', `127.0.0.1:${port}`)
   await observer.start()
   const events = await eventsAt(observer.bootstrap)
   expect(eventsForNode(events, 'brokerUnfenced', 4)).toHaveLength(1)
-  for (const { settings } of cluster.brokers.slice(0, 3)) settings.delete('naru.grpc.listeners')
+  cluster.broker(1).settings.delete('naru.grpc.listeners')
   await cluster.killAll()
   await cluster.startAll()
   const failure = await naru(['events', '-b', observer.bootstrap])
   expect(failure.code).toBe(1)
   expect(failure.stderr).toContain(
-    'Broker 4 is not a quorum voter and stores no events; use one of brokers 1, 2, 3 (NOT_CONTROLLER, 41)',
+    'Broker 4 is not a quorum voter and stores no events; use one of brokers 1 (NOT_CONTROLLER, 41)',
   )
   // Once promoted to voter, the broker stores new events and reports the gap before them.
   expect((await naru(['quorum', 'add', '4', '-b', observer.bootstrap])).code).toBe(0)
@@ -175,4 +178,4 @@ it('reads from a voter when bootstrapped at an observer, and fails if no voter s
     event: 'eventsMissing',
     text: expect.stringMatching(/^entries \d+ to \d+ are missing: the broker was an observer$/),
   })
-}, 120_000)
+})

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { type Client, connect } from '@naru/client'
 import { apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
-import { AckRecorder, backgroundLoad } from '../support/ack-recorder.ts'
+import { AckRecorder, lightLoad } from '../support/ack-recorder.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { snapshotTree } from '../support/file-tree.ts'
 import { naru } from '../support/naru.ts'
@@ -38,7 +38,7 @@ it('moves the quorum to dedicated controllers and back without losing a record',
   const [first, , third] = cluster.brokers as [ClusterBroker, ClusterBroker, ClusterBroker]
   await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 60_000 })
   await client.admin.createTopic('orders', { partitions: 2, replicas: 3 })
-  const recorder = new AckRecorder(client, { topic: 'orders', partitions: 2, ...backgroundLoad })
+  const recorder = new AckRecorder(client, { topic: 'orders', partitions: 2, ...lightLoad })
   recorder.start()
   const restartAs = async (broker: ClusterBroker, roles: string) => {
     if (broker.isRunning) await broker.stop()

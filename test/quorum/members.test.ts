@@ -6,9 +6,14 @@ import { auditCreations } from '../support/creation-audit.ts'
 import { eventually } from '../support/eventually.ts'
 import { runQuorumCommand, waitForObserver } from '../support/quorum-steps.ts'
 import { startCluster } from '../support/reported-cluster.ts'
+import { isExtended } from '../support/run-length.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
-it('replaces a voter under load', async () => {
+// Covered by test/quorum/controllers.test.ts:
+// "moves the quorum to dedicated controllers and back without losing a record"
+// Covered by packages/tools/simulator/src/cluster/cluster-simulation.test.ts:
+// "cluster preserves its metadata and converges after faults"
+it.runIf(isExtended)('replaces a voter under load', async () => {
   await using cluster = await startCluster()
   const controller = await cluster.controller()
   const [oldVoter] = cluster.others(controller) as [ClusterBroker]
@@ -42,9 +47,13 @@ it('replaces a voter under load', async () => {
     [1, 2, 3, 4].filter((id) => id !== oldVoter.id),
   )
   expect(await auditCreations(cluster, await workload.stop())).toEqual([])
-}, 180_000)
+})
 
-it('removes the controller from the voters under load', async () => {
+// Covered by test/quorum/controllers.test.ts:
+// "moves the quorum to dedicated controllers and back without losing a record"
+// Covered by test/quorum/voter-replacement.test.ts:
+// "the only configured voter joins the cluster behind its bootstrap servers"
+it.runIf(isExtended)('removes the controller from the voters under load', async () => {
   await using cluster = await startCluster()
   const controller = await cluster.controller()
   await using workload = new CreateTopicsWorkload(cluster.brokers)
@@ -62,7 +71,7 @@ it('removes the controller from the voters under load', async () => {
   await waitForVoters(cluster, newController, [1, 2, 3])
   await workload.waitForMore(20)
   expect(await auditCreations(cluster, await workload.stop())).toEqual([])
-}, 180_000)
+})
 
 async function waitForVoters(
   cluster: TestCluster,

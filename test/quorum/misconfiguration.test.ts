@@ -1,26 +1,16 @@
 // Common cluster misconfigurations are reported in the log and lose no data.
-import { expect, it } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFailed } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { CreateTopicsWorkload } from '../support/create-topics-workload.ts'
 import { auditCreations } from '../support/creation-audit.ts'
 import { eventually } from '../support/eventually.ts'
 import { prepareCluster, startCluster } from '../support/reported-cluster.ts'
+import { isExtended } from '../support/run-length.ts'
+import { TestCluster } from '../support/test-cluster.ts'
 
-it('rejects a second process with the node id of a live broker', async () => {
-  await using cluster = await startCluster()
-  await using workload = new CreateTopicsWorkload(cluster.brokers)
-  await workload.waitForMore(20)
-  await using duplicate = await cluster.duplicate(2)
-  duplicate.launch()
-  expect(await duplicate.waitForExit()).toBe(1)
-  expect(duplicate.process.tail).toContain('Give each broker a unique node.id')
-  expect(duplicate.process.tail).not.toContain('.ts:')
-  await workload.waitForMore(20)
-  expect(cluster.brokers.every(({ isRunning }) => isRunning)).toBe(true)
-  expect(await auditCreations(cluster, await workload.stop())).toEqual([])
-}, 120_000)
-
-it('rejects a broker from another cluster', async () => {
+// Covered by test/quorum/controllers.test.ts:
+// "a broker keeps its metadata when its only controller forms a new cluster"
+it.runIf(isExtended)('rejects a broker from another cluster', async () => {
   await using cluster = await startCluster()
   await using other = await startCluster({ size: 1 })
   await using workload = new CreateTopicsWorkload(cluster.brokers)
@@ -43,32 +33,39 @@ it('rejects a broker from another cluster', async () => {
   const replicas = [...(quorum?.currentVoters ?? []), ...(quorum?.observers ?? [])]
   expect(replicas.map(({ replicaId }) => replicaId).sort()).toEqual([1, 2, 3])
   expect(await auditCreations(cluster, await workload.stop())).toEqual([])
-}, 120_000)
+})
 
-it('a node with a mismatched voter address fails startup and blocks the bootstrap', async () => {
-  await using cluster = await prepareCluster()
-  const [first, second, third] = cluster.brokers as [ClusterBroker, ClusterBroker, ClusterBroker]
-  const correctVoters = String(first.settings.get('controller.quorum.voters'))
-  const addressOf = ({ internalPort }: ClusterBroker) => `127.0.0.1:${internalPort}`
-  const swappedVoters = `1@${addressOf(first)},2@${addressOf(third)},3@${addressOf(second)}`
-  for (const broker of cluster.brokers) {
-    broker.settings.set('controller.quorum.voters', swappedVoters)
-    broker.launch()
-  }
-  for (const broker of [second, third]) {
-    expect(await broker.waitForExit()).toBe(2)
-    expect(broker.process.log).toContain(
-      `controller.quorum.voters lists this node as ${broker.id}@`,
-    )
-  }
-  const logged = await first.process.waitForEvent('quorum-awaiting-voters')
-  expect(logged).toMatchObject({ missing: [2, 3] })
-  await first.kill()
-  for (const broker of cluster.brokers)
-    broker.settings.set('controller.quorum.voters', correctVoters)
-  await cluster.startAll()
-  await cluster.controller()
-}, 120_000)
+// Covered by packages/server/broker/src/config/quorum-settings.test.ts:
+// "must bind or advertise the port in controller.quorum.voters"
+// Covered by test/quorum/misconfiguration.test.ts:
+// "logs the missing voters while waiting to bootstrap"
+it.runIf(isExtended)(
+  'a node with a mismatched voter address fails startup and blocks the bootstrap',
+  async () => {
+    await using cluster = await prepareCluster()
+    const [first, second, third] = cluster.brokers as [ClusterBroker, ClusterBroker, ClusterBroker]
+    const correctVoters = String(first.settings.get('controller.quorum.voters'))
+    const addressOf = ({ internalPort }: ClusterBroker) => `127.0.0.1:${internalPort}`
+    const swappedVoters = `1@${addressOf(first)},2@${addressOf(third)},3@${addressOf(second)}`
+    for (const broker of cluster.brokers) {
+      broker.settings.set('controller.quorum.voters', swappedVoters)
+      broker.launch()
+    }
+    for (const broker of [second, third]) {
+      expect(await broker.waitForExit()).toBe(2)
+      expect(broker.process.log).toContain(
+        `controller.quorum.voters lists this node as ${broker.id}@`,
+      )
+    }
+    const logged = await first.process.waitForEvent('quorum-awaiting-voters')
+    expect(logged).toMatchObject({ missing: [2, 3] })
+    await first.kill()
+    for (const broker of cluster.brokers)
+      broker.settings.set('controller.quorum.voters', correctVoters)
+    await cluster.startAll()
+    await cluster.controller()
+  },
+)
 
 it('forms a quorum although one node has wrong peer addresses', async () => {
   await using cluster = await prepareCluster()
@@ -82,15 +79,38 @@ it('forms a quorum although one node has wrong peer addresses', async () => {
   await cluster.startAll()
   const quorum = await cluster.quorumSeenBy(await cluster.controller())
   expect(quorum?.currentVoters.map(({ replicaId }) => replicaId).sort()).toEqual([1, 2, 3])
-}, 120_000)
+})
 
-it('logs the missing voters while waiting to bootstrap', async () => {
-  await using cluster = await prepareCluster()
-  const [first, second, third] = cluster.brokers
-  first?.launch()
-  second?.launch()
-  const logged = await first?.process.waitForEvent('quorum-awaiting-voters')
-  expect(logged).toMatchObject({ missing: expect.arrayContaining([3]) })
-  third?.launch()
-  await Promise.all(cluster.brokers.map((broker) => broker.ready()))
-}, 120_000)
+describe('a new cluster', () => {
+  let cluster: TestCluster
+
+  beforeAll(async () => {
+    cluster = await TestCluster.prepare()
+  })
+  beforeEach(() => onTestFailed(() => console.error(cluster.report)))
+  afterAll(() => cluster?.[Symbol.asyncDispose]())
+
+  it('logs the missing voters while waiting to bootstrap', async () => {
+    const [first, second, third] = cluster.brokers
+    first?.launch()
+    second?.launch()
+    const logged = await first?.process.waitForEvent('quorum-awaiting-voters')
+    expect(logged).toMatchObject({ missing: expect.arrayContaining([3]) })
+    third?.launch()
+    await Promise.all(cluster.brokers.map((broker) => broker.ready()))
+  })
+
+  it('rejects a second process with the node id of a live broker', async () => {
+    await cluster.startAll()
+    await using workload = new CreateTopicsWorkload(cluster.brokers)
+    await workload.waitForMore(20)
+    await using duplicate = await cluster.duplicate(2)
+    duplicate.launch()
+    expect(await duplicate.waitForExit(90_000)).toBe(1)
+    expect(duplicate.process.tail).toContain('Give each broker a unique node.id')
+    expect(duplicate.process.tail).not.toContain('.ts:')
+    await workload.waitForMore(20)
+    expect(cluster.brokers.every(({ isRunning }) => isRunning)).toBe(true)
+    expect(await auditCreations(cluster, await workload.stop())).toEqual([])
+  })
+})

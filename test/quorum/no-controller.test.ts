@@ -33,7 +33,7 @@ it('lists topics from the local metadata image', async () => {
   expect({ code, stdout }).toEqual({ code: 0, stdout: 'kept\n' })
 })
 
-it.each([
+it.concurrent.each([
   [['topic', 'create', 'new'], 'Cannot create topic new'],
   [['quorum', 'status'], 'Cannot describe the quorum'],
   [['quorum', 'add', '4'], 'Cannot describe the quorum'],
@@ -58,14 +58,14 @@ it('UpdateFeatures honors the request timeout', async () => {
   })
 })
 
-it('reports the quorum as failing and broker liveness as unknown', async () => {
+it.concurrent('reports the quorum as failing and broker liveness as unknown', async () => {
   const { code, stdout } = await run('cluster', 'health', '--format', 'tsv')
   expect(code).toBe(10)
   expect(stdout).toContain('quorum\tfailing\tno leader\n')
   expect(stdout).toContain('brokers\tunknown\t3 of 3 brokers alive (last known state)\n')
 })
 
-it('cluster info reports no controller', async () => {
+it.concurrent('cluster info reports no controller', async () => {
   const { code, stdout } = await run('cluster', 'info')
   expect(code).toBe(0)
   expect(stdout).toContain(' · no controller · 3 brokers · ')

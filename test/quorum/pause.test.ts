@@ -11,10 +11,14 @@ import { create, newTopic } from '../support/requests.ts'
 import { isExtended } from '../support/run-length.ts'
 import { WireClient } from '../support/wire-client.ts'
 
-const pausedMs = isExtended ? 10_000 : 3_000
+const pausedMs = 10_000
 const version = 7
 
-it('replaces a paused controller and fences its stale writes', async () => {
+// Covered by test/replication/pause.test.ts:
+// "fails over when … is paused, and rejects its stale writes"
+// Covered by packages/tools/simulator/src/cluster/cluster-simulation.test.ts:
+// "cluster preserves its metadata and converges after faults"
+it.runIf(isExtended)('replaces a paused controller and fences its stale writes', async () => {
   await using cluster = await startCluster()
   const oldController = await cluster.controller()
   const others = cluster.others(oldController)
@@ -66,7 +70,7 @@ it('replaces a paused controller and fences its stale writes', async () => {
       : { name: 'late', requestedMs: atMs, outcome: { kind: 'unknown' } },
   )
   expect(await auditCreations(cluster, creations)).toEqual([])
-}, 120_000)
+})
 
 const metadataDefaults = {
   allowAutoTopicCreation: false,

@@ -70,20 +70,19 @@ it('transfers leadership through any bootstrap broker if one broker serves gRPC'
   expect(unreachable.code).toBe(3)
   expect(unreachable.stderr).toContain(`gRPC at 127.0.0.1:${unusedPort} cannot be reached`)
   expect(unreachable.stderr).toContain(`where: broker 127.0.0.1:${unusedPort}, discovered via`)
-}, 120_000)
+})
 
 it('reports a missing gRPC listener and a missing controller', async () => {
-  await using cluster = await startCluster()
+  await using cluster = await startCluster({ size: 2 })
   const oldLeader = await cluster.controller()
-  const [next, last] = cluster.others(oldLeader) as [ClusterBroker, ClusterBroker]
+  const [next] = cluster.others(oldLeader) as [ClusterBroker]
   const noGrpcError = await transfer(next, String(next.id), '--yes')
   expect(noGrpcError.code).toBe(1)
   expect(noGrpcError.stderr).toContain('no reachable broker has a gRPC listener')
   expect(noGrpcError.stderr).toContain('hint: Set naru.grpc.listeners on a broker')
   expect(noGrpcError.stderr).toContain('code: NARU-API-004')
   await oldLeader.kill()
-  await last.kill()
   const leaderless = await transfer(next, String(next.id), '--yes')
   expect(leaderless.code).toBe(4)
   expect(leaderless.stderr).toContain('No controller responded')
-}, 120_000)
+})

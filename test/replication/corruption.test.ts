@@ -23,6 +23,7 @@ import {
 } from '../support/replicated-topic.ts'
 import { startCluster } from '../support/reported-cluster.ts'
 import { fetch } from '../support/requests.ts'
+import { isExtended } from '../support/run-length.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
 const settings = { 'log.segment.bytes': String(1 << 20) }
@@ -80,37 +81,44 @@ async function drainJournal(cluster: TestCluster, broker: ClusterBroker): Promis
   await waitForFullIsr(cluster, topic)
 }
 
-it.each(['stop', 'kill'] as const)(
-  'a leader corrupted after a %s transfers leadership and is rebuilt',
-  async (stopMethod) => {
-    await using cluster = await startCluster({ settings })
-    await createReplicated(cluster, topic, 1)
-    await write(cluster, topic)
-    const corrupted = await leaderOf(cluster, topic)
-    await drainJournal(cluster, corrupted)
-    await corrupted[stopMethod]()
-    flipBit(segmentsOf(corrupted, name)[0] as string)
-    await corrupted.start()
-    await waitForFullIsr(cluster, topic)
-    await elect(cluster, corrupted)
+async function expectRebuildAfter(stopMethod: 'stop' | 'kill'): Promise<void> {
+  await using cluster = await startCluster({ settings })
+  await createReplicated(cluster, topic, 1)
+  await write(cluster, topic)
+  const corrupted = await leaderOf(cluster, topic)
+  await drainJournal(cluster, corrupted)
+  await corrupted[stopMethod]()
+  flipBit(segmentsOf(corrupted, name)[0] as string)
+  await corrupted.start()
+  await waitForFullIsr(cluster, topic)
+  await elect(cluster, corrupted)
 
-    expect(await findMismatches(cluster, topic)).toEqual([])
-    await eventually(
-      'the corrupt log is quarantined',
-      () => quarantinedLogs(corrupted).length === 1 || undefined,
-    )
-    await waitForFullIsr(cluster, topic)
-    expect(await divergentReplicas(cluster, topic)).toEqual([])
-    expect(corrupted.report).toContain('replica-corrupt')
-    // The next startup finds no corruption.
-    await corrupted.kill()
-    await corrupted.start()
-    await waitForFullIsr(cluster, topic)
-    await elect(cluster, corrupted)
-    expect(await findMismatches(cluster, topic)).toEqual([])
-    expect(quarantinedLogs(corrupted)).toHaveLength(1)
-  },
-  120_000,
+  expect(await findMismatches(cluster, topic)).toEqual([])
+  await eventually(
+    'the corrupt log is quarantined',
+    () => quarantinedLogs(corrupted).length === 1 || undefined,
+  )
+  await waitForFullIsr(cluster, topic)
+  expect(await divergentReplicas(cluster, topic)).toEqual([])
+  expect(corrupted.report).toContain('replica-corrupt')
+  // The next startup finds no corruption.
+  await corrupted.kill()
+  await corrupted.start()
+  await waitForFullIsr(cluster, topic)
+  await elect(cluster, corrupted)
+  expect(await findMismatches(cluster, topic)).toEqual([])
+  expect(quarantinedLogs(corrupted)).toHaveLength(1)
+}
+
+it('a leader corrupted after a kill transfers leadership and is rebuilt', () =>
+  expectRebuildAfter('kill'))
+
+// Covered by test/replication/corruption.test.ts:
+// "a leader corrupted after a kill transfers leadership and is rebuilt"
+// Covered by test/replication/corruption.test.ts:
+// "a corrupt sole replica serves intact batches and returns CORRUPT_MESSAGE for the rest"
+it.runIf(isExtended)('a leader corrupted after a stop transfers leadership and is rebuilt', () =>
+  expectRebuildAfter('stop'),
 )
 
 it('a leader that detects corruption while serving a lagging follower transfers leadership', async () => {
@@ -135,36 +143,41 @@ it('a leader that detects corruption while serving a lagging follower transfers 
   expect(await divergentReplicas(cluster, topic)).toEqual([])
   expect(await divergentReplicas(cluster, 'other')).toEqual([])
   expect(await findMismatches(cluster, topic)).toEqual([])
-}, 120_000)
+})
 
-it.each([
-  ['its log tail', truncateTail],
-  ['its log', removeLog],
-])(
-  'a replica that lost %s is not elected and truncates no other replica',
-  async (_, corrupt) => {
-    await using cluster = await startCluster({ settings })
-    await createReplicated(cluster, topic, 1)
-    const leader = await leaderOf(cluster, topic)
-    const [lagging, corrupted] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
-    await lagging.kill()
-    await write(cluster, topic)
-    await corrupted.stop()
-    await leader.kill()
-    corrupt(corrupted, name)
+async function expectNoElectionAfter(corrupt: typeof removeLog): Promise<void> {
+  await using cluster = await startCluster({ settings })
+  await createReplicated(cluster, topic, 1)
+  const leader = await leaderOf(cluster, topic)
+  const [lagging, corrupted] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
+  await lagging.kill()
+  await write(cluster, topic)
+  await corrupted.stop()
+  await leader.kill()
+  corrupt(corrupted, name)
 
-    // The last ISR member is down. The eligible leader replica restarts, but has lost records.
-    await Promise.all([corrupted.start(), lagging.start()])
-    await eventually('the partition is leaderless', async () => {
-      const [partition] = (await partitionsOf(cluster, topic)) ?? []
-      return partition?.leaderId === -1 || undefined
-    })
-    await leader.start()
-    await waitForFullIsr(cluster, topic)
-    expect(await findMismatches(cluster, topic)).toEqual([])
-    expect(await divergentReplicas(cluster, topic)).toEqual([])
-  },
-  120_000,
+  // The last ISR member is down. The eligible leader replica restarts, but has lost records.
+  await Promise.all([corrupted.start(), lagging.start()])
+  await eventually('the partition is leaderless', async () => {
+    const [partition] = (await partitionsOf(cluster, topic)) ?? []
+    return partition?.leaderId === -1 || undefined
+  })
+  await leader.start()
+  await waitForFullIsr(cluster, topic)
+  expect(await findMismatches(cluster, topic)).toEqual([])
+  expect(await divergentReplicas(cluster, topic)).toEqual([])
+}
+
+it('a replica that lost its log tail is not elected and truncates no other replica', () =>
+  expectNoElectionAfter(truncateTail))
+
+// Covered by packages/server/replicas/src/partitions/partitions.test.ts:
+// "is reported as lost if it existed before the restart"
+// Covered by packages/core/metadata/src/brokers/lost-replicas.test.ts:
+// "leaves the ELR and is not elected"
+it.runIf(isExtended)(
+  'a replica that lost its log is not elected and truncates no other replica',
+  () => expectNoElectionAfter(removeLog),
 )
 
 it('a corrupt sole replica serves intact batches and returns CORRUPT_MESSAGE for the rest', async () => {
@@ -189,4 +202,4 @@ it('a corrupt sole replica serves intact batches and returns CORRUPT_MESSAGE for
   expect(before?.records?.length).toBeGreaterThan(100_000)
   expect((await read(corruptOffset + 5n))?.errorCode).toBe(kafkaErrors.NONE.code)
   expect(quarantinedLogs(broker)).toEqual([])
-}, 60_000)
+})

@@ -48,7 +48,7 @@ it('a broker keeps running after one log directory fails', async (context) => {
   )
   expect(sender.failed).toBe(0)
   expect(await sender.acknowledged.findLost(cluster.bootstrap)).toEqual([])
-}, 120_000)
+})
 
 it('a follower with a full disk leaves the ISR and catches up when there is space', async (context) => {
   using disk = SmallDisk.mount(2 * diskMb)
@@ -71,4 +71,4 @@ it('a follower with a full disk leaves the ISR and catches up when there is spac
   expect((await ledByTwo())?.offlineReplicas).toEqual([])
   disk.free()
   await waitForFullIsr(cluster, 'orders')
-}, 120_000)
+})

@@ -2,16 +2,20 @@
 import { kafkaErrors } from '@naru/model'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { batchesOf, readBatchHeader } from '@naru/records'
-import { expect, it } from 'vitest'
+import { afterAll, beforeEach, expect, it, onTestFailed } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
 import { rackOf, startRackAwareCluster } from '../support/racks.ts'
-import { leaderOf, partitionsOf, waitForFullIsr } from '../support/replicated-topic.ts'
+import {
+  createReplicated,
+  leaderOf,
+  partitionsOf,
+  waitForFullIsr,
+} from '../support/replicated-topic.ts'
 import { batch, fetch, produce } from '../support/requests.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 import { WireClient } from '../support/wire-client.ts'
 
-const topic = 'near'
 /** The last version that identifies topics by name. */
 const fetchVersion = 12
 const produceVersion = 9
@@ -29,6 +33,23 @@ interface FetchOptions {
   readonly currentLeaderEpoch?: number
   readonly isolationLevel?: number
 }
+
+let cluster: TestCluster
+/** Each test has its own topic. */
+let topic: string
+let topicCount = 0
+
+beforeEach(async () => {
+  topic = `near-${topicCount++}`
+  if (cluster === undefined) {
+    cluster = await startRackAwareCluster(topic)
+    return
+  }
+  onTestFailed(() => console.error(cluster.report))
+  await createReplicated(cluster, topic, 1)
+  await waitForFullIsr(cluster, topic)
+})
+afterAll(() => cluster?.[Symbol.asyncDispose]())
 
 /** Fetches the partition from one broker. Returns undefined if there is no response. */
 async function read(
@@ -101,7 +122,6 @@ class RackConsumer {
 }
 
 it('a consumer fetches from its rack-local follower and uses the leader while that is down', async () => {
-  await using cluster = await startRackAwareCluster(topic)
   const leader = await leaderOf(cluster, topic)
   const [local] = cluster.others(leader) as [ClusterBroker]
   await write(leader, 20)
@@ -124,10 +144,9 @@ it('a consumer fetches from its rack-local follower and uses the leader while th
     await consumer.poll()
     return (consumer.batchCounts.get(local.id) ?? 0) > before || undefined
   })
-}, 120_000)
+})
 
 it('the leader does not redirect consumers without a closer replica or below Fetch v11', async () => {
-  await using cluster = await startRackAwareCluster(topic)
   const leader = await leaderOf(cluster, topic)
   const [local] = cluster.others(leader) as [ClusterBroker]
   await write(leader, 1)
@@ -145,10 +164,9 @@ it('the leader does not redirect consumers without a closer replica or below Fet
   expect(batchCount(await read(leader, { rackId: rackOf(local) }, 10))).toBe(1)
   expect((await read(local, {}, 10))?.errorCode).toBe(NOT_LEADER_OR_FOLLOWER.code)
   expect(batchCount(await read(local, {}, 11))).toBe(1)
-}, 120_000)
+})
 
 it('a follower serves records only up to the high watermark', async () => {
-  await using cluster = await startRackAwareCluster(topic)
   const leader = await leaderOf(cluster, topic)
   const [local, remote] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
   await write(leader, 5)
@@ -182,10 +200,14 @@ it('a follower serves records only up to the high watermark', async () => {
     1,
   ])
   await remote.resume()
-}, 120_000)
+  await eventually(
+    'the resumed replica has caught up',
+    async () => batchCount(await read(remote, {})) === 6 || undefined,
+  )
+  await waitForFullIsr(cluster, topic)
+})
 
 it('a pending fetch on a follower completes on a leader change or replica removal', async () => {
-  await using cluster = await startRackAwareCluster(topic)
   const leader = await leaderOf(cluster, topic)
   const [local, remote] = cluster.others(leader) as [ClusterBroker, ClusterBroker]
   await write(leader, 1)
@@ -213,4 +235,4 @@ it('a pending fetch on a follower completes on a leader change or replica remova
   const limits = { timeoutMs: 10_000, allowReplicationFactorChange: true }
   await successor.request(apis.alterPartitionReassignments, 1, { ...limits, topics })
   expect((await pendingFetch)?.errorCode).toBe(NOT_LEADER_OR_FOLLOWER.code)
-}, 120_000)
+})

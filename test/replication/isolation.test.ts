@@ -26,7 +26,8 @@ function groupAt(broker: ClusterBroker): Promise<string> {
 it.skipIf(!isInstalled('kcat') || !hasJavaTools())(
   'an isolated broker sends its clients to the others, and serves those that have no other',
   async () => {
-    await using cluster = await TestCluster.prepare({ hasProxies: true })
+    const settings = { 'offsets.topic.num.partitions': '3' }
+    await using cluster = await TestCluster.prepare({ hasProxies: true, settings })
     await enableHttp(cluster.brokers)
     await cluster.startAll()
     const isolated = cluster.broker(1)

@@ -3,7 +3,7 @@
 
 import { connect } from '@naru/client'
 import { expect, it } from 'vitest'
-import { AckRecorder } from '../support/ack-recorder.ts'
+import { AckRecorder, backgroundLoad } from '../support/ack-recorder.ts'
 import type { Acknowledgements } from '../support/acknowledgements.ts'
 import { histogram } from '../support/creation-audit.ts'
 import { JavaSender } from '../support/java-sender.ts'
@@ -16,7 +16,7 @@ import {
   waitForFullIsr,
 } from '../support/replicated-topic.ts'
 import { startCluster } from '../support/reported-cluster.ts'
-import { roundCount } from '../support/run-length.ts'
+import { isExtended, roundCount } from '../support/run-length.ts'
 import { SteadySender } from '../support/steady-sender.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
@@ -61,7 +61,7 @@ it(`keeps every acknowledged record across ${rounds} leader kills`, async () => 
   await createReplicated(cluster, 'load', partitions)
   await createReplicated(cluster, 'steady', 1)
   await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 20_000 })
-  const recorder = new AckRecorder(client, { topic: 'load', partitions })
+  const recorder = new AckRecorder(client, { topic: 'load', partitions, ...backgroundLoad })
   recorder.start()
   await using sender = await SteadySender.start(cluster.bootstrap, 'steady')
   const failovers: Failover[] = []
@@ -80,9 +80,14 @@ it(`keeps every acknowledged record across ${rounds} leader kills`, async () => 
   expect(await divergentReplicas(cluster, 'load')).toEqual([])
 }, 3_600_000)
 
-it.skipIf(!hasJavaTools())(
+// Covered by test/faults/faults.test.ts:
+// "clients observe no anomalies under any fault"
+// Covered by test/replication/isolation.test.ts:
+// "an isolated broker sends its clients to the others, and serves those that have no other"
+it.runIf(isExtended)(
   `Java producer resumes after each of ${rounds} leader failovers`,
-  async () => {
+  async (context) => {
+    context.skip(!hasJavaTools())
     await using cluster = await startCluster()
     await createReplicated(cluster, 'steady', 1)
     await using sender = new JavaSender(cluster.bootstrap, 'steady')
@@ -101,9 +106,9 @@ it('keeps every acknowledged record when all brokers are killed at once', async 
   await using cluster = await startCluster()
   await createReplicated(cluster, 'load', partitions)
   await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 30_000 })
-  const recorder = new AckRecorder(client, { topic: 'load', partitions })
+  const recorder = new AckRecorder(client, { topic: 'load', partitions, ...backgroundLoad })
   recorder.start()
-  for (let round = 0; round < 2; round++) {
+  for (let round = 0; round < (isExtended ? 2 : 1); round++) {
     await recorder.until(recorder.acknowledged + 500)
     await cluster.killAll()
     await cluster.startAll()

@@ -41,4 +41,4 @@ it('the largest accepted batch is replicated and survives a crash of all brokers
   await waitForFullIsr(cluster, 'large')
   expect(await send(1)).toMatchObject({ errorCode: 0, baseOffset: 1n })
   expect(await divergentReplicas(cluster, 'large')).toEqual([])
-}, 180_000)
+})

@@ -66,4 +66,4 @@ it('the leader of a new topic serves the first requests, in order', async () => 
       topics: [{ partitions: [{ errorCode: code }] }],
     })
   }
-}, 120_000)
+})

@@ -90,7 +90,7 @@ it('a restored broker waits for the only replica that has all records', async ()
   await awaitHealthy()
   await expectAllRecords()
   expect(restored.process.log).toContain('log-directory-restored')
-}, 180_000)
+})
 
 it('a whole cluster continues from the latest of its backups', async () => {
   onTestFailed(() => console.error(cluster.report))
@@ -111,7 +111,7 @@ it('a whole cluster continues from the latest of its backups', async () => {
   }
   await awaitHealthy()
   await expectAllRecords()
-}, 180_000)
+})
 
 it('followers keep committed records that an unrecognized restore has lost', async () => {
   onTestFailed(() => console.error(cluster.report))
@@ -132,6 +132,7 @@ it('followers keep committed records that an unrecognized restore has lost', asy
   renameSync(backupOf(restored), restored.dataDirectory)
   await Promise.all([first.start(), restored.start()])
 
+  await eventually('the divergence is detected', () => first.process.events('replica-diverged')[0])
   const commands = commandsOf(guide, 'A leader without committed records')
   const diagnosis = await eventually('the partition is offline', async () => {
     const output = await run(commands.slice(0, -1), first)
@@ -142,7 +143,7 @@ it('followers keep committed records that an unrecognized restore has lost', asy
   await second.start()
   await run(commands.slice(-1), first)
   await expectAllRecords()
-}, 180_000)
+})
 
 it('an observer with the latest backup follows the metadata of the restored voters', async () => {
   onTestFailed(() => console.error(cluster.report))
@@ -170,4 +171,4 @@ it('an observer with the latest backup follows the metadata of the restored vote
   const topics = await run(['naru topic list'], observer)
   expect(topics).toContain('current')
   expect(topics).not.toContain('forgotten')
-}, 180_000)
+})

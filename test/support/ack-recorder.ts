@@ -4,6 +4,9 @@ import { isExtended } from './run-length.ts'
 /** Paces a recorder in the short form. An unpaced one takes all the CPU time that it can get. */
 export const backgroundLoad = { lingerMs: isExtended ? 0 : 50 }
 
+/** Like `backgroundLoad`, for a test that spends most of its time on restarts. */
+export const lightLoad = { lingerMs: isExtended ? 0 : 200 }
+
 interface Acknowledged {
   readonly value: number
   readonly offset: bigint

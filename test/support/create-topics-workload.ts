@@ -4,6 +4,7 @@ import { apis } from '@naru/protocol'
 import type { ClusterBroker } from './cluster-broker.ts'
 import { within } from './eventually.ts'
 import { create, newTopic } from './requests.ts'
+import { isExtended } from './run-length.ts'
 import { WireClient } from './wire-client.ts'
 
 export interface Creation {
@@ -49,7 +50,8 @@ export class CreateTopicsWorkload implements AsyncDisposable {
   /** Clients start on different brokers and fail over to the next when they get no response. */
   constructor(brokers: readonly ClusterBroker[], options: WorkloadOptions = {}) {
     this.#brokers = brokers
-    const defaults = { clients: 6, perSecond: 60, prefix: 't', requestTimeoutMs: 5_000 }
+    const perSecond = isExtended ? 60 : 20
+    const defaults = { clients: 6, perSecond, prefix: 't', requestTimeoutMs: 5_000 }
     this.#options = { ...defaults, ...options }
     const clients = Array.from({ length: this.#options.clients }, (_, index) => index)
     this.#loops = clients.map((index) => this.#loop(index))

@@ -42,4 +42,4 @@ it('naru cluster upgrade enables transactions and share groups', async () => {
     errorCode: kafkaErrors.UNSUPPORTED_VERSION.code,
   })
   await transact()
-}, 120_000)
+})

@@ -88,4 +88,4 @@ it('bootstraps at the common feature level, upgrades, and then rejects older bro
   third.entryPoint = newer
   await third.start()
   expect(await auditCreations(cluster, await workload.stop())).toEqual([])
-}, 120_000)
+})

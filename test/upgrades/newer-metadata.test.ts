@@ -41,4 +41,4 @@ it('stops with a clear error on newer metadata, and leaves the data intact', asy
     client.consume('orders', { from: 'earliest', untilEnd: true }),
   )
   expect(records.map(({ value }) => String(value))).toEqual(['paid'])
-}, 180_000)
+})

@@ -5,18 +5,26 @@ import { crc32 } from 'node:zlib'
 import { type Client, connect } from '@naru/client'
 import { Kafka, logLevel } from 'kafkajs'
 import { beforeAll, expect, it } from 'vitest'
-import { AckRecorder, backgroundLoad } from '../support/ack-recorder.ts'
+import { AckRecorder, lightLoad } from '../support/ack-recorder.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru } from '../support/naru.ts'
 import { auditRecords } from '../support/record-audit.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
+import { isExtended } from '../support/run-length.ts'
 import { entryPointOf, hasHistory, oldestCommit } from './installed-commit.ts'
 import { awaitInSync, latestLevel, levelOf } from './upgrade-steps.ts'
 
 const oldestLevel = 5
 const topic = 'orders'
 const partitions = 3
+const recordsPerStep = isExtended ? 1_000 : 150
+const internalPartitions = isExtended ? '50' : '3'
+const settings = {
+  'log.segment.bytes': '1048576',
+  'offsets.topic.num.partitions': internalPartitions,
+  'transaction.state.log.num.partitions': internalPartitions,
+}
 
 let oldest: readonly string[]
 const current = undefined
@@ -74,13 +82,13 @@ async function startGroupMember(bootstrap: string): Promise<Set<string> & AsyncD
 it.runIf(hasHistory)(
   'rolls forward, back and forward under load, finalizes, and then rejects the old code',
   async () => {
-    await using cluster = await prepareCluster({ settings: { 'log.segment.bytes': '1048576' } })
+    await using cluster = await prepareCluster({ settings })
     const [first, second, third] = cluster.brokers as [ClusterBroker, ClusterBroker, ClusterBroker]
     for (const broker of cluster.brokers) broker.entryPoint = oldest
     await cluster.startAll()
     await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 60_000 })
     await client.admin.createTopic(topic, { partitions, replicas: 3 })
-    const recorder = new AckRecorder(client, { topic, partitions, ...backgroundLoad })
+    const recorder = new AckRecorder(client, { topic, partitions, ...lightLoad })
     recorder.start()
     await using seen = await startGroupMember(cluster.bootstrap)
     const upgrade = () => naru(['cluster', 'upgrade', '--yes', '-b', first.bootstrap])
@@ -98,10 +106,10 @@ it.runIf(hasHistory)(
       await using direct = await connect(broker.bootstrap, { requestTimeoutMs: 60_000 })
       await direct.admin.partitions.elect('preferred', null)
       await direct.admin.createTopic(`created-${++restarts}`, { partitions: 1, replicas: 3 })
-      await recorder.until(recorder.acknowledged + 1_000)
+      await recorder.until(recorder.acknowledged + recordsPerStep)
     }
 
-    await recorder.until(1_000)
+    await recorder.until(recordsPerStep)
     await writeTransactions(client, third)
     await roll(first, current)
     await roll(second, current)

@@ -9,6 +9,7 @@ import { AckRecorder } from '../support/ack-recorder.ts'
 import { naru } from '../support/naru.ts'
 import { auditRecords } from '../support/record-audit.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
+import { isExtended } from '../support/run-length.ts'
 import { hasBackup } from '../support/stored-backups.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 import { entryPointOf, hasHistory } from './installed-commit.ts'
@@ -18,6 +19,7 @@ const earlierCommit = '00769d0a'
 const earlierLevel = 10
 const polling = { timeout: 90_000, interval: 100 }
 const partitions = 3
+const lingerMs = isExtended ? 50 : 200
 const settings = {
   'remote.log.storage.system.enable': 'true',
   'remote.log.manager.task.interval.ms': '100',
@@ -136,7 +138,7 @@ it.runIf(hasHistory)(
     const { admin } = client
     await admin.createTopic('orders', { partitions, configs: tiered })
     await admin.createTopic('prices', { partitions: 1, configs: { 'cleanup.policy': 'compact' } })
-    const recorder = new AckRecorder(client, { topic: 'orders', partitions, lingerMs: 50 })
+    const recorder = new AckRecorder(client, { topic: 'orders', partitions, lingerMs })
     recorder.start()
     await recorder.until(500)
     const beforeUpgrade = await checkpoint(cluster, 'before the upgrade')
