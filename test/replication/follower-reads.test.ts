@@ -70,8 +70,13 @@ const empty = Buffer.alloc(0)
 async function write(broker: ClusterBroker, count: number): Promise<void> {
   for (let index = 0; index < count; index++) {
     const request = produce([{ topic, records: batch([`value ${index}`]) }])
-    const response = await broker.request(apis.produce, produceVersion, request)
-    expect(response?.responses[0]?.partitionResponses[0]?.errorCode).toBe(NONE.code)
+    // Another broker may name a new leader before that leader accepts writes.
+    const { errorCode } = await eventually(`broker ${broker.id} leads`, async () => {
+      const response = await broker.request(apis.produce, produceVersion, request)
+      const errorCode = response?.responses[0]?.partitionResponses[0]?.errorCode
+      return errorCode === NOT_LEADER_OR_FOLLOWER.code ? undefined : { errorCode }
+    })
+    expect(errorCode).toBe(NONE.code)
   }
 }
 
