@@ -23,16 +23,13 @@ for (const name of names.filter((entry) => !known.includes(entry))) {
 }
 
 using staging = mkdtempDisposableSync(join(tmpdir(), 'naru-pack-'))
-const packages = await buildPackages(staging.path)
+const packages = await buildPackages(staging.path, names)
 if (names.length > 0) {
-  pack(
-    packages.filter(({ name }) => names.includes(name)),
-    destination,
-  )
+  pack(packages, destination)
 } else {
   // Tarballs of an earlier version would also match `npm install dist/*.tgz`.
   const stale = destination === dist ? globSync('{.,optional}/naru-*.tgz', { cwd: dist }) : []
   for (const file of stale) rmSync(join(dist, file))
   packAll(packages, destination)
 }
-console.log(`Wrote ${names.length || packages.length} tarballs to ${destination}`)
+console.log(`Wrote ${packages.length} tarballs to ${destination}`)

@@ -20,8 +20,11 @@ The code that Naru's packages share. Install it with them, but do not import it:
 change it.
 `
 
-/** Writes each package to a directory of `staging`, which must be empty. */
-export async function buildPackages(staging: string): Promise<BuiltPackage[]> {
+/** Writes each package, or those in `names`, to a directory of `staging`, which must be empty. */
+export async function buildPackages(
+  staging: string,
+  names: readonly string[] = [],
+): Promise<BuiltPackage[]> {
   const tarballs = planTarballs(readWorkspaces())
   const workspaces = tarballs.flatMap(({ members }) => members)
   const compiled = join(staging, 'compiled')
@@ -32,6 +35,8 @@ export async function buildPackages(staging: string): Promise<BuiltPackage[]> {
   const linked = linker.link()
   for (const [tarball, modules] of linked) {
     if (tarball.name === kafkajs) moveEntryPoint(modules)
+    // All packages are linked, because the internal exports of one are what the others import.
+    if (names.length > 0 && !names.includes(tarball.name)) continue
     const files = tarball.isLibrary ? await bundleLibrary(tarball, linked, compiled) : modules.files
     const built = { ...tarball, directory: join(staging, unscoped(tarball.name)) }
     await writePackage(built, { ...modules, files }, tarballs)
