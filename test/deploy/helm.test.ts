@@ -26,12 +26,24 @@ const chart = join(root, 'deploy/helm/naru')
 const image = { repository: 'registry.example.com/naru' }
 const insecure = 'external.allowInsecure=true,external.type'
 const firstControllerId = 9000
-const poll = { timeout: 60_000, interval: 500 }
+const poll = { timeout: 120_000, interval: 500 }
+/** Shortens the first use of a group or a transaction. */
+const quickCoordinators = {
+  'offsets.topic.num.partitions': 2,
+  'transaction.state.log.num.partitions': 2,
+  'group.initial.rebalance.delay.ms': 0,
+}
 const authority = issueCertificate({ commonName: 'Test CA' })
 let kubernetes: Kubernetes
 
-const create = (kind: string, metadata: object, fields: object = {}) =>
-  kubernetes.kubectl(['create', '-f', '-'], { apiVersion: 'v1', kind, metadata, ...fields })
+const manifest = (kind: string, metadata: object, fields: object = {}) => ({
+  apiVersion: 'v1',
+  kind,
+  metadata,
+  ...fields,
+})
+const create = (items: readonly object[], ...flags: string[]) =>
+  kubernetes.kubectl(['create', ...flags, '-f', '-'], ...items)
 const read = async (namespace: string, ...resources: string[]) =>
   JSON.parse(await kubernetes.kubectl(['get', '-n', namespace, '-o', 'json', ...resources]))
 const curl = (...args: string[]) =>
@@ -44,21 +56,24 @@ function keystore(commonName: string) {
 
 /** Installs a release, and checks that the strictest Pod Security Standard admits its pods. */
 async function install(namespace: string, values: object, secrets: Record<string, object> = {}) {
-  const { helm, kubectl } = kubernetes
   const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' }
-  await create('Namespace', { name: namespace, labels })
-  await create('ServiceAccount', { name: 'default', namespace })
-  for (const [name, stringData] of Object.entries(secrets))
-    await create('Secret', { name, namespace }, { stringData })
+  await create([
+    manifest('Namespace', { name: namespace, labels }),
+    manifest('ServiceAccount', { name: 'default', namespace }),
+    ...Object.entries(secrets).map(([name, stringData]) =>
+      manifest('Secret', { name, namespace }, { stringData }),
+    ),
+  ])
   const release = ['naru', chart, '-n', namespace, '-f', '-']
-  await helm(['install', ...release], { image, ...values })
+  await kubernetes.helm(['install', ...release], { image, ...values })
   const pods = await PodProcesses.read(kubernetes, namespace)
-  for (const { name, spec } of pods.pods.filter(({ index }) => index % firstControllerId === 0)) {
+  const firstPods = pods.pods.filter(({ index }) => index % firstControllerId === 0)
+  const manifests = firstPods.map(({ name, spec }) => {
     const claim = { name: 'data', persistentVolumeClaim: { claimName: 'data' } }
     const volumes = [...spec.volumes.filter((volume) => volume.name !== 'data'), claim]
-    const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec: { ...spec, volumes } }
-    await kubectl(['create', '-n', namespace, '--dry-run=server', '-f', '-'], pod)
-  }
+    return manifest('Pod', { name, namespace }, { spec: { ...spec, volumes } })
+  })
+  await create(manifests, '--dry-run=server')
   return pods
 }
 
@@ -83,7 +98,7 @@ beforeAll(async () => {
       { type: 'InternalIP', address: `10.0.0.${index + 1}` },
       { type: 'ExternalIP', address: nodeAddress(index) },
     ]
-    await create('Node', { name: `node-${index}`, labels }, { status: { addresses } })
+    await create([manifest('Node', { name: `node-${index}`, labels }, { status: { addresses } })])
   }
 })
 afterAll(() => kubernetes?.[Symbol.asyncDispose]())
@@ -254,7 +269,7 @@ it('installs monitors, and rules that select only the jobs of their release', as
     const plural = `${kind.toLowerCase()}s`
     const spec = { group, scope: 'Namespaced', names: { kind, plural }, versions }
     const fields = { apiVersion: 'apiextensions.k8s.io/v1', spec }
-    await create('CustomResourceDefinition', { name: `${plural}.${group}` }, fields)
+    await create([manifest('CustomResourceDefinition', { name: `${plural}.${group}` }, fields)])
   }
   await kubernetes.kubectl(['wait', '--for=condition=Established', '--all', 'crd'])
   const labels = { release: 'stack' }
@@ -296,13 +311,16 @@ it('runs three voters, an observer and every service in plaintext', async () => 
   const broker = {
     replicas: 4,
     requireDistinctNodes: false,
-    config: { 'log.segment.bytes': 2 ** 28 },
+    config: { ...quickCoordinators, 'log.segment.bytes': 2 ** 28 },
   }
   await using pods = await install('plain', { broker, serviceDefaults: { enabled: true } })
   await startReady(pods, ['naru-0', 'naru-1', 'naru-2', 'naru-3'])
   await using client = await connect(`${pods.pod('naru-3').ip}:9092`)
   await expectRoundTrip(client)
-  for (const { name } of services) await startReady(pods, [`naru-${name}-0`])
+  await startReady(
+    pods,
+    services.map(({ name }) => `naru-${name}-0`),
+  )
   expect((await pods.test()).match(/is ready/g)).toHaveLength(services.length)
   const upgrade = ['upgrade', 'naru', chart, '-n', 'plain', '--reuse-values']
   await kubernetes.helm([...upgrade, '--set', 'broker.replicas=5,zones.enabled=true'])
@@ -424,7 +442,7 @@ it('stops the brokers and mounts a volume for recovery, as the guide describes',
 it('runs hosts of shards with TLS, users, zones and node ports, and a registry with HTTPS', async () => {
   const registry = { enabled: true, replicas: 2, credentialsSecret: 'login', tlsSecret: 'https' }
   const values = {
-    broker: { shards: 2 },
+    broker: { shards: 2, config: quickCoordinators },
     tls: { secretName: 'tls' },
     auth: { usersSecret: 'users' },
     zones: { enabled: true },

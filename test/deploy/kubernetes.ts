@@ -8,6 +8,9 @@ import { run } from '../support/run.ts'
 
 export type Kubernetes = Awaited<ReturnType<typeof startKubernetes>>
 
+/** Trades memory for the CPU time of Go's garbage collector. */
+const env = { GOGC: '400' }
+
 export async function startKubernetes() {
   const prefix = await fromConda(
     'kubernetes-server=1.34.3',
@@ -15,7 +18,7 @@ export async function startKubernetes() {
     'kubernetes-helm=4.2.0',
     'etcd=3.4.16',
   )
-  return Server.create('kubernetes', {}, async (server) => {
+  return Server.create('kubernetes', { env }, async (server) => {
     const path = (name: string) => join(server.directory, name)
     const port = await server.reservePort()
     const etcd = `http://${host}:${await server.reservePort()}`
@@ -34,16 +37,17 @@ export async function startKubernetes() {
     await writeFile(path('kubeconfig'), JSON.stringify(kubeconfig), { mode: 0o600 })
     const client =
       (name: string) =>
-      (args: readonly string[], input?: object): Promise<string> =>
+      (args: readonly string[], ...inputs: object[]): Promise<string> =>
         run(
           'env',
           [
+            `GOGC=${env.GOGC}`,
             `HOME=${server.directory}`,
             `KUBECONFIG=${path('kubeconfig')}`,
             `${prefix}/bin/${name}`,
             ...args,
           ],
-          { input: JSON.stringify(input) ?? '' },
+          { input: inputs.map((input) => JSON.stringify(input)).join('\n') },
         )
     const kubectl = client('kubectl')
     await server.launch({
@@ -62,6 +66,8 @@ export async function startKubernetes() {
           `--secure-port=${port}`,
           '--endpoint-reconciler-type=none',
           '--authorization-mode=RBAC',
+          '--watch-cache=false',
+          '--enable-priority-and-fairness=false',
           '--cert-dir=.',
           '--token-auth-file=tokens',
           '--service-account-key-file=signing.key',
