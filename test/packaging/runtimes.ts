@@ -72,7 +72,14 @@ export function testRuntimes(
     const settings = parseProperties(readFileSync(file, 'utf8'), file)
     const properties = Object.fromEntries(settings.map(({ name, value }) => [name, value]))
     variables.push(`SECURE=${JSON.stringify({ ...properties, bootstrap: secure.bootstrap })}`)
-    const config = { 'group.initial.rebalance.delay.ms': 0 }
+    const config = {
+      'group.initial.rebalance.delay.ms': 0,
+      'group.share.min.heartbeat.interval.ms': 100,
+      'group.share.heartbeat.interval.ms': 200,
+      'offsets.topic.num.partitions': 1,
+      'share.coordinator.state.topic.num.partitions': 1,
+      'transaction.state.log.num.partitions': 1,
+    }
     const cluster = clusters.use(await startCluster({ config }))
     const { url } = await cluster.startService('registry')
     variables.push(`BOOTSTRAP=${cluster.bootstrap}`, `REGISTRY=${url}`)
@@ -83,9 +90,14 @@ export function testRuntimes(
   afterAll(() => clusters.disposeAsync())
 
   describe.each(['node20', 'node22', 'node24', 'bun'] as const)('on %s', (runtime) => {
-    // In the short form, only the oldest Node and Bun run both module systems.
+    // In the short form, each runtime runs one module system. no-dispose.cjs also runs main.cjs.
     const both = ['main.cjs', 'main.mjs']
-    const short = { node20: both, node22: ['main.cjs'], node24: ['main.mjs'], bun: both }
+    const short = {
+      node20: ['main.mjs'],
+      node22: ['main.cjs'],
+      node24: ['main.mjs'],
+      bun: ['main.mjs'],
+    }
     it.each(isExtended ? both : short[runtime])('runs %s', (file) =>
       expectToWork(runtime, join(project.path, file)),
     )
@@ -94,11 +106,15 @@ export function testRuntimes(
   it('runs without Symbol.dispose and Symbol.asyncDispose', () =>
     expectToWork('node20', join(project.path, 'no-dispose.cjs')))
 
-  it.each(['node20', 'node24'] as const)('runs under Jest on %s', async (runtime) => {
-    const expected = `EXPECTED=${JSON.stringify(expectedOn(runtime))}`
-    const command = [...variables, expected, ...toolchain.jest(runtime, 'jest.cjs')]
-    expect(await project.run('env', command)).toContain('3 passed')
-  })
+  // The tests of jsdom.cjs and cluster.cjs run Jest on Node 20 in the short form too.
+  it.each<Runtime>(isExtended ? ['node20', 'node24'] : ['node24'])(
+    'runs under Jest on %s',
+    async (runtime) => {
+      const expected = `EXPECTED=${JSON.stringify(expectedOn(runtime))}`
+      const command = [...variables, expected, ...toolchain.jest(runtime, 'jest.cjs')]
+      expect(await project.run('env', command)).toContain('3 passed')
+    },
+  )
 
   it("runs in Jest's jsdom environment, also with fake timers", async () => {
     const command = [...variables, ...toolchain.jest('node20', 'jsdom.cjs')]

@@ -14,18 +14,19 @@ import { connect } from '@naru/client'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { uniqueName } from '../support/naru-and-kafka.ts'
+import { root } from '../support/sources.ts'
 import { Project } from './project.ts'
 
 const dependencies = {
   '@msgpack/msgpack': '3.1.3',
   '@opentelemetry/api': '1.10.0',
   '@opentelemetry/instrumentation-kafkajs': '0.33.0',
-  '@opentelemetry/sdk-metrics': '3.1.2',
-  '@opentelemetry/sdk-node': '0.302.0',
-  '@opentelemetry/sdk-trace': '3.1.2',
   'dd-trace': '6.24.0',
   kafkajs: '2.2.4',
 }
+
+/** OpenTelemetry's SDK is slow to install, so it is linked from the checkout. */
+const linkedPackages = ['sdk-metrics', 'sdk-node', 'sdk-trace']
 
 type Fields = Record<string, unknown>
 
@@ -157,10 +158,18 @@ export function describeTracers(path: string, tarballOf: (name: string) => strin
       tools.write('package.json', JSON.stringify({ dependencies }))
       const libraries = ['@naru/client', '@naru/internal'].map(tarballOf)
       ;[broker] = await Promise.all([
-        BrokerProcess.start(),
+        BrokerProcess.start([
+          'group.initial.rebalance.delay.ms=0',
+          'offsets.topic.num.partitions=1',
+          'transaction.state.log.num.partitions=1',
+        ]),
         tools.install(['--omit=optional']),
         npm.install([...libraries, `kafkajs@file:${tarballOf('@naru/kafkajs')}`]),
       ])
+      for (const name of linkedPackages) {
+        const directory = join('node_modules/@opentelemetry', name)
+        fs.symlinkSync(join(root, directory), join(path, directory))
+      }
       // pnpm stores a package under its own name, and links the alias to it.
       const modules = join(pnpm.path, 'node_modules')
       fs.cpSync(join(npm.path, 'node_modules'), modules, { recursive: true })
