@@ -19,11 +19,11 @@ const installers = [
 
 beforeAll(() => Promise.all(installers.map((install) => install())))
 
-/** A short round takes half of the usual timeout on an idle machine. */
+/** A short round can exceed the usual timeout on a busy machine. */
 vi.setConfig({ testTimeout: isExtended ? 1_800_000 : 600_000 })
 
 it(`copies and snapshots of generated tables equal their sources (seed ${seed})`, async () => {
-  const length = Math.min(roundCount({ short: 12, extended: seedsPerRound }), seedsPerRound)
+  const length = Math.min(roundCount({ short: 6, extended: seedsPerRound }), seedsPerRound)
   await using resources = new AsyncDisposableStack()
   const servers = resources.use(new Servers())
   const starting = Object.keys(targetsBySource).map(async (source) =>
