@@ -14,7 +14,16 @@ import { reservePorts } from '../../support/reserved-ports.ts'
 export const host = '127.0.0.1'
 
 /** A JVM that starts quickly and stays small. */
-export const smallJvm = ['-Xmx256m', ...quickJvm]
+export const smallJvm = [
+  ...quickJvm,
+  '-Xmx256m',
+  // Each step by which the heap or the metaspace grows takes a full collection.
+  '-Xms256m',
+  '-XX:MetaspaceSize=256m',
+  // Verifying a class also loads others that are never used.
+  '-XX:+UnlockDiagnosticVMOptions',
+  '-XX:-BytecodeVerificationRemote',
+]
 
 const readyTimeoutMs = 400_000
 const probeTimeoutMs = 20_000
