@@ -198,7 +198,7 @@ describe('ActiveMQ sink', () => {
   })
 })
 
-describe('ActiveMQ under faults', () => {
+describe.concurrent('ActiveMQ under faults', () => {
   it('source loses no message', () =>
     checkSourceContract({
       config: configFor('from', {
@@ -210,7 +210,7 @@ describe('ActiveMQ under faults', () => {
       topic: 'messages',
       write: (ids) => send('queue://from', texts(...ids.map(String))),
       idOf: ({ text }) => Number(text),
-      restartServer: () => server.restart(),
+      server,
     }))
 
   it('sink loses no record', async () => {
@@ -229,10 +229,8 @@ describe('ActiveMQ under faults', () => {
       }),
       guarantee: 'at-least-once',
       read: async () => [...ids],
-      async restartServer() {
-        await server.restart()
-        consume()
-      },
+      server,
+      reconnect: consume,
     })
   })
 })

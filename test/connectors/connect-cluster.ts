@@ -83,8 +83,9 @@ export class ConnectCluster implements AsyncDisposable {
     return this.workers.findLast(({ isRunning }) => isRunning) as ServiceProcess
   }
 
-  async startWorker(env?: NodeJS.ProcessEnv): Promise<ServiceProcess> {
-    const settings = Object.entries(this.#settings).map(([name, value]) => `${name}=${value}`)
+  async startWorker(env?: NodeJS.ProcessEnv, overrides: Settings = {}): Promise<ServiceProcess> {
+    const entries = Object.entries({ ...this.#settings, ...overrides })
+    const settings = entries.map(([name, value]) => `${name}=${value}`)
     const worker = await ServiceProcess.start('connect', this.brokers.bootstrap, settings, 0, env)
     this.workers.push(worker)
     return worker

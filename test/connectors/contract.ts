@@ -1,13 +1,22 @@
 /**
  * The contract of every connector: under continuous writes, it loses nothing while its worker is
  * killed, a broker is killed and its server restarts, and duplicates nothing if it promises so.
+ *
+ * Starting processes is most of the cost, so concurrent tests share a cluster and its faults, and
+ * fail together. They need distinct topics, which allows one sink among them.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
+import { SerialQueue } from '@naru/async'
 import { expect } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { isExtended, roundCount } from '../support/run-length.ts'
 import { ConnectCluster, type Settings, throwIfFailed } from './connect-cluster.ts'
+
+export interface Restartable {
+  /** Kills the server, and resolves when it is ready again. */
+  restart(): Promise<void>
+}
 
 interface Fixture {
   /** The connector's config, with its `connector.class`. */
@@ -15,14 +24,20 @@ interface Fixture {
   readonly guarantee: 'at-least-once' | 'exactly-once'
   /** Additional worker settings, such as `file.allowed.paths`. */
   readonly workerSettings?: Settings
-  /** Kills the server, and resolves when it is ready again. */
-  restartServer?(): Promise<void>
+  /**
+   * Whether a killed broker's partitions fail over to two others. Otherwise, the only broker
+   * restarts, which is cheaper. The worker hides both from a connector. Default: `isExtended`.
+   */
+  readonly isReplicated?: boolean
+  readonly server?: Restartable
+  /** Restores the test's own connections after a restart of the server. */
+  reconnect?(): unknown
 }
 
 export interface SourceFixture extends Fixture {
   /** The topic that the source writes. */
   readonly topic: string
-  /** Durably adds one item per id. Never called during `restartServer`. */
+  /** Durably adds one item per id. Never called while the server restarts. */
   write(ids: number[]): Promise<void>
   /** The id in a record's value, which is plain JSON. Tombstones are skipped. */
   idOf(value: ReturnType<typeof JSON.parse>): number | undefined
@@ -40,43 +55,49 @@ export interface SinkFixture extends Fixture {
 interface Workload {
   write(ids: number[]): Promise<unknown>
   read(): Promise<number[]>
-  /** Whether `write` needs the server. */
-  readonly writesToServer: boolean
 }
 
-const name = 'contract'
+interface Contract extends Fixture {
+  /** Also the name of the connector. */
+  readonly topic: string
+  /** Whether the workload's `write` needs the server. */
+  readonly writesToServer: boolean
+  workloadOf(cluster: ConnectCluster): Workload
+}
+
 const idsPerWrite = 10
 const writeIntervalMs = isExtended ? 25 : 100
 /** Each read starts from the beginning. */
 const readIntervalMs = 250
 const rounds = roundCount({ short: 1, extended: 3 })
 
-export async function checkSourceContract(fixture: SourceFixture): Promise<void> {
+export function checkSourceContract(fixture: SourceFixture): Promise<void> {
   const isExact = fixture.guarantee === 'exactly-once'
-  await using cluster = await startCluster(fixture, {
-    'exactly.once.source.support': isExact ? 'enabled' : 'disabled',
-  })
-  await cluster.client.admin.createTopic(fixture.topic, { partitions: 3, replicas: 3 })
-  const config = {
-    'key.converter.schemas.enable': 'false',
-    'value.converter.schemas.enable': 'false',
-    'exactly.once.support': isExact ? 'required' : 'requested',
-    ...fixture.config,
-  }
-  await check(cluster, fixture, config, {
+  return join({
+    ...fixture,
+    workerSettings: {
+      'exactly.once.source.support': isExact ? 'enabled' : 'disabled',
+      ...fixture.workerSettings,
+    },
+    config: {
+      'key.converter.schemas.enable': 'false',
+      'value.converter.schemas.enable': 'false',
+      'exactly.once.support': isExact ? 'required' : 'requested',
+      ...fixture.config,
+    },
     writesToServer: true,
-    write: (ids) => fixture.write(ids),
-    read: async () =>
-      (await cluster.records(fixture.topic)).flatMap(({ value }) =>
-        value === null ? [] : (fixture.idOf(JSON.parse(String(value))) ?? []),
-      ),
+    workloadOf: (cluster) => ({
+      write: (ids) => fixture.write(ids),
+      read: async () =>
+        (await cluster.records(fixture.topic)).flatMap(({ value }) =>
+          value === null ? [] : (fixture.idOf(JSON.parse(String(value))) ?? []),
+        ),
+    }),
   })
 }
 
-export async function checkSinkContract(fixture: SinkFixture): Promise<void> {
-  await using cluster = await startCluster(fixture, {})
-  await cluster.client.admin.createTopic(name, { partitions: 3, replicas: 3 })
-  const producer = cluster.client.producer()
+export function checkSinkContract(fixture: SinkFixture): Promise<void> {
+  const topic = 'contract'
   const idField = { field: 'id', type: 'int32', optional: false }
   const textField = { field: 'text', type: 'string', optional: false }
   const envelope = (schemaName: string, fields: object[], payload: object) =>
@@ -85,75 +106,115 @@ export async function checkSinkContract(fixture: SinkFixture): Promise<void> {
       payload,
     })
   const recordOf = (id: number) => ({
-    topic: name,
+    topic,
     key: envelope('Key', [idField], { id }),
     value: envelope('Item', [idField, textField], { id, text: `item ${id}` }),
   })
-  await check(
-    cluster,
-    fixture,
-    { topics: name, ...fixture.config },
-    {
-      writesToServer: false,
-      write: (ids) => producer.sendAll(ids.map(recordOf)),
-      read: () => fixture.read(),
+  return join({
+    ...fixture,
+    topic,
+    config: { topics: topic, ...fixture.config },
+    writesToServer: false,
+    workloadOf({ client }) {
+      const producer = client.producer()
+      return { write: (ids) => producer.sendAll(ids.map(recordOf)), read: () => fixture.read() }
     },
-  )
+  })
 }
 
-function startCluster({ workerSettings }: Fixture, settings: Settings): Promise<ConnectCluster> {
-  return ConnectCluster.start({ brokers: 3, settings: { ...settings, ...workerSettings } })
-}
+/** Runs take turns, because each restarts the servers. */
+const runs = new SerialQueue()
+/** The run whose brokers are not ready yet. Its first contract decides their number. */
+let nextRun: { readonly contracts: Contract[]; readonly result: Promise<void> } | undefined
 
-async function check(
-  cluster: ConnectCluster,
-  fixture: Fixture,
-  config: Settings,
-  workload: Workload,
-): Promise<void> {
-  await using writer = new Writer(workload)
-  let lastReadError: unknown
-  /** Resolves when everything that was written before the call has arrived. */
-  const arrival = async (after: string) => {
-    const count = await writer.nextWrite()
-    return eventually(`${count} ids arrive after ${after}`, async () => {
-      await delay(readIntervalMs)
-      throwIfFailed(await cluster.tasks(name))
-      const ids = await workload.read().catch((error) => {
-        lastReadError = error
-        return []
+function join(contract: Contract): Promise<void> {
+  if (nextRun === undefined) {
+    const contracts: Contract[] = []
+    const brokers = (contract.isReplicated ?? isExtended) ? 3 : 1
+    const result = runs.run(async () => {
+      await using cluster = await ConnectCluster.start({ brokers, workers: 0 }).finally(() => {
+        nextRun = undefined
       })
-      return new Set(ids.filter((id) => id < count)).size === count ? ids : undefined
+      await check(cluster, contracts).catch((error) => {
+        console.error(cluster.workers.map(({ tail }) => tail).join('\n---\n'))
+        throw error
+      })
     })
+    nextRun = { contracts, result }
   }
-  try {
-    // What exists before the connector is created exercises its snapshot.
-    await writer.nextWrite()
-    await cluster.put(name, config)
-    await arrival('the start')
-    for (let round = 0; round < rounds; round++) {
-      await writer.nextWrite()
-      await cluster.worker.terminate('SIGKILL')
-      await cluster.startWorker()
-      await arrival('killing the worker')
-      const victim = await leaderOf(cluster, 'topic' in fixture ? String(fixture.topic) : name)
-      await cluster.brokers.kill(victim)
-      await arrival('killing a broker')
-      if (round < rounds - 1) await cluster.brokers.restart(victim)
-      if (fixture.restartServer === undefined) continue
-      if (workload.writesToServer) await writer.pause()
-      await fixture.restartServer()
-      writer.resume()
-      await arrival('restarting the server')
-    }
+  nextRun.contracts.push(contract)
+  return nextRun.result
+}
+
+interface Pipeline extends Contract {
+  readonly workload: Workload
+  readonly writer: Writer
+}
+
+async function check(cluster: ConnectCluster, contracts: readonly Contract[]): Promise<void> {
+  const settings = Object.assign({}, ...contracts.map(({ workerSettings }) => workerSettings))
+  const servers = new Set(contracts.flatMap(({ server }) => server ?? []))
+  const replicas = cluster.brokers.brokers.length
+  await cluster.startWorker({}, settings)
+  for (const { topic } of contracts)
+    await cluster.client.admin.createTopic(topic, { partitions: 3, replicas })
+  await using writers = new AsyncDisposableStack()
+  const pipelines = contracts.map((contract): Pipeline => {
+    const workload = contract.workloadOf(cluster)
+    return { ...contract, workload, writer: writers.use(new Writer(workload)) }
+  })
+  const forAll = (action: (pipeline: Pipeline) => unknown) => Promise.all(pipelines.map(action))
+  const arrivals = (after: string) => forAll((pipeline) => arrival(cluster, pipeline, after))
+
+  // What exists before a connector is created exercises its snapshot.
+  await forAll(({ writer }) => writer.nextWrite())
+  for (const { topic, config } of contracts) await cluster.put(topic, config)
+  await arrivals('the start')
+  for (let round = 0; round < rounds; round++) {
+    await forAll(({ writer }) => writer.nextWrite())
+    await cluster.worker.terminate('SIGKILL')
+    await cluster.startWorker({}, settings)
+    await arrivals('killing the worker')
+    const victim = await leaderOf(cluster, contracts[round % contracts.length]!.topic)
+    await cluster.brokers.kill(victim)
+    if (replicas === 1) await cluster.brokers.restart(victim)
+    await arrivals('killing a broker')
+    if (replicas > 1 && round < rounds - 1) await cluster.brokers.restart(victim)
+    if (servers.size === 0) continue
+    await forAll(({ writer, writesToServer }) => writesToServer && writer.pause())
+    for (const server of servers) await server.restart()
+    await forAll(({ reconnect }) => reconnect?.())
+    for (const { writer } of pipelines) writer.resume()
+    await arrivals('restarting the server')
+  }
+  await forAll(async (pipeline) => {
+    const { writer, guarantee, topic } = pipeline
     await writer.pause()
-    const ids = (await arrival('the last write')).sort((a, b) => a - b)
+    const ids = (await arrival(cluster, pipeline, 'the last write')).sort((a, b) => a - b)
     const expected = Array.from({ length: writer.count }, (_, id) => id)
-    expect(fixture.guarantee === 'exactly-once' ? ids : [...new Set(ids)]).toEqual(expected)
-  } catch (error) {
-    console.error(cluster.workers.map(({ tail }) => tail).join('\n---\n'), lastReadError ?? '')
-    throw error
+    expect(guarantee === 'exactly-once' ? ids : [...new Set(ids)], topic).toEqual(expected)
+  })
+}
+
+/** Resolves with all ids when everything that was written before the call has arrived. */
+async function arrival(
+  cluster: ConnectCluster,
+  { topic, workload, writer }: Pipeline,
+  after: string,
+): Promise<number[]> {
+  const count = await writer.nextWrite()
+  let readError: unknown = 'none'
+  const describe = () => `${count} ids of ${topic} after ${after} (last read error: ${readError})`
+  const read = async () => {
+    await delay(readIntervalMs)
+    throwIfFailed(await cluster.tasks(topic))
+    const ids = await workload.read().catch((error) => {
+      readError = error
+      return []
+    })
+    return new Set(ids.filter((id) => id < count)).size === count ? ids : undefined
   }
+  return eventually(describe, read)
 }
 
 async function leaderOf({ client }: ConnectCluster, topic: string): Promise<number> {

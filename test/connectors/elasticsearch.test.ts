@@ -6,6 +6,7 @@ import { type DriverOptions, SinkDriver, type SinkInput } from '@naru/connect-ap
 import { connectors } from '@naru/connector-elasticsearch'
 import { type DataSchema, Decimal, Temporal, type Value } from '@naru/data'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { isExtended } from '../support/run-length.ts'
 import { checkSinkContract } from './contract.ts'
 import { startElasticsearch } from './servers/elasticsearch.ts'
 import { startOpenSearch } from './servers/opensearch.ts'
@@ -25,7 +26,7 @@ describe.each([
     'io.confluent.connect.elasticsearch.ElasticsearchSinkConnector',
   ],
   ['OpenSearch', startOpenSearch, 'io.aiven.kafka.connect.opensearch.OpensearchSinkConnector'],
-])('%s', (_, start, javaClass) => {
+])('%s', (product, start, javaClass) => {
   let server: Awaited<ReturnType<typeof start>>
 
   beforeAll(async () => {
@@ -167,12 +168,19 @@ describe.each([
     expect(await documents('users')).toHaveProperty('b')
   })
 
+  it('accepts the class name of the Java connector', () => {
+    expect(connectors[0].aliases).toContain(javaClass)
+  })
+
+  // The sink recovers from faults in the same way with both products.
+  if (product === 'OpenSearch' && !isExtended) return
+
   it('has one document for each record under faults', async () => {
     await checkSinkContract({
       config: { 'connector.class': javaClass, 'connection.url': server.url, 'key.ignore': 'true' },
       guarantee: 'exactly-once',
       read: async () => Object.values(await documents('contract')).map(({ id }) => id),
-      restartServer: () => server.restart(),
+      server,
     })
   })
 })

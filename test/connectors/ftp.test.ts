@@ -138,15 +138,15 @@ it.each<[Protocol, RawConfig, string, string]>([
   })
 })
 
-it.each([
+it.concurrent.each([
   ['FTPS', 'moved', { 'cleanup.policy': 'move' }],
   ['SFTP', 'tailed', { 'file.tail': 'true' }],
 ] as const)('%s reads %s files exactly once under faults', async (protocol, kind, more) => {
   const { server, connector, config, local } = await setUp(protocol, more)
   await checkSourceContract({
-    config: { ...config, 'connector.class': connector.name },
+    config: { ...config, 'connector.class': connector.name, 'kafka.topic': kind },
     guarantee: 'exactly-once',
-    topic: 'files',
+    topic: kind,
     async write(ids) {
       const text = ids.map((id) => `{"id":${id}}\n`).join('')
       if (kind === 'tailed') return appendFile(local('events.json'), text)
@@ -156,6 +156,6 @@ it.each([
       await rename(local(`.${ids[0]}`), local(`${ids[0]}.json`))
     },
     idOf: (value) => value.id,
-    restartServer: () => server.restart(),
+    server,
   })
 })

@@ -90,5 +90,5 @@ testStorageSink(() => ({
   connector: hdfsSink as SinkConnector,
   config,
   files,
-  restartServer: () => server.restart(),
+  server,
 }))

@@ -22,7 +22,7 @@ async function serve(listener: RequestListener) {
   }
 }
 
-describe('http connectors', () => {
+describe.concurrent('http connectors', () => {
   it('source delivers every item exactly once through crashes', async () => {
     const items: object[] = []
     await using server = await serve((request, response) => {
@@ -41,7 +41,7 @@ describe('http connectors', () => {
       topic: 'items',
       write: async (ids) => void items.push(...ids.map((id) => ({ id }))),
       idOf: ({ id }) => id,
-      restartServer: server.restart,
+      server,
     })
   })
 
@@ -66,7 +66,7 @@ describe('http connectors', () => {
       },
       guarantee: 'at-least-once',
       read: async () => [...ids],
-      restartServer: server.restart,
+      server,
     })
   })
 })

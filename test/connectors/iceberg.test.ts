@@ -90,7 +90,7 @@ it('PyIceberg reads every record once after faults, while it commits to the same
       [`${createProps}history.expire.max-snapshot-age-ms`]: '1000',
       [`${createProps}history.expire.min-snapshots-to-keep`]: '3',
     },
-    ...(isExtended && { restartServer: () => lake.server.restart() }),
+    ...(isExtended && { server: lake.server }),
     async read() {
       const ids = idsOf(await pyiceberg('scan', table))
       // PyIceberg's rows have negative ids. A commit may lose against the sink's.
@@ -307,4 +307,4 @@ it("Iceberg's Java library reads a mirror, and its compaction cannot undo a dele
     const writers = (await historyOf(table)).map(({ connector }) => connector !== null)
     expect(writers, "the engine's snapshot, and then the sink's").toEqual([false, true])
   }
-}, 120_000)
+})

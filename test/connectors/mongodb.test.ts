@@ -440,7 +440,7 @@ describe('MongoDB sink', () => {
   })
 })
 
-describe('MongoDB under faults', () => {
+describe.concurrent('MongoDB under faults', () => {
   it('source delivers every change exactly once', async () => {
     const { operationTime } = await client.db('admin').command({ ping: 1 })
     await checkSourceContract({
@@ -456,7 +456,7 @@ describe('MongoDB under faults', () => {
         await collectionIn('contract').insertMany(documents(...ids.map((_id) => ({ _id }))))
       },
       idOf: (json) => JSON.parse(json)._id,
-      restartServer: () => server.restart(),
+      server,
     })
   })
 
@@ -471,6 +471,6 @@ describe('MongoDB under faults', () => {
       },
       guarantee: 'exactly-once',
       read: async () => (await collectionIn('sunk').find().toArray()).map(({ id }) => id),
-      restartServer: () => server.restart(),
+      server,
     }))
 })

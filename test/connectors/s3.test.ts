@@ -319,7 +319,18 @@ describe('the source', () => {
         '"large":12345678901234567890.123,"map":[{"key":1,"value":"2022-01-02"}],"micros":1}',
     )
   })
+})
 
+testStorageSink(() => ({
+  store,
+  connector: s3Sink as SinkConnector,
+  config,
+  files,
+  server,
+}))
+
+// Shares the faults of the sink's last test.
+describe.concurrent('the source in a Connect cluster', () => {
   it('delivers exactly once under faults', () =>
     checkSourceContract({
       config: {
@@ -337,14 +348,6 @@ describe('the source', () => {
         await client.putObject({ Bucket, Key: `restored/items/items+0+${ids[0]}.json`, Body })
       },
       idOf: ({ id }) => id,
-      restartServer: () => server.restart(),
+      server,
     }))
 })
-
-testStorageSink(() => ({
-  store,
-  connector: s3Sink as SinkConnector,
-  config,
-  files,
-  restartServer: () => server.restart(),
-}))

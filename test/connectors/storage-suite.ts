@@ -4,7 +4,7 @@ import type { RawConfig, SinkConnector } from '@naru/connect-api'
 import { SinkDriver } from '@naru/connect-api/testing'
 import type { FileStore } from '@naru/storage-sink'
 import { expect, it } from 'vitest'
-import { checkSinkContract } from './contract.ts'
+import { checkSinkContract, type Restartable } from './contract.ts'
 
 export interface StorageFixture {
   readonly connector: SinkConnector
@@ -13,7 +13,7 @@ export interface StorageFixture {
   readonly store: FileStore
   /** The visible files under a directory, by path. */
   files(directory: string): Promise<Map<string, Buffer>>
-  restartServer(): Promise<void>
+  readonly server: Restartable
 }
 
 const recordsOf = (...ids: number[]) =>
@@ -97,8 +97,8 @@ export function testStorageSink(fixture: () => StorageFixture): void {
     ])
   })
 
-  it('delivers exactly once under faults, with wall-clock partitioning and rotation', async () => {
-    const { connector, config, restartServer } = fixture()
+  it.concurrent('delivers exactly once under faults, with wall-clock partitioning and rotation', async () => {
+    const { connector, config, server } = fixture()
     await checkSinkContract({
       config: {
         ...config,
@@ -113,7 +113,7 @@ export function testStorageSink(fixture: () => StorageFixture): void {
       },
       guarantee: 'exactly-once',
       read: () => idsIn('contract'),
-      restartServer,
+      server,
     })
   })
 }

@@ -1,20 +1,17 @@
 /** The fault contract, for a source and a sink on the same kind of server. */
 import { it } from 'vitest'
-import { checkSinkContract, checkSourceContract } from '../contract.ts'
+import { checkSinkContract, checkSourceContract, type Restartable } from '../contract.ts'
 import { insertIds, type TestDatabase } from './test-database.ts'
 
 export function faultContracts(
   sourceClass: string,
   createDatabase: () => Promise<TestDatabase>,
-  restartServer: () => Promise<void>,
+  server: () => Restartable,
 ): void {
-  const restart = (db: TestDatabase) => async () => {
-    await restartServer()
-    // Discards the broken connection.
-    await db.sql('SELECT 1').catch(() => {})
-  }
+  // Discards the broken connection.
+  const reconnect = (db: TestDatabase) => () => db.sql('SELECT 1').catch(() => {})
 
-  it('source delivers every row exactly once through crashes', async () => {
+  it.concurrent('source delivers every row exactly once through crashes', async () => {
     await using db = await createDatabase()
     await db.sql('CREATE TABLE t (id int PRIMARY KEY)')
     await checkSourceContract({
@@ -23,11 +20,12 @@ export function faultContracts(
       topic: db.topic('t'),
       write: async (ids) => void (await db.sql(insertIds('t', ids))),
       idOf: (event) => event.after.id,
-      restartServer: restart(db),
+      server: server(),
+      reconnect: reconnect(db),
     })
   })
 
-  it('JDBC source delivers every row exactly once through crashes', async () => {
+  it.concurrent('JDBC source delivers every row exactly once through crashes', async () => {
     await using db = await createDatabase()
     await db.sql('CREATE TABLE t (position serial, id int)')
     await checkSourceContract({
@@ -41,11 +39,12 @@ export function faultContracts(
       topic: 't',
       write: async (ids) => void (await db.sql(insertIds('t', ids))),
       idOf: (row) => row.id,
-      restartServer: restart(db),
+      server: server(),
+      reconnect: reconnect(db),
     })
   })
 
-  it('sink writes every record through crashes', async () => {
+  it.concurrent('sink writes every record through crashes', async () => {
     await using db = await createDatabase()
     await checkSinkContract({
       config: {
@@ -58,7 +57,8 @@ export function faultContracts(
       },
       guarantee: 'exactly-once',
       read: async () => (await db.sql('SELECT id FROM contract')).map(({ id }) => Number(id)),
-      restartServer: restart(db),
+      server: server(),
+      reconnect: reconnect(db),
     })
   })
 }

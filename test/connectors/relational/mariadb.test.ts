@@ -106,7 +106,7 @@ it("keeps a copy equal through MariaDB's own forms of DDL", async () => {
     'validate.non.null': 'false',
   })
   expect((await polled.read(1))[0]?.value.value).toEqual({ id: 6, s: '6' })
-}, 60_000)
+})
 
 it.runIf(isExtended)(
   'verify finds and repairs the differences of a copy, and reports no lag',

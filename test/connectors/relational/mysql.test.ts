@@ -374,7 +374,5 @@ describe('in a Connect cluster', () => {
     })
   })
 
-  faultContracts('io.debezium.connector.mysql.MySqlConnector', createDatabase, () =>
-    server.restart(),
-  )
+  faultContracts('io.debezium.connector.mysql.MySqlConnector', createDatabase, () => server)
 })

@@ -512,7 +512,5 @@ describe('in a Connect cluster', () => {
     })
   })
 
-  faultContracts('io.debezium.connector.postgresql.PostgresConnector', createDatabase, () =>
-    server.restart(),
-  )
+  faultContracts('io.debezium.connector.postgresql.PostgresConnector', createDatabase, () => server)
 })

@@ -143,7 +143,8 @@ export async function createMySqlDatabase(
   connection: Connection,
   scheme: 'mysql' | 'mariadb' = 'mysql',
 ): Promise<TestDatabase> {
-  const name = `test${++databases}`
+  const id = ++databases
+  const name = `test${id}`
   const connect = async (database = name) => {
     const options = {
       multipleStatements: true,
@@ -159,7 +160,7 @@ export async function createMySqlDatabase(
   }
   const admin = await connect('mysql')
   await admin.sql(`CREATE DATABASE ${name}`).finally(admin.end)
-  const own = { 'database.include.list': name, 'database.server.id': String(1000 + databases) }
+  const own = { 'database.include.list': name, 'database.server.id': String(1000 + id) }
   const configs = configsOf(scheme, connection, name, own)
   return new TestDatabase(name, {
     connectors: mysqlConnectors.filter(({ name }) => scheme === 'mysql' || name !== 'MySqlSource'),
