@@ -1,7 +1,6 @@
 // What MariaDB does differently from MySQL.
 import type { ConnectRecord } from '@naru/connect-api'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { isExtended } from '../../support/run-length.ts'
 import { startMariaDb } from '../servers/mariadb.ts'
 import { cascadeScenarios } from './mysql-cascades.ts'
 import { replicaConfig } from './sink-scenarios.ts'
@@ -108,7 +107,7 @@ it("keeps a copy equal through MariaDB's own forms of DDL", async () => {
   expect((await polled.read(1))[0]?.value.value).toEqual({ id: 6, s: '6' })
 })
 
-it.runIf(isExtended)(
+it(
   'verify finds and repairs the differences of a copy, and reports no lag',
   async () => {
     await using source = await createDatabase()
