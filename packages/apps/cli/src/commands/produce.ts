@@ -105,6 +105,9 @@ command.action(async (topic, file, options) => {
   // Exiting before the summary is a failure, even if the cause is a closed stdout pipe.
   process.exitCode = exitCodes.failed
   const input = options.tombstone === true ? tombstoneInput() : await openInput(file)
+  using cleanup = new DisposableStack()
+  // Node warns on stderr about a file that only the garbage collector closes.
+  cleanup.defer(() => input.stream.destroy())
   const interrupted = interruptSignal()
   const startedAt = performance.now()
   const report = new ProduceReport()

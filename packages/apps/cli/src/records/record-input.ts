@@ -19,7 +19,10 @@ export async function openInput(file: string | undefined): Promise<Input> {
   }
   try {
     const handle = await open(resolveUserPath(file))
-    if ((await handle.stat()).isDirectory()) throw readFailure(file, { code: 'EISDIR' })
+    if ((await handle.stat()).isDirectory()) {
+      await handle.close()
+      throw readFailure(file, { code: 'EISDIR' })
+    }
     return { name: file, stream: handle.createReadStream(), isTerminal: false }
   } catch (error) {
     if (error instanceof Failure) throw error
