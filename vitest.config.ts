@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
-import { components } from './test/components.ts'
+import { type Component, components } from './test/components.ts'
 // Workers inherit the location of the cache.
 import './test/support/compile-cache.ts'
 import { isExtended } from './test/support/run-length.ts'
@@ -22,6 +22,8 @@ const setupFiles = [
   'test/support/seed-properties.ts',
 ]
 const mutationHook = join(import.meta.dirname, 'packages/tools/simulator/src/mutations/apply.ts')
+const isMutated = process.env['NARU_MUTATION'] !== undefined
+const bundleHook = join(import.meta.dirname, 'test/support/bundle/preload.cjs')
 
 /**
  * Node loads the sources, as it does in production. Vite would transform each module, and turn
@@ -31,13 +33,30 @@ function project(options: TestProjectInlineConfiguration['test'], { canMockModul
   return {
     test: {
       experimental: { viteModuleRunner: false, nodeLoader: canMockModules },
-      execArgv: process.env['NARU_MUTATION'] === undefined ? [] : ['--import', mutationHook],
+      execArgv: isMutated ? ['--import', mutationHook] : [],
       setupFiles,
       // The default of one second would make each `expect.poll` a timed assertion.
       expect: { poll: { timeout: 20_000 } },
       ...options,
     },
   }
+}
+
+function componentProject(name: string, { setup = [] }: Component) {
+  // A mutation patches a source file, and the packaging tests run their own build.
+  const usesBundle = !isExtended && !isMutated && name !== 'packaging'
+  const setups = ['support/java-tools-ready.ts', ...setup]
+  if (usesBundle) setups.push('support/bundle/setup.ts')
+  const nodeOptions = `${process.env['NODE_OPTIONS'] ?? ''} --require=${JSON.stringify(bundleHook)}`
+  return project({
+    name,
+    include: [`test/${name}/**/*.test.ts`],
+    globalSetup: setups.map((path) => `test/${path}`),
+    env: usesBundle ? { NODE_OPTIONS: nodeOptions } : {},
+    testTimeout: isExtended ? 1_800_000 : 300_000,
+    // The first run downloads the servers.
+    hookTimeout: 1_200_000,
+  })
 }
 
 export default defineConfig({
@@ -86,16 +105,7 @@ export default defineConfig({
         testTimeout: 1_800_000,
         hookTimeout: 1_800_000,
       }),
-      ...Object.entries(components).map(([name, { setup = [] }]) =>
-        project({
-          name,
-          include: [`test/${name}/**/*.test.ts`],
-          globalSetup: ['support/java-tools-ready.ts', ...setup].map((path) => `test/${path}`),
-          testTimeout: isExtended ? 1_800_000 : 300_000,
-          // The first run downloads the servers.
-          hookTimeout: 1_200_000,
-        }),
-      ),
+      ...Object.entries(components).map(([name, component]) => componentProject(name, component)),
     ],
   },
 })

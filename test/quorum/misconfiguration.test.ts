@@ -108,7 +108,7 @@ describe('a new cluster', () => {
     duplicate.launch()
     expect(await duplicate.waitForExit(90_000)).toBe(1)
     expect(duplicate.process.tail).toContain('Give each broker a unique node.id')
-    expect(duplicate.process.tail).not.toContain('.ts:')
+    expect(duplicate.process.tail).not.toMatch(/\.(ts|mjs):/)
     await workload.waitForMore(20)
     expect(cluster.brokers.every(({ isRunning }) => isRunning)).toBe(true)
     expect(await auditCreations(cluster, await workload.stop())).toEqual([])

@@ -213,7 +213,10 @@ describe('joined and windowed flights equal a batch computation', { timeout: 280
     await runWithFaults(cluster.bootstrap, brokerKills)
   })
 
-  // In the short form, the test on Naru covers these faults, and runtime.test.ts covers Kafka.
+  // Covered by test/streams/flights.test.ts:
+  // "on Naru, while instances are killed, wiped and paused, and brokers are killed"
+  // test/streams/runtime.test.ts, which also runs on Kafka:
+  // "scales out after a warm-up, routes queries, and fails over to standbys"
   it.runIf(isExtended && hasJavaTools())(
     'on Apache Kafka, while instances are killed, wiped and paused',
     async () => {

@@ -1,4 +1,5 @@
-/** Runs the commands of a program, with a JSON line per request and result. Usage: main.ts MODULE */
+// Usage: main.ts MODULE
+// Runs the commands of a program, with a JSON line per request and result.
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
