@@ -77,7 +77,10 @@ export class DemoContext implements AsyncDisposable {
       () => findEvent('topicCreated', context.events.since(0), (event) => event.topic === topic),
       { description: `the creation event of ${topic}`, timeoutMs: 60_000 },
     )
-    await context.load.waitForAcks(shape.backlog ?? perSecond / 10)
+    const { load } = context
+    // Part of the backlog is acknowledged already, and the steady rate would take long to match it.
+    const remaining = (shape.backlog ?? 0) - load.acknowledged.length
+    await load.waitForAcks(Math.max(remaining, perSecond / 10))
     resources.move()
     return context
   }
