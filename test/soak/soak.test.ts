@@ -41,7 +41,8 @@ describe('npm run soak', () => {
 
   it('prints the seed that reproduces a failure, continues, and exits with 1', async () => {
     const apply = join(root, 'packages/tools/simulator/src/mutations/apply.ts')
-    const rule = 'an acknowledgement waits for all earlier rounds'
+    // The seeds are fresh, so almost every seed must detect the mutation.
+    const rule = 'recovery replays journaled batches into segments'
     const env = { NODE_OPTIONS: `--import=${apply}`, NARU_MUTATION: rule }
     const args = ['--minutes', '10', '--only', '^simulate log$']
     const { code, stdout } = await runUseCase(args, { script, env })
