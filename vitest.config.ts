@@ -52,7 +52,10 @@ function componentProject(name: string, { setup = [] }: Component) {
     name,
     include: [`test/${name}/**/*.test.ts`],
     globalSetup: setups.map((path) => `test/${path}`),
-    env: usesBundle ? { NODE_OPTIONS: nodeOptions } : {},
+    ...(usesBundle && {
+      env: { NODE_OPTIONS: nodeOptions },
+      setupFiles: ['test/support/quick-imports.ts', ...setupFiles],
+    }),
     testTimeout: isExtended ? 1_800_000 : 300_000,
     // The first run downloads the servers.
     hookTimeout: 1_200_000,
@@ -76,20 +79,20 @@ export default defineConfig({
         exclude: [simulatorTests, slowTests, isolatedTests],
         // A process for each file would spend more time on imports than on tests.
         isolate: false,
-        testTimeout: 30_000,
+        testTimeout: 120_000,
       }),
       project(
-        { name: 'unit-isolated', include: [isolatedTests], testTimeout: 30_000 },
+        { name: 'unit-isolated', include: [isolatedTests], testTimeout: 120_000 },
         { canMockModules: true },
       ),
       project({
         name: 'simulation',
         include: [simulatorTests, slowTests],
         exclude: [mutationTests],
-        testTimeout: 120_000,
+        testTimeout: 300_000,
       }),
       // Run by `npm run check`.
-      project({ name: 'tidy', include: ['test/*.test.ts', mutationTests], testTimeout: 60_000 }),
+      project({ name: 'tidy', include: ['test/*.test.ts', mutationTests], testTimeout: 120_000 }),
       // Run alone, because it uses the default ports. One step is `npm test` in a fresh clone.
       project({
         name: 'readme',

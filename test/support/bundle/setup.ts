@@ -18,14 +18,18 @@ const directory = join(root, 'node_modules', '.cache', 'bundle')
 const bundledDependencies =
   /^(@fastify\/swagger|@grpc\/grpc-js|@sinclair\/typebox|fastify|prom-client|yaml)($|\/)/
 
-/** The modules that are imported from outside the bundle: by a script, by name, or by a plugin. */
+/** The modules that are imported from outside the bundle: by path, by name, or by a plugin. */
 function entryPoints(): string[] {
   const pluggable = workspaces().filter(
     ({ group, name }) => group === 'connectors' || name === 'connect-api' || name === 'data',
   )
   return [
     'packages/apps/cli/src/main.ts',
+    'packages/apps/registry/src/core/schema-tasks.ts',
     'packages/apps/sql/src/server/threads/worker.ts',
+    'packages/sdk/serdes/src/isolated/codec-tasks.ts',
+    'packages/server/broker/src/node/compaction-worker.ts',
+    'packages/server/s3-store/src/s3-worker.ts',
     ...pluggable.flatMap(({ exports, specifier }) => exports.get(specifier) ?? []),
   ].map((path) => join(root, path))
 }
