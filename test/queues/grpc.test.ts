@@ -26,6 +26,8 @@ let addresses: readonly string[]
 beforeAll(async () => {
   cluster = await TestCluster.prepare({
     settings: {
+      // A broker that loses its lease while it loads gRPC on a busy machine closes its connections.
+      'broker.session.timeout.ms': '10000',
       'group.share.min.heartbeat.interval.ms': '100',
       'group.share.heartbeat.interval.ms': '200',
       'group.share.min.record.lock.duration.ms': '1000',
