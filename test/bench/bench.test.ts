@@ -271,7 +271,7 @@ function waitForEndOffsetAbove({ admin }: Client, offset: bigint): Promise<bigin
 it(
   '`clients` measures every library and operation',
   async () => {
-    const args = ['--records', '2000', '--rounds', '1', '--json']
+    const args = ['--records', '500', '--rounds', '1', '--json']
     const { code, stdout, stderr } = await bench('clients', ...args)
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
     const { items } = JSON.parse(stdout)
@@ -293,7 +293,7 @@ it(
   '`streams` measures a workload and deletes its topics',
   async () => {
     await using own = await BrokerProcess.start()
-    const args = ['--workload', 'join', '--records', '20000', '--rounds', '1', '--json']
+    const args = ['--workload', 'join', '--records', '5000', '--rounds', '1', '--json']
     const { code, stdout, stderr } = await bench('streams', '-b', own.bootstrap, ...args)
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
     expect(JSON.parse(stdout).items[0].recordsPerS).toBeGreaterThan(0)

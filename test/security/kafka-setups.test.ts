@@ -72,7 +72,7 @@ function propertiesOf({ protocol, mechanism }: KafkaSetup, password = 'app-secre
   }
 }
 
-describe.skipIf(!hasJavaTools())('setups of Apache Kafka', { timeout: 60_000 }, () => {
+describe.skipIf(!hasJavaTools())('setups of Apache Kafka', () => {
   const [mutualTls, jaasFile, providers, bitnami] = kafkaSetups as [
     KafkaSetup,
     KafkaSetup,

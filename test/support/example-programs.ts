@@ -17,11 +17,12 @@ const timeoutMs = 900_000
 /** Downloads dependencies and builds the examples. Skips languages that are not installed. */
 export async function prepareExamples(): Promise<void> {
   rmSync(stubs, { recursive: true, force: true })
-  rmSync(goPrograms, { recursive: true, force: true })
+  // An old Go toolchain cannot parse go.mod.
+  const hasGo = succeeds('go', '-C', directoryOf('go'), 'list', '-m')
+  if (!hasGo) rmSync(goPrograms, { recursive: true, force: true })
   await Promise.all([
     succeeds('python3', '-c', 'import ensurepip, venv') && preparePython(),
-    // An old Go toolchain cannot parse go.mod.
-    succeeds('go', '-C', directoryOf('go'), 'list', '-m') && prepareGo(),
+    hasGo && prepareGo(),
   ])
 }
 

@@ -107,31 +107,28 @@ it("keeps a copy equal through MariaDB's own forms of DDL", async () => {
   expect((await polled.read(1))[0]?.value.value).toEqual({ id: 6, s: '6' })
 })
 
-it(
-  'verify finds and repairs the differences of a copy, and reports no lag',
-  async () => {
-    await using source = await createDatabase()
-    await using target = await createDatabase()
-    await checkVerification(source, target, {
-      sourceClass: 'io.debezium.connector.mariadb.MariaDbConnector',
-      setUp: `CREATE TABLE types (id int PRIMARY KEY, ${columns.map(([type], at) => `c${at} ${type}`)});
+it('verify finds and repairs the differences of a copy, and reports no lag', async () => {
+  await using source = await createDatabase()
+  await using target = await createDatabase()
+  await checkVerification(source, target, {
+    sourceClass: 'io.debezium.connector.mariadb.MariaDbConnector',
+    setUp: `CREATE TABLE types (id int PRIMARY KEY, ${columns.map(([type], at) => `c${at} ${type}`)});
       INSERT INTO types VALUES (1, ${columns.map(([, sql]) => sql)})`,
-      damage: {
-        c2: 'c2 - 1',
-        c4: '1.2345679',
-        c5: 'c5 + 0.0000000001',
-        c8: 'UPPER(c8)',
-        c12: `'{"a": [1.5, 0]}'`,
-        c14: 'c14 + INTERVAL 1 MICROSECOND',
-        c15: "'123e4567-e89b-12d3-a456-426655440001'",
-      },
-      keyed: {
-        table: `CREATE TABLE keyed (s varchar(9), b varbinary(9), at datetime(6), n int, PRIMARY KEY (s, b, at))`,
-        bytes: (hex) => `x'${hex}'`,
-      },
-    })
-  },
-)
+    damage: {
+      c2: 'c2 - 1',
+      c4: '1.2345679',
+      c5: 'c5 + 0.0000000001',
+      c8: 'UPPER(c8)',
+      c12: `'{"a": [1.5, 0]}'`,
+      c14: 'c14 + INTERVAL 1 MICROSECOND',
+      c15: "'123e4567-e89b-12d3-a456-426655440001'",
+    },
+    keyed: {
+      table: `CREATE TABLE keyed (s varchar(9), b varbinary(9), at datetime(6), n int, PRIMARY KEY (s, b, at))`,
+      bytes: (hex) => `x'${hex}'`,
+    },
+  })
+})
 
 it('stops at a system-versioned table, whose log has its history too', async () => {
   await using db = await createDatabase()

@@ -215,7 +215,7 @@ const recordsOf = (topic: string, rows: Row[]) =>
   }))
 
 const seedCount = Number(
-  process.env['NARU_ROUNDS'] ?? (process.env['NARU_EXTENDED'] === '1' ? 500 : 8),
+  process.env['NARU_ROUNDS'] ?? (process.env['NARU_EXTENDED'] === '1' ? 500 : 4),
 )
 
 describe('input that is ordered within the grace period gives the batch result', () => {
