@@ -36,7 +36,7 @@ function entryPoints(): string[] {
 
 function isExternal(specifier: string, importer = ''): boolean {
   if (specifier.startsWith('.') || isAbsolute(specifier)) return false
-  // These are also imported directly, and must not exist twice.
+  // The workspaces load these libraries from outside the bundle, and need a single copy.
   if (/^(@grpc\/proto-loader|@opentelemetry\/api|pino)$/.test(specifier)) return true
   if (specifier.startsWith('@naru/') || importer.includes('/node_modules/')) return false
   return !bundledDependencies.test(specifier)
