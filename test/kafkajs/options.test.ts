@@ -8,7 +8,6 @@ import { type Client, connect } from '@naru/client'
 import type { Admin, Kafka } from '@naru/kafkajs'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
-import { smallInternalTopicSettings } from '../support/internal-topics.ts'
 import { uniqueName } from '../support/naru-and-kafka.ts'
 import { isExtended } from '../support/run-length.ts'
 import { libraries } from './clients.ts'
@@ -17,27 +16,20 @@ vi.stubEnv('KAFKAJS_NO_PARTITIONER_WARNING', '1')
 
 const unset = [undefined, null, '', false, 0, Number.NaN]
 const flags = [...unset, true, 1, 'true', 'false']
-let sampleCount = 0
-/** In the short form, consecutive options take different halves of the values. */
-function sample<T>(values: T[]): T[] {
-  const half = sampleCount++ % 2
-  return values.filter((_, index) => isExtended || index % 2 === half)
-}
 /** `typical` is a value that works. */
-const numbers = (typical: number) =>
-  sample([
-    ...unset,
-    true,
-    -1,
-    Infinity,
-    2 ** 31 - 1,
-    2 ** 53,
-    0.5,
-    typical + 0.5,
-    `${typical}`,
-    ` ${typical}\n`,
-    `${typical}ms`,
-  ])
+const numbers = (typical: number) => [
+  ...unset,
+  true,
+  -1,
+  Infinity,
+  2 ** 31 - 1,
+  2 ** 53,
+  0.5,
+  typical + 0.5,
+  `${typical}`,
+  ` ${typical}\n`,
+  `${typical}ms`,
+]
 /** The forms of a number that is data, for which no default can stand in. */
 const forms = (value: number) => [value, `${value}`, ` ${value}\n`, BigInt(value)]
 
@@ -292,7 +284,7 @@ async function outcomeOf(kind: 'new' | 'old', site: Site, given: object) {
 }
 
 beforeAll(async () => {
-  broker = await BrokerProcess.start(smallInternalTopicSettings)
+  broker = await BrokerProcess.start()
   client = await connect(broker.bootstrap)
   for (const topic of [input, output]) await client.admin.createTopic(topic, { partitions: 1 })
   await client

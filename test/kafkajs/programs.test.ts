@@ -11,21 +11,18 @@ const timeoutMs = 240_000
 
 beforeAll(() => installProject(project))
 
-describeOnNaruAndKafka((broker, { runsAllCases }) => {
-  it.runIf(runsAllCases).concurrent(
-    'NestJS replies to requests, retries an event, and exits',
-    async () => {
-      const args = [join(project, 'main.js'), broker.bootstrap, uniqueName('nest')]
-      const output = await run(process.execPath, args, { timeoutMs })
-      expect(JSON.parse(output.trimEnd().split('\n').at(-1) ?? '')).toEqual({
-        isAlias: true,
-        sums: [{ total: 3 }, { total: 7 }],
-        stream: [{ n: 1 }, { n: 2 }],
-        failure: { status: 'error', message: 'rejected' },
-        events: [{ id: 7 }, { id: 7 }],
-      })
-    },
-  )
+describeOnNaruAndKafka((broker) => {
+  it.concurrent('NestJS replies to requests, retries an event, and exits', async () => {
+    const args = [join(project, 'main.js'), broker.bootstrap, uniqueName('nest')]
+    const output = await run(process.execPath, args, { timeoutMs })
+    expect(JSON.parse(output.trimEnd().split('\n').at(-1) ?? '')).toEqual({
+      isAlias: true,
+      sums: [{ total: 3 }, { total: 7 }],
+      stream: [{ n: 1 }, { n: 2 }],
+      failure: { status: 'error', message: 'rejected' },
+      events: [{ id: 7 }, { id: 7 }],
+    })
+  })
 
   it.concurrent('the example of the guide prints what the guide says', async () => {
     const input = programOf('docs/guides/KAFKAJS.md')
