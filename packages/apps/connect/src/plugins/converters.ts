@@ -284,6 +284,7 @@ export const converters: readonly WorkerConverter[] = [
       return {
         enhancedSchemaSupport: config['enhanced.protobuf.schema.support'],
         nullables: config['wrapper.for.nullables'] ? 'wrapper' : keyword,
+        nullArrays: registersRows,
         exactTypes: true,
         unwrapPrimitives: config['wrapper.for.raw.primitives'],
       }

@@ -119,3 +119,22 @@ it('gives a Protobuf field a new number when its unit changes', async () => {
   await write('MicroTimestamp')
   expect(versions.map(({ schema }) => /at = (\d)/.exec(schema)?.[1])).toEqual(['1', '1', '2'])
 })
+
+it('keeps a null array apart from an empty one in Protobuf', async () => {
+  const registry = new FakeRegistry()
+  const array = { type: 'array', items: { type: 'decimal', scale: 1 }, optional: true } as const
+  const eventOf = (prices: Value) => {
+    const { schema, value } = row({ prices: [array, prices], id })
+    return row({ after: [schema, value] }, 'db.t.Envelope')
+  }
+  const plain = converterOf(registry, 'PROTOBUF')
+  await plain.serialize('t', eventOf([]))
+  const options = { schemaType: 'PROTOBUF', isKey: false, followMigrations: true } as const
+  const writer = new RegistryConverter(registry.client, { ...options, nullArrays: true })
+  for (const event of [null, [], [new Decimal('1.5')]].map(eventOf)) {
+    const read = await plain.deserialize('t', await writer.serialize('t', event))
+    expect(comparable(read.value)).toEqual(comparable(event.value))
+    expect(JSON.stringify(read.schema)).not.toContain('is_null')
+  }
+  expect(registry.versions[1]?.schema).toMatch(/prices = 1.*id = 2.*__prices_is_null = 3/s)
+})

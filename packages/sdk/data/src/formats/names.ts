@@ -37,6 +37,7 @@ export const protobufNames = {
   name: 'connect.name',
   default: 'connect.default',
   initialValue: 'naru.initial.value',
+  nullFlag: 'naru.null.flag.of',
 } as const
 
 /** The parameters of the option `lossless`. A time has its `logicalType` in any case. */

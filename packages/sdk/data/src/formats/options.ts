@@ -9,6 +9,11 @@ export interface MappingOptions {
    * zero; `optional` uses the keyword, and `wrapper` the well-known wrapper messages.
    */
   readonly nullables?: 'zero' | 'optional' | 'wrapper' | undefined
+  /**
+   * Protobuf: whether each optional array gets a field `__NAME_is_null`, without which a null is
+   * read back as an empty array. Defaults to false. Such fields are always read.
+   */
+  readonly nullArrays?: boolean | undefined
   /** Protobuf: whether a wrapper message is a scalar rather than a struct. Defaults to true. */
   readonly unwrapPrimitives?: boolean | undefined
   /**

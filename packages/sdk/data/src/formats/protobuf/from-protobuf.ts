@@ -25,6 +25,7 @@ import {
 import { protobufNames } from '../names.ts'
 import type { MappingOptions } from '../options.ts'
 import { withDefault, withSemanticType } from './annotations.ts'
+import { nullFlagsOf, withNullFlags } from './null-flags.ts'
 import { bindEnum, bindScalar, bindWellKnown } from './scalars.ts'
 
 export function bindMessage(type: MessageType, options: MappingOptions): Binding {
@@ -44,7 +45,9 @@ class ProtobufBinder {
   }
 
   message(type: MessageType): Binding {
-    const { fullName, fields } = type
+    const { fullName } = type
+    const flags = nullFlagsOf(type.fields)
+    const fields = type.fields.filter(({ name }) => !flags.has(name))
     return this.#walk.enter(type, fullName, () => {
       const bindField = (field: MessageField) => this.#field(field, fullName)
       const declared = Map.groupBy(
@@ -59,7 +62,8 @@ class ProtobufBinder {
       })
       const plain = fields.filter(({ oneof }) => oneof === undefined).map(bindField)
       const name = this.#options.enhancedSchemaSupport ? fullName : type.name
-      return annotated(oneofs.length === 0 ? structOf(plain) : withOneofs(oneofs, plain), { name })
+      const struct = oneofs.length === 0 ? structOf(plain) : withOneofs(oneofs, plain)
+      return annotated(withNullFlags(struct, flags), { name })
     })
   }
 

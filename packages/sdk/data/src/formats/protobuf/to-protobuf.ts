@@ -32,7 +32,7 @@ export function toProtobufSchema(schema: DataSchema, options: MappingOptions): s
   }
   const generator = new ProtobufGenerator(options)
   const { name, namespace } = splitName(schema.name ?? generator.generateName())
-  const message = block(`message ${name}`, generator.body(schema.fields))
+  const message = block(`message ${name}`, generator.body(generator.fieldsOf(schema)))
   const header = ['syntax = "proto3";', ...(namespace === '' ? [] : [`package ${namespace};`])]
   const imports = [...generator.imports].sort().map((path) => `import "${path}";`)
   const sections = [header, imports, message].filter((lines) => lines.length > 0)
@@ -42,6 +42,8 @@ export function toProtobufSchema(schema: DataSchema, options: MappingOptions): s
 function block(head: string, lines: readonly string[]): string[] {
   return [`${head} {`, ...lines.map((line) => (line === '' ? '' : `  ${line}`)), '}']
 }
+
+const isDebeziumStruct = ({ name = '' }: StructSchema) => name.startsWith('io.debezium.')
 
 /** The nested types of one message, by name. */
 type Scope = Map<string, { readonly kind: string; readonly body: readonly string[] }>
@@ -57,6 +59,17 @@ class ProtobufGenerator {
 
   generateName(): string {
     return `ConnectDefault${++this.#generatedNames}`
+  }
+
+  /** The flags of null-flags.ts come last, so that they change the number of no other field. */
+  fieldsOf(struct: StructSchema): readonly Field[] {
+    if (!this.#options.nullArrays || isDebeziumStruct(struct)) return struct.fields
+    const arrays = struct.fields.filter(({ schema }) => schema.type === 'array' && schema.optional)
+    const flagOf = ({ name }: Field): Field => ({
+      name: `__${name}_is_null`,
+      schema: { type: 'boolean', parameters: { [protobufNames.nullFlag]: name } },
+    })
+    return [...struct.fields, ...arrays.map(flagOf)]
   }
 
   /** @param isRow False for Debezium's own structs, which need no annotations. */
@@ -99,8 +112,8 @@ class ProtobufGenerator {
     }
     if (type === 'struct') {
       const { name } = splitName(schema.name ?? this.generateName())
-      const isRow = !schema.name?.startsWith('io.debezium.')
-      return declareType(scope, 'message', name, this.body(schema.fields, isRow))
+      const body = this.body(this.fieldsOf(schema), !isDebeziumStruct(schema))
+      return declareType(scope, 'message', name, body)
     }
     if (type === 'decimal' || type === 'date' || type === 'time' || type === 'timestamp') {
       this.imports.add(`${messageTypes[type].toLowerCase().replaceAll('.', '/')}.proto`)
@@ -128,6 +141,7 @@ class ProtobufGenerator {
       'connect.type': schema.type === 'int8' || schema.type === 'int16' ? schema.type : undefined,
       precision: schema.type === 'decimal' ? schema.precision : undefined,
       scale: schema.type === 'decimal' ? schema.scale : undefined,
+      [protobufNames.nullFlag]: schema.parameters?.[protobufNames.nullFlag],
       ...(isRow && this.#options.exactTypes && annotationsOf(field, schema)),
     }).flatMap(([key, value]) =>
       value === undefined ? [] : `{ key: "${key}", value: "${escapeText(`${value}`)}" }`,
