@@ -64,6 +64,29 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     await copyTo('other')
   })
 
+  it('stops at a new field whose name differs from a column only in case', async () => {
+    await using db = await createDatabase()
+    await db.sink(evolving).put([at(1)('c', { id: 1, a: 'lower' })])
+    const change = at(2)('c', { id: 1, a: 'lower', A: 'upper' })
+    const rejection = stopped('a and A belong to the same column')
+    await expect(db.sink(evolving, tolerant).put([change])).rejects.toMatchObject(rejection)
+    await db.sink({ ...evolving, 'field.exclude.list': 'A' }).put([change])
+    await db.sink(evolving).put([at(3)('c', { id: 2, a: 'next' })])
+    expect(await db.sql(rows)).toEqual([
+      { id: 1, a: 'lower' },
+      { id: 2, a: 'next' },
+    ])
+  })
+
+  it('names the remedy if its copy is dropped while it runs', async () => {
+    await using db = await createDatabase()
+    const sink = db.sink(evolving, tolerant)
+    await sink.put([at(1)('c', { id: 1 })])
+    await db.sql('DROP TABLE test')
+    const hint = expect.stringContaining("reset the sink's offsets")
+    await expect(sink.put([at(1)('c', { id: 2 })])).rejects.toMatchObject({ hint })
+  })
+
   it('merges tables whose names coincide only with truncate.enabled=false', async () => {
     await using db = await createDatabase()
     await db.sink(evolving).put([at(1)('c', { id: 1 })])

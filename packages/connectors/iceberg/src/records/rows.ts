@@ -78,7 +78,12 @@ function fieldConverter(
     else if (result instanceof Buffer) meter.bytes += bytesPerBuffer + result.length
     if (result !== undefined) return result
     const name = typeof type === 'string' ? type : type.type
-    throw new DataError(`The ${name} column ${path} cannot hold the ${kindOf(value)} value exactly`)
+    throw new DataError(
+      `The ${name} column ${path} cannot hold the ${kindOf(value)} value exactly`,
+      {
+        hint: 'Convert or remove the field with a transform, or write to a table whose column has another type.',
+      },
+    )
   }
 }
 
@@ -151,7 +156,7 @@ function structConverter(
       if (column === undefined) {
         if (!options.ignoresUnknownFields && !isVacant(value)) unknown(prefix + name)
       } else if (row[column.name] === null) row[column.name] = column.convert(value, meter)
-      else if (value !== null) throw new DataError(`Two fields belong to the column ${column.path}`)
+      else if (value !== null) ambiguous(column.path)
     }
     for (const { name, path } of requiredColumns) if (row[name] === null) missing(path)
     return row
@@ -166,6 +171,12 @@ function isVacant(value: Value, depth = 0): boolean {
 
 function missing(path: string): never {
   throw new DataError(`The required column ${path} has no value`)
+}
+
+function ambiguous(path: string): never {
+  throw new DataError(`Two fields belong to the column ${path}`, {
+    hint: 'Rename or remove one of them with ReplaceField.',
+  })
 }
 
 function unknown(path: string): never {

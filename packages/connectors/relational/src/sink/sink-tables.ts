@@ -157,6 +157,7 @@ export class SinkTables {
 
   #bind(name: string, table: Table, change: RowChange): Binding {
     const { key, cells } = change
+    requireDistinctColumns(table, cells)
     const nameOf = (cell: Cell) => findColumn(table, cell.name)?.name ?? cell.name
     const quote = (cell: Cell) => this.#database.quote(nameOf(cell))
     const keyNames = key.map(nameOf)
@@ -250,6 +251,17 @@ export class SinkTables {
 
   #quoteTable(name: TableName): string {
     return quoteTable(this.#database, name)
+  }
+}
+
+/** MySQL's UPDATE would silently give a column the value of the last of its fields. */
+function requireDistinctColumns(table: Table, cells: readonly Cell[]): void {
+  for (const [column, group] of Map.groupBy(cells, ({ name }) => findColumn(table, name))) {
+    if (column === undefined || group.length === 1) continue
+    const fields = group.map(({ name }) => name).join(' and ')
+    throw new ConnectError(`The fields ${fields} belong to the same column of ${table.name.name}`, {
+      hint: 'Names match regardless of case. Omit a field with field.exclude.list, or in PostgreSQL add a column with its exact name.',
+    })
   }
 }
 

@@ -4,10 +4,16 @@
  */
 
 import { hash } from 'node:crypto'
-import { ConnectError, DataError, type Logger, type SinkRecord } from '@naru/connect-api'
+import {
+  ConnectError,
+  DataError,
+  type Logger,
+  RetriableError,
+  type SinkRecord,
+} from '@naru/connect-api'
 import { lacksRows } from '../capture/table-version.ts'
 import { type Alteration, alter, isApplied, planAlteration } from './alteration.ts'
-import { admit, type CopyState, isReady, othersOf, transition } from './copy-state.ts'
+import { admit, type CopyState, isReady, othersOf, rebuildHint, transition } from './copy-state.ts'
 import { requireDistinctName, requireSafeTarget } from './mirror-checks.ts'
 import { isSelected, type RowChange } from './row-change.ts'
 import { type Policy, policyOf, type SinkConfig } from './sink-config.ts'
@@ -126,7 +132,7 @@ export class TableCopies {
     } catch (error) {
       const isOpen = error instanceof DataError || error instanceof StaleCopy
       if (isOpen) await this.#database.execute('ROLLBACK')
-      throw error
+      throw isOpen || !this.#policy.mirrors ? error : withRemedy(error)
     }
   }
 
@@ -258,6 +264,14 @@ export class TableCopies {
   get #context() {
     return { database: this.#database, tables: this.#tables, policy: this.#policy }
   }
+}
+
+/** A restart alone would recreate a dropped table or column without its earlier values. */
+function withRemedy(error: unknown): unknown {
+  if (!(error instanceof ConnectError) || error instanceof RetriableError || error.hint)
+    return error
+  const hint = `If the copy was altered, restart the task and run naru connect verify --repair. ${rebuildHint}`
+  return new ConnectError(error.message, { cause: error, hint })
 }
 
 function summaryOf({ dropped, retyped, added, key }: Alteration) {
