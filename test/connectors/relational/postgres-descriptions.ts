@@ -24,11 +24,15 @@ function columnsOf({ value }: ConnectRecord) {
 }
 
 export function descriptionScenarios(createDatabase: () => Promise<TestDatabase>): void {
-  it('logs the tables whose updates its new publication blocks', async () => {
+  it('creates a publication that blocks updates only if its mode is configured', async () => {
     await using db = await createDatabase()
     await db.sql('CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE other (id int)')
+    const config = { 'table.include.list': 'public.t', 'publication.autocreate.mode': '' }
+    await expect(readSnapshot(db.source(config))).rejects.toThrow(/deletes of public.other$/)
+    await db.sql('UPDATE other SET id = 1')
     const { warnings, logger } = recordWarnings()
-    await readSnapshot(db.source({ 'table.include.list': 'public.t' }, { logger }))
+    const explicit = { ...config, 'publication.autocreate.mode': 'all_tables' }
+    await readSnapshot(db.source(explicit, { logger }))
     expect(warnings).toEqual(['publication-blocks-updates public.other dbz_publication'])
   })
 

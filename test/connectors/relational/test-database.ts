@@ -130,6 +130,8 @@ export async function createPostgresDatabase(
   const configs = configsOf('postgresql', connection, name, {
     'database.dbname': name,
     'slot.name': name,
+    // Several scenarios have tables without a key.
+    'publication.autocreate.mode': 'all_tables',
   })
   return new TestDatabase(name, {
     connectors: postgresConnectors,

@@ -81,11 +81,11 @@ export const sourceKeys = {
   },
   'publication.autocreate.mode': {
     type: 'string',
-    default: 'all_tables',
-    oneOf: ['all_tables', 'filtered', 'disabled'],
+    default: '',
+    oneOf: ['', 'all_tables', 'filtered', 'disabled'],
     isCaseInsensitive: true,
     documentation:
-      'How to create the publication. `filtered` also adds missing tables at each start.',
+      'How to create the publication. `filtered` also adds missing tables at each start. Default: `all_tables`, unless that would block the updates of a table.',
   },
   'publish.via.partition.root': {
     type: 'boolean',
