@@ -113,6 +113,7 @@ it.for([
   ['auth.usersSecret=u', 'auth.usersSecret requires tls.secretName'],
   ['auth.usersSecret=u,tls.secretName=t,services.sql.enabled=true', 'sql.credentialsSecret'],
   ['auth.usersSecret=u,tls.secretName=t,apply.file=x', 'requires apply.credentialsSecret'],
+  ['apply.file=x,apply.allowDataLossInRevision=1', 'must be >= 2, got 1'],
   ['quorum=controllers', 'quorum=controllers requires controllers.replicas'],
   ['controllers.replicas=1,controllers.config.listeners=x', 'controllers.config must not set'],
   ['networkPolicy.monitoring[0].ipBlock.cidr=10.0.0.0/8', 'requires networkPolicy.clients'],
@@ -150,7 +151,8 @@ it('lets the apply hook lose records in one revision only', async () => {
   const render = (revision: number) => {
     const apply = { file: { apiVersion: 'naru/v1' }, allowDataLossInRevision: revision }
     const values = { image, apply, services: { registry: { enabled: true } } }
-    return kubernetes.helm(['template', 'naru', chart, '-n', 'kafka', '-f', '-'], values)
+    const args = ['template', 'naru', chart, '--is-upgrade', '-n', 'kafka', '-f', '-']
+    return kubernetes.helm(args, values)
   }
   const manifests = await render(1)
   expect(manifests).toContain('--registry=http://naru-registry.kafka.svc.cluster.local:8081')

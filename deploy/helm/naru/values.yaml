@@ -189,7 +189,7 @@ apply:
   credentialsSecret: ''
   # Deletes the resources that a section of the file omits.
   prune: false
-  # The one revision of the release that may delete topics and shorten retention.
+  # The revision of the one upgrade that may delete topics and shorten retention.
   allowDataLossInRevision: 0
   env: []
   podAnnotations: {}

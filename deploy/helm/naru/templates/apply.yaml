@@ -7,6 +7,10 @@
 {{- if and .Values.auth.usersSecret (not $apply.credentialsSecret) }}
 {{- fail "auth.usersSecret requires apply.credentialsSecret" }}
 {{- end }}
+{{- /* Argo CD renders every sync as revision 1, so the permission would never expire. */}}
+{{- if and .Release.IsInstall (eq (int $apply.allowDataLossInRevision) 1) }}
+{{- fail "apply.allowDataLossInRevision must be >= 2, got 1, which every `helm template` and reinstallation has. Run `naru apply --allow-data-loss` instead" }}
+{{- end }}
 {{- $file := kindIs "string" $apply.file | ternary $apply.file (toYaml $apply.file | include "naru.restoreMaxLong") }}
 {{- $urls := dict }}
 {{- range $component := list "registry" "connect" }}
