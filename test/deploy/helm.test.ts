@@ -114,6 +114,8 @@ it.for([
   ['auth.usersSecret=u,tls.secretName=t,services.sql.enabled=true', 'sql.credentialsSecret'],
   ['auth.usersSecret=u,tls.secretName=t,apply.file=x', 'requires apply.credentialsSecret'],
   ['apply.file=x,apply.allowDataLossInRevision=1', 'must be >= 2, got 1'],
+  ['broker.shards=16', 'limits.memory must be >= 5664Mi with broker.shards=16, got 4Gi'],
+  ['broker.resources.limit.memory=8Gi', "'limit' not allowed"],
   ['quorum=controllers', 'quorum=controllers requires controllers.replicas'],
   ['controllers.replicas=1,controllers.config.listeners=x', 'controllers.config must not set'],
   ['networkPolicy.monitoring[0].ipBlock.cidr=10.0.0.0/8', 'requires networkPolicy.clients'],

@@ -11,6 +11,7 @@
 {{- if and (not $isBrokerOnly) (gt (int $broker.voters) (int $broker.replicas)) }}
 {{- fail (printf "broker.voters must be <= broker.replicas (%v), got %v" $broker.replicas $broker.voters) }}
 {{- end }}
+{{- include "naru.checkMemoryLimit" $broker }}
 {{- if and .Values.auth.usersSecret (not $tls.secretName) }}
 {{- fail "auth.usersSecret requires tls.secretName" }}
 {{- end }}

@@ -97,6 +97,19 @@ readinessProbe:
   timeoutSeconds: 5
 {{- end }}
 
+{{/* Enforces the smallest limit of docs/guides/MEMORY.md. Takes the values of `broker`. */}}
+{{- define "naru.checkMemoryLimit" -}}
+{{- $limit := ((.resources).limits).memory | default 0 | toString }}
+{{- $units := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 }}
+{{- $unit := regexFind "[A-Za-z]*$" $limit }}
+{{- $mebibytes := divf (mulf (trimSuffix $unit $limit) (get $units $unit | default 0)) 1048576 }}
+{{- $shards := int (.shards | default 1) }}
+{{- $minimum := add (mul 350 $shards) (gt $shards 1 | ternary 64 0) }}
+{{- if and $mebibytes (lt $mebibytes (float64 $minimum)) }}
+{{- fail (printf "broker.resources.limits.memory must be >= %dMi with broker.shards=%d, got %s" $minimum $shards $limit) }}
+{{- end }}
+{{- end }}
+
 {{/* Helm reads numbers as floats, which rounds 2^63 - 1, Kafka's "never", out of range. */}}
 {{- define "naru.restoreMaxLong" -}}
 {{ regexReplaceAll "\\b9223372036854776000\\b" . "9223372036854775807" }}
