@@ -116,6 +116,10 @@ it.for([
   ['apply.file=x,apply.allowDataLossInRevision=1', 'must be >= 2, got 1'],
   ['broker.shards=16', 'limits.memory must be >= 5664Mi with broker.shards=16, got 4Gi'],
   ['broker.resources.limit.memory=8Gi', "'limit' not allowed"],
+  [
+    'zones.enabled=true,services.sql.enabled=true,services.sql.serviceAccount.create=true,services.sql.serviceAccount.name=release-name-naru',
+    'got broker and sql',
+  ],
   ['quorum=controllers', 'quorum=controllers requires controllers.replicas'],
   ['controllers.replicas=1,controllers.config.listeners=x', 'controllers.config must not set'],
   ['networkPolicy.monitoring[0].ipBlock.cidr=10.0.0.0/8', 'requires networkPolicy.clients'],

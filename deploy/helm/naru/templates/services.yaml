@@ -8,6 +8,12 @@
 {{- if $service.enabled }}{{ $_ := set $services $component $service }}{{ end }}
 {{- end }}
 
+{{- /* Of two manifests for one account, only one could set its annotations, such as an IAM role. */}}
+{{- $creators := dict }}
+{{- if (include "naru.brokerAccountSettings" . | fromJson).create }}
+{{- $_ := set $creators (include "naru.brokerAccount" .) "broker" }}
+{{- end }}
+
 {{- range $component, $service := $services }}
 {{- $name := print $cluster "-" $component }}
 {{- $selector := include "naru.selector" (list $ $component) | fromYaml | toJson }}
@@ -37,6 +43,13 @@
 {{- $hosts := list (print $name "." $.Release.Namespace) (print $name "." $domain) (get $config "allowed.hosts") }}
 {{- $_ := set $config "allowed.hosts" (compact $hosts | join ",") }}
 {{- $properties := include "naru.properties" $config | trim }}
+{{- if ($service.serviceAccount).create }}
+{{- $account := include "naru.account" (list $service.serviceAccount $name) }}
+{{- with get $creators $account }}
+{{- fail (printf "Only one workload may create the service account %s, got %s and %s" $account . $component) }}
+{{- end }}
+{{- $_ := set $creators $account $component }}
+{{- end }}
 {{- include "naru.accountManifest" (list $ $component $service.serviceAccount $name) }}
 ---
 apiVersion: v1
