@@ -12,6 +12,19 @@ type Layers = (kind: ConfigResource['kind'], name: string) => Configs
 
 const synonyms = retentionKeys.map((name) => topicConfigKey(name)?.synonym ?? '')
 
+/** Overrides that a hidden topic may have. Each exposes it to defaults that the others do not. */
+const possibleOverrides: readonly Configs[] = [
+  {},
+  { 'cleanup.policy': 'compact,delete' },
+  { 'retention.ms': '1' },
+  {
+    'cleanup.policy': 'delete',
+    'remote.storage.enable': 'true',
+    'retention.ms': '-1',
+    'retention.bytes': '-1',
+  },
+]
+
 function changeOf(resource: ConfigResource, path: Path, current: Configs, declared?: Configs) {
   const changes = configDifference(resource.kind, current, declared ?? {})
   const details = Object.entries(changes).map(([key, to]) => transition(key, current[key], to))
@@ -110,21 +123,32 @@ class Timeline {
       kind === resource.kind && name === resource.name ? configs : this.#current(kind, name)
     const { topics = new Map(), hiddenTopics, staticDefaults } = this.#observed
     const brokers = staticDefaults.size === 0 ? [undefined] : [...staticDefaults.keys()]
-    return (isTopic ? [resource.name] : [...topics.keys(), ...hiddenTopics]).flatMap((topic) => {
+    const lossesIn = (topic: string, assumed?: Configs) => {
       const losses = brokers.flatMap((broker) => {
-        const of = (layers: Layers) => this.#retention(layers, topic, broker)
+        const of = (layers: Layers) => this.#retention(layers, topic, broker, assumed)
         if (lossesBetween(topic, of(this.#current), of(next)).length === 0) return []
         return lossesBetween(topic, of(this.#initial), of(next))
       })
       return [...new Map(losses.map((loss) => [loss.reason, loss])).values()]
-    })
+    }
+    if (isTopic) return lossesIn(resource.name)
+    const reason = 'the new defaults may keep less, and you may not read its configs'
+    const hidden = hiddenTopics
+      .filter((topic) => possibleOverrides.some((assumed) => lossesIn(topic, assumed).length > 0))
+      .map((topic) => ({ topic, reason }))
+    return [...[...topics.keys()].flatMap((topic) => lossesIn(topic)), ...hidden]
   }
 
-  #retention(layers: Layers, topic: string, broker: string | undefined): Retention {
+  #retention(
+    layers: Layers,
+    topic: string,
+    broker: string | undefined,
+    overrides = layers('topic', topic),
+  ): Retention {
     const { inherited, staticDefaults } = this.#observed
     return retentionKeys.map((name, index) => {
       const synonym = synonyms[index] as string
-      const own = layers('topic', topic)[name]
+      const own = overrides[name]
       if (own !== undefined || synonym === '') return own ?? topicConfigKey(name)?.default
       if (broker === undefined) return inherited.get(topic)?.[name]
       const dynamic = layers('broker', broker)[synonym] ?? layers('broker', '')[synonym]

@@ -235,6 +235,22 @@ describe('configs', () => {
     ])
   })
 
+  it.each<[Configs, Configs]>([
+    [{}, { 'log.cleaner.delete.retention.ms': '1' }],
+    [{ 'log.cleaner.min.compaction.lag.ms': '1000' }, { 'log.cleaner.min.compaction.lag.ms': '0' }],
+    [{}, { 'log.local.retention.ms': '1' }],
+    [{ 'log.cleanup.policy': 'compact' }, { 'log.retention.ms': '1' }],
+    [{ 'log.cleanup.policy': '', 'log.retention.ms': '-1' }, { 'log.cleanup.policy': 'delete' }],
+  ])('assumes that a hidden topic loses records if the defaults %j gain %j', (before, changes) => {
+    const between = (from: Configs, to: Configs) =>
+      lossesOf(
+        `clusterConfigs: ${JSON.stringify(to)}`,
+        cluster({ clusterConfigs: from, hiddenTopics: ['b'] }),
+      )
+    expect(between(before, { ...before, ...changes })).toMatchObject([{ topic: 'b' }])
+    expect(between({ ...before, ...changes }, before)).toEqual([])
+  })
+
   it('moves a retention between a topic and the default without a loss in passing', () => {
     const pinned =
       'clusterConfigs: { log.retention.ms: 1 }\ntopics: { a: { configs: { retention.ms: 7d } } }'
