@@ -27,6 +27,12 @@ export interface Export {
 /** The path or query of an HTTP URL, as of a webhook, or a token in place of a user. */
 const possibleSecret = /https?:\/\/[^/?#\s]*(\/[^\s,]|[?#])|:\/\/[^/:@\s]*@|\$\{secret\b/i
 
+/** Hides the possible secrets in a value that a worker shows. Kafka's own worker hides nothing. */
+export function redactForExport(key: string, shown: string): string {
+  const text = redactConfig({ [key]: shown }, {})[key] as string
+  return possibleSecret.test(text) || (key.endsWith('.parameters') && text !== '') ? hidden : text
+}
+
 export function exportFile(observed: Observation, selected: readonly Section[]): Export {
   const writer = new Writer(observed)
   const data = selected.map((section) => [section, observed[section] && writer[section]()])
@@ -189,11 +195,9 @@ class Writer {
   connectors() {
     return mapOf(this.#observed.connectors, ({ config, state }: Connector, name) => ({
       state,
-      // Kafka's own worker hides nothing.
-      config: mapOf(Object.entries(redactConfig(config, {})), (text, key) => {
+      config: mapOf(Object.entries(config), (text, key) => {
         const reference = () => this.#secret(`connector ${name} ${key}`)
-        const isOpaque = possibleSecret.test(text) || (key.endsWith('.parameters') && text !== '')
-        return isOpaque ? reference() : scalarOf(text.replaceAll(hidden, reference))
+        return scalarOf(redactForExport(key, text).replaceAll(hidden, reference))
       }),
     }))
   }

@@ -3,6 +3,7 @@ import { secretNamesIn } from '../file/secrets.ts'
 import { type Configs, type Connector, entriesOf, unlisted } from '../state.ts'
 import { type Change, type Planning, transition } from './change.ts'
 
+const publicKeys = new Set(['connector.class', 'tasks.max', 'topics', 'topics.regex'])
 const about = (name: string) => ({ kind: 'connector', name, path: ['connectors', name] })
 
 export function planConnectors(planning: Planning) {
@@ -71,5 +72,7 @@ function describe(key: string, before: string | undefined, after: string | undef
     return `${key}: ${before === undefined ? 'added' : 'removed'}`
   const isPlain = (text: string) =>
     !/^$|:\/\/|\$\{|=/.test(text) && !redactConfig({ [key]: text }, {})[key]?.includes(hidden)
-  return isPlain(before) && isPlain(after) ? transition(key, before, after) : `${key}: changed`
+  if (!isPlain(before) || !isPlain(after)) return `${key}: changed`
+  // An earlier file may have set the stored value from a secret.
+  return publicKeys.has(key) ? transition(key, before, after) : `${key}: changed to ${after}`
 }

@@ -396,6 +396,14 @@ describe('connectors', () => {
     ])
   })
 
+  it('does not show a stored value, which may have come from a secret', () => {
+    const stored = mapOf({ c: { config: { 'connector.class': 'X', salt: 'hunter2' } } })
+    const declared = declare('connectors: { c: { config: { connector.class: X, salt: none } } }')
+    expect(plan(declared, cluster({ connectors: stored }), {}).changes).toMatchObject([
+      { details: ['salt: changed to none'] },
+    ])
+  })
+
   it('warns of the secrets that a worker does not compare', () => {
     const { changes, warnings } = plan(declare(text), cluster({ connectors }), {})
     expect(changes[1]?.details).toEqual(['tasks.max: 1 → 2', 'url: changed'])

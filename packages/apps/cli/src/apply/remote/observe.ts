@@ -12,7 +12,13 @@ import {
   readTopics,
   readUsers,
 } from './read-cluster.ts'
-import { readConnectors, readRegistry, redactorOf, validateConnector } from './read-services.ts'
+import {
+  exposedKeys,
+  readConnectors,
+  readRegistry,
+  redactorOf,
+  validateConnector,
+} from './read-services.ts'
 import { concurrency, type Session } from './session.ts'
 
 export interface Reading {
@@ -96,6 +102,11 @@ async function compareConnectors({ session, secrets, findings }: Reading, declar
       }
       for (const { message } of infos.warnings ?? [])
         findings.warnings.push(`connector ${name}: ${redact(message)}`)
+      for (const key of exposedKeys(config, secrets, infos)) {
+        findings.warnings.push(
+          `connector ${name}: the worker and \`naru export\` show the secret in ${key}; to hide it, use \${env:…} or \${file:…}`,
+        )
+      }
       if (infos.changed_keys !== undefined) changedKeys.set(name, infos.changed_keys)
     } catch (error) {
       findings.add([...path, 'connector.class'], error, redact)

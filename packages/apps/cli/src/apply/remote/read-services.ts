@@ -1,9 +1,10 @@
 /** Reads the resources that the registry and Connect hold. */
 import { mapConcurrently } from '@naru/async'
-import { createRedactor } from '@naru/connect/secrets'
+import { createRedactor, hidden } from '@naru/connect/secrets'
 import { type SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
 import { contextOf } from '@naru/serdes/internal'
 import { liveVersions } from '../../schemas/archive.ts'
+import { redactForExport } from '../file/export-file.ts'
 import { referenceTo, type Secrets, secretNamesIn } from '../file/secrets.ts'
 import { findRegistrations, targetOf } from '../plan/registrations.ts'
 import type { Configs, Connector, ConnectorState, Subject } from '../state.ts'
@@ -117,10 +118,21 @@ export function redactorOf(config: Configs, secrets: Secrets): (text: string) =>
 
 interface ConfigInfos {
   readonly configs: readonly {
-    readonly value: { name: string; errors: readonly string[] } | null
+    readonly value: { name: string; value: string | null; errors: readonly string[] } | null
   }[]
   readonly warnings?: readonly { readonly message: string }[]
   readonly changed_keys?: readonly string[]
+}
+
+/** The keys that have a reference, but whose value neither the worker nor an export would hide. */
+export function exposedKeys(config: Configs, secrets: Secrets, infos: ConfigInfos): string[] {
+  const shown = new Map(infos.configs.map(({ value }) => [value?.name, value?.value]))
+  return Object.entries(config).flatMap(([key, text]) => {
+    if (secretNamesIn(text).length === 0) return []
+    // A validation does not list the keys of transforms and predicates.
+    const value = shown.get(key) ?? (/^(transforms|predicates)\./.test(key) && secrets.reveal(text))
+    return value && !redactForExport(key, value).includes(hidden) ? [key] : []
+  })
 }
 
 /** Has the worker validate a config, and compare it with the stored one. */
