@@ -54,7 +54,9 @@ export function isPrunableTopic(name: string, { declared, observed }: Planning):
   )
 }
 
-const servicePrincipals = new Set(grantees.map((grantee) => `User:${userOf(grantee)}`))
+export const servicePrincipals: ReadonlySet<string> = new Set(
+  grantees.map((grantee) => `User:${userOf(grantee)}`),
+)
 
 /** Whether pruning may delete the credentials and the ACLs of a principal. */
 export function isPrunablePrincipal(principal: string, { caller }: Observation): boolean {

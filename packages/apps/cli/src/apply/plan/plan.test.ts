@@ -7,7 +7,7 @@ import { exportFile } from '../file/export-file.ts'
 import { ResourceFiles } from '../file/resource-files.ts'
 import { sections } from '../sections.ts'
 import type { Configs, Declaration, Observation, SchemaVersion, Topic } from '../state.ts'
-import type { Change } from './change.ts'
+import { type Change, isDestructive } from './change.ts'
 import { serviceTopicsOf } from './ownership.ts'
 import { plan } from './plan.ts'
 import { findRegistrations } from './registrations.ts'
@@ -369,6 +369,19 @@ describe('access', () => {
     const unknown = { ...observed, caller: { ...caller, principal: undefined } }
     const { changes } = plan(declare(`acls: ${text}`), unknown, { prune: true })
     expect(changes.filter(({ caution }) => caution === undefined)).toEqual([])
+  })
+
+  it.each([
+    ['broker', true],
+    ['naru-sql', true],
+    ['alice', false],
+  ])('asks before it changes the password of %s: %s', (name, asks) => {
+    const declared = declare(`users: { ${name}: { password: '\${secret:A}' } }`)
+    const observed = cluster({
+      users: mapOf({ [name]: user }),
+      passwordMatches: mapOf({ [name]: false }),
+    })
+    expect(plan(declared, observed, {}).changes.map(isDestructive)).toEqual([asks])
   })
 
   it("changes the caller's own password last, for every mechanism that it has", () => {

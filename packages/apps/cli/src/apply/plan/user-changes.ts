@@ -1,6 +1,6 @@
 import { entriesOf, type Mechanism, type User, unlisted } from '../state.ts'
 import { type Change, type Planning, transition } from './change.ts'
-import { isPrunablePrincipal } from './ownership.ts'
+import { isPrunablePrincipal, servicePrincipals } from './ownership.ts'
 
 const allMechanisms: readonly Mechanism[] = ['SCRAM-SHA-256', 'SCRAM-SHA-512']
 /** The brokers' login in the settings of `naru security init`, which a broker does not reveal. */
@@ -90,5 +90,10 @@ function planPassword(name: string, user: User, planning: Planning): Change[] {
   // A credential that is left out would keep the old password valid.
   const mechanisms = allMechanisms.filter((it) => wanted.includes(it) || existing.includes(it))
   const request = { type: 'setPassword', user: { password, mechanisms, iterations } } as const
-  return [{ ...about(name), action: current ? 'update' : 'create', details, request }]
+  const change: Change = { ...about(name), action: current ? 'update' : 'create', details, request }
+  // An export lists these users too, but their passwords are in settings that no file changes.
+  const isPlatformUser = name === brokerUser || servicePrincipals.has(`User:${name}`)
+  if (!isPlatformUser || current === undefined || matches === true) return [change]
+  const caution = `brokers or services that log in as ${name} fail until their settings have this password`
+  return [{ ...change, caution }]
 }
