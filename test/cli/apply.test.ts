@@ -228,6 +228,13 @@ users: { bob: { password: '\${secret:USER_ALICE_PASSWORD}' } }`
   const { code, stderr } = await target.run('apply -f -', text, { user: 'viewer' })
   expect(code).toBe(1)
   expect(stderr).toMatch(/:2:\d+: .*AUTHORIZATION_FAILED.*\n.*:3:\d+: .*needs ALTER on the cluster/)
+  const hidden = 'apiVersion: naru/v1\ntopics: { idle: {} }'
+  expect(await target.run('diff -f - --prune', hidden, { user: 'viewer' })).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining(':2:11: Cannot tell whether topic idle exists'),
+  })
+  const partial = await target.run('export --only topics', '', { user: 'viewer' })
+  expect(partial.stderr).toContain('topics that you may not describe are left out')
 })
 
 it('detects changed secrets, and says when it cannot', async () => {

@@ -108,7 +108,9 @@ class Writer {
   topics() {
     const { topics, serviceTopics, hiddenTopics } = this.#observed
     if (hiddenTopics.length > 0)
-      this.warnings.push(`omitted the topics that you may not describe: ${hiddenTopics.length}`)
+      this.warnings.push(
+        `omitted the topics whose configs you may not read: ${hiddenTopics.length}`,
+      )
     const presumed = [...serviceTopics].filter(isPresumedServiceTopic).sort()
     if (presumed.length > 0)
       this.warnings.push(`omitted these topics, whose names start with _: ${presumed.join(', ')}`)

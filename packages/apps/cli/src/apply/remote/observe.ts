@@ -42,7 +42,7 @@ export async function observe(
   const names = new Set(declared.topics?.keys())
   const readsTopics =
     hasDefaults || (readsAll && (declared.topics ?? declared.schemas) !== undefined)
-  const topics = await readTopics(client, names, readsTopics)
+  const topics = await readTopics(client, names, readsTopics, findings.warnings)
   const groupConfigs =
     declared.groupConfigs && (await readGroups(client, declared.groupConfigs.keys(), readsAll))
   const users = declared.users && (await readUsers(client))

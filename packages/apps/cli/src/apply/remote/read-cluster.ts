@@ -75,7 +75,12 @@ function callerOf({ options }: Session, views: readonly ConfigView[] | undefined
 }
 
 /** Describes the `declared` topics that exist, and with `readsAll` the others too. */
-export async function readTopics({ admin }: Client, declared: Set<string>, readsAll: boolean) {
+export async function readTopics(
+  { admin }: Client,
+  declared: Set<string>,
+  readsAll: boolean,
+  warnings: string[],
+) {
   const visible = await admin.partitions.withAdding(await admin.listTopics())
   const topics = new Map<string, Topic>()
   const inherited = new Map<string, Configs>()
@@ -99,8 +104,12 @@ export async function readTopics({ admin }: Client, declared: Set<string>, reads
     inherited.set(name, Object.fromEntries(others.map((it) => [it.name, it.value as string])))
   }
   if (!readsAll) return { topics, inherited, hiddenTopics: [], serviceTopics: new Set<string>() }
-  const listed = (await unlessDenied(admin.configs.list('topic'))) ?? []
-  const names = [...new Set([...listed, ...visible.map(({ name }) => name)])]
+  const listed = await unlessDenied(admin.configs.list('topic'))
+  if (listed === undefined)
+    warnings.push(
+      'topics that you may not describe are left out; counting them needs DESCRIBE_CONFIGS on the cluster',
+    )
+  const names = [...new Set([...(listed ?? []), ...visible.map(({ name }) => name)])]
   const writers = (await admin.transactions.list()).map(({ transactionalId }) => transactionalId)
   const hiddenTopics = names.filter((name) => !topics.has(name))
   return { topics, inherited, hiddenTopics, serviceTopics: serviceTopicsOf(names, writers) }

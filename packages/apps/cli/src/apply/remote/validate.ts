@@ -22,6 +22,21 @@ export async function validate(reading: Reading, changes: readonly Change[]): Pr
     }
   })
   await checkPermissions(reading, changes)
+  await checkVisibility(reading, changes)
+}
+
+/** A topic that the caller may neither describe nor create may exist, so it is no known drift. */
+async function checkVisibility({ session, findings }: Reading, changes: readonly Change[]) {
+  const denied = new Set(findings.denials.map(({ path }) => `${path}`))
+  const names = changes
+    .filter(({ request, path }) => request.type === 'createTopic' && denied.has(`${path}`))
+    .map(({ name }) => name)
+  if (names.length === 0) return
+  for (const [name, operations] of await session.client.admin.acls.topicOperations(names)) {
+    const message = `Cannot tell whether topic ${name} exists without DESCRIBE on it`
+    if (!operations.includes('DESCRIBE'))
+      findings.problems.push({ path: ['topics', name], message })
+  }
 }
 
 /** The field that a broker's message is about. */
