@@ -38,7 +38,8 @@ export function exportFile(observed: Observation, selected: readonly Section[]):
   const data = selected.map((section) => [section, observed[section] && writer[section]()])
   const document = new Document(
     { apiVersion: 'naru/v1', ...Object.fromEntries(data) },
-    { aliasDuplicateObjects: false },
+    // Helm reads YAML 1.1, in which an unquoted `no` is a boolean.
+    { aliasDuplicateObjects: false, compat: 'yaml-1.1' },
   )
   visit(document, {
     Scalar(_, node) {

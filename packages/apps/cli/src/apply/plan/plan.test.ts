@@ -148,6 +148,11 @@ describe('properties', () => {
     ])
   })
 
+  it.each(['no', 'on', 'y', '1_000'])('exports %s as a string of YAML 1.1 too', (name) => {
+    const { text } = exportFile(cluster({ topics: mapOf({ [name]: topic() }) }), sections)
+    expect(text).toContain(`'${name}':`)
+  })
+
   it('turns any cluster into the export of any other, and then plans nothing', () => {
     const comparable = (state: Observation) => ({
       ...state,
