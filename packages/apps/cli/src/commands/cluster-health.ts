@@ -9,6 +9,7 @@ import {
   overallStatus,
 } from '@naru/monitoring'
 import { styledByHealth } from '../cluster/health-style.ts'
+import { withHiddenTopics } from '../cluster/hidden-topics.ts'
 
 const pollIntervalMs = 250
 
@@ -47,7 +48,8 @@ command.action(async (options) => {
 
 function checkHealth(options: ConnectionOptions): Promise<HealthCheck[]> {
   return withClient(options, 'check cluster health', async (client) => {
-    return healthChecks(await fetchClusterState(client))
+    const state = await fetchClusterState(client)
+    return withHiddenTopics(client, state.topics, healthChecks(state))
   })
 }
 
