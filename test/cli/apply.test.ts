@@ -235,6 +235,10 @@ users: { bob: { password: '\${secret:USER_ALICE_PASSWORD}' } }`
   })
   const partial = await target.run('export --only topics', '', { user: 'viewer' })
   expect(partial.stderr).toContain('topics that you may not describe are left out')
+  await source.admin.acls.create([allow('viewer', 'READ', 'TOPIC', 'idle')])
+  await source.admin.acls.delete([allow('viewer', 'DESCRIBE', 'CLUSTER')])
+  const described = await source.run('topic describe idle --json', '', { user: 'viewer' })
+  expect(JSON.parse(described.stdout).items).toMatchObject([{ name: 'idle', settings: null }])
 })
 
 it('detects changed secrets, and says when it cannot', async () => {

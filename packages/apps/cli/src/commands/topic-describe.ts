@@ -1,10 +1,20 @@
 import { pluralize } from '@naru/base'
-import { describeEach, type Format, jsonItem, parts, styled, table, type View } from '@naru/cli-kit'
+import {
+  describeEach,
+  type Format,
+  jsonItem,
+  parts,
+  styled,
+  table,
+  type View,
+  warn,
+} from '@naru/cli-kit'
 import { requireTopic, withClient } from '@naru/cli-kit/client'
 import { clientCommand, examples } from '@naru/cli-kit/program'
 import {
   type Client,
   formatPartition,
+  NaruError,
   type PartitionView,
   replicationFactorOf,
   type TopicConfigEntry,
@@ -13,7 +23,21 @@ import {
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { type PartitionState, statesOf } from '../cluster/partition-state.ts'
 
-type Partition = PartitionView & {
+type Listed = Pick<
+  PartitionView,
+  | 'topic'
+  | 'partition'
+  | 'leader'
+  | 'leaderEpoch'
+  | 'replicas'
+  | 'isr'
+  | 'elr'
+  | 'minIsr'
+  | 'adding'
+  | 'removing'
+>
+
+type Partition = Listed & {
   readonly states: readonly PartitionState[]
   /** Undefined while the partition has no leader, or that cannot reach its store. */
   readonly start: bigint | undefined
@@ -23,7 +47,8 @@ type Partition = PartitionView & {
 interface TopicDescription {
   readonly name: string
   readonly topicId: string
-  readonly settings: readonly TopicConfigEntry[]
+  /** Undefined if the user may not read them. */
+  readonly settings: readonly TopicConfigEntry[] | undefined
   readonly partitions: readonly Partition[]
   readonly topic: TopicView
 }
@@ -66,7 +91,7 @@ const view: View<TopicDescription> = {
       name: 'settings',
       type: 'object[]',
       in: 'json',
-      value: ({ settings }) => settings.map((setting) => jsonItem(settingView, setting)),
+      value: ({ settings }) => settings?.map((setting) => jsonItem(settingView, setting)),
     },
   ],
 }
@@ -91,19 +116,34 @@ command.action((names, options) =>
 )
 
 async function describe({ admin }: Client, topic: TopicView): Promise<TopicDescription> {
-  const settings = await admin.describeTopicConfigs(topic.name)
+  const settings = await admin.describeTopicConfigs(topic.name).catch((error: unknown) => {
+    if (!NaruError.is(error) || error.kafka?.name !== 'TOPIC_AUTHORIZATION_FAILED') throw error
+    warn(`cannot show the configs of ${topic.name} without DESCRIBE_CONFIGS on it`)
+    return undefined
+  })
   const offsets = await admin.knownOffsets(topic)
-  const listed = await admin.partitions.list([topic.name])
+  const listed = await listPartitions(admin, topic)
   const partitions = listed.map((partition) => {
     const { start, end } = offsets.get(partition.partition) ?? {}
     return { ...partition, states: statesOf(partition), start, end }
   })
-  const overrides = settings.filter(({ source }) => source !== 'default')
+  const overrides = settings?.filter(({ source }) => source !== 'default')
   return { ...topic, topic, partitions, settings: overrides }
 }
 
+async function listPartitions(admin: Client['admin'], topic: TopicView): Promise<Listed[]> {
+  try {
+    return await admin.partitions.list([topic.name])
+  } catch (error) {
+    if (!NaruError.is(error) || error.kafka?.name !== 'CLUSTER_AUTHORIZATION_FAILED') throw error
+    warn('cannot show reassignments, ELRs and under-min-isr without DESCRIBE on the cluster')
+    const unknown = { elr: undefined, minIsr: undefined, adding: [], removing: [] }
+    return topic.partitions.map((partition) => ({ ...partition, ...unknown, topic: topic.name }))
+  }
+}
+
 function formatText(description: TopicDescription, format: Format): string {
-  const { name, topicId, partitions, settings } = description
+  const { name, topicId, partitions, settings = [] } = description
   const replicas = pluralize(partitions[0] ? replicationFactorOf(partitions[0]) : 0, 'replica')
   const size = `${pluralize(partitions.length, 'partition')} · ${replicas}`
   const head = `${styled('bold', name)} · ${size} · id ${topicId}\n`
