@@ -99,6 +99,16 @@ it.each([
   expect(problems.join()).not.toContain('hunter2')
 })
 
+it.each([
+  ['secrets:A', 1],
+  ['SECRET:A', 1],
+  [' secret:A ', 1],
+  ['secrets:kafka/db:password', 0],
+])('finds in the placeholder "%s" %i misspelled references', (text, count) => {
+  const connectors = new Map([['c', { config: { token: `\${${text}}` } }]])
+  expect(new Secrets({ connectors }, () => 'x').problems).toHaveLength(count)
+})
+
 it('locates missing, empty and misspelled secrets', () => {
   const files = load(`${header}users:
   a:

@@ -4,6 +4,8 @@ import { type Configs, entriesOf, type Path, type Problem, type State } from '..
 /** A name is valid for an environment variable, a file and the key of a Kubernetes Secret. */
 export const secretReference = /\$\{secret:([A-Za-z_][\w.-]*)\}/
 const allReferences = new RegExp(secretReference, 'g')
+/** Excludes `${secrets:namespace/name:key}`, which is a config provider of Strimzi's workers. */
+const misspelledReference = /\$\{secret\b|\$\{\s*secrets?\s*:[\w\s.-]*\}/i
 
 export const referenceTo = (name: string) => `\${secret:${name}}`
 
@@ -38,7 +40,7 @@ export class Secrets {
   #load(text: string, path: Path, source: SecretSource): void {
     const reject = (message: string) => this.problems.push({ path, message })
     // A misspelled reference would be stored as the secret itself.
-    if (/\$\{secret\b/.test(text.replace(allReferences, '')))
+    if (misspelledReference.test(text.replace(allReferences, '')))
       reject(`A reference must have the form ${referenceTo('NAME')}, with letters, digits and _.-`)
     for (const name of secretNamesIn(text)) {
       try {
