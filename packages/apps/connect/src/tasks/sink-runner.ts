@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { SerialQueue } from '@naru/async'
 import { assert, sleep } from '@naru/base'
 import {
@@ -59,6 +60,8 @@ class SinkRunner {
   #pending: GroupBatch[] = []
   /** The undecoded records of the current `put`. */
   #delivering: readonly ConsumedRecord[] = []
+  /** The last commit since an assignment. As in Kafka, an idle task does not repeat it. */
+  #lastCommit: readonly PartitionOffset[] | undefined
   #task: SinkTask | undefined
   #isPutting = false
   #lastPutMs = 0
@@ -156,6 +159,7 @@ class SinkRunner {
   }
 
   async #open(task: SinkTask, partitions: readonly AssignedPartition[]): Promise<void> {
+    this.#lastCommit = undefined
     for (const partition of partitions) this.#consumed.set(formatPartition(partition), partition)
     const supplied = (await task.open?.(partitions.map(partitionOf))) ?? []
     for (const start of supplied) {
@@ -260,7 +264,10 @@ class SinkRunner {
   async #commitOffsets(offsets: readonly PartitionOffset[]): Promise<void> {
     const { logger } = this.#run
     const marked = await withMarks(this.#guard, offsets)
+    if (isDeepStrictEqual(marked, this.#lastCommit)) return
+    this.#lastCommit = marked
     await commitMarked(this.#consumer, marked, logger).catch((err) => {
+      this.#lastCommit = undefined
       // The next commit, or the next owner, makes up for it.
       if (!isTransient(err)) throw err
       logger.warn('commit-failed', { err })
