@@ -122,7 +122,8 @@ monitoring:
   disabledAlerts: []
 
 test:
-  # A Secret whose entry `client.properties` has the SASL settings for `helm test`.
+  # A Secret whose entry `client.properties` has the SASL settings for `helm test`. The user
+  # must be able to describe the cluster and all topics, and to use a temporary topic.
   # Default: the first super user in auth.usersSecret.
   credentialsSecret: ''
 
