@@ -113,7 +113,10 @@ export function jsonReport(directory: string, securityDirectory?: string): DevRe
         bootstrap: brokers.map(bootstrapOf).join(','),
         quorum: newestQuorum(brokers),
         ...(services.length > 0 && { services }),
-        ...(securityDirectory && { security: securityFiles(securityDirectory) }),
+        ...(securityDirectory && {
+          // Only the directory of a service has a password file.
+          security: { ...securityFiles(securityDirectory), password: undefined },
+        }),
         directory,
         readyMs: Math.round(readyMs),
       })
