@@ -19,11 +19,18 @@ class World {
   topic = { topicId: 'first', sinceMs: 0 }
   isEmpty = false
   skewMs = 0
+  /** The time for which no timer of a console has run. */
+  suspendedMs = 0
 
-  now = () => this.clock.now() + this.skewMs
+  now = () => this.clock.now() + this.skewMs + this.suspendedMs
 
   pass(durationMs: number): Promise<void> {
     return this.clock.drive(this.clock.sleep(durationMs), 1e6)
+  }
+
+  /** Passes the time until `offsetMs` into the next step. */
+  enterStep(offsetMs: number): Promise<void> {
+    return this.pass(stepStart(fine, this.now()) + fine.stepMs + offsetMs - this.now())
   }
 
   startConsole(link = { isCut: false }) {
@@ -43,7 +50,7 @@ class World {
     }
     const wall = {
       now,
-      monotonic: () => clock.monotonic(),
+      monotonic: () => clock.monotonic() + this.suspendedMs,
       setTimer: clock.setTimer.bind(clock),
       setImmediate: clock.setImmediate.bind(clock),
     }
@@ -243,4 +250,25 @@ it.each([
   world.state = 'up'
   await world.pass(minute)
   expect(recorder.notes).toEqual([])
+})
+
+it('records no outage for a slow first sample', async () => {
+  world.state = 'hung'
+  const { health } = world.startConsole()
+  await world.pass(15_000)
+  world.state = 'up'
+  await world.pass(minute)
+  expect(states(health('1h'))).toEqual(['healthy'])
+})
+
+it('has a gap, and no outage, if it was suspended during a sample', async () => {
+  const { health } = world.startConsole()
+  await world.enterStep(5000)
+  world.state = 'hung'
+  await world.enterStep(500)
+  world.suspendedMs = minute
+  await world.enterStep(500)
+  world.state = 'up'
+  await world.pass(minute)
+  expect(states(health('1h'))).toEqual(['healthy', 'healthy'])
 })

@@ -81,11 +81,19 @@ export class Recorder implements History {
   /** Resolves when `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const clock = this.#clock
+    let dueMs = clock.monotonic()
     while (!signal.aborted) {
+      // A console that was suspended may not have read a response that has arrived.
+      const wasRunning = clock.monotonic() - dueMs < retryMs
       if (this.#samplingSinceMs === undefined) void this.#step(signal)
-      else if (clock.monotonic() - this.#samplingSinceMs > deadlineMs) this.#recordOutage()
-      const delayMs = fine.stepMs - (clock.now() % fine.stepMs) + phaseMs
-      await sleep(clock, Math.max(minIntervalMs, delayMs), signal)
+      else if (wasRunning && clock.monotonic() - this.#samplingSinceMs > deadlineMs) {
+        const atMs = stepStart(fine, clock.now())
+        this.#recordOutage(atMs - fine.stepMs)
+        this.#recordOutage(atMs)
+      }
+      const delayMs = Math.max(minIntervalMs, fine.stepMs - (clock.now() % fine.stepMs) + phaseMs)
+      dueMs = clock.monotonic() + delayMs
+      await sleep(clock, delayMs, signal)
     }
   }
 
@@ -120,7 +128,6 @@ export class Recorder implements History {
     const clock = this.#clock
     const elapsedMs = clock.monotonic() - now.takenMs
     const atMs = elapsedMs > fine.stepMs ? stepStart(fine, clock.now()) : startMs
-    if (atMs !== startMs) this.store.record(outageFrame(startMs), clock.now())
     // A slow sample does not show when its offsets were read.
     const isPrompt = elapsedMs < retryMs
     const frame = sampleFrame(atMs, isPrompt ? this.#last : undefined, now)
@@ -158,7 +165,7 @@ export class Recorder implements History {
     else this.#report('sampling', `No history is recorded: ${(error as Error).message}`)
   }
 
-  #recordOutage(atMs = stepStart(fine, this.#clock.now())): void {
+  #recordOutage(atMs: number): void {
     if (this.#hasResponded) this.store.record(outageFrame(atMs), this.#clock.now())
   }
 
