@@ -87,3 +87,10 @@ it.each([10, 120, 249])(
     }
   },
 )
+
+it('keeps the rates of a step in which another console takes its first sample', () => {
+  const store = new HistoryStore()
+  record(store, 0, { topics: [['a', 10, 100]] })
+  store.load({ ...outageFrame(startMs), responses: 1, topics: [['a', null, null]] }, startMs)
+  expect(new HistoryView(store, '15m', startMs).line('', store.topics, 'a').values.at(-1)).toBe(10)
+})

@@ -6,6 +6,7 @@ import {
   healthStates,
   historyMs,
   parseLagName,
+  type Row,
   slotOf,
   stepStart,
 } from './frame.ts'
@@ -81,7 +82,7 @@ export class HistoryStore {
   /** Returns undefined if a better frame is kept instead. */
   #put(frame: Frame, nowMs: number, isSaved: boolean): Omissions | undefined {
     const { version, stepMs, atMs, samples, responses, health, summary } = frame
-    if (!this.#accepts(frame, nowMs)) return undefined
+    if (!this.#accepts(frame, nowMs) || this.#erasesRates(frame)) return undefined
     const slot = slotOf(frame)
     this.brokers.write(slot, atMs, frame.brokers)
     const topics = this.topics.write(slot, atMs, frame.topics)
@@ -107,6 +108,13 @@ export class HistoryStore {
     if (held === undefined) return true
     if (held.atMs !== frame.atMs) return held.atMs < frame.atMs || held.atMs > nowMs + fine.stepMs
     return (frame.responses - held.responses || frame.samples - held.samples) >= 0
+  }
+
+  /** The first sample of a console has no rates, unlike that of a replica in the same step. */
+  #erasesRates(frame: Frame): boolean {
+    if (frame.stepMs !== fine.stepMs || !this.header(frame)?.responses) return false
+    const hasRates = (rows: readonly Row[]) => rows.some(([, records]) => records !== null)
+    return !hasRates(frame.topics) && hasRates(this.topics.rows(slotOf(frame)))
   }
 
   #rollUp(atMs: number, nowMs: number): void {

@@ -272,3 +272,13 @@ it('has a gap, and no outage, if it was suspended during a sample', async () => 
   await world.pass(minute)
   expect(states(health('1h'))).toEqual(['healthy', 'healthy'])
 })
+
+it('draws no dip after a sample that was slow to connect', async () => {
+  await world.enterStep(5000)
+  world.state = 'hung'
+  const { rates } = world.startConsole()
+  await world.pass(2500)
+  world.state = 'up'
+  await world.pass(minute)
+  expect(runs(rates('1h'))).toEqual([null, 5])
+})

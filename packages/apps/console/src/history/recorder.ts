@@ -117,7 +117,8 @@ export class Recorder implements History {
       this.#hasResponded = sample !== 'denied'
       this.#report('sampling', sample === 'denied' ? deniedNote : undefined)
       if (sample === 'denied') return
-      await this.#record(atMs, { sample, takenMs }, deadline)
+      const durationMs = clock.monotonic() - takenMs
+      await this.#record(atMs, { sample, takenMs, durationMs }, deadline)
       void this.#save(sample, shutdown)
     } catch (error) {
       if (!shutdown.aborted) this.#onFailure(atMs, error)
@@ -126,10 +127,9 @@ export class Recorder implements History {
 
   async #record(startMs: number, now: TimedSample, deadline: AbortSignal): Promise<void> {
     const clock = this.#clock
-    const elapsedMs = clock.monotonic() - now.takenMs
-    const atMs = elapsedMs > fine.stepMs ? stepStart(fine, clock.now()) : startMs
+    const atMs = now.durationMs > fine.stepMs ? stepStart(fine, clock.now()) : startMs
     // A slow sample does not show when its offsets were read.
-    const isPrompt = elapsedMs < retryMs
+    const isPrompt = now.durationMs < retryMs
     const frame = sampleFrame(atMs, isPrompt ? this.#last : undefined, now)
     this.#last = isPrompt ? now : undefined
     const readings = await this.#readLags(now.sample.topics, deadline)

@@ -5,16 +5,18 @@ import { type Frame, fine, maxSummaryLength, type Row } from './frame.ts'
 
 /** An average over a longer time would fill the gap before it. */
 const maxRateSpanMs = 2.5 * fine.stepMs
+const maxRateError = 0.2
 
 export interface TimedSample {
   readonly sample: ClusterSample
   /** Monotonic, so that a step of the clock cannot distort a rate. */
   readonly takenMs: number
+  readonly durationMs: number
 }
 
 /** The frame has no lags yet. */
 export function sampleFrame(atMs: number, last: TimedSample | undefined, now: TimedSample): Frame {
-  const before = last && now.takenMs - last.takenMs <= maxRateSpanMs ? last : undefined
+  const before = last && givesRate(last, now) ? last : undefined
   const sample = before ? withoutNewPartitions(now.sample, before.sample) : now.sample
   const snapshot = clusterSnapshot(before && { ...before.sample, nowMs: before.takenMs }, {
     ...sample,
@@ -36,6 +38,13 @@ export function sampleFrame(atMs: number, last: TimedSample | undefined, now: Ti
     topics: snapshot.topics.map(({ topic, rate }) => row(topic, rate)),
     lags: [],
   }
+}
+
+/** A sample that had to connect or retry has read its offsets late, which distorts the span. */
+function givesRate(last: TimedSample, now: TimedSample): boolean {
+  const spanMs = now.takenMs - last.takenMs
+  const errorMs = Math.abs(now.durationMs - last.durationMs)
+  return spanMs <= maxRateSpanMs && errorMs <= spanMs * maxRateError
 }
 
 /** A partition counts from its first sample. Otherwise a new one would put a gap in totals. */
