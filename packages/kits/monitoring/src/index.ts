@@ -20,5 +20,5 @@ export {
 } from './health-checks.ts'
 export { atLeast, exactValue, type Measure, maxOf, measured, sumOf } from './measure.ts'
 export { groupOutages } from './outages.ts'
-export { type ClusterSample, directoryBytes } from './partition-logs.ts'
+export { type ClusterSample, directoryBytes, partitionLogs } from './partition-logs.ts'
 export { impairedText, type QuorumRow, quorumRows, votersText } from './quorum-rows.ts'

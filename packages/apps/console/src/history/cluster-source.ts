@@ -35,6 +35,10 @@ export class ClusterSource implements Source {
     return sampleCluster(client, this.#clock)
   }
 
+  startOffsets(topics: readonly TopicView[], signal: AbortSignal) {
+    return this.#client.withSignal(signal).admin.availableStartOffsets(topics)
+  }
+
   async *lags(views: readonly TopicView[], signal: AbortSignal): AsyncGenerator<LagReading> {
     const { groups } = this.#client.withSignal(signal).admin
     const topics = new Map(views.map((view) => [view.name, view]))

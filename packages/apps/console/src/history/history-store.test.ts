@@ -94,3 +94,14 @@ it('keeps the rates of a step in which another console takes its first sample', 
   store.load({ ...outageFrame(startMs), responses: 1, topics: [['a', null, null]] }, startMs)
   expect(new HistoryView(store, '15m', startMs).line('', store.topics, 'a').values.at(-1)).toBe(10)
 })
+
+it('does not summarize a topic as idle if its only records were not counted', () => {
+  const store = new HistoryStore()
+  const latest = () =>
+    new HistoryView(store, '24h', startMs).line('', store.topics, 'a').values.at(-1)
+  record(store, 0, { topics: [['a', null, null]] })
+  record(store, 1, { topics: [['a', 0, 0]] })
+  expect(latest()).toBe(0)
+  record(store, 2, { topics: [['a', null, 500]] })
+  expect(latest()).toBeNull()
+})

@@ -18,6 +18,7 @@ class World {
   state: 'up' | 'down' | 'hung' | 'denied' = 'up'
   topic = { topicId: 'first', sinceMs: 0 }
   isEmpty = false
+  isLogLoaded = true
   skewMs = 0
   /** The time for which no timer of a console has run. */
   suspendedMs = 0
@@ -44,6 +45,7 @@ class World {
         while (this.state === 'hung') await clock.sleep(1000)
         return this.state === 'denied' ? 'denied' : this.#sample()
       },
+      startOffsets: async () => [{ topic: 'orders', partition: 0, start: 1000n }],
       async *lags() {
         yield { groupId: 'billing', rows: [['orders billing', 7]] }
       },
@@ -93,13 +95,16 @@ class World {
     const logEnd = Math.round((this.clock.monotonic() - this.topic.sinceMs) / 200)
     const partitions = [{ partition: 0, leader: 1, replicas: [1], isr: [1] }]
     const progress = { topic: 'orders', partition: 0, followers: new Map() }
+    const replicas = [{ topic: 'orders', partition: 0, sizeBytes: 0n }]
     return {
       cluster: { brokers: [{ nodeId: 1, hostId: null }] },
       quorum: { leader: 1, voters: [], observers: [], impairedVoters: [] },
       topics: this.isEmpty ? [] : [{ name: 'orders', topicId: this.topic.topicId, partitions }],
-      progress: [{ ...progress, logEnd: BigInt(logEnd), sizeBytes: logEnd * 100 }],
+      progress: this.isLogLoaded
+        ? [{ ...progress, logEnd: BigInt(logEnd), sizeBytes: logEnd * 100 }]
+        : [],
       endOffsets: [],
-      directories: new Map(),
+      directories: new Map([[1, [{ sizeBytes: 0n, replicas, futureReplicas: [] }]]]),
       unreachable: [],
       nowMs: this.now(),
     } as unknown as ClusterSample
@@ -281,4 +286,16 @@ it('draws no dip after a sample that was slow to connect', async () => {
   world.state = 'up'
   await world.pass(minute)
   expect(runs(rates('1h'))).toEqual([null, 5])
+})
+
+it('counts the first records of an empty log that the broker had not loaded', async () => {
+  world.isLogLoaded = false
+  const { rates } = world.startConsole()
+  await world.pass(minute)
+  await world.enterStep(200)
+  world.isLogLoaded = true
+  // Retention has moved the start of the log to offset 1000.
+  world.topic.sinceMs = world.clock.monotonic() - 1000 * 200
+  await world.pass(minute)
+  expect(runs(rates('1h'))).toEqual([null, 0, 5])
 })

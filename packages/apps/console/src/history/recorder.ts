@@ -1,9 +1,9 @@
 import { type Clock, type Logger, sleep } from '@naru/base'
-import { NaruError, type TopicView } from '@naru/client'
+import { NaruError, type TopicPartition, type TopicView } from '@naru/client'
 import type { ClusterSample } from '@naru/monitoring'
 import { decodeFrame, encodeFrame, fine, outageFrame, type Row, stepStart } from './frame.ts'
 import { HistoryStore, type Omissions } from './history-store.ts'
-import { sampleFrame, type TimedSample } from './sample-frame.ts'
+import { firstWritten, sampleFrame, type TimedSample } from './sample-frame.ts'
 
 export interface LagReading {
   readonly groupId: string
@@ -14,6 +14,10 @@ export interface LagReading {
 export interface Source {
   sample(signal: AbortSignal): Promise<ClusterSample | 'denied'>
   lags(topics: readonly TopicView[], signal: AbortSignal): AsyncIterable<LagReading>
+  startOffsets(
+    topics: readonly TopicView[],
+    signal: AbortSignal,
+  ): Promise<(TopicPartition & { readonly start: bigint })[]>
 }
 
 export interface Archive {
@@ -130,15 +134,36 @@ export class Recorder implements History {
     const atMs = now.durationMs > fine.stepMs ? stepStart(fine, clock.now()) : startMs
     // A slow sample does not show when its offsets were read.
     const isPrompt = now.durationMs < retryMs
-    const frame = sampleFrame(atMs, isPrompt ? this.#last : undefined, now)
+    const last = isPrompt ? this.#last : undefined
     this.#last = isPrompt ? now : undefined
-    const readings = await this.#readLags(now.sample.topics, deadline)
+    const [baseline, readings] = await Promise.all([
+      last && this.#withUnusedLogs(last, now.sample, deadline),
+      this.#readLags(now.sample.topics, deadline),
+    ])
+    const frame = sampleFrame(atMs, baseline, now)
     const idsWith = (state: LagReading['rows']) =>
       new Set(readings.filter(({ rows }) => rows === state).map(({ groupId }) => groupId))
     const lags = readings.flatMap(({ rows }) => (typeof rows === 'string' ? [] : rows))
     const { topics, groups } = this.store.record({ ...frame, lags }, clock.now()) ?? this.omitted
     this.omitted = { topics, groups: groups.union(idsWith('omitted')) }
     this.deniedGroups = idsWith('denied')
+  }
+
+  /** A broker reports no offsets before a log is used. An empty log ended where it now starts. */
+  async #withUnusedLogs(
+    last: TimedSample,
+    now: ClusterSample,
+    deadline: AbortSignal,
+  ): Promise<TimedSample> {
+    const topics = firstWritten(last.sample, now)
+    if (topics.length === 0) return last
+    const reading = this.#source.startOffsets(topics, deadline).catch((error: unknown) => {
+      if (!NaruError.is(error)) this.#logger.error('history-failed', { err: error })
+      return []
+    })
+    const starts = (await Promise.race([reading, expiryOf(deadline)])) ?? []
+    const ends = starts.map(({ start, ...partition }) => ({ ...partition, end: start }))
+    return { ...last, sample: { ...last.sample, endOffsets: [...last.sample.endOffsets, ...ends] } }
   }
 
   /** The groups that have not been read by the deadline have a gap. */
@@ -154,8 +179,7 @@ export class Recorder implements History {
       }
       this.#isReadingLags = false
     }
-    const expired = new Promise((resolve) => deadline.addEventListener('abort', resolve))
-    await Promise.race([read(), expired])
+    await Promise.race([read(), expiryOf(deadline)])
     return [...readings]
   }
 
@@ -214,4 +238,8 @@ export class Recorder implements History {
     if (!this.#problems.has(kind)) this.#logger.warn('history-unavailable', { reason })
     this.#problems.set(kind, reason)
   }
+}
+
+function expiryOf(deadline: AbortSignal): Promise<undefined> {
+  return new Promise((resolve) => deadline.addEventListener('abort', () => resolve(undefined)))
 }

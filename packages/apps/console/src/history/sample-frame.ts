@@ -1,5 +1,12 @@
 /** Turns samples of the cluster into frames. */
-import { type ClusterSample, clusterSnapshot, exactValue, type Rate } from '@naru/monitoring'
+import { formatPartition, type TopicView } from '@naru/client'
+import {
+  type ClusterSample,
+  clusterSnapshot,
+  exactValue,
+  partitionLogs,
+  type Rate,
+} from '@naru/monitoring'
 import { healthOf } from '../cluster/health.ts'
 import { type Frame, fine, maxSummaryLength, type Row } from './frame.ts'
 
@@ -38,6 +45,23 @@ export function sampleFrame(atMs: number, last: TimedSample | undefined, now: Ti
     topics: snapshot.topics.map(({ topic, rate }) => row(topic, rate)),
     lags: [],
   }
+}
+
+/** The partitions that were empty and reported no end offset, and have since been written to. */
+export function firstWritten(before: ClusterSample, now: ClusterSample): TopicView[] {
+  const unused = partitionLogs(before).filter(
+    (log) => log.end === undefined && log.sizeBytes?.value === 0,
+  )
+  if (unused.length === 0) return []
+  const ids = new Set(unused.map(({ id }) => id))
+  const written = partitionLogs(now).filter(({ id, sizeBytes }) => ids.has(id) && sizeBytes?.value)
+  const names = new Set(written.map((log) => formatPartition(log)))
+  return now.topics.flatMap((view) => {
+    const partitions = view.partitions.filter(({ partition }) =>
+      names.has(formatPartition({ topic: view.name, partition })),
+    )
+    return partitions.length === 0 ? [] : { ...view, partitions }
+  })
 }
 
 /** A sample that had to connect or retry has read its offsets late, which distorts the span. */

@@ -76,9 +76,14 @@ export class SeriesTable {
   /** Summarizes the slots `sources` in `target`. What is unknown in some is left out. */
   rollUp(target: number, sources: readonly number[]): void {
     for (const { values } of this.#series.values()) {
+      const isActiveIn = (slot: number) =>
+        this.#columns.some((column) => (values[column * slotCount + slot] as number) > 0)
       for (const column of this.#columns) {
         const base = column * slotCount
-        values[base + target] = this.#summarize(values, base, sources)
+        const summary = this.#summarize(values, base, sources)
+        // A topic whose only writes were not counted must not look idle.
+        const isMissed = (slot: number) => values[base + slot] === unknown && isActiveIn(slot)
+        values[base + target] = summary === 0 && sources.some(isMissed) ? unknown : summary
       }
     }
   }
