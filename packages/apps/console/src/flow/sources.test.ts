@@ -1,11 +1,15 @@
 import type { Client } from '@naru/client'
 import { SimulatedClock } from '@naru/fakes'
 import { measured } from '@naru/monitoring'
-import { HttpError } from '@naru/service-kit'
+import { type Caller, HttpError } from '@naru/service-kit'
 import { expect, it, vi } from 'vitest'
+import type { ConsoleContext } from '../context.ts'
+import { fine, outageFrame, type Row, stepStart } from '../history/frame.ts'
+import { HistoryStore } from '../history/history-store.ts'
 import { readGroups } from './group-facts.ts'
 import { Latest } from './latest.ts'
 import { readConnect, withActiveTopics } from './service-facts.ts'
+import { FlowSources } from './sources.ts'
 
 it('a slow source delays one request, and a failed one gives no message', async () => {
   const clock = new SimulatedClock()
@@ -73,4 +77,28 @@ it('measures the lag in 1,000 topics at once, from the log start if that is late
   const lags = ['t-0', 't-4', 't-20', 't-999'].map((topic) => groups[0]?.lags.get(topic))
   expect(lags).toEqual([measured(7), measured(6), measured(0), null])
   expect(admin.availableEndOffsets.mock.calls.map(([topics]) => topics.length)).toEqual([1000])
+})
+
+it('a visible topic has the rate of the latest step of the history, while that is current', async () => {
+  const [clock, store] = [new SimulatedClock(), new HistoryStore()]
+  const recorded = { batched: 10, opened: 0, started: 0, hidden: 7 }
+  const live = { batched: measured(0), opened: null, started: measured(3) }
+  const rows = Object.entries(recorded).map(([name, rate]): Row => [name, rate, 0])
+  store.record(
+    { ...outageFrame(stepStart(fine, clock.now())), responses: 1, topics: rows },
+    clock.now(),
+  )
+  const topics = Object.entries(live).map(([topic, records]) => ({ topic, rate: { records } }))
+  const sources = new FlowSources({
+    clock,
+    config: { 'connect.url': '', 'mirror.url': '', 'sql.url': '' },
+    history: { store },
+    monitors: { of: () => ({ observe: async () => ({ snapshot: { topics } }) }) },
+  } as unknown as ConsoleContext)
+  const ratesAfterStep = async () => {
+    await clock.drive(clock.sleep(fine.stepMs))
+    return (await sources.read({} as Caller)).topics.map(({ rate }) => rate?.value)
+  }
+  expect(await ratesAfterStep()).toEqual([10, 0, 3])
+  expect(await ratesAfterStep()).toEqual([0, undefined, 3])
 })

@@ -1,3 +1,4 @@
+import { type Measure, measured } from '@naru/monitoring'
 import { sendRequest } from '@naru/platform/http'
 import { type Caller, HttpError, withCredentials } from '@naru/service-kit'
 import type { ServiceName } from '../api-types.ts'
@@ -18,7 +19,7 @@ import {
 
 const timeoutMs = 10_000
 
-type Context = Pick<ConsoleContext, 'anonymousFetch' | 'clock' | 'config' | 'monitors'>
+type Context = Pick<ConsoleContext, 'anonymousFetch' | 'clock' | 'config' | 'history' | 'monitors'>
 
 /** Gathers the facts of the flow. Each caller has its own, read with its own credentials. */
 export class FlowSources {
@@ -41,7 +42,7 @@ export class FlowSources {
     const results = Object.entries({ connect, sql, mirror, groups })
     return {
       topics: snapshot.topics.map(({ topic, state, rate }) => {
-        return { name: topic, state, rate: rate.records }
+        return { name: topic, state, rate: this.#rateOf(topic, rate.records) }
       }),
       groups: present(groups)?.groups ?? [],
       connect: present(connect),
@@ -57,6 +58,16 @@ export class FlowSources {
   /** While Connect does not tell the caller its names, they are not hidden. */
   async internalNames(caller: Caller): Promise<InternalNames> {
     return new InternalNames(present(await this.#of(caller).connectNames?.get()))
+  }
+
+  /**
+   * The live rate spans about a second, so it is often 0 between the batches of a busy producer,
+   * and it is unknown when a page opens. It serves only for writes that the history lacks.
+   */
+  #rateOf(topic: string, live: Measure): Measure {
+    const { clock, history } = this.#context
+    const recorded = measured(history.store.currentRate(topic, clock.now()))
+    return recorded?.value ? recorded : (live ?? recorded)
   }
 
   #of(caller: Caller) {

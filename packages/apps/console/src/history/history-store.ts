@@ -35,6 +35,13 @@ export class HistoryStore {
     return header?.atMs === step.atMs ? header : undefined
   }
 
+  /** A topic's records per second in this step or, while its sample is in flight, the last one. */
+  currentRate(topic: string, nowMs: number): number | undefined {
+    const [{ stepMs }, atMs] = [fine, stepStart(fine, nowMs)]
+    const header = this.header({ stepMs, atMs }) ?? this.header({ stepMs, atMs: atMs - stepMs })
+    return (header && this.topics.reader(topic, 0)(slotOf(header))) ?? undefined
+  }
+
   /** Adds a sample of this console. */
   record(frame: Frame, nowMs: number): Omissions | undefined {
     return this.#put(frame, nowMs, false)
