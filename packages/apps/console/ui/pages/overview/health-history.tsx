@@ -20,6 +20,12 @@ export function HealthHistory({ history }: { history: ClusterHistory }) {
   const timeOf = (span: HealthSpan) =>
     `${formatStep(span.fromMs, stepMs)} – ${formatStep(span.toMs, stepMs)}`
   const incidents = spans.filter(({ health }) => health !== 'healthy' && health !== 'unknown')
+  // A rolling restart must not push an earlier outage off the list.
+  const isOutage = ({ health }: HealthSpan) => Number(states[health].tone === 'bad')
+  const listed = [...incidents]
+    .sort((a, b) => isOutage(a) - isOutage(b))
+    .slice(-maxListed)
+    .sort((a, b) => b.fromMs - a.fromMs)
   const hint = `Worst state per ${formatDuration(stepMs)}. Hatched: not recorded`
   return (
     <Card title="Health" actions={<small class="muted">{hint}</small>}>
@@ -43,21 +49,18 @@ export function HealthHistory({ history }: { history: ClusterHistory }) {
         </p>
         {incidents.length > 0 && (
           <ul>
-            {incidents
-              .slice(-maxListed)
-              .reverse()
-              .map((span) => (
-                <li key={span.fromMs}>
-                  <time>{timeOf(span)}</time>
-                  <Badge tone={states[span.health].tone}>{states[span.health].label}</Badge>
-                  <span>{span.summary}</span>
-                </li>
-              ))}
+            {listed.map((span) => (
+              <li key={span.fromMs}>
+                <time>{timeOf(span)}</time>
+                <Badge tone={states[span.health].tone}>{states[span.health].label}</Badge>
+                <span>{span.summary}</span>
+              </li>
+            ))}
           </ul>
         )}
         {incidents.length > maxListed && (
           <small class="muted">
-            {plural(incidents.length - maxListed, 'earlier period')}: point at the bar for details.
+            {plural(incidents.length - maxListed, 'other period')}: point at the bar for details.
           </small>
         )}
       </div>
