@@ -193,6 +193,13 @@ describe('a view', () => {
     expect(ids(opened)).toContain('group:all')
   })
 
+  it('counts the topics of a bundle in the size of its pipeline', () => {
+    const [small, bundled] = [many.slice(0, 60), many.slice(60, 80)]
+    const groups = small.flatMap((name) => ['a', 'b'].map((id) => group(name + id, { [name]: 0 })))
+    groups.push(group('all', lagging(bundled)))
+    expect(ids(view({ topics: topics([...small, ...bundled]), groups }))).toContain('group:all')
+  })
+
   it('keeps whole pipelines within its limits, whatever the rates and lags', () => {
     const pairs = (lag: number) => {
       const groups = many.map((name, index) => group(name, { [name]: lag * index }))

@@ -147,15 +147,16 @@ function bundle(graph: Graph, bundles: readonly (readonly FlowNode[])[]) {
  */
 function bounded(graph: Graph, seeds: readonly string[]): Graph {
   const remaining = new Set([...seeds, ...graph.nodes.map(({ id }) => id)])
-  const pipelines: Set<string>[] = []
+  const weights = new Map(graph.nodes.map(({ id, topics }) => [id, topics]))
+  const pipelines: { ids: string[]; size: number }[] = []
   for (const id of remaining) {
-    const pipeline = reach([id], graph.beside)
-    for (const member of pipeline) remaining.delete(member)
-    pipelines.push(pipeline)
+    const ids = [...reach([id], graph.beside)]
+    for (const member of ids) remaining.delete(member)
+    pipelines.push({ ids, size: ids.reduce((sum, member) => sum + (weights.get(member) ?? 1), 0) })
   }
   const kept = new Set<string>()
   let edges = 0
-  for (const id of pipelines.sort((a, b) => b.size - a.size).flatMap((ids) => [...ids])) {
+  for (const id of pipelines.sort((a, b) => b.size - a.size).flatMap(({ ids }) => ids)) {
     edges += graph.beside(id).filter((other) => kept.has(other)).length
     if (kept.size === maxNodes || edges > maxEdges) break
     kept.add(id)
