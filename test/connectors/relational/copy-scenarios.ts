@@ -78,6 +78,26 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     ])
   })
 
+  it('never takes one key for another in a copy that ignores case', async () => {
+    await using db = await createDatabase()
+    const isPostgres = db.dialect.namespace === 'public'
+    if (isPostgres) await db.sql('CREATE EXTENSION citext')
+    const type = isPostgres ? 'citext' : 'char(9) CHARACTER SET latin1'
+    await db.sql(`CREATE TABLE test (id ${type} PRIMARY KEY, a int)`)
+    const put = async (...records: SinkInput[]) => {
+      await using sink = db.sink(evolving, tolerant)
+      await sink.put(records)
+    }
+    const event = (op: 'c' | 'd', id: string, a = 1) => at(1)(op, { id, a })
+    await put(event('c', 'ké'), event('c', 'ké'), event('c', 'x '), event('d', 'x '))
+    // The tombstone of the old key can follow the new key, which has another partition.
+    await put(event('d', 'ké'), event('c', 'Ké'), event('d', 'ké'))
+    const rejection = stopped('takes two keys for one')
+    await expect(put(event('c', 'ké', 2))).rejects.toMatchObject(rejection)
+    await expect(put(event('c', 'Ké'), event('c', 'ké', 2))).rejects.toMatchObject(rejection)
+    expect(await db.sql(rows)).toEqual([{ id: 'Ké', a: 1 }])
+  })
+
   it('names the remedy if its copy is dropped while it runs', async () => {
     await using db = await createDatabase()
     const sink = db.sink(evolving, tolerant)

@@ -150,8 +150,9 @@ function storeOf(parameters: JdbcUrl['parameters'], name: string, pathName?: str
 const where = 'WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ?'
 
 async function describe(query: Session['query'], { schema, name }: TableName) {
-  const columns = await query<{ name: string; type: string }[]>(
-    `SELECT COLUMN_NAME AS name, COLUMN_TYPE AS type FROM information_schema.COLUMNS ${where}`,
+  const columns = await query<{ name: string; type: string; rules: string | null }[]>(
+    `SELECT COLUMN_NAME AS name, COLUMN_TYPE AS type, COLLATION_NAME AS rules
+         FROM information_schema.COLUMNS ${where}`,
     [schema ?? null, name],
   )
   const keys = await query<{ name: string; names: string }[]>(
@@ -160,7 +161,13 @@ async function describe(query: Session['query'], { schema, name }: TableName) {
     [schema ?? null, name],
   )
   return {
-    columns: columns.map((column) => ({ ...column, limits: limitsOf(column.type) })),
+    columns: columns.map(({ name, type, rules }) => ({
+      name,
+      type,
+      limits: limitsOf(type),
+      // The other binary collations ignore trailing spaces.
+      isInsensitive: /^\w*(char|text)/.test(type) && !/_(0900|nopad)_bin$/.test(rules ?? ''),
+    })),
     uniqueKeys: keys.map(({ name, names }) => ({
       name,
       columns: JSON.parse(names),
@@ -255,6 +262,7 @@ function databaseOf(query: Session['query']): SinkDatabase {
       throw new DataError(`A name must not contain a question mark, got ${identifier}`)
     },
     fold: (identifier) => identifier,
+    exactText,
     parameter: () => '?',
     jsonExpression,
     upsertClause(key, others) {
@@ -275,6 +283,11 @@ function databaseOf(query: Session['query']): SinkDatabase {
       }))
     },
   }
+}
+
+function exactText(expression: string, type: string): string {
+  const text = `CONVERT(${expression} USING utf8mb4)`
+  return `CAST(${type.startsWith('char') ? `RTRIM(${text})` : text} AS BINARY)`
 }
 
 /** MySQL has neither arrays nor non-finite numbers. The server rejects the text of the latter. */

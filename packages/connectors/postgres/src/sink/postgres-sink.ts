@@ -200,6 +200,7 @@ function databaseOf(
     },
     defaultExpression: async (value, type) =>
       (await query(`SELECT quote_literal($1::${type}) AS text`, [value])).rows[0].text,
+    exactText: (expression, type) => `${expression}::${type}::text COLLATE "C"`,
     checksUpsertKey: true,
     upsertsRepeatedKeys: false,
     hasIndependentRows: async (table) =>

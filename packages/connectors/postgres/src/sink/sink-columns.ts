@@ -3,15 +3,16 @@ import { type ColumnLimits, integerLimits, type SinkColumn } from '@naru/relatio
 
 /** Follows domains and arrays down to the base type. */
 export const columnsQuery = `
-  WITH RECURSIVE types (name, declared, oid, modifier) AS (
-    SELECT attname, format_type(atttypid, atttypmod), atttypid, atttypmod FROM pg_attribute
-    WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped
+  WITH RECURSIVE types (name, declared, rules, oid, modifier) AS (
+    SELECT attname, format_type(atttypid, atttypmod), attcollation, atttypid, atttypmod
+    FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped
     UNION ALL
-    SELECT name, declared, CASE typtype WHEN 'd' THEN typbasetype ELSE typelem END,
+    SELECT name, declared, rules, CASE typtype WHEN 'd' THEN typbasetype ELSE typelem END,
       CASE typtype WHEN 'd' THEN typtypmod ELSE modifier END
     FROM types JOIN pg_type USING (oid) WHERE typtype = 'd' OR typoutput = 'array_out'::regproc
   )
-  SELECT name, declared, format_type(oid, modifier) AS base
+  SELECT name, declared, format_type(oid, modifier) AS base, typname = 'citext' OR EXISTS (
+    SELECT FROM pg_collation c WHERE c.oid = rules AND NOT collisdeterministic) AS "isInsensitive"
   FROM types JOIN pg_type USING (oid) WHERE typtype <> 'd' AND typoutput <> 'array_out'::regproc`
 
 const maxPrecision = 1000
@@ -28,8 +29,15 @@ const fixedLimits: Readonly<Record<string, ColumnLimits>> = {
   date: { kind: 'date' },
 }
 
-export function columnOf(row: { name: string; declared: string; base: string }): SinkColumn {
-  return { name: row.name, type: row.declared, limits: limitsOf(row.base) }
+interface ColumnRow {
+  readonly name: string
+  readonly declared: string
+  readonly base: string
+  readonly isInsensitive: boolean
+}
+
+export function columnOf({ name, declared, base, isInsensitive }: ColumnRow): SinkColumn {
+  return { name, type: declared, limits: limitsOf(base), isInsensitive }
 }
 
 function limitsOf(type: string): ColumnLimits {

@@ -13,6 +13,8 @@ export interface SinkColumn {
   readonly type: string
   /** For an array, the limits of its elements. */
   readonly limits: ColumnLimits
+  /** Whether different texts can be equal, as in a collation that ignores case. */
+  readonly isInsensitive?: boolean
 }
 
 export interface UniqueKey {
@@ -72,6 +74,8 @@ export interface SinkDatabase {
   quote(identifier: string): string
   /** The name that an unquoted identifier stands for. */
   fold(identifier: string): string
+  /** Makes text compare by its bytes, as a column of `type` would store them. */
+  exactText(expression: string, type: string): string
   /** The marker of a parameter, counted from 1. */
   parameter(position: number): string
   /** The expression for JSON text, if a parameter could change it. `bind` adds a parameter. */

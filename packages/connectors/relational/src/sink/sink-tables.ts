@@ -24,6 +24,8 @@ export interface Target {
   /** The names of the cells whose columns parse JSON numbers. */
   readonly jsonFields: ReadonlySet<string>
   readonly integerFields: ReadonlySet<string>
+  /** The types of a mirror's key columns that are `isInsensitive`, by their position in `key`. */
+  readonly insensitiveKey: ReadonlyMap<number, string>
   /** Whether a unique key lets an upsert find the row. */
   readonly canUpsert: boolean
 }
@@ -165,6 +167,11 @@ export class SinkTables {
       const hasKind = (cell: Cell) => findColumn(table, cell.name)?.limits.kind === kind
       return new Set(candidates.filter(hasKind).map((cell) => cell.name))
     }
+    const columns = [...key, ...cells].map((cell) => findColumn(table, cell.name))
+    const insensitiveKey = new Map<number, string>()
+    for (const [at, column] of columns.slice(0, key.length).entries()) {
+      if (this.#policy.mirrors && column?.isInsensitive) insensitiveKey.set(at, column.type)
+    }
     const target = {
       name,
       table: this.#quoteTable(table.name),
@@ -172,11 +179,11 @@ export class SinkTables {
       columns: cells.map(quote),
       jsonFields: fieldsOf('json', cells),
       integerFields: fieldsOf('integer', [...key, ...cells]),
+      insensitiveKey,
       canUpsert:
         this.#database.checksUpsertKey ||
         table.uniqueKeys.some(({ columns }) => columns.every((it) => keyNames.includes(it))),
     }
-    const columns = [...key, ...cells].map((cell) => findColumn(table, cell.name))
     const binding = { table, shape: shapeOf(change), columns, target }
     this.#bindings.set(name, binding)
     return binding

@@ -15,6 +15,7 @@ import { StaleCopy, TableCopies } from './table-copies.ts'
 import { tableNameOf } from './table-name.ts'
 import {
   appendWrite,
+  hasAmbiguousKey,
   headerOf,
   isAbandoned,
   isPartial,
@@ -33,6 +34,11 @@ type Context = Pick<
 
 /** The changes of a batch that are neither written nor reported yet, in order. */
 type Backlog = Map<SinkRecord, { readonly name: string; readonly change: RowChange }>
+
+type Keys = readonly (readonly Cell[])[]
+
+/** Adds a parameter to a statement, and returns its expression. */
+type Bind = (cell: Cell) => string
 
 /** Applies each batch of records in order, in one transaction. */
 export class TableSink implements SinkTask {
@@ -171,6 +177,8 @@ export class TableSink implements SinkTask {
         const [first] = run
         if (!updates(first)) await this.#apply(run)
         else if (!(await this.#updateOrInsert(first, batch))) unmatched.push(first)
+        const isStored = first.op === 'write' && unmatched.at(-1) !== first
+        if (isStored && hasAmbiguousKey(first)) await this.#requireOwnRows(run)
       }
     })
     for (const { record } of unmatched) this.#context.reportDropped(record, 'no row to update')
@@ -209,11 +217,45 @@ export class TableSink implements SinkTask {
     )
   }
 
-  #delete({ target }: Write, keys: readonly (readonly Cell[])[]): Promise<number> {
-    return this.#execute(target, (bind) => {
-      const rows = keys.map((key) => `(${key.map(bind).join(', ')})`)
-      return `DELETE FROM ${target.table} WHERE (${target.key.join(', ')}) IN (${rows.join(', ')})`
-    })
+  /** A write that has replaced the row of another key would be lost with that key's delete. */
+  async #requireOwnRows(run: Run): Promise<void> {
+    const [first] = run
+    const { table } = first.target
+    const keys = [...new Map(run.map((write) => [keyText(write), write.key])).values()]
+    const query = this.#statement(
+      first.target,
+      (bind) => `SELECT COUNT(*) AS n FROM ${table} WHERE ${this.#hasKey(first, keys, bind)}`,
+    )
+    const [row] = await this.#database.select(...query)
+    if (Number(row?.['n']) >= keys.length) return
+    throw new ConnectError(
+      `Cannot mirror ${first.version?.table}: ${table} takes two keys for one, which differ only in case, accents or trailing spaces`,
+      {
+        hint: 'Give its key columns the collation utf8mb4_0900_bin in MySQL, utf8mb4_nopad_bin in MariaDB, or the type text in PostgreSQL, and restart the task.',
+      },
+    )
+  }
+
+  #delete(write: Write, keys: Keys): Promise<number> {
+    return this.#execute(
+      write.target,
+      (bind) => `DELETE FROM ${write.target.table} WHERE ${this.#hasKey(write, keys, bind)}`,
+    )
+  }
+
+  #hasKey(write: Write, keys: Keys, bind: Bind): string {
+    const { key: columns, insensitiveKey } = write.target
+    const isIn = (wrap: (expression: string, at: number) => string) => {
+      const rows = keys.map((key) => `(${key.map(bind).map(wrap).join(', ')})`)
+      return `(${columns.map(wrap).join(', ')}) IN (${rows.join(', ')})`
+    }
+    const exactly = (expression: string, at: number) => {
+      const type = insensitiveKey.get(at)
+      return type === undefined ? expression : this.#database.exactText(expression, type)
+    }
+    // Only the columns' own equality can use the index.
+    const indexed = isIn((expression) => expression)
+    return hasAmbiguousKey(write) ? `${indexed} AND ${isIn(exactly)}` : indexed
   }
 
   #insert(run: Run, isUpsert: boolean): Promise<number> {
@@ -240,7 +282,11 @@ export class TableSink implements SinkTask {
     })
   }
 
-  #execute(target: Target, build: (bind: (cell: Cell) => string) => string): Promise<number> {
+  #execute(target: Target, build: (bind: Bind) => string): Promise<number> {
+    return this.#database.execute(...this.#statement(target, build))
+  }
+
+  #statement(target: Target, build: (bind: Bind) => string): [string, SqlValue[]] {
     const parameters: SqlValue[] = []
     const bind = (value: SqlValue) => this.#database.parameter(parameters.push(value))
     const sql = build(({ name, value }) => {
@@ -250,7 +296,7 @@ export class TableSink implements SinkTask {
         (typeof text === 'string' && this.#database.jsonExpression?.(text, bind)) || bind(value)
       )
     })
-    return this.#database.execute(sql, parameters)
+    return [sql, parameters]
   }
 }
 

@@ -22,6 +22,11 @@ const maxParameters = 65_535
 export const isPartial = ({ cells }: Write) => cells.some((cell) => cell.isUnavailable)
 export const keyText = ({ key }: Write) => stringifyJson(key.map((cell) => cell.value))
 
+/** Whether the copy may take two keys for one, although a topic orders their events separately. */
+export function hasAmbiguousKey({ version, target }: Write): boolean {
+  return version !== undefined && target.insensitiveKey.size > 0
+}
+
 export function headerOf({ record }: Write, name: 'oldkey' | 'newkey'): SchemaAndValue | undefined {
   return record.headers?.find(({ key }) => key === `__debezium.${name}`)
 }
@@ -94,12 +99,13 @@ export function runsOf(
   const needsDistinctKeys = config['insert.mode'] === 'upsert' && !allowsRepeatedKeys
   for (const write of writes) {
     const run = runs.at(-1)
-    const width = write.key.length + write.cells.length
+    const width = write.key.length * (hasAmbiguousKey(write) ? 2 : 1) + write.cells.length
     const key = needsDistinctKeys && write.op === 'write' ? keyText(write) : undefined
     const continues =
       run !== undefined &&
       run.length < Math.min(config['batch.size'], Math.floor(maxParameters / width)) &&
       run[0].op === write.op &&
+      hasAmbiguousKey(run[0]) === hasAmbiguousKey(write) &&
       (run[0].target === write.target || isDeepStrictEqual(run[0].target, write.target)) &&
       (key === undefined || !keys.has(key)) &&
       !isUpdate(run[0], config) &&
