@@ -101,6 +101,8 @@ export class CapturedTables<Raw> implements SourceTables {
   async watermark(table?: string, resendId?: string): ReturnType<SourceTables['watermark']> {
     const hasPassed = await this.#run(this.#reader.watermark())
     const { config } = this.#context
+    // A table that has left the filters keeps its state, whose reload never completes.
+    const awaited = table === undefined ? await this.list() : [table]
     return async (offsets) => {
       const own = offsets.filter(({ partition }) => partition['server'] === config['topic.prefix'])
       const states = new Map(own.map(({ partition, offset }) => [partition['table'], offset]))
@@ -108,9 +110,8 @@ export class CapturedTables<Raw> implements SourceTables {
       if (!offset || offset['snapshot'] || offset['snapshot_requests']) return false
       if (resendId !== undefined && offset['resent'] !== resendId) return false
       if (config['snapshot.mode'] === 'initial_only') return true
-      const awaited = table === undefined ? [...states.values()] : [states.get(table)]
-      if (awaited.some((state) => state?.['due']) || !(await this.#run(hasPassed(offset))))
-        return false
+      if (awaited.some((name) => states.get(name)?.['due'])) return false
+      if (!(await this.#run(hasPassed(offset)))) return false
       const facts = table && states.get(table)?.['facts']
       if (table === undefined || this.#reader.isFollowed === undefined) return true
       return !!facts && this.#run(this.#reader.isFollowed(JSON.parse(String(facts)), table))
