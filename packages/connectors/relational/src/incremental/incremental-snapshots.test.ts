@@ -56,7 +56,7 @@ class Model {
   delivered = 0
   last: Tick | undefined
 
-  constructor(context: CaptureContext, ticks: readonly Tick[]) {
+  constructor(context: CaptureContext, ticks: readonly Tick[], primaryKey = ['id']) {
     this.#ticks = [...ticks]
     const items = Array.from({ length: ids - 2 }, (_, id) => ({ id, version: 0, large: 0 }))
     this.states = [new Map(items.map((item) => [item.id, item]))]
@@ -64,7 +64,7 @@ class Model {
     this.table = new CapturedTable(context, {
       name: 's.t',
       columns: ['id', 'version', 'large'].map(column),
-      primaryKey: ['id'],
+      primaryKey,
       sourceSchema: { type: 'struct', fields: [] },
     })
   }
@@ -217,4 +217,17 @@ it('resends requested keys, and deletes only those that have no row at that plac
     expect(damaged).toEqual(expect.arrayContaining(read))
   })
   await fc.assert(property, { numRuns: 300 })
+})
+
+it('postpones a reload until the log reaches the removal of the primary key', async () => {
+  const context = contextOf(1)
+  const versions = new TableVersions(context)
+  versions.update('s.t', { shape: new Model(context, []).table.shape, rows: 'replaced' })
+  const session = new Model(context, [], []).session()
+  const source = { open: async () => session, explain: (error: unknown) => error }
+  async function* log() {
+    for (let batch = 0; batch < 100; batch++) yield []
+  }
+  await Array.fromAsync(new IncrementalSnapshots(context, source, {}, versions).merge(log()))
+  expect(versions.due?.table).toBe('s.t')
 })

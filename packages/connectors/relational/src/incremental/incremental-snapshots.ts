@@ -9,14 +9,14 @@ import {
 import type { CaptureContext } from '../capture/capture-config.ts'
 import { changeEventOf } from '../capture/envelope.ts'
 import type { TableVersions } from '../capture/table-versions.ts'
-import type { ChunkSession } from './chunk-session.ts'
+import type { ChunkSession, ChunkTable } from './chunk-session.ts'
 import { ChunkWindow } from './chunk-window.ts'
 import { type Chunk, readChunk } from './read-chunk.ts'
 import { Reload } from './reload.ts'
 import { Resends, readSelection } from './resends.ts'
 import { SignalChannels } from './signal-channels.ts'
 import type { Signal } from './signals.ts'
-import { type KeyRange, SnapshotQueue, type Step } from './snapshot-queue.ts'
+import { type KeyRange, type KeySelection, SnapshotQueue, type Step } from './snapshot-queue.ts'
 
 export interface ChunkSource<Raw> {
   open(): Promise<ChunkSession<Raw>>
@@ -239,21 +239,35 @@ export class IncrementalSnapshots<Raw> {
       await sleep(clock, visibilityChecks.intervalMs, signal)
       invisible = await session.findInvisible()
     }
+    const readRange = async () => {
+      const from = await session.begin(step.table)
+      // The shape comes first, because a table that the log has not reached may have lost its key.
+      return from && ((await this.#stamp([from])) ?? readChunk(session, from, step, size))
+    }
+    const readKeys = async (selection: KeySelection) => {
+      const chunk = await readSelection(session, selection)
+      if (chunk === undefined) return undefined
+      const parts = [chunk, ...(chunk.siblings ?? [])].map(({ from }) => from)
+      return (await this.#stamp(parts)) ?? chunk
+    }
     const chunk = step.selection
-      ? await readSelection(session, step.selection)
-      : await session
-          .begin(step.table)
-          .then((from) => from && readChunk(session, from, step, size))
-          .finally(() => session.rollback())
+      ? await readKeys(step.selection)
+      : await readRange().finally(() => session.rollback())
     if (chunk === undefined) return this.#postpone([`the lock on ${step.table}`])
-    const { table } = chunk.from
-    await this.#versions.load(table.name)
-    if (![chunk, ...(chunk.siblings ?? [])].every(({ from }) => this.#versions.stamp(from.table))) {
+    if (chunk === 'later') return chunk
+    this.#warningDueMs = undefined
+    return { ...chunk, isClosed: await session.watermark() }
+  }
+
+  /** Gives the parts of a table their version, unless the log has yet to reach their shape. */
+  async #stamp(parts: readonly ChunkTable<Raw>[]): Promise<'later' | undefined> {
+    for (const { table } of parts) {
+      await this.#versions.load(table.name)
+      if (this.#versions.stamp(table)) continue
       this.#versions.unchecked.add(table.name)
       return this.#postpone([`the log to reach the current columns of ${table.name}`])
     }
-    this.#warningDueMs = undefined
-    return { ...chunk, isClosed: await session.watermark() }
+    return undefined
   }
 
   /** What cannot be read is logged and skipped, so that a signal cannot stop the log. */
