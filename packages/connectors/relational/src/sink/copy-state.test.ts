@@ -280,3 +280,16 @@ describe('a copy', () => {
     ])
   })
 })
+
+it('retypes the column of an enum that becomes text, but not the reverse', () => {
+  const text = cell('a', 'string', 'x')
+  const label = { ...text, schema: { type: 'string', name: 'io.debezium.data.Enum' } } as const
+  const retypedBy = (from: Cell, to: Cell) => {
+    const facts = { policy: mirror, hasRows: false }
+    const first = write(1, {}, { cells: [from] })
+    const second = write(1, { version: 2, rewritten: 2, reloaded: 2 }, { cells: [to] })
+    return transition([transition([], first, first, facts).state], second, second, facts).retyped
+  }
+  expect(retypedBy(label, text)).toEqual(['a'])
+  expect(retypedBy(text, label)).toEqual([])
+})

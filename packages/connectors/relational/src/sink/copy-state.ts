@@ -10,6 +10,8 @@ export interface SourceField {
   readonly name: string
   /** Null if the records have no schema. */
   readonly type: SqlType | null
+  /** The name of a string's schema, such as an enum's, for which a copy may have its own type. */
+  readonly semantic?: string
 }
 
 /** The fields at the highest version whose records have shown them. */
@@ -209,7 +211,7 @@ export function transition(
 export function columnOf({ key, columns }: CopyState, name: string) {
   const inKey = key.fields.find((field) => field.name === name)
   const field = inKey ?? columns.fields.find((candidate) => candidate.name === name)
-  return field && { type: field.type, isKey: inKey !== undefined }
+  return field && { ...field, isKey: inKey !== undefined }
 }
 
 /**
@@ -223,14 +225,20 @@ function follow(
   refilled: number,
 ): Fields {
   if (shown === undefined || version < old.version) return old
-  const known = new Map(old.fields.map(({ name, type }) => [name, type]))
-  const types = new Map(version === old.version ? known : [])
-  for (const { name, schema } of shown) {
-    // As it would be read back, without undefined properties.
-    const type: SqlType | null = schema && JSON.parse(JSON.stringify(sqlType(schema)))
-    types.set(name, refilled > old.version ? type : (known.get(name) ?? type))
+  const known = new Map(old.fields.map((field) => [field.name, field]))
+  const fields = new Map(version === old.version ? known : [])
+  for (const field of shown) {
+    const kept = refilled > old.version ? undefined : known.get(field.name)
+    fields.set(field.name, kept?.type ? kept : sourceFieldOf(field))
   }
-  return { version, fields: [...types].map(([name, type]) => ({ name, type })) }
+  return { version, fields: [...fields.values()] }
+}
+
+/** As it would be read back, without undefined properties. */
+function sourceFieldOf({ name, schema }: RecordField): SourceField {
+  const type = schema && sqlType(schema)
+  const semantic = type?.kind === 'string' ? schema?.name : undefined
+  return JSON.parse(JSON.stringify({ name, type, semantic }))
 }
 
 function retypedFields(old: CopyState, state: CopyState): string[] {
@@ -238,7 +246,8 @@ function retypedFields(old: CopyState, state: CopyState): string[] {
     const [from, to] = [columnOf(old, name), columnOf(state, name)]
     if (from?.type == null || to?.type == null) return false
     const isMoved = from.isKey !== to.isKey && old.key.fields.length > 0
-    return isMoved || !isDeepStrictEqual(from.type, to.type)
+    const isRelaxed = from.semantic !== undefined && from.semantic !== to.semantic
+    return isMoved || isRelaxed || !isDeepStrictEqual(from.type, to.type)
   })
 }
 
