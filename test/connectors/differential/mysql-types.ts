@@ -66,7 +66,8 @@ const timeOf = (precision: number) =>
     },
   )
 
-const zeroDates = texts('0000-00-00', '2020-00-10')
+/** Omits the zero date, which is no error: it becomes null or the epoch, so a copy differs. */
+const partialDates = texts('2020-01-00', '2020-00-10')
 
 export const dateTimeOf = (precision: number, rest: Partial<SqlType> = {}) =>
   type(
@@ -202,11 +203,11 @@ const all = [
     {
       key: literals.dateKeys,
       default: "'2020-02-29'",
-      inexact: zeroDates,
+      inexact: partialDates,
     },
   ),
   ...[0, 1, 3, 6].map(timeOf),
-  dateTimeOf(0, { wider: dateTimeOf(6), inexact: zeroDates }),
+  dateTimeOf(0, { wider: dateTimeOf(6), inexact: partialDates }),
   ...[2, 3, 4].map((precision) => dateTimeOf(precision)),
   dateTimeOf(6, { key: literals.timestampKeys }),
   ...[0, 3, 6].map(timestampOf),

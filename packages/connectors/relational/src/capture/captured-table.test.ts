@@ -42,10 +42,10 @@ function capture(columns: Column<string>[], raw: Record<string, string> = {}) {
 const eventOf = (record?: ConnectRecord) => record?.value.value as Record<string, Value>
 
 describe('CapturedTable', () => {
-  it('gives a zero date in a required column the same value after a null', () => {
+  it('gives a zero date in a required column the epoch, despite a default or a null', () => {
     const change = capture([
       id,
-      { ...n, optional: false, type: { ...n.type, convert: () => null } },
+      { ...n, optional: false, default: 7, type: { ...n.type, convert: () => null } },
     ])
     change('c', null, ['1', null])
     expect(eventOf(change('c', null, ['2', '0000-00-00'])[0])['after']).toEqual({ id: 2, n: 0 })

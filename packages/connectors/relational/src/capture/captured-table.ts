@@ -80,6 +80,7 @@ export class CapturedTable<Raw> {
   readonly shape: TableShape
   readonly #context: Context
   readonly #definition: TableDefinition<Raw>
+  readonly #zeroDateColumns = new Set<string>()
   readonly #topic: string
   readonly #keyColumns: readonly MappedColumn<Raw>[]
   readonly #valueColumns: readonly MappedColumn<Raw>[]
@@ -311,7 +312,7 @@ export class CapturedTable<Raw> {
           const placeholder = isAfter ? column.unavailable : undefined
           setOwn(struct, column.field, placeholder ?? absentValue(column))
         } else {
-          const value = raw === null ? null : (column.type.convert(raw) ?? zeroDateOf(column))
+          const value = raw === null ? null : (column.type.convert(raw) ?? this.#zeroDate(column))
           if (value === null && !keepsNull(column.schema)) this.#allowNull(column)
           setOwn(struct, column.field, value)
         }
@@ -322,6 +323,18 @@ export class CapturedTable<Raw> {
       }
     }
     return struct
+  }
+
+  /**
+   * No event has a zero date. The column's default would pass for a real one. Follows the
+   * definition, because an earlier null may have relaxed the schema.
+   */
+  #zeroDate({ name: column, optional, type }: MappedColumn<Raw>): Value {
+    if (!this.#zeroDateColumns.has(column)) {
+      this.#zeroDateColumns.add(column)
+      this.#context.logger.warn('zero-date-replaced', { table: this.name, column })
+    }
+    return optional ? null : (type.zero ?? zeroOf(type.schema))
   }
 
   /**
@@ -390,11 +403,6 @@ function requireDistinctFields<Raw>(table: string, columns: readonly MappedColum
 /** What Debezium puts in a field without a value. The event's header names those omitted. */
 function absentValue<Raw>({ schema, type }: MappedColumn<Raw>): Value {
   return schema.optional ? null : (schema.default ?? type.zero ?? zeroOf(schema))
-}
-
-/** Follows the definition, because an earlier null may have relaxed the schema. */
-function zeroDateOf<Raw>(column: MappedColumn<Raw>): Value {
-  return absentValue({ ...column, schema: keySchemaOf(column) })
 }
 
 function keyNames<Raw>(config: CaptureConfig, table: TableDefinition<Raw>): readonly string[] {
