@@ -116,7 +116,9 @@ function sqlCase(
       const { render = options.render, renderCopy = render } = column?.type ?? {}
       return column && (isCopy ? renderCopy : render)(column.id)
     }
-    return [await source.read(table.name, renderer(false)), await alike.read(id, renderer(true))]
+    const original = await source.read(table.name, renderer(false))
+    // No event has the types of an empty table, so its copy may have earlier ones.
+    return [original, await alike.read(id, original?.rows.length ? renderer(true) : undefined)]
   }
 
   /** Runs the history again, and reads the table after each statement. */
