@@ -72,13 +72,16 @@ export function eventOf(record: SinkRecord, options: EventOptions): RowEvent | s
   )
   if (key === undefined || names === undefined) {
     if (record.value.value === null) return 'it is a tombstone without the key columns'
-    // No record of this version has a key, so skipping them would abandon the copy.
-    if (names === undefined && version !== undefined) {
-      throw new ConnectError(`Cannot find the key of ${version.table}: the record has none`, {
-        hint: 'Check key.converter, or set iceberg.tables.default-id-columns. A source table without a primary key needs one, and then a new snapshot.',
-      })
-    }
     const subject = names === undefined ? 'a key with fields' : `the key columns ${names}`
+    // No record of this version has the key, so skipping them would abandon the copy.
+    if (version !== undefined) {
+      throw new ConnectError(
+        `Cannot find the key of ${version.table}: the record lacks ${subject}`,
+        {
+          hint: 'Check key.converter, or set iceberg.tables.default-id-columns. A source table without a primary key needs one, and then a new snapshot.',
+        },
+      )
+    }
     throw new DataError(`The record lacks ${subject}`, {
       hint: 'Check key.converter, or set iceberg.tables.default-id-columns.',
     })

@@ -306,6 +306,12 @@ describe('table-wide changes', () => {
     expect(error.message).toContain('Cannot find the key of public.t')
   })
 
+  it('a source table that has lost the column of its key stops the task', async () => {
+    const harness = await filled(1)
+    harness.emit({ columns: { v: int }, key: [], version: next }, 'c', { v: 1 })
+    await expectStop(harness, 'Cannot find the key of public.t')
+  })
+
   it('a truncation of one of several source tables stops the task', async () => {
     const harness = await filled(1)
     harness.emit({ ...plain, version: { table: 'public.shard', cleared: 1, version: 1 } }, 'c', {
