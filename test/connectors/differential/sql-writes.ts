@@ -30,7 +30,6 @@ export function write(table: SqlTable): string[] {
   }
   if (table.hasSecondKey && choices.chance(0.2)) {
     // A redelivered or overtaken change can meet another owner of its value.
-    table.predictedRejection ??= 'a redelivery that violates the second key'
     return [
       update(table, `u = ${table.nextSerial()}`, `n = ${row}`),
       update(table, `u = ${table.nextSerial()}`, `u = ${other}`),

@@ -16,9 +16,15 @@ export const listedReasons = [...(section ?? '').matchAll(/^\| (`.*?`) \|/gm)].f
 export const reasonOf = (stop: string) => listedReasons.find((text) => stop.includes(text))
 
 /** Describes why a case must not have stopped like this. */
-export function objectionTo(stop: string, { predictedRejection }: Case): string | undefined {
+export function objectionTo(
+  stop: string,
+  { predictedRejection, features }: Case,
+): string | undefined {
   const reason = reasonOf(stop)
   if (reason === undefined) return `it stopped for a reason that ${page} does not list: ${stop}`
-  const isUnexpected = reason === 'Cannot process' && predictedRejection === undefined
+  const hasOwnKeys = features.has('second key') || features.has('key change of case only')
+  const isUnexpected =
+    (reason === 'Cannot process' && predictedRejection === undefined) ||
+    (reason === 'Cannot mirror' && !(hasOwnKeys && features.has('existing copy')))
   return isUnexpected ? `a valid record was rejected: ${stop}` : undefined
 }

@@ -98,6 +98,13 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     expect(await db.sql(rows)).toEqual([{ id: 'Ké', a: 1 }])
   })
 
+  it('skips no row that violates a second unique key of its copy', async () => {
+    await using db = await createDatabase()
+    await db.sql('CREATE TABLE test (id int PRIMARY KEY, a int UNIQUE)')
+    const writing = db.sink(evolving, tolerant).put([1, 2].map((id) => at(1)('c', { id, a: 1 })))
+    await expect(writing).rejects.toMatchObject(stopped('Cannot mirror s.t'))
+  })
+
   it('names the remedy if its copy is dropped while it runs', async () => {
     await using db = await createDatabase()
     const sink = db.sink(evolving, tolerant)

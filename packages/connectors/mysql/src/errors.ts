@@ -30,6 +30,11 @@ interface DriverError extends Error {
   readonly fatal?: boolean
 }
 
+/** Whether an explained error is a duplicate key, a referenced row, or a missing parent. */
+export function isKeyViolation({ cause }: Error): boolean {
+  return [1062, 1216, 1217, 1451, 1452].includes((cause as DriverError | undefined)?.errno ?? 0)
+}
+
 /** Explains a driver's error. `credentials` names the keys of the user and the password. */
 export function explainError(error: unknown, credentials: string): unknown {
   if (error instanceof ConnectError || !(error instanceof Error)) return error

@@ -11,6 +11,11 @@ export const lostSlotHint =
   'snapshot.mode=when_needed. If you instead stop the connector and reset its offsets, copies ' +
   'keep the rows that were deleted meanwhile, until naru connect verify --repair.'
 
+/** Whether an explained error is that of a foreign key, a unique key or an exclusion. */
+export function isKeyViolation({ cause }: Error): boolean {
+  return cause instanceof pg.DatabaseError && /^23(001|503|505|P01)/.test(cause.code ?? '')
+}
+
 /** Explains a driver's error. `credentials` names the keys of the user and the password. */
 export function explainError(error: unknown, credentials: string): unknown {
   if (error instanceof ConnectError || !(error instanceof Error)) return error

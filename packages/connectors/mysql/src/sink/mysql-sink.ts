@@ -25,7 +25,7 @@ import {
   type Store,
   sslModes,
 } from '../connection.ts'
-import { explainError } from '../errors.ts'
+import { explainError, isKeyViolation } from '../errors.ts'
 import { openCopyDatabase } from './copy-database.ts'
 import { jsonExpression } from './json-expression.ts'
 import { limitsOf, maxPrecision, maxScale, redefine, widerType } from './sink-columns.ts'
@@ -254,6 +254,7 @@ function databaseOf(query: Session['query']): SinkDatabase {
       if (typeof scalar !== 'string') return String(scalar)
       return `(CONVERT(UNHEX('${Buffer.from(scalar).toString('hex')}') USING utf8mb4))`
     },
+    isKeyViolation,
     checksUpsertKey: false,
     upsertsRepeatedKeys: true,
     quote(identifier) {

@@ -15,7 +15,7 @@ import {
 } from '@naru/relational'
 import pg from 'pg'
 import { type ConnectionSettings, connect, sslModes } from '../connection.ts'
-import { explainError } from '../errors.ts'
+import { explainError, isKeyViolation } from '../errors.ts'
 import { openCopyDatabase } from './copy-database.ts'
 import { columnOf, columnsQuery, widerType } from './sink-columns.ts'
 
@@ -201,6 +201,7 @@ function databaseOf(
     defaultExpression: async (value, type) =>
       (await query(`SELECT quote_literal($1::${type}) AS text`, [value])).rows[0].text,
     exactText: (expression, type) => `${expression}::${type}::text COLLATE "C"`,
+    isKeyViolation,
     checksUpsertKey: true,
     upsertsRepeatedKeys: false,
     hasIndependentRows: async (table) =>

@@ -85,6 +85,8 @@ export interface SinkDatabase {
    * conflicts with one that has another key.
    */
   upsertClause(key: readonly string[], others: readonly string[]): string
+  /** Whether an error blames a unique or a foreign key, which depend on the order of rows. */
+  isKeyViolation(error: Error): boolean
   /** Whether the database rejects an upsert if no unique key has its columns. */
   readonly checksUpsertKey: boolean
   /** Whether one upsert applies several rows with the same key, in order. */

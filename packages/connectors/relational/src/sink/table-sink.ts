@@ -7,7 +7,7 @@ import {
 } from '@naru/connect-api'
 import { stringifyJson } from '@naru/data'
 import { type Cell, type RowChange, rowChange, withCounts } from './row-change.ts'
-import type { sinkKeys } from './sink-config.ts'
+import { policyOf, type sinkKeys } from './sink-config.ts'
 import type { SinkDatabase } from './sink-database.ts'
 import { SinkTables, type Target } from './sink-tables.ts'
 import type { SqlValue } from './sql-values.ts'
@@ -99,13 +99,25 @@ export class TableSink implements SinkTask {
       // The error does not identify the row, and that of an upsert may not name the constraint.
       const updates = ({ op }: Write) => op === 'write' && config['insert.mode'] !== 'insert'
       for (const write of writes) {
-        await this.#reportingErrors(write.record, () => this.#transact([[write]], writes, updates))
+        await this.#reportingErrors(write.record, () =>
+          this.#transact([[write]], writes, updates).catch((cause) => this.#reject(write, cause)),
+        )
         for (const record of this.#backlog.keys()) {
           if (!this.#backlog.has(write.record)) break
           this.#backlog.delete(record)
         }
       }
     }
+  }
+
+  /** The source has accepted a row that violates a key of its copy, so it is not to be skipped. */
+  #reject({ version }: Write, cause: unknown): never {
+    const isViolation = cause instanceof DataError && this.#database.isKeyViolation(cause)
+    if (!isViolation || !version || !policyOf(this.#context.config).mirrors) throw cause
+    throw new ConnectError(`Cannot mirror ${version.table}: ${cause.message}`, {
+      cause,
+      hint: "Events are ordered only by the primary key. Drop the copy's other unique keys and its foreign keys, and restart the task.",
+    })
   }
 
   async #prepare(record: SinkRecord, name: string, parsed: RowChange, writes: Write[]) {
