@@ -1,6 +1,6 @@
 /** How the PostgreSQL and MySQL sinks follow table-wide changes. Each driver is one task. */
 import type { SinkInput } from '@naru/connect-api/testing'
-import type { DataSchema } from '@naru/data'
+import { type DataSchema, Decimal, type Value } from '@naru/data'
 import { type TableVersion, tableVersionHeader } from '@naru/relational'
 import { expect, it } from 'vitest'
 import { readSnapshot, type Struct, type TestDatabase } from './test-database.ts'
@@ -103,6 +103,43 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     await db.sql('CREATE TABLE test (id int PRIMARY KEY, a int UNIQUE)')
     const writing = db.sink(evolving, tolerant).put([1, 2].map((id) => at(1)('c', { id, a: 1 })))
     await expect(writing).rejects.toMatchObject(stopped('Cannot mirror s.t'))
+  })
+
+  it('deletes exactly the given keys, whatever the type of their column', async () => {
+    await using db = await createDatabase()
+    const timestamp = db.dialect.namespace === 'public' ? 'timestamp(6)' : 'datetime(6)'
+    const cases: [string, DataSchema, (n: number) => Value][] = [
+      ['bigint', { type: 'decimal', scale: 0 }, (n) => new Decimal(`922337203685477580${n}`)],
+      [
+        'decimal(30, 20)',
+        { type: 'decimal', scale: 20 },
+        (n) => new Decimal(`1.${'0'.repeat(19)}${n}`),
+      ],
+      ['varchar(30)', { type: 'int64' }, (n) => 2n ** 62n + BigInt(n)],
+      ['float4', { type: 'float32' }, (n) => n / 10],
+      [
+        timestamp,
+        { type: 'int64', name: 'io.debezium.time.MicroTimestamp' },
+        (n) => BigInt(n * 10),
+      ],
+      ['time(6)', { type: 'int64', name: 'io.debezium.time.MicroTime' }, (n) => BigInt(n * 10)],
+    ]
+    for (const [index, [type, schema, idOf]] of cases.entries()) {
+      await db.sql(`CREATE TABLE t${index} (g int, id ${type}, n int, PRIMARY KEY (g, id))`)
+      const fields = [
+        { name: 'g', schema: { type: 'int32' } },
+        { name: 'id', schema },
+      ] as const
+      const record = (n: number, value: Value): SinkInput => ({
+        key: { schema: { type: 'struct', fields }, value: { g: 1, id: idOf(n) } },
+        value: { schema: null, value },
+      })
+      const sink = db.sink({ ...mirror, 'table.name.format': `t${index}` })
+      await sink.put([1, 2, 3, 4].map((n) => record(n, { n })))
+      await sink.put([1, 3].map((n) => record(n, null)))
+      await sink.put([record(4, null)])
+      expect.soft(await db.sql(`SELECT n FROM t${index}`), type).toEqual([{ n: 2 }])
+    }
   })
 
   it('names the remedy if its copy is dropped while it runs', async () => {

@@ -28,6 +28,7 @@ import {
 import { explainError, isKeyViolation } from '../errors.ts'
 import { openCopyDatabase } from './copy-database.ts'
 import { jsonExpression } from './json-expression.ts'
+import { comparand, exactText } from './key-comparison.ts'
 import { limitsOf, maxPrecision, maxScale, redefine, widerType } from './sink-columns.ts'
 
 export const mysqlSink = defineSink({
@@ -263,6 +264,7 @@ function databaseOf(query: Session['query']): SinkDatabase {
       throw new DataError(`A name must not contain a question mark, got ${identifier}`)
     },
     fold: (identifier) => identifier,
+    comparand,
     exactText,
     parameter: () => '?',
     jsonExpression,
@@ -284,11 +286,6 @@ function databaseOf(query: Session['query']): SinkDatabase {
       }))
     },
   }
-}
-
-function exactText(expression: string, type: string): string {
-  const text = `CONVERT(${expression} USING utf8mb4)`
-  return `CAST(${type.startsWith('char') ? `RTRIM(${text})` : text} AS BINARY)`
 }
 
 /** MySQL has neither arrays nor non-finite numbers. The server rejects the text of the latter. */

@@ -74,6 +74,8 @@ export interface SinkDatabase {
   quote(identifier: string): string
   /** The name that an unquoted identifier stands for. */
   fold(identifier: string): string
+  /** The parameter that equals what such a column stores for `value`, if that is another one. */
+  comparand?(value: SqlValue, limits: ColumnLimits): SqlValue
   /** Makes text compare by its bytes, as a column of `type` would store them. */
   exactText(expression: string, type: string): string
   /** The marker of a parameter, counted from 1. */

@@ -1,6 +1,6 @@
 import { ConnectError, DataError, type Logger, RetriableError } from '@naru/connect-api'
 import { initialValueOf, unknownValue } from '../capture/initial-value.ts'
-import { fits, widen } from './column-limits.ts'
+import { type ColumnLimits, fits, widen } from './column-limits.ts'
 import type { Cell, RecordField, RowChange } from './row-change.ts'
 import { type Policy, policyOf, type SinkConfig } from './sink-config.ts'
 import {
@@ -24,6 +24,7 @@ export interface Target {
   /** The names of the cells whose columns parse JSON numbers. */
   readonly jsonFields: ReadonlySet<string>
   readonly integerFields: ReadonlySet<string>
+  readonly keyLimits: readonly (ColumnLimits | undefined)[]
   /** The types of a mirror's key columns that are `isInsensitive`, by their position in `key`. */
   readonly insensitiveKey: ReadonlyMap<number, string>
   /** Whether a unique key lets an upsert find the row. */
@@ -179,6 +180,7 @@ export class SinkTables {
       columns: cells.map(quote),
       jsonFields: fieldsOf('json', cells),
       integerFields: fieldsOf('integer', [...key, ...cells]),
+      keyLimits: key.map((_, at) => columns[at]?.limits),
       insensitiveKey,
       canUpsert:
         this.#database.checksUpsertKey ||

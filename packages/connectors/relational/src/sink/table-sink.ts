@@ -257,8 +257,9 @@ export class TableSink implements SinkTask {
 
   #hasKey(write: Write, keys: Keys, bind: Bind): string {
     const { key: columns, insensitiveKey } = write.target
+    const comparands = keys.map((key) => this.#comparands(write.target, key))
     const isIn = (wrap: (expression: string, at: number) => string) => {
-      const rows = keys.map((key) => `(${key.map(bind).map(wrap).join(', ')})`)
+      const rows = comparands.map((key) => `(${key.map(bind).map(wrap).join(', ')})`)
       return `(${columns.map(wrap).join(', ')}) IN (${rows.join(', ')})`
     }
     const exactly = (expression: string, at: number) => {
@@ -268,6 +269,14 @@ export class TableSink implements SinkTask {
     // Only the columns' own equality can use the index.
     const indexed = isIn((expression) => expression)
     return hasAmbiguousKey(write) ? `${indexed} AND ${isIn(exactly)}` : indexed
+  }
+
+  #comparands({ keyLimits }: Target, key: readonly Cell[]): Cell[] {
+    const { comparand } = this.#database
+    return key.map((cell, at) => {
+      const limits = keyLimits[at]
+      return comparand && limits ? { ...cell, value: comparand(cell.value, limits) } : cell
+    })
   }
 
   #insert(run: Run, isUpsert: boolean): Promise<number> {
@@ -290,7 +299,8 @@ export class TableSink implements SinkTask {
         ...equations(target.columns, cells),
       ]
       const set = assignments.join(', ') || `${target.key[0]} = ${target.key[0]}`
-      return `UPDATE ${target.table} SET ${set} WHERE ${equations(target.key, from).join(' AND ')}`
+      const conditions = equations(target.key, this.#comparands(target, from))
+      return `UPDATE ${target.table} SET ${set} WHERE ${conditions.join(' AND ')}`
     })
   }
 
