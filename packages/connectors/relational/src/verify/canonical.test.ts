@@ -91,3 +91,9 @@ it('gives decimals the same text exactly if they are equal', () => {
   )
   for (const text of texts) expect(format(text), text).toBe(new Decimal(text).toFixed())
 })
+
+it('gives the texts of one double the same form', () => {
+  const format = canonicalizer({ kind: 'float64' }, 'float64')
+  expect(format('9.999999999999999e+22')).toBe(format(1e23))
+  expect(format('9.999999999999997e+22')).not.toBe(format(1e23))
+})

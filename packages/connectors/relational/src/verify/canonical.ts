@@ -63,7 +63,8 @@ function formatOf(field: SqlType, storage: Storage): (text: string) => string {
     case 'text':
     case 'char': {
       // Drivers print these in their own ways. Any other text is written as it is.
-      const isPrinted = ['boolean', 'float32', 'float64', 'decimal', 'array'].includes(kind)
+      const isPrinted = ['boolean', 'float32', 'decimal', 'array'].includes(kind)
+      if (kind === 'float64') return (text) => numberText(text, '-0')
       if (isPrinted) return formatOf(field, kind === 'float32' ? 'float64' : storageOf(field))
       return storage === 'char' ? withoutPadding : (text) => text
     }
@@ -72,6 +73,7 @@ function formatOf(field: SqlType, storage: Storage): (text: string) => string {
     case 'float32':
       return (text) => floatText(kind === 'float32' ? Math.fround(Number(text)) : Number(text))
     case 'float64':
+      if (kind === 'float64') return doubleText
       return (text) => (kind === 'float32' ? floatText(Number(text)) : numberText(text, '-0'))
     case 'boolean':
       return booleanText
@@ -110,6 +112,12 @@ function booleanText(text: string): string {
 function floatText(value: number): string {
   if (Object.is(value, -0)) return '-0'
   return String(Math.fround(value) === value ? shortestFloat32(value) : value)
+}
+
+/** One double can have several texts: PostgreSQL prints 1e23 as 9.999999999999999e+22. */
+function doubleText(text: string): string {
+  const value = Number(text)
+  return numberText(value ? String(value) : text, '-0')
 }
 
 /** Beyond this, a number keeps its exponent. */
