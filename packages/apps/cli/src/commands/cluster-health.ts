@@ -12,6 +12,8 @@ import { styledByHealth } from '../cluster/health-style.ts'
 import { withHiddenTopics } from '../cluster/hidden-topics.ts'
 
 const pollIntervalMs = 250
+/** With less time, the last poll would report a healthy broker as unresponsive. */
+const minPollTimeoutMs = 1000
 
 const view: View<HealthCheck> = {
   kind: 'ClusterHealth',
@@ -57,8 +59,9 @@ function checkHealth(options: ConnectionOptions): Promise<HealthCheck[]> {
 async function waitUntilHealthy(options: HealthOptions): Promise<HealthCheck[]> {
   const deadline = performance.now() + options.timeout
   for (;;) {
-    const remainingMs = Math.max(1, Math.ceil(deadline - performance.now()))
-    const result = await checkHealth({ ...options, timeout: remainingMs }).catch(asRetriableFailure)
+    const remainingMs = Math.ceil(deadline - performance.now())
+    const timeout = Math.max(remainingMs, minPollTimeoutMs)
+    const result = await checkHealth({ ...options, timeout }).catch(asRetriableFailure)
     if (!(result instanceof Failure) && overallStatus(result) !== 'failing')
       return confirmed(result)
     if (deadline - performance.now() < pollIntervalMs) throw timeoutFailure(result, options)
