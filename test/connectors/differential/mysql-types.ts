@@ -66,8 +66,7 @@ const timeOf = (precision: number) =>
     },
   )
 
-/** Omits the zero date, which is no error: it becomes null or the epoch, so a copy differs. */
-const partialDates = texts('2020-01-00', '2020-00-10')
+const zeroDates = texts('0000-00-00', '2020-00-10')
 
 export const dateTimeOf = (precision: number, rest: Partial<SqlType> = {}) =>
   type(
@@ -203,11 +202,11 @@ const all = [
     {
       key: literals.dateKeys,
       default: "'2020-02-29'",
-      inexact: partialDates,
+      inexact: zeroDates,
     },
   ),
   ...[0, 1, 3, 6].map(timeOf),
-  dateTimeOf(0, { wider: dateTimeOf(6), inexact: partialDates }),
+  dateTimeOf(0, { wider: dateTimeOf(6), inexact: zeroDates }),
   ...[2, 3, 4].map((precision) => dateTimeOf(precision)),
   dateTimeOf(6, { key: literals.timestampKeys }),
   ...[0, 3, 6].map(timestampOf),

@@ -5,7 +5,13 @@ import type { Settings } from '../connect-cluster.ts'
 import { eventOf } from '../relational/test-database.ts'
 import { plant } from './planting.ts'
 import { sqlHistory } from './sql-history.ts'
-import { damageOf, printerOf, rowDifference, shapeDifference } from './sql-oracle.ts'
+import {
+  damageOf,
+  printerOf,
+  rowDifference,
+  shapeDifference,
+  withoutZeroDates,
+} from './sql-oracle.ts'
 import type { SqlStore } from './sql-store.ts'
 import { type Dialect, idsOf, SqlTable } from './sql-table.ts'
 import type { Store, StoredTable } from './store.ts'
@@ -132,7 +138,7 @@ function sqlCase(
         const type = /^CREATE TYPE (enum_\w+)/.exec(statement)?.[1]
         if (type !== undefined) await run(`DROP TYPE ${type}`)
         await run(statement)
-        states.push(await source.read(table.name))
+        states.push(withoutZeroDates(await source.read(table.name), pastColumns))
       }
     }
     return { states, reached, columns: pastColumns }
@@ -159,7 +165,8 @@ function sqlCase(
     countRows: async () => (await source.database.sql(`SELECT n FROM ${table.id}`)).length,
     async compare(sink, { isExactlyOnce }) {
       const store = storeOf(sink)
-      const [original, copy] = await read(store)
+      const [stored, copy] = await read(store)
+      const original = withoutZeroDates(stored, table.copied)
       const print = printerOf(store === alike ? [] : table.copied)
       let rows = copy?.rows ?? []
       // Without a key, a sink cannot recognize a row that the source has repeated.

@@ -28,10 +28,14 @@ function contextOf(raw: Record<string, string>) {
 const id = { name: 'id', type: primitiveTypes.int32, optional: false }
 const n = { name: 'n', type: primitiveTypes.int32, optional: true }
 
-function capture(columns: Column<string>[], raw: Record<string, string> = {}) {
+function capture(
+  columns: Column<string>[],
+  raw: Record<string, string> = {},
+  context = contextOf(raw),
+) {
   const sourceSchema = { type: 'struct', fields: [] } as const
   const definition = { name: 's.1t', columns, primaryKey: ['id'], sourceSchema }
-  const table = new CapturedTable(contextOf(raw), definition)
+  const table = new CapturedTable(context, definition)
   return (op: 'c' | 'u' | 'd', before: Row<string> | null, after: Row<string> | null) => {
     const records: ConnectRecord[] = []
     table.change(records, op, before, after, {})
@@ -49,6 +53,13 @@ describe('CapturedTable', () => {
     ])
     change('c', null, ['1', null])
     expect(eventOf(change('c', null, ['2', '0000-00-00'])[0])['after']).toEqual({ id: 2, n: 0 })
+  })
+
+  it('logs the first zero date of a column', () => {
+    const context = contextOf({})
+    const change = capture([id, { ...n, type: { ...n.type, convert: () => null } }], {}, context)
+    for (const key of ['1', '2']) change('c', null, [key, '0000-00-00'])
+    expect(context.warnings).toEqual([['zero-date-replaced', 's.1t', 'n']])
   })
 
   it('joins the parts of the topic and of schema names with topic.delimiter', () => {
