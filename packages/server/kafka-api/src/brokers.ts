@@ -1,4 +1,4 @@
-import type { BrokerImage, MetadataImage } from '@naru/metadata'
+import type { BrokerImage, MetadataImage, TopicImage } from '@naru/metadata'
 
 export interface BrokerAddress {
   readonly nodeId: number
@@ -37,6 +37,25 @@ export function listedBrokers(
   return brokerAddresses(image, listener, { withFenced: true }).filter(
     ({ nodeId }) => nodeId === localId,
   )
+}
+
+/**
+ * Omits the brokers in controlled shutdown that lead no partition of `topics`, unless no others
+ * remain. Kafka, too, stops listing a broker before its connections close. If kafkajs finds a
+ * broker listed that has just disconnected, it can give that id to another broker, and then omits
+ * the records for the latter from its requests.
+ */
+export function withoutDepartingBrokers(
+  brokers: readonly BrokerAddress[],
+  image: MetadataImage,
+  topics: () => Iterable<TopicImage>,
+): readonly BrokerAddress[] {
+  const ids = brokers.map(({ nodeId }) => nodeId)
+  const departing = new Set(ids.filter((id) => image.brokers.get(id)?.isShuttingDown))
+  if (departing.size === 0 || departing.size === brokers.length) return brokers
+  for (const { partitions } of topics())
+    for (const { leader } of partitions) departing.delete(leader)
+  return brokers.filter(({ nodeId }) => !departing.has(nodeId))
 }
 
 /**

@@ -162,3 +162,16 @@ it('encodes ahead the same bytes as a single pass, in every version', async () =
     expect(apis.metadata.decodeResponse(new ByteReader(bytes), version).topics).toHaveLength(3)
   }
 })
+
+it.each([
+  ['omits a stopping broker that leads nothing', [1], [2]],
+  ['lists a stopping broker that still leads a partition', [2], [1, 2]],
+  ['lists the stopping brokers if there are no others', [1, 2], [1, 2]],
+])('%s', async (_, stopping, expected) => {
+  const { image, describeAll } = setUp(1, 1)
+  for (const id of stopping)
+    image.brokers.set(id, { ...image.brokers.get(id)!, isShuttingDown: true })
+  const { brokers, controllerId } = await describeAll()
+  expect(brokers.map(({ nodeId }) => nodeId)).toEqual(expected)
+  expect(expected).toContain(controllerId)
+})

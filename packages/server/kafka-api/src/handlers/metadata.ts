@@ -23,7 +23,7 @@ import {
   authorizedOperationsOmitted,
   clusterOperations,
 } from '../authorized-operations.ts'
-import { advertisedControllerId, listedBrokers } from '../brokers.ts'
+import { advertisedControllerId, listedBrokers, withoutDepartingBrokers } from '../brokers.ts'
 import { PartitionMetadata } from '../partition-metadata.ts'
 import type { Ports } from '../ports.ts'
 import type { ReplicaViewContext } from '../replica-view.ts'
@@ -73,7 +73,9 @@ export function metadata(
       const operations = authorizedOperations(ports.access, caller, 'TOPIC', topic.name)
       return { ...topic, topicAuthorizedOperations: operations }
     }
-    const listBrokers = () => listedBrokers(image, listener, ports.nodeId)
+    const existing = () => requested.flatMap((topic) => lookUp(image, topic) ?? [])
+    const listBrokers = () =>
+      withoutDepartingBrokers(listedBrokers(image, listener, ports.nodeId), image, existing)
     const before = listBrokers()
     const summaries = requested.values().map(summarize)
     const topics = await ports.executor.build(
@@ -144,20 +146,19 @@ function checkAccess(
   return access.check(caller, onTopicCreation(name))
 }
 
+function lookUp(image: MetadataImage, { name, topicId }: RequestedTopic): TopicImage | undefined {
+  return name === null ? image.topicsById.get(topicId) : image.topics.get(name)
+}
+
 function find(
   image: MetadataImage,
   requested: RequestedTopic,
   creationErrors: ReadonlyMap<string, KafkaError> | undefined,
 ): TopicSummary {
   const { name, topicId } = requested
-  if (name === null) {
-    const topic = image.topicsById.get(topicId)
-    return topic === undefined
-      ? errorTopic(null, topicId, kafkaErrors.UNKNOWN_TOPIC_ID)
-      : summaryOf(topic)
-  }
-  const topic = image.topics.get(name)
+  const topic = lookUp(image, requested)
   if (topic !== undefined) return summaryOf(topic)
+  if (name === null) return errorTopic(null, topicId, kafkaErrors.UNKNOWN_TOPIC_ID)
   if (validateTopicName(name) !== undefined) {
     return errorTopic(name, zeroTopicId, kafkaErrors.INVALID_TOPIC_EXCEPTION)
   }
