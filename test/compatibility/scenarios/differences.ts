@@ -178,6 +178,13 @@ export const knownDifferences: readonly KnownDifference[] = [
     reason: 'Kafka reports a value derived from log.retention.hours as a default.',
   },
   {
+    scenario: 'Produce: no topics',
+    path: /^\/is acknowledged$/,
+    kafka: true,
+    naru: false,
+    reason: 'kafkajs takes the response for an acknowledgement of the records that it omitted.',
+  },
+  {
     scenario: 'Produce: a partition twice in one request',
     path: /^\/(a partition twice|stored)\//,
     reason: 'Kafka appends only the last batch and silently drops the other; Naru appends both.',

@@ -96,8 +96,13 @@ export const produceScenarios: Scenarios = {
           { topic: 'p.none', records },
         ]),
       ),
-      nothing: await target.request(apis.produce, 9, produce([])),
     }
+  },
+
+  'Produce: no topics': async (target) => {
+    await using connection = target.connect()
+    await connection.send(apis.produce, 9, produce([]))
+    return { 'is acknowledged': Buffer.isBuffer(await connection.nextFrame()) }
   },
 
   'Produce: acks': async (target) => {

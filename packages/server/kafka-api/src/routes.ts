@@ -2,6 +2,7 @@ import { closeConnection, type Route } from '@naru/network'
 import { type apis, errorResponse } from '@naru/protocol'
 import { declareActions } from './actions.ts'
 import { withChangeAudit } from './change-audit.ts'
+import { withEmptyProduceCheck } from './empty-produce.ts'
 import { createHandlers } from './handlers/index.ts'
 import { NewPartitionGate } from './new-partitions.ts'
 import { withPartialDenials } from './partial-denials.ts'
@@ -28,6 +29,6 @@ export function createRoutes(ports: Ports): Route[] {
     const authorized =
       access &&
       withPartialDenials(name, withChangeAudit(name, route, access, ports.executor), access)
-    return newPartitions.guard(name, authorized ?? route)
+    return withEmptyProduceCheck(name, newPartitions.guard(name, authorized ?? route))
   })
 }
