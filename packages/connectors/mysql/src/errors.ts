@@ -1,5 +1,7 @@
 import { ConnectError, DataError, RetriableError } from '@naru/connect-api'
 
+/** ER_WARN_I_S_SKIPPED_TABLE: DDL is changing a table that a read of the catalog needs. */
+export const concurrentDdlError = 1684
 /**
  * Too many connections, shutdowns, lock timeouts, deadlocks, a read-only server, kills, and DDL at
  * the start of a snapshot or during a read of the catalog.

@@ -1,4 +1,4 @@
-import { ConnectError } from '@naru/connect-api'
+import { ConnectError, sleep } from '@naru/connect-api'
 import {
   CapturedTable,
   isSignalTable,
@@ -7,7 +7,7 @@ import {
   stateTableName,
 } from '@naru/relational'
 import { quote, type Session } from '../connection.ts'
-import { privilegeErrors } from '../errors.ts'
+import { concurrentDdlError, privilegeErrors } from '../errors.ts'
 import type { ColumnDefinition } from './column-definition.ts'
 import { eventSourceSchemas } from './event-source.ts'
 import type { LaterDrops } from './later-drops.ts'
@@ -28,6 +28,7 @@ export const qualifiedName = ({ db, name }: TableName) => `${db}.${name}`
 
 const systemDatabases = ['mysql', 'sys', 'information_schema', 'performance_schema']
 const noSuchTableErrors = [1049, 1146]
+const ddlRetries = { max: 20, intervalMs: 50 }
 
 function ifHidden(error: { errno: number }): undefined {
   if (![...noSuchTableErrors, ...privilegeErrors].includes(error.errno)) throw error
@@ -104,16 +105,16 @@ export class Catalog {
   }
 
   async capturedTables(): Promise<TableName[]> {
-    const tables = await this.#session.query<TableName[]>(tablesQuery)
+    const tables = await this.#query<TableName[]>(tablesQuery)
     return tables.filter((table) => this.isCaptured(table))
   }
 
   async reportUnmatchedFilters(): Promise<void> {
     const { config } = this.#context
-    const tables = await this.#session.query<TableName[]>(tablesQuery)
+    const tables = await this.#query<TableName[]>(tablesQuery)
     const databases = new Set(tables.flatMap((table) => (this.isCaptured(table) ? table.db : [])))
     const needsColumns = config['column.include.list'] + config['column.exclude.list'] !== ''
-    const rows = await this.#session.query<(TableName & { column: string })[]>(columnNamesQuery, [
+    const rows = await this.#query<(TableName & { column: string })[]>(columnNamesQuery, [
       needsColumns ? ['', ...databases] : [''],
     ])
     const columns = Map.groupBy(rows, quoteTable)
@@ -128,23 +129,23 @@ export class Catalog {
 
   /** The tables that have a foreign key. */
   childTables(): Promise<TableName[]> {
-    return this.#session.query<TableName[]>(childTablesQuery)
+    return this.#query<TableName[]>(childTablesQuery)
   }
 
   /** Undefined if the table does not exist, or the user may not see it. */
   async showCreate(table: TableName): Promise<string | undefined> {
-    const rows = await this.#session.query(`SHOW CREATE TABLE ${quoteTable(table)}`).catch(ifHidden)
+    const rows = await this.#query(`SHOW CREATE TABLE ${quoteTable(table)}`).catch(ifHidden)
     return rows?.[0]?.['Create Table']
   }
 
   /** DDL is logged before the catalog shows it. Its lock lasts until then. */
   async awaitDdl(table: TableName): Promise<void> {
-    await this.#session.query(`SHOW INDEX FROM ${quoteTable(table)}`).catch(ifHidden)
+    await this.#query(`SHOW INDEX FROM ${quoteTable(table)}`).catch(ifHidden)
   }
 
   /** A table that does not exist has no columns. */
   async describe(table: TableName): Promise<Description> {
-    const rows = await this.#session.query<ColumnRow[]>(columnsQuery, [table.db, table.name])
+    const rows = await this.#query<ColumnRow[]>(columnsQuery, [table.db, table.name])
     const columns = rows.map(({ name, type, nullable, extra, default: text, ...row }) => ({
       name,
       type,
@@ -158,7 +159,7 @@ export class Catalog {
     const primaryKey = hasKey ? await this.#firstIndex(table) : []
     if (!this.isMariaDb) return { columns, primaryKey }
     // The log has their history or their cache as rows, which no query returns.
-    const [special] = await this.#session.query(specialTableQuery, [table.db, table.name])
+    const [special] = await this.#query(specialTableQuery, [table.db, table.name])
     if (special === undefined) return { columns: columns.map(fromMariaDb), primaryKey }
     throw new ConnectError(`Cannot capture the ${special['type']} table ${qualifiedName(table)}`, {
       hint: 'Omit it with table.exclude.list.',
@@ -170,16 +171,33 @@ export class Catalog {
   }
 
   /**
+   * The server fails a read instead of waiting for DDL if that could deadlock. Without a retry, a
+   * migration would restart the task.
+   */
+  async #query<Result = Record<string, string>[]>(
+    sql: string,
+    values?: unknown[],
+  ): Promise<Result> {
+    for (let retries = 0; ; retries++) {
+      try {
+        return await this.#session.query<Result>(sql, values)
+      } catch (error) {
+        const { errno } = error as { errno?: number }
+        if (errno !== concurrentDdlError || retries === ddlRetries.max) throw error
+      }
+      await sleep(this.#context.clock, ddlRetries.intervalMs, this.#context.signal)
+    }
+  }
+
+  /**
    * The server lists the primary key first. Without one, it promotes the first unique key of whole,
    * stored NOT NULL columns, and the binlog names that key too.
    */
   async #firstIndex(table: TableName): Promise<string[]> {
-    const parts = await this.#session
-      .query(`SHOW INDEX FROM ${quoteTable(table)}`)
-      .catch((error) => {
-        if (noSuchTableErrors.includes(error.errno)) return []
-        throw error
-      })
+    const parts = await this.#query(`SHOW INDEX FROM ${quoteTable(table)}`).catch((error) => {
+      if (noSuchTableErrors.includes(error.errno)) return []
+      throw error
+    })
     return parts
       .filter((part) => part['Key_name'] === parts[0]?.['Key_name'])
       .map((part) => part['Column_name'] as string)
@@ -207,7 +225,7 @@ export class Catalog {
     if (write.targets.some((table) => this.isCaptured(table))) return true
     const keyOf = (kind: string, table: TableName) => `${kind} ${quoteTable(table)}`.toLowerCase()
     if (this.#writePaths === undefined) {
-      const programs = await this.#session.query<(TableName & { kind: string })[]>(programsQuery)
+      const programs = await this.#query<(TableName & { kind: string })[]>(programsQuery)
       this.#writePaths = {
         databases: new Set((await this.capturedTables()).map(({ db }) => db)),
         programs: new Set(programs.map((program) => keyOf(program.kind, program))),
