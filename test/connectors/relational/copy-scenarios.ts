@@ -105,6 +105,18 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     await expect(writing).rejects.toMatchObject(stopped('Cannot mirror s.t'))
   })
 
+  it('skips no change that violates a foreign key of its copy', async () => {
+    await using db = await createDatabase()
+    await db.sql(
+      'CREATE TABLE test (id int PRIMARY KEY, a int, FOREIGN KEY (a) REFERENCES test (id))',
+    )
+    await db.sink(evolving).put([1, 2].map((id) => at(1)('c', { id, a: 1 })))
+    for (const change of [at(1)('c', { id: 3, a: 9 }), at(1)('d', { id: 1, a: 1 })]) {
+      const writing = db.sink(evolving, tolerant).put([change])
+      await expect(writing).rejects.toMatchObject(stopped('Cannot mirror s.t'))
+    }
+  })
+
   it('deletes exactly the given keys, whatever the type of their column', async () => {
     await using db = await createDatabase()
     const timestamp = db.dialect.namespace === 'public' ? 'timestamp(6)' : 'datetime(6)'
