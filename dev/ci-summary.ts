@@ -5,6 +5,7 @@ import { basename, dirname, join } from 'node:path'
 import type { JsonTestResults } from 'vitest/node'
 
 const slowestCount = 20
+const maxMessageLength = 500
 const directories = process.argv.slice(2)
 const reports = directories.map((directory) => join(directory, 'results.json'))
 const missingReports = reports.filter((report) => !existsSync(report))
@@ -45,7 +46,7 @@ for (const { name, ms } of durations.sort((a, b) => b.ms - a.ms).slice(0, slowes
   console.log(`  ${(ms / 1000).toFixed(0).padStart(4)} s  ${name}`)
 
 const tests = files.flatMap(({ name, assertionResults }) =>
-  assertionResults.map(({ status, fullName }) => ({ status, fullName, file: name })),
+  assertionResults.map((test) => ({ ...test, file: name })),
 )
 const passed = tests.filter(({ status }) => status === 'passed')
 const failed = tests.filter(({ status }) => status === 'failed')
@@ -56,8 +57,12 @@ const brokenFiles = files.filter(
     status === 'failed' && assertionResults.every((test) => test.status !== 'failed'),
 )
 console.log()
-for (const { status, file, fullName } of [...skipped, ...failed])
+for (const { status, file, fullName, failureMessages } of [...skipped, ...failed]) {
   console.log(`${status}: ${file} > ${fullName}`)
+  // The full report may be thousands of lines earlier.
+  for (const message of failureMessages ?? [])
+    console.log(`  ${message.slice(0, maxMessageLength)}`)
+}
 for (const { name } of brokenFiles) console.log(`failed: ${name}`)
 for (const report of missingReports)
   console.log(`failed: the ${basename(dirname(report))} tests did not run`)
