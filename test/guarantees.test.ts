@@ -1,5 +1,4 @@
-// Every guarantee in docs/reference/GUARANTEES.md names a test that exists, and that CI runs. So
-// does every test that runs only in the extended tier.
+// Every guarantee in docs/reference/GUARANTEES.md names a test that exists, and that CI runs.
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -11,19 +10,10 @@ const page = read('docs/reference/GUARANTEES.md')
 const guarantees = page.match(/^- .*(\n {2}.*)*/gm) ?? []
 const citations = page.match(/^ +- .*/gm) ?? []
 
-/** A test or suite of the extended tier, from its comment to the bracket at its own indentation. */
-const extendedTest =
-  /^(?<comment>(?: *\/\/.*\n)*)(?<indent> *)\w+\.runIf\(isExtended\b.*\n(?:.*\n)*?\k<indent>}?\)$/gm
-
-/**
- * What CI runs of a test file and its shared suites, which are the modules that it imports from
- * beside it.
- */
+/** A test file and its shared suites, which are the modules that it imports from beside it. */
 function sourcesOf(path: string): string {
   const suites = importsOf(read(path)).filter((target) => target.startsWith('./'))
-  return [path, ...suites.map((target) => join(dirname(path), target))]
-    .map((file) => read(file).replace(extendedTest, ''))
-    .join('\n')
+  return [path, ...suites.map((target) => join(dirname(path), target))].map(read).join('\n')
 }
 
 /** Matches the first argument of a call that is not skipped. `…` matches a parameter. */
@@ -36,16 +26,6 @@ function titlePattern(title: string): RegExp {
 interface Citation {
   readonly path: string
   readonly title: string
-}
-
-/** The quoted titles of a comment, each with the last path before it. */
-function coversIn(comment: string): Citation[] {
-  const text = comment.replace(/\s*^ *\/\/ */gm, ' ')
-  let path = ''
-  return [...text.matchAll(/(\S+\.ts)|"(.+?)"/g)].flatMap(([, file, title]) => {
-    path = file ?? path
-    return title === undefined || path === '' ? [] : [{ path, title }]
-  })
 }
 
 function runsInCi({ path, title }: Citation): boolean {
@@ -65,16 +45,8 @@ it.each(citations)('%s exists and runs in CI', (citation) => {
   expect(runsInCi({ path, title }), `no test has the title "${title}"`).toBe(true)
 })
 
-it('every test of the extended tier names tests in CI that cover its claim', () => {
-  const problems: string[] = []
-  for (const file of sourceFiles().filter(({ text }) => text.includes('isExtended'))) {
-    for (const { groups, index } of file.text.matchAll(extendedTest)) {
-      const location = `${file.path}:${file.text.slice(0, index).split('\n').length}`
-      const covers = coversIn(groups?.['comment'] ?? '')
-      if (covers.length === 0) problems.push(`${location} needs // Covered by PATH: "TITLE"`)
-      for (const { path, title } of covers.filter((cover) => !runsInCi(cover)))
-        problems.push(`${location} names "${title}", which CI does not run in ${path}`)
-    }
-  }
-  expect(problems).toEqual([])
+it('no test runs only in the extended tier', () => {
+  const condition = /\b(runIf|skipIf|skip|each)(<.*>)?\(.*\bisExtended\b/
+  const files = sourceFiles().filter(({ isTest, text }) => isTest && condition.test(text))
+  expect(files.map(({ path }) => path)).toEqual([])
 })

@@ -25,19 +25,13 @@ function extendMarkdown({ renderer: { rules }, utils }: MarkdownRenderer): void 
   }
 }
 
-/** Highlights only the first code block of each language, which leaves far less HTML to compile. */
-const isDraft = process.env['SITE_DRAFT'] === '1'
-
 /** The search index and each bundle render every page, and highlighting is most of that work. */
 function cacheHighlighting({ options }: MarkdownRenderer): void {
   const { highlight } = options
   const blocks = new Map<string, string>()
-  const languages = new Set<string>()
-  options.highlight = (code, language, attributes) => {
-    const key = JSON.stringify([code, language, attributes])
-    const syntax = isDraft && languages.has(language) ? 'txt' : language
-    languages.add(language)
-    const html = blocks.get(key) ?? highlight?.(code, syntax, attributes) ?? ''
+  options.highlight = (...block) => {
+    const key = JSON.stringify(block)
+    const html = blocks.get(key) ?? highlight?.(...block) ?? ''
     blocks.set(key, html)
     return html
   }

@@ -7,7 +7,6 @@ import { BrokerProcess } from '../support/broker-process.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
 import { contentOf, leaderOf, waitForFullIsr } from '../support/replicated-topic.ts'
-import { isExtended } from '../support/run-length.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const keys = 50
@@ -78,9 +77,7 @@ it('retains the latest record of each key across a crash', async () => {
   expect(after.offsets.length).toBeLessThanOrEqual(actual.offsets.length)
 })
 
-// Covered by packages/server/replicas/src/partitions/deleted-records.test.ts:
-// "follower preserves the offsets and gaps of a compacted leader log (D17)"
-it.runIf(isExtended)('a restarted follower catches up from a compacted leader log', async () => {
+it('a restarted follower catches up from a compacted leader log', async () => {
   await using cluster = await TestCluster.start({ settings: cleanerSettings })
   await using client = await connect(cluster.bootstrap)
   await client.admin.createTopic('state', { partitions: 1, configs: topicConfigs })

@@ -3,7 +3,6 @@ import { residentMb } from '@naru/bench'
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
-import { isExtended } from '../support/run-length.ts'
 
 /** The allowed broker memory growth during an attack. */
 const maxGrowthMegabytes = 200
@@ -59,11 +58,7 @@ it.each<[string, () => Buffer[]]>([
   ['25,000 tiny requests', () => tinyRequests(5_000)],
 ])('%s', (_, chunks) => expectToWithstand(chunks))
 
-// Covered by packages/server/network/src/connection.test.ts:
-// "pauses reading at the in-flight limit and resumes afterwards"
-// Covered by packages/server/network/src/connection.test.ts:
-// "applies the in-flight limit to requests within a single chunk"
-it.runIf(isExtended)('a million tiny requests', async () => {
+it('a million tiny requests', async () => {
   await expectToWithstand(() => tinyRequests(200_000))
 })
 

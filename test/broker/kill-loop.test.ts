@@ -4,7 +4,7 @@ import { connect } from '@naru/client'
 import { expect, it } from 'vitest'
 import { AckRecorder } from '../support/ack-recorder.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
-import { isExtended, roundCount } from '../support/run-length.ts'
+import { roundCount } from '../support/run-length.ts'
 
 const rounds = roundCount({ short: 2, extended: 50 })
 const partitions = 3
@@ -40,22 +40,17 @@ it(`keeps every acknowledged record over ${rounds} kills under load`, async () =
   }
 }, 600_000)
 
-// Covered by test/broker/graceful-shutdown.test.ts:
-// "… under load loses no records"
-it.runIf(isExtended)(
-  'shuts down with exit code 0 and keeps its records across a restart',
-  async () => {
-    await using broker = await BrokerProcess.start()
-    await using client = await connect(broker.bootstrap)
-    await using producer = client.producer()
-    await producer.send({ topic: 'orders', value: 'one' })
-    expect(await broker.stop()).toBe(0)
-    await broker.restart()
-    await producer.send({ topic: 'orders', value: 'two' })
-    const values: string[] = []
-    for await (const record of client.consume('orders', { from: 'earliest', untilEnd: true })) {
-      values.push(String(record.value))
-    }
-    expect(values).toEqual(['one', 'two'])
-  },
-)
+it('shuts down with exit code 0 and keeps its records across a restart', async () => {
+  await using broker = await BrokerProcess.start()
+  await using client = await connect(broker.bootstrap)
+  await using producer = client.producer()
+  await producer.send({ topic: 'orders', value: 'one' })
+  expect(await broker.stop()).toBe(0)
+  await broker.restart()
+  await producer.send({ topic: 'orders', value: 'two' })
+  const values: string[] = []
+  for await (const record of client.consume('orders', { from: 'earliest', untilEnd: true })) {
+    values.push(String(record.value))
+  }
+  expect(values).toEqual(['one', 'two'])
+})

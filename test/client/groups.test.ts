@@ -308,8 +308,6 @@ function groupSuite(
   })
 }
 
-describeOnNaruAndKafka((broker, { runsAllCases }) => {
-  // A cooperative member sends the same requests as an eager one.
-  const selected = protocols.filter(([, { strategies }]) => runsAllCases || !strategies)
-  describe.each(selected)('%s', (_, protocol) => groupSuite(broker, protocol))
+describeOnNaruAndKafka((broker) => {
+  describe.each(protocols)('%s', (_, protocol) => groupSuite(broker, protocol))
 })

@@ -6,7 +6,6 @@ import { type DriverOptions, SinkDriver, type SinkInput } from '@naru/connect-ap
 import { connectors } from '@naru/connector-elasticsearch'
 import { type DataSchema, Decimal, Temporal, type Value } from '@naru/data'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { isExtended } from '../support/run-length.ts'
 import { checkSinkContract } from './contract.ts'
 import { startElasticsearch } from './servers/elasticsearch.ts'
 import { startOpenSearch } from './servers/opensearch.ts'
@@ -26,7 +25,7 @@ describe.each([
     'io.confluent.connect.elasticsearch.ElasticsearchSinkConnector',
   ],
   ['OpenSearch', startOpenSearch, 'io.aiven.kafka.connect.opensearch.OpensearchSinkConnector'],
-])('%s', (product, start, javaClass) => {
+])('%s', (_, start, javaClass) => {
   let server: Awaited<ReturnType<typeof start>>
 
   beforeAll(async () => {
@@ -171,9 +170,6 @@ describe.each([
   it('accepts the class name of the Java connector', () => {
     expect(connectors[0].aliases).toContain(javaClass)
   })
-
-  // The sink recovers from faults in the same way with both products.
-  if (product === 'OpenSearch' && !isExtended) return
 
   it('has one document for each record under faults', async () => {
     await checkSinkContract({

@@ -5,7 +5,6 @@ import { connectors } from '@naru/connector-iceberg'
 import type { DataSchema, Value } from '@naru/data'
 import { tableVersionHeader } from '@naru/relational'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { isExtended } from '../support/run-length.ts'
 import { checkSinkContract } from './contract.ts'
 import { type Lake, type Peer, startLake } from './lake.ts'
 import { fromMaven } from './servers/install.ts'
@@ -90,7 +89,7 @@ it('PyIceberg reads every record once after faults, while it commits to the same
       [`${createProps}history.expire.max-snapshot-age-ms`]: '1000',
       [`${createProps}history.expire.min-snapshots-to-keep`]: '3',
     },
-    ...(isExtended && { server: lake.server }),
+    server: lake.server,
     async read() {
       const ids = idsOf(await pyiceberg('scan', table))
       // PyIceberg's rows have negative ids. A commit may lose against the sink's.

@@ -10,7 +10,6 @@ import { isListening, leasePorts, securityFiles } from '@naru/launcher'
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
-import { isExtended } from '../support/run-length.ts'
 
 let directory: string
 let port: number
@@ -66,11 +65,7 @@ async function startCluster(...flags: string[]) {
   return { cluster, clusterIds, readyEvents, events, until, stop }
 }
 
-// Covered by test/dev/relocation.test.ts:
-// "keeps a copy out of the original cluster while that runs"
-// test/dev/cluster.test.ts:
-// "expands a single-broker cluster"
-it.runIf(isExtended)('starts a three-broker cluster and preserves it across restarts', async () => {
+it('starts a three-broker cluster and preserves it across restarts', async () => {
   const first = await startCluster('--port', String(port))
   expect(first.cluster).toMatchObject({ brokers: [1, 2, 3], quorum: { voters: [1, 2, 3] } })
   expect(first.clusterIds.size).toBe(1)
@@ -84,29 +79,22 @@ it.runIf(isExtended)('starts a three-broker cluster and preserves it across rest
   await restarted.stop()
 })
 
-// test/readme/readme.test.ts checks this banner too, at `npm start` in GETTING-STARTED.md.
-if (isExtended) {
-  it('prints the brokers and the quorum in text mode', async () => {
-    const { child, exited, until } = start('-n', '3', '--port', String(port), '--no-json')
-    await until('Press Ctrl-C to stop')
-    child.kill('SIGINT')
-    const { code, stdout } = await exited
-    expect(code).toBe(0)
-    for (const nodeId of [1, 2, 3]) {
-      expect(stdout).toContain(`✓ broker ${nodeId}   kafka localhost:${port + nodeId - 1}`)
-    }
-    expect(stdout).toMatch(
-      /✓ quorum {5}leader [123] · epoch \d+ · 3\/3 voters {8}ready in \d+\.\d s\n/,
-    )
-    expect(stdout).toContain('stopped; data is preserved')
-  })
-}
+it('prints the brokers and the quorum in text mode', async () => {
+  const { child, exited, until } = start('-n', '3', '--port', String(port), '--no-json')
+  await until('Press Ctrl-C to stop')
+  child.kill('SIGINT')
+  const { code, stdout } = await exited
+  expect(code).toBe(0)
+  for (const nodeId of [1, 2, 3]) {
+    expect(stdout).toContain(`✓ broker ${nodeId}   kafka localhost:${port + nodeId - 1}`)
+  }
+  expect(stdout).toMatch(
+    /✓ quorum {5}leader [123] · epoch \d+ · 3\/3 voters {8}ready in \d+\.\d s\n/,
+  )
+  expect(stdout).toContain('stopped; data is preserved')
+})
 
-// Covered by test/dev/keys.test.ts:
-// "kills a broker, shows the resulting events, restarts it and quits"
-// test/dev/relocation.test.ts:
-// "keeps a copy out of the original cluster while that runs"
-it.runIf(isExtended)('reports a killed broker and keeps running', async () => {
+it('reports a killed broker and keeps running', async () => {
   const { cluster, readyEvents, until, events, stop } = await startCluster(
     ...['-n', '3', '--port', String(port)],
   )

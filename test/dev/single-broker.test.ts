@@ -9,7 +9,6 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { useCommandHost } from '../support/command-host/index.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { occupyPort, reservePort } from '../support/reserved-ports.ts'
-import { isExtended } from '../support/run-length.ts'
 
 const hostedNaru = useCommandHost()
 
@@ -156,9 +155,7 @@ it('reports the exit of its only broker and exits', async () => {
   expect(stdout).toContain('"event":"exited","nodeId":1,"code":null,"signal":"SIGKILL"')
 })
 
-// Covered by test/dev/cluster.test.ts:
-// "SIGKILL of … stops the broker and keeps its log"
-it.runIf(isExtended)('stops the broker when the launcher is killed', async () => {
+it('stops the broker when the launcher is killed', async () => {
   const port = await reservePort()
   const { child, exited, until } = start('--port', String(port))
   await until('cluster-ready')

@@ -6,7 +6,6 @@ import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { entryPoints } from '../../dev/entry-points.ts'
 import { openBrowser } from '../support/console/browser.ts'
 import { run } from '../support/run.ts'
-import { isExtended } from '../support/run-length.ts'
 import { root } from '../support/sources.ts'
 
 const dist = join(root, 'site/dist')
@@ -22,7 +21,7 @@ const valuesOf = (attribute: string, html: string) =>
 
 beforeAll(() => {
   // Vitest's NODE_ENV would select the development build of Vue.
-  const env = { ...process.env, NODE_ENV: 'production', SITE_DRAFT: isExtended ? '0' : '1' }
+  const env = { ...process.env, NODE_ENV: 'production' }
   execFileSync('npm', ['run', 'docs:build'], { cwd: root, env, encoding: 'utf8' })
   for (const file of globSync('**/*.html', { cwd: dist })) {
     pages.set(`/${file}`, readFileSync(join(dist, file), 'utf8'))

@@ -43,18 +43,13 @@ describe.each([
     midway: 'started 2 connectors',
     corruption: corrupt('parse', '"destination":"LAS"', '"destination":"LAX"'),
   },
-])('$name', { timeout }, ({ name, script, args = [], success, midway, corruption }) => {
-  // The last test of this file verifies the result of orders too.
-  if (isExtended || name !== 'orders') {
-    it('verifies its result', async () => {
-      const result = await runUseCase(args, { script })
-      expect(result, result.stderr).toMatchObject({ code: 0, leftovers: [] })
-      expect(result.stdout).toContain(success)
-    })
-  }
+])('$name', { timeout }, ({ script, args = [], success, midway, corruption }) => {
+  it('verifies its result', async () => {
+    const result = await runUseCase(args, { script })
+    expect(result, result.stderr).toMatchObject({ code: 0, leftovers: [] })
+    expect(result.stdout).toContain(success)
+  })
 
-  // All examples compare, report and clean up through examples/support/example.ts.
-  if (!isExtended && name !== 'orders') return
   it('exits with 1 on a mismatch', async () => {
     const result = await runUseCase(args, { script, node: corruption })
     expect(result, result.stderr).toMatchObject({ code: 1, leftovers: [] })

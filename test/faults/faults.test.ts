@@ -48,13 +48,7 @@ it.skipIf(!hasStandaloneConsumer())(
   rounds * 600_000,
 )
 
-// Covered by packages/tools/simulator/src/replication/sharded-hosts.test.ts:
-// "hosts of several shards keep replicas apart, and lose no records when they fail"
-// Covered by test/broker/shards.test.ts:
-// "the supervisor restarts a shard that is killed, and only that one"
-// Covered by test/broker/shards.test.ts:
-// "shards die with their supervisor"
-it.runIf(isExtended)(
+it(
   'clients observe no anomalies when hosts, shards and supervisors are killed',
   async ({ skip }) => {
     if (!hasStandaloneConsumer()) skip('needs Java or kcat')

@@ -9,7 +9,6 @@ import type { Admin, Kafka } from '@naru/kafkajs'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { uniqueName } from '../support/naru-and-kafka.ts'
-import { isExtended } from '../support/run-length.ts'
 import { libraries } from './clients.ts'
 
 vi.stubEnv('KAFKAJS_NO_PARTITIONER_WARNING', '1')
@@ -307,12 +306,9 @@ const cases = Object.entries(sites).flatMap(([site, [, options]]) =>
 )
 
 it.each(cases)('%s takes the values of %s that kafkajs takes', async (site, name, values) => {
-  const usual = await outcomeOf('new', site, {})
-  expect(usual).toHaveProperty('observed')
+  expect(await outcomeOf('new', site, {})).toHaveProperty('observed')
   const differences = values.map(async (value) => {
     const actual = await outcomeOf('new', site, { [name]: value })
-    // A number that has changed nothing needs no second opinion.
-    if (!isExtended && values !== flags && isDeepStrictEqual(actual, usual)) return []
     const expected = await outcomeOf('old', site, { [name]: value })
     if (!('observed' in expected) || isDeepStrictEqual(actual, expected)) return []
     return inspect({ value, actual, expected }, { depth: 4, breakLength: Infinity, compact: true })

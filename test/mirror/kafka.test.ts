@@ -51,10 +51,7 @@ async function consumeWithJava(servers: string, count: number): Promise<string[]
   return Array.from(output.matchAll(/Partition:(\d+)\tOffset:(\d+)/g), ([, p, o]) => `${p}:${o}`)
 }
 
-// Covered by test/mirror/mirror.test.ts:
-// "the guides run as printed, beside the target's registry and Connect"
-// test/mirror/kafka.test.ts: "migrates under load while workers and brokers are killed"
-it.runIf(isExtended)('the guides run as printed', async () => {
+it('the guides run as printed', async () => {
   await using naru = await startCluster({ config: fastCoordinators })
   await using worker = await startWorker(naru.bootstrap)
   await runMirrorGuides({ client: kafka, bootstrap }, naru.bootstrap, worker)

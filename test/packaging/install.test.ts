@@ -11,13 +11,12 @@ import { apiReports } from '../../dev/release/api-report.ts'
 import { type BuiltPackage, buildPackages, packAll } from '../../dev/release/build.ts'
 import { assembleImage, systemLibraries } from '../../dev/release/image.ts'
 import { supportedLibs } from '../../dev/release/lowering.ts'
-import { isConnector, planTarballs } from '../../dev/release/tarballs.ts'
+import { planTarballs } from '../../dev/release/tarballs.ts'
 import { publicSubpaths, readWorkspaces, root, unscoped } from '../../dev/release/workspaces.ts'
-import { isExtended } from '../support/run-length.ts'
 import { corrupt, runUseCase } from '../support/use-case.ts'
 import { Project } from './project.ts'
 import { testRuntimes } from './runtimes.ts'
-import { type Runtime, Toolchain } from './toolchain.ts'
+import { Toolchain } from './toolchain.ts'
 import { describeTracers } from './tracers.ts'
 
 const directory = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'naru-packaging-')))
@@ -29,9 +28,6 @@ const publicEntryPoints = entryPoints()
   .map(({ name }) => name)
   .filter((name) => name !== '@naru/kafkajs' && name !== '@naru/testing/vitest')
 const toolchain = new Toolchain(join(directory, 'toolchain'))
-const newcomer = new Project(join(directory, 'newcomer'))
-/** Stands for the optional connectors in the short form. They all have the same layout. */
-const sampleConnector = '@naru/connector-postgres'
 let packages: BuiltPackage[]
 
 function tarballOf(name: string): string {
@@ -65,17 +61,12 @@ describe('tarballs', () => {
     expect(messages.map((message) => formatMessage(message, pkg))).toEqual([])
   })
 
-  const sample = tarballs.filter(({ name }) => !isConnector(name) || name === sampleConnector)
-
-  it.each(isExtended ? tarballs : sample)(
-    '$name passes @arethetypeswrong/cli',
-    async ({ name, isLibrary }) => {
-      const flags = ['--profile=node16', '--no-definitely-typed']
-      // The ignored rule assumes a Node that cannot `require` an ES module.
-      if (!isLibrary) flags.push('--ignore-rules=cjs-resolves-to-esm')
-      await tools.run(join(root, 'node_modules/.bin/attw'), [tarballOf(name), ...flags])
-    },
-  )
+  it.each(tarballs)('$name passes @arethetypeswrong/cli', async ({ name, isLibrary }) => {
+    const flags = ['--profile=node16', '--no-definitely-typed']
+    // The ignored rule assumes a Node that cannot `require` an ES module.
+    if (!isLibrary) flags.push('--ignore-rules=cjs-resolves-to-esm')
+    await tools.run(join(root, 'node_modules/.bin/attw'), [tarballOf(name), ...flags])
+  })
 
   it('match the reports in api/', () => {
     const stored = fs
@@ -245,28 +236,27 @@ describe('a program that uses the alias, the client and the serdes', () => {
 })
 
 it('a newcomer gets a passing test by following docs/guides/FIRST-TEST.md', async () => {
+  const project = new Project(join(directory, 'newcomer'))
   const guide = fs.readFileSync(join(root, 'docs/guides/FIRST-TEST.md'), 'utf8')
   // The tarballs exist already.
   const steps = guide.slice(guide.indexOf('## Create a project'))
   const blocks = /(?:this as `(.+)`:\n\n)?```\w+\n([\s\S]*?)```/g
   let output = ''
   for (const [, file, code = ''] of steps.matchAll(blocks)) {
-    if (file !== undefined) newcomer.write(file, code)
+    if (file !== undefined) project.write(file, code)
     else {
       const script = code.replaceAll('/path/to/naru/dist', vendor)
-      output += await newcomer.run('env', ['npm_config_prefer_offline=true', 'bash', '-ec', script])
+      output += await project.run('env', ['npm_config_prefer_offline=true', 'bash', '-ec', script])
     }
   }
   expect(output).toMatch(/pass 1\b[\s\S]*fail 0\b/)
 })
 
 describe('a project with the required tarballs', () => {
-  // The newcomer has installed the same tarballs, unless a filter has excluded that test.
-  const project = isExtended ? new Project(join(directory, 'full')) : newcomer
+  const project = new Project(join(directory, 'full'))
 
   beforeAll(async () => {
     project.copy('main.ts')
-    if (project.files('node_modules/@naru/cli').length > 0) return
     await project.install(fs.globSync(join(vendor, '*.tgz')))
   })
 
@@ -314,29 +304,26 @@ describe('a project with the required tarballs', () => {
     expect(output).toMatch(/crc32.*lz4.*snappy/)
   })
 
-  async function expectJestToStartBrokers(runtime: Runtime, source: 'a download' | 'the PATH') {
-    project.copy('cluster.cjs')
-    const cache = join(directory, `cache-${runtime}`)
-    const isDownloaded = source === 'a download'
-    const others = (process.env['PATH'] ?? '').split(delimiter)
-    const path = isDownloaded ? [withoutNode(others)] : [dirname(process.execPath), ...others]
-    const bin = dirname(toolchain.executableOf(runtime))
-    const variables = [`XDG_CACHE_HOME=${cache}`, `PATH=${[bin, ...path].join(delimiter)}`]
-    const output = await project.run('env', [
-      ...variables,
-      ...toolchain.jest(runtime, 'cluster.cjs'),
-    ])
-    expect(output).toContain('1 passed')
-    expect(fs.existsSync(cache)).toBe(isDownloaded)
-  }
-
-  it('starts brokers from Jest on node20, with a Node from a download', () =>
-    expectJestToStartBrokers('node20', 'a download'))
-
-  // Covered by packages/kits/launcher/src/processes/server-node.test.ts:
-  // "prefers the PATH to an earlier download, and that to a new one"
-  it.runIf(isExtended)('starts brokers from Jest on node22, with a Node from the PATH', () =>
-    expectJestToStartBrokers('node22', 'the PATH'),
+  it.each([
+    { runtime: 'node20', source: 'a download' },
+    { runtime: 'node22', source: 'the PATH' },
+  ] as const)(
+    'starts brokers from Jest on $runtime, with a Node from $source',
+    async ({ runtime, source }) => {
+      project.copy('cluster.cjs')
+      const cache = join(directory, `cache-${runtime}`)
+      const isDownloaded = source === 'a download'
+      const others = (process.env['PATH'] ?? '').split(delimiter)
+      const path = isDownloaded ? [withoutNode(others)] : [dirname(process.execPath), ...others]
+      const bin = dirname(toolchain.executableOf(runtime))
+      const variables = [`XDG_CACHE_HOME=${cache}`, `PATH=${[bin, ...path].join(delimiter)}`]
+      const output = await project.run('env', [
+        ...variables,
+        ...toolchain.jest(runtime, 'cluster.cjs'),
+      ])
+      expect(output).toContain('1 passed')
+      expect(fs.existsSync(cache)).toBe(isDownloaded)
+    },
   )
 
   it.each([
@@ -392,25 +379,14 @@ describe('a project with the required tarballs', () => {
     )
   })
 
-  async function expectToLoadWith(optionalTarballs: readonly string[]): Promise<void> {
+  // Runs last, so that the other tests show that they need no optional package.
+  it('names a missing optional package, and loads every module once all are installed', async () => {
     const query = ['--no', 'naru', 'sql', '--batch', '-e', 'SELECT 1']
     const output = await project.run('npx', query, { status: 2 })
     expect(output).toContain('requires the package @naru/sql-batch')
-    await project.install(optionalTarballs)
+    await project.install(fs.globSync(join(vendor, 'optional/*.tgz')))
     await project.importEveryModule()
-  }
-
-  // These run last, so that the other tests show that they need no optional package.
-  it('names a missing optional package, and loads every module with one connector installed', () =>
-    expectToLoadWith([sampleConnector, '@naru/relational'].map(tarballOf)))
-
-  // Covered by test/packaging/install.test.ts:
-  // "names a missing optional package, and loads every module with one connector installed"
-  // test/packaging/install.test.ts: "loads every module, and starts a broker"
-  it.runIf(isExtended)(
-    'names a missing optional package, and loads every module once all are installed',
-    () => expectToLoadWith(fs.globSync(join(vendor, 'optional/*.tgz'))),
-  )
+  })
 })
 
 describe('the application directory of the image', () => {

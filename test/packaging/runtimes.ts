@@ -5,7 +5,6 @@ import { executableOf, launchTemporaryCluster } from '@naru/launcher'
 import { parseProperties } from '@naru/model'
 import { startCluster } from '@naru/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { isExtended } from '../support/run-length.ts'
 import type { Project } from './project.ts'
 import type { Runtime, Toolchain } from './toolchain.ts'
 
@@ -90,15 +89,7 @@ export function testRuntimes(
   afterAll(() => clusters.disposeAsync())
 
   describe.each(['node20', 'node22', 'node24', 'bun'] as const)('on %s', (runtime) => {
-    // In the short form, each runtime runs one module system. no-dispose.cjs also runs main.cjs.
-    const both = ['main.cjs', 'main.mjs']
-    const short = {
-      node20: ['main.mjs'],
-      node22: ['main.cjs'],
-      node24: ['main.mjs'],
-      bun: ['main.mjs'],
-    }
-    it.each(isExtended ? both : short[runtime])('runs %s', (file) =>
+    it.each(['main.cjs', 'main.mjs'])('runs %s', (file) =>
       expectToWork(runtime, join(project.path, file)),
     )
   })
@@ -106,15 +97,11 @@ export function testRuntimes(
   it('runs without Symbol.dispose and Symbol.asyncDispose', () =>
     expectToWork('node20', join(project.path, 'no-dispose.cjs')))
 
-  // The tests of jsdom.cjs and cluster.cjs run Jest on Node 20 in the short form too.
-  it.each<Runtime>(isExtended ? ['node20', 'node24'] : ['node24'])(
-    'runs under Jest on %s',
-    async (runtime) => {
-      const expected = `EXPECTED=${JSON.stringify(expectedOn(runtime))}`
-      const command = [...variables, expected, ...toolchain.jest(runtime, 'jest.cjs')]
-      expect(await project.run('env', command)).toContain('3 passed')
-    },
-  )
+  it.each(['node20', 'node24'] as const)('runs under Jest on %s', async (runtime) => {
+    const expected = `EXPECTED=${JSON.stringify(expectedOn(runtime))}`
+    const command = [...variables, expected, ...toolchain.jest(runtime, 'jest.cjs')]
+    expect(await project.run('env', command)).toContain('3 passed')
+  })
 
   it("runs in Jest's jsdom environment, also with fake timers", async () => {
     const command = [...variables, ...toolchain.jest('node20', 'jsdom.cjs')]

@@ -3,7 +3,6 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { oldestNode } from '../../dev/release/lowering.ts'
 import { root } from '../../dev/release/workspaces.ts'
-import { isExtended } from '../support/run-length.ts'
 import { Project } from './project.ts'
 
 const { platform, arch } = process
@@ -56,11 +55,10 @@ export class Toolchain extends Project {
   }
 }
 
-/** Minifying is most of webpack's work, so in the short form esbuild does it instead. */
 const builds = {
-  esbuild: `bundler.buildSync({ entryPoints: [entry], bundle: true, minify: ${!isExtended}, platform: 'node', outdir: directory })`,
+  esbuild: `bundler.buildSync({ entryPoints: [entry], bundle: true, platform: 'node', outdir: directory })`,
   rolldown: `bundler.build({ input: entry, platform: 'node', output: { dir: directory } })`,
-  webpack: `bundler({ entry, target: 'node', optimization: { minimize: ${isExtended} }, output: { path: directory } }, (error, stats) => {
+  webpack: `bundler({ entry, target: 'node', output: { path: directory } }, (error, stats) => {
     if (error || stats.hasErrors()) throw error ?? new Error(stats.toString('errors-only'))
   })`,
 }

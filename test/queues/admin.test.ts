@@ -44,7 +44,7 @@ function recordsOf(client: Client, topic: string, from: bigint | 'earliest' = 'e
   )
 }
 
-describeOnNaruAndKafka((broker, { runsAllCases }) => {
+describeOnNaruAndKafka((broker) => {
   const run = (...args: string[]) =>
     naru([...args, '--timeout', '1m'], {
       env: { NARU_BOOTSTRAP: broker.bootstrap },
@@ -95,7 +95,7 @@ describeOnNaruAndKafka((broker, { runsAllCases }) => {
     await expect(groups.describe(group)).rejects.toThrow('GROUP_ID_NOT_FOUND')
   })
 
-  it.runIf(runsAllCases)('delete --topic removes the state of one topic', async () => {
+  it('delete --topic removes the state of one topic', async () => {
     const { client } = broker
     const { topic, group } = await backlog(client)
     const { topic: kept } = await backlog(client)
@@ -214,23 +214,20 @@ describeOnNaruAndKafka((broker, { runsAllCases }) => {
     }
   })
 
-  it.runIf(runsAllCases)(
-    'set refuses a compacted dead-letter topic, and describe warns of an unusable one',
-    async () => {
-      const { admin } = broker.client
-      const { topic, group } = await backlog(broker.client)
-      const letters = `dlq.${group}`
-      const set = ['queue', 'set', group, '--dead-letters', letters]
-      const warnings = async () => (await run('queue', 'describe', group)).stderr
-      await admin.queues.seek(group, { to: 'latest', topics: [{ topic }] })
-      await json(...set)
-      await admin.alterTopicConfigs(letters, { 'cleanup.policy': 'compact' })
-      await expect.poll(warnings, poll).toContain(`${letters} is compacted`)
-      expect((await run(...set)).stderr).toContain('must have cleanup.policy=delete')
-      await admin.deleteTopic(letters)
-      await expect.poll(warnings, poll).toContain(`${letters} does not exist`)
-    },
-  )
+  it('set refuses a compacted dead-letter topic, and describe warns of an unusable one', async () => {
+    const { admin } = broker.client
+    const { topic, group } = await backlog(broker.client)
+    const letters = `dlq.${group}`
+    const set = ['queue', 'set', group, '--dead-letters', letters]
+    const warnings = async () => (await run('queue', 'describe', group)).stderr
+    await admin.queues.seek(group, { to: 'latest', topics: [{ topic }] })
+    await json(...set)
+    await admin.alterTopicConfigs(letters, { 'cleanup.policy': 'compact' })
+    await expect.poll(warnings, poll).toContain(`${letters} is compacted`)
+    expect((await run(...set)).stderr).toContain('must have cleanup.policy=delete')
+    await admin.deleteTopic(letters)
+    await expect.poll(warnings, poll).toContain(`${letters} does not exist`)
+  })
 
   /** Writes dead letters as a broker would. */
   async function writeLetters(
@@ -248,79 +245,70 @@ describeOnNaruAndKafka((broker, { runsAllCases }) => {
     await producer.sendAll(records)
   }
 
-  it.runIf(runsAllCases)(
-    "redrive sends only the group's letters, and stops at one whose record is gone",
-    async () => {
-      const { client } = broker
-      const { topic, group } = await backlog(client)
-      const letters = `dlq.${group}`
-      await client.admin.createTopic(letters, { partitions: 2 })
-      await client.admin.deleteRecords(topic, new Map([[0, 2n]]))
-      await writeLetters(letters, [
-        { group, topic, offset: 2 },
-        { group: 'other', topic, offset: 3 },
-        { group, topic, offset: 0, value: 'copy-0' },
-        { group, topic, offset: 1 },
-        { group, topic: letters, offset: 0, value: 'forged' },
-        { group, topic, offset: 4 },
-      ])
-      const redrive = ['queue', 'redrive', group, '--from', letters, '--yes']
-      const preview = await json(...redrive, '--skip-missing', '--dry-run')
-      expect(preview).toMatchObject({ applied: false, items: [{ topic, records: 3 }] })
-      const { code, stderr } = await run(...redrive)
-      expect(code).toBe(1)
-      expect(stderr).toContain(`offset 1 of ${topic}:0 has been deleted`)
-      expect(stderr).toContain('done: sent 2 records')
-      const { warnings } = await json(...redrive, '--skip-missing')
-      expect(warnings).toContain('Letters skipped because their record or topic is gone: 2')
-      await expect
-        .poll(() => recordsOf(client, topic, 5n), poll)
-        .toEqual(['key-2 job-2 trace=2', ' copy-0', 'key-4 job-4 trace=4'])
-    },
-  )
+  it("redrive sends only the group's letters, and stops at one whose record is gone", async () => {
+    const { client } = broker
+    const { topic, group } = await backlog(client)
+    const letters = `dlq.${group}`
+    await client.admin.createTopic(letters, { partitions: 2 })
+    await client.admin.deleteRecords(topic, new Map([[0, 2n]]))
+    await writeLetters(letters, [
+      { group, topic, offset: 2 },
+      { group: 'other', topic, offset: 3 },
+      { group, topic, offset: 0, value: 'copy-0' },
+      { group, topic, offset: 1 },
+      { group, topic: letters, offset: 0, value: 'forged' },
+      { group, topic, offset: 4 },
+    ])
+    const redrive = ['queue', 'redrive', group, '--from', letters, '--yes']
+    const preview = await json(...redrive, '--skip-missing', '--dry-run')
+    expect(preview).toMatchObject({ applied: false, items: [{ topic, records: 3 }] })
+    const { code, stderr } = await run(...redrive)
+    expect(code).toBe(1)
+    expect(stderr).toContain(`offset 1 of ${topic}:0 has been deleted`)
+    expect(stderr).toContain('done: sent 2 records')
+    const { warnings } = await json(...redrive, '--skip-missing')
+    expect(warnings).toContain('Letters skipped because their record or topic is gone: 2')
+    await expect
+      .poll(() => recordsOf(client, topic, 5n), poll)
+      .toEqual(['key-2 job-2 trace=2', ' copy-0', 'key-4 job-4 trace=4'])
+  })
 
-  it.runIf(runsAllCases)(
-    'redrive sends a record that fits its topic only when compressed',
-    async () => {
-      const { client } = broker
-      const [topic, group] = [uniqueName('jobs'), uniqueName('workers')]
-      const letters = `dlq.${group}`
-      for (const name of [topic, letters]) await client.admin.createTopic(name, { partitions: 1 })
-      await using producer = client.producer({ compression: 'zstd' })
-      await producer.send({ topic, value: 'x'.repeat(2 << 20) })
-      await writeLetters(letters, [{ group, topic, offset: 0 }])
-      const { items } = await json('queue', 'redrive', group, '--from', letters, '--yes')
-      expect(items).toEqual([{ topic, records: 1 }])
-    },
-  )
+  it('redrive sends a record that fits its topic only when compressed', async () => {
+    const { client } = broker
+    const [topic, group] = [uniqueName('jobs'), uniqueName('workers')]
+    const letters = `dlq.${group}`
+    for (const name of [topic, letters]) await client.admin.createTopic(name, { partitions: 1 })
+    await using producer = client.producer({ compression: 'zstd' })
+    await producer.send({ topic, value: 'x'.repeat(2 << 20) })
+    await writeLetters(letters, [{ group, topic, offset: 0 }])
+    const { items } = await json('queue', 'redrive', group, '--from', letters, '--yes')
+    expect(items).toEqual([{ topic, records: 1 }])
+  })
 
-  it.runIf(runsAllCases)(
-    'concurrent redrives and a killed one commit each record once',
-    async () => {
-      const { client } = broker
-      const [topic, group] = [uniqueName('jobs'), uniqueName('workers')]
-      const letters = `dlq.${group}`
-      for (const name of [topic, letters]) await client.admin.createTopic(name, { partitions: 1 })
-      const values = Array.from({ length: 3_000 }, (_, index) => `job-${index}`)
-      await using producer = client.producer()
-      await producer.sendAll(values.map((value) => ({ topic, value })))
-      await writeLetters(
-        letters,
-        values.map((_, offset) => ({ group, topic, offset })),
-      )
-      const redrive = ['queue', 'redrive', group, '--from', letters, '--yes']
-      const killed = startNaru([...redrive, '-b', broker.bootstrap], { timeoutMs: 120_000 })
-      await eventually('the redrive has begun', async () =>
-        (await client.offsets(topic, 'latest')).get(0)! > 3_000n ? true : undefined,
-      )
-      killed.child.kill('SIGKILL')
-      await killed.exited
-      // One of the two may be fenced.
-      await Promise.all([run(...redrive), run(...redrive)])
-      await json(...redrive)
-      await expect
-        .poll(() => recordsOf(client, topic, 3_000n), poll)
-        .toEqual(values.map((value) => ` ${value}`))
-    },
-  )
+  it('concurrent redrives and a killed one commit each record once', async () => {
+    const { client } = broker
+    const [topic, group] = [uniqueName('jobs'), uniqueName('workers')]
+    const letters = `dlq.${group}`
+    for (const name of [topic, letters]) await client.admin.createTopic(name, { partitions: 1 })
+    const values = Array.from({ length: 3_000 }, (_, index) => `job-${index}`)
+    await using producer = client.producer()
+    await producer.sendAll(values.map((value) => ({ topic, value })))
+    await writeLetters(
+      letters,
+      values.map((_, offset) => ({ group, topic, offset })),
+    )
+    const redrive = ['queue', 'redrive', group, '--from', letters, '--yes']
+    const killed = startNaru([...redrive, '-b', broker.bootstrap], { timeoutMs: 120_000 })
+    await eventually('the redrive has begun', async () =>
+      (await client.offsets(topic, 'latest')).get(0)! > 3_000n ? true : undefined,
+    )
+    killed.child.kill('SIGKILL')
+    await killed.exited
+    // One of the two may be fenced.
+    await Promise.all([run(...redrive), run(...redrive)])
+    await json(...redrive)
+    await expect
+      .poll(() => recordsOf(client, topic, 3_000n), poll)
+      .toEqual(values.map((value) => ` ${value}`))
+  })
 })

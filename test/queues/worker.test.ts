@@ -8,7 +8,7 @@ import { type Job, numbered, QueueFixture } from '../support/queue-fixture.ts'
 
 const gate = () => Promise.withResolvers<void>()
 
-describeOnNaruAndKafka((broker, { runsAllCases }) => {
+describeOnNaruAndKafka((broker) => {
   const isNaru = async () =>
     (await broker.client.admin.cluster.features()).some(({ feature }) => feature === 'naru.version')
 
@@ -88,35 +88,32 @@ describeOnNaruAndKafka((broker, { runsAllCases }) => {
     expect(steps.join()).not.toContain('job,job')
   })
 
-  it.runIf(runsAllCases)(
-    'a lost lock aborts the signal, and the failed acknowledgement is reported',
-    async () => {
-      const jobs = await QueueFixture.create(broker.bootstrap, {
-        configs: {
-          'share.record.lock.duration.ms': '2400',
-          'share.renew.acknowledge.enable': 'false',
-        },
-      })
-      await jobs.send(['slow'])
-      const isReported = () =>
-        ['Cannot renew', 'Lost the lock'].every((text) =>
-          jobs.errorsOf('acknowledge').join().includes(text),
-        )
-      // If a pause makes the lock expire before the renewal is refused, the next attempt waits too.
-      await jobs.work(async (_, { signal }) => {
-        await new Promise(setImmediate)
-        if (!isReported() && !signal.aborted) await once(signal, 'abort')
-      })
-      await jobs.confirmed(1)
-      expect(jobs.deliveries.slice(0, 2)).toEqual(['slow#1', 'slow#2'])
-      expect(jobs.errorsOf('acknowledge').map(String)).toEqual(
-        expect.arrayContaining([
-          expect.stringMatching(/Cannot renew the record of .*:0 at offset 0/),
-          expect.stringMatching(/Lost the lock of the record of .*:0 at offset 0/),
-        ]),
+  it('a lost lock aborts the signal, and the failed acknowledgement is reported', async () => {
+    const jobs = await QueueFixture.create(broker.bootstrap, {
+      configs: {
+        'share.record.lock.duration.ms': '2400',
+        'share.renew.acknowledge.enable': 'false',
+      },
+    })
+    await jobs.send(['slow'])
+    const isReported = () =>
+      ['Cannot renew', 'Lost the lock'].every((text) =>
+        jobs.errorsOf('acknowledge').join().includes(text),
       )
-    },
-  )
+    // If a pause makes the lock expire before the renewal is refused, the next attempt waits too.
+    await jobs.work(async (_, { signal }) => {
+      await new Promise(setImmediate)
+      if (!isReported() && !signal.aborted) await once(signal, 'abort')
+    })
+    await jobs.confirmed(1)
+    expect(jobs.deliveries.slice(0, 2)).toEqual(['slow#1', 'slow#2'])
+    expect(jobs.errorsOf('acknowledge').map(String)).toEqual(
+      expect.arrayContaining([
+        expect.stringMatching(/Cannot renew the record of .*:0 at offset 0/),
+        expect.stringMatching(/Lost the lock of the record of .*:0 at offset 0/),
+      ]),
+    )
+  })
 
   it('an acknowledgement does not wait for a long poll', async () => {
     const jobs = await QueueFixture.create(broker.bootstrap)
@@ -177,32 +174,29 @@ describeOnNaruAndKafka((broker, { runsAllCases }) => {
     expect(jobs.errors).toEqual([])
   })
 
-  it.runIf(runsAllCases)(
-    'a record that cannot be deserialized fails alone, unless a hook throws',
-    async () => {
-      const jobs = await QueueFixture.create(broker.bootstrap)
-      const topic = defineTopic(jobs.topic, { value: serdes.json<{ id: number }>() })
-      await jobs.send(['not json'])
-      const client = await jobs.connect()
-      const strict = client.queue(jobs.groupId, {
-        onDeserializationError: (error) => Promise.reject(error),
-      })
-      await expect(strict.process(topic, () => {}, { concurrency: 1 })).rejects.toThrow(
-        DeserializationError,
-      )
-      await jobs.send(['{"id":7}'])
-      const seen: unknown[] = []
-      await using queue = client.queue(jobs.groupId)
-      void queue.process(topic, ({ value }) => {
-        expectTypeOf(value).toEqualTypeOf<{ id: number } | null>()
-        seen.push(value)
-      })
-      expect(await jobs.deadLetters(1)).toEqual(['not json'])
-      await jobs.confirmed(1)
-      expect(seen).toEqual([{ id: 7 }])
-      expect(jobs.errorsOf('deserialize')).toEqual([expect.any(DeserializationError)])
-    },
-  )
+  it('a record that cannot be deserialized fails alone, unless a hook throws', async () => {
+    const jobs = await QueueFixture.create(broker.bootstrap)
+    const topic = defineTopic(jobs.topic, { value: serdes.json<{ id: number }>() })
+    await jobs.send(['not json'])
+    const client = await jobs.connect()
+    const strict = client.queue(jobs.groupId, {
+      onDeserializationError: (error) => Promise.reject(error),
+    })
+    await expect(strict.process(topic, () => {}, { concurrency: 1 })).rejects.toThrow(
+      DeserializationError,
+    )
+    await jobs.send(['{"id":7}'])
+    const seen: unknown[] = []
+    await using queue = client.queue(jobs.groupId)
+    void queue.process(topic, ({ value }) => {
+      expectTypeOf(value).toEqualTypeOf<{ id: number } | null>()
+      seen.push(value)
+    })
+    expect(await jobs.deadLetters(1)).toEqual(['not json'])
+    await jobs.confirmed(1)
+    expect(seen).toEqual([{ id: 7 }])
+    expect(jobs.errorsOf('deserialize')).toEqual([expect.any(DeserializationError)])
+  })
 
   it('neither a delayed job nor a retry runs before its time', async () => {
     const jobs = await QueueFixture.create(broker.bootstrap)
@@ -233,22 +227,19 @@ describeOnNaruAndKafka((broker, { runsAllCases }) => {
     expect(jobs.errors).toEqual([])
   })
 
-  it.runIf(runsAllCases)(
-    'a job that outlasts its timeout fails, and frees its handler',
-    async () => {
-      const jobs = await QueueFixture.create(broker.bootstrap)
-      await jobs.send(['hangs once'])
-      const signals: AbortSignal[] = []
-      const handle = ({ deliveryCount }: Job, { signal }: { signal: AbortSignal }) => {
-        signals.push(signal)
-        return deliveryCount === 1 ? gate().promise : undefined
-      }
-      await jobs.work(handle, { concurrency: 1, jobTimeoutMs: 200 })
-      await jobs.confirmed(1)
-      expect(signals[0]?.reason).toMatchObject({ code: 'NARU_TIMEOUT' })
-      expect(jobs.errors).toEqual([signals[0]?.reason])
-    },
-  )
+  it('a job that outlasts its timeout fails, and frees its handler', async () => {
+    const jobs = await QueueFixture.create(broker.bootstrap)
+    await jobs.send(['hangs once'])
+    const signals: AbortSignal[] = []
+    const handle = ({ deliveryCount }: Job, { signal }: { signal: AbortSignal }) => {
+      signals.push(signal)
+      return deliveryCount === 1 ? gate().promise : undefined
+    }
+    await jobs.work(handle, { concurrency: 1, jobTimeoutMs: 200 })
+    await jobs.confirmed(1)
+    expect(signals[0]?.reason).toMatchObject({ code: 'NARU_TIMEOUT' })
+    expect(jobs.errors).toEqual([signals[0]?.reason])
+  })
 
   it('an idle worker takes the jobs of any partition', async () => {
     const jobs = await QueueFixture.create(broker.bootstrap, { partitions: 2 })

@@ -12,16 +12,12 @@ import { isExtended } from '../support/run-length.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const restartOrders = [
+  [1, 2, 3],
+  [1, 3, 2],
+  [2, 1, 3],
+  [2, 3, 1],
   [3, 1, 2],
-  ...(isExtended
-    ? [
-        [1, 2, 3],
-        [1, 3, 2],
-        [2, 1, 3],
-        [2, 3, 1],
-        [3, 2, 1],
-      ]
-    : []),
+  [3, 2, 1],
 ]
 
 describe('a running cluster', () => {
@@ -66,21 +62,16 @@ describe('a running cluster', () => {
   )
 })
 
-// Covered by test/replication/restored-storage.test.ts:
-// "a restored broker waits for the only replica that has all records"
-it.runIf(isExtended)(
-  'logs that it is waiting for a controller until a majority is up',
-  async () => {
-    await using cluster = await startCluster()
-    await cluster.killAll()
-    const [first, second] = cluster.brokers
-    first?.launch()
-    await first?.process.waitForEvent('metadata-awaiting-controller')
-    expect(first?.process.events('broker-ready')).toEqual([])
-    second?.launch()
-    await Promise.all([first?.ready(), second?.ready()])
-  },
-)
+it('logs that it is waiting for a controller until a majority is up', async () => {
+  await using cluster = await startCluster()
+  await cluster.killAll()
+  const [first, second] = cluster.brokers
+  first?.launch()
+  await first?.process.waitForEvent('metadata-awaiting-controller')
+  expect(first?.process.events('broker-ready')).toEqual([])
+  second?.launch()
+  await Promise.all([first?.ready(), second?.ready()])
+})
 
 it.each(restartOrders)(
   'keeps acknowledged topics after a full crash and a restart in order %i, %i, %i',

@@ -6,14 +6,9 @@ import { auditCreations } from '../support/creation-audit.ts'
 import { eventually } from '../support/eventually.ts'
 import { runQuorumCommand, waitForObserver } from '../support/quorum-steps.ts'
 import { startCluster } from '../support/reported-cluster.ts'
-import { isExtended } from '../support/run-length.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
-// Covered by test/quorum/controllers.test.ts:
-// "moves the quorum to dedicated controllers and back without losing a record"
-// Covered by packages/tools/simulator/src/cluster/cluster-simulation.test.ts:
-// "cluster preserves its metadata and converges after faults"
-it.runIf(isExtended)('replaces a voter under load', async () => {
+it('replaces a voter under load', async () => {
   await using cluster = await startCluster()
   const controller = await cluster.controller()
   const [oldVoter] = cluster.others(controller) as [ClusterBroker]
@@ -49,11 +44,7 @@ it.runIf(isExtended)('replaces a voter under load', async () => {
   expect(await auditCreations(cluster, await workload.stop())).toEqual([])
 })
 
-// Covered by test/quorum/controllers.test.ts:
-// "moves the quorum to dedicated controllers and back without losing a record"
-// Covered by test/quorum/voter-replacement.test.ts:
-// "the only configured voter joins the cluster behind its bootstrap servers"
-it.runIf(isExtended)('removes the controller from the voters under load', async () => {
+it('removes the controller from the voters under load', async () => {
   await using cluster = await startCluster()
   const controller = await cluster.controller()
   await using workload = new CreateTopicsWorkload(cluster.brokers)

@@ -5,12 +5,9 @@ import { CreateTopicsWorkload } from '../support/create-topics-workload.ts'
 import { auditCreations } from '../support/creation-audit.ts'
 import { eventually } from '../support/eventually.ts'
 import { prepareCluster, startCluster } from '../support/reported-cluster.ts'
-import { isExtended } from '../support/run-length.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
-// Covered by test/quorum/controllers.test.ts:
-// "a broker keeps its metadata when its only controller forms a new cluster"
-it.runIf(isExtended)('rejects a broker from another cluster', async () => {
+it('rejects a broker from another cluster', async () => {
   await using cluster = await startCluster()
   await using other = await startCluster({ size: 1 })
   await using workload = new CreateTopicsWorkload(cluster.brokers)
@@ -35,37 +32,30 @@ it.runIf(isExtended)('rejects a broker from another cluster', async () => {
   expect(await auditCreations(cluster, await workload.stop())).toEqual([])
 })
 
-// Covered by packages/server/broker/src/config/quorum-settings.test.ts:
-// "must bind or advertise the port in controller.quorum.voters"
-// Covered by test/quorum/misconfiguration.test.ts:
-// "logs the missing voters while waiting to bootstrap"
-it.runIf(isExtended)(
-  'a node with a mismatched voter address fails startup and blocks the bootstrap',
-  async () => {
-    await using cluster = await prepareCluster()
-    const [first, second, third] = cluster.brokers as [ClusterBroker, ClusterBroker, ClusterBroker]
-    const correctVoters = String(first.settings.get('controller.quorum.voters'))
-    const addressOf = ({ internalPort }: ClusterBroker) => `127.0.0.1:${internalPort}`
-    const swappedVoters = `1@${addressOf(first)},2@${addressOf(third)},3@${addressOf(second)}`
-    for (const broker of cluster.brokers) {
-      broker.settings.set('controller.quorum.voters', swappedVoters)
-      broker.launch()
-    }
-    for (const broker of [second, third]) {
-      expect(await broker.waitForExit()).toBe(2)
-      expect(broker.process.log).toContain(
-        `controller.quorum.voters lists this node as ${broker.id}@`,
-      )
-    }
-    const logged = await first.process.waitForEvent('quorum-awaiting-voters')
-    expect(logged).toMatchObject({ missing: [2, 3] })
-    await first.kill()
-    for (const broker of cluster.brokers)
-      broker.settings.set('controller.quorum.voters', correctVoters)
-    await cluster.startAll()
-    await cluster.controller()
-  },
-)
+it('a node with a mismatched voter address fails startup and blocks the bootstrap', async () => {
+  await using cluster = await prepareCluster()
+  const [first, second, third] = cluster.brokers as [ClusterBroker, ClusterBroker, ClusterBroker]
+  const correctVoters = String(first.settings.get('controller.quorum.voters'))
+  const addressOf = ({ internalPort }: ClusterBroker) => `127.0.0.1:${internalPort}`
+  const swappedVoters = `1@${addressOf(first)},2@${addressOf(third)},3@${addressOf(second)}`
+  for (const broker of cluster.brokers) {
+    broker.settings.set('controller.quorum.voters', swappedVoters)
+    broker.launch()
+  }
+  for (const broker of [second, third]) {
+    expect(await broker.waitForExit()).toBe(2)
+    expect(broker.process.log).toContain(
+      `controller.quorum.voters lists this node as ${broker.id}@`,
+    )
+  }
+  const logged = await first.process.waitForEvent('quorum-awaiting-voters')
+  expect(logged).toMatchObject({ missing: [2, 3] })
+  await first.kill()
+  for (const broker of cluster.brokers)
+    broker.settings.set('controller.quorum.voters', correctVoters)
+  await cluster.startAll()
+  await cluster.controller()
+})
 
 it('forms a quorum although one node has wrong peer addresses', async () => {
   await using cluster = await prepareCluster()

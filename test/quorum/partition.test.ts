@@ -54,63 +54,46 @@ it.each([
   ['is disconnected and cannot reconnect', 'both', true],
 ] as const)('fails over from a controller that %s', expectFailover)
 
-// Covered by test/replication/pause.test.ts:
-// "fails over when … is paused, and rejects its stale writes"
-// Covered by packages/tools/simulator/src/cluster/cluster-simulation.test.ts:
-// "cluster preserves its metadata and converges after faults"
-it.runIf(isExtended).each([
+it.each([
   ['is fully isolated', 'both', false],
   ['cannot send', 'outbound', false],
 ] as const)('fails over from a controller that %s', expectFailover)
 
-// Covered by packages/core/raft/src/paper-safety.test.ts:
-// "leader stickiness: a pre-vote … ms after the last heartbeat is granted: …"
-// Covered by packages/core/raft/src/elections.test.ts:
-// "a partitioned replica keeps its term and rejoins without an election"
-it.runIf(isExtended)(
-  'keeps the controller when it is partitioned from only one follower',
-  async () => {
-    await using cluster = await startCluster({ hasProxies: true })
-    const controller = await cluster.controller()
-    const [partitioned, connected] = cluster.others(controller)
-    if (partitioned === undefined || connected === undefined)
-      throw new Error(`Expected 3 brokers, got ${cluster.brokers.length}`)
-    await using workload = new CreateTopicsWorkload([controller, connected])
-    await workload.waitForMore(20)
-    const term = (await cluster.quorumSeenBy(controller))?.leaderEpoch
-    cluster.network.block(controller.id, partitioned.id)
-    cluster.network.block(partitioned.id, controller.id)
-    await workload.waitForMore(creationsDuringPartition)
-    const status = await cluster.quorumSeenBy(controller)
-    expect(status).toMatchObject({ leaderId: controller.id, leaderEpoch: term })
-    cluster.network.heal()
-    await waitForAgreement(cluster)
-    expect(await auditCreations(cluster, await workload.stop())).toEqual([])
-  },
-)
+it('keeps the controller when it is partitioned from only one follower', async () => {
+  await using cluster = await startCluster({ hasProxies: true })
+  const controller = await cluster.controller()
+  const [partitioned, connected] = cluster.others(controller)
+  if (partitioned === undefined || connected === undefined)
+    throw new Error(`Expected 3 brokers, got ${cluster.brokers.length}`)
+  await using workload = new CreateTopicsWorkload([controller, connected])
+  await workload.waitForMore(20)
+  const term = (await cluster.quorumSeenBy(controller))?.leaderEpoch
+  cluster.network.block(controller.id, partitioned.id)
+  cluster.network.block(partitioned.id, controller.id)
+  await workload.waitForMore(creationsDuringPartition)
+  const status = await cluster.quorumSeenBy(controller)
+  expect(status).toMatchObject({ leaderId: controller.id, leaderEpoch: term })
+  cluster.network.heal()
+  await waitForAgreement(cluster)
+  expect(await auditCreations(cluster, await workload.stop())).toEqual([])
+})
 
-// Covered by packages/tools/simulator/src/cluster/cluster-simulation.test.ts:
-// "cluster preserves its metadata and converges after faults"
-it.runIf(isExtended)(
-  'makes progress despite repeated connection resets',
-  async () => {
-    await using cluster = await startCluster({ hasProxies: true })
-    await using workload = new CreateTopicsWorkload(cluster.brokers)
-    for (const { id } of cluster.brokers) {
-      for (const other of cluster.brokers) {
-        if (other.id !== id) cluster.network.delay(id, other.id, 5)
-      }
+it('makes progress despite repeated connection resets', async () => {
+  await using cluster = await startCluster({ hasProxies: true })
+  await using workload = new CreateTopicsWorkload(cluster.brokers)
+  for (const { id } of cluster.brokers) {
+    for (const other of cluster.brokers) {
+      if (other.id !== id) cluster.network.delay(id, other.id, 5)
     }
-    for (let round = 0; round < 50; round++) {
-      await workload.waitForMore(10)
-      cluster.network.reset()
-    }
-    await workload.waitForMore(20)
-    await waitForAgreement(cluster)
-    expect(await auditCreations(cluster, await workload.stop())).toEqual([])
-  },
-  300_000,
-)
+  }
+  for (let round = 0; round < 50; round++) {
+    await workload.waitForMore(10)
+    cluster.network.reset()
+  }
+  await workload.waitForMore(20)
+  await waitForAgreement(cluster)
+  expect(await auditCreations(cluster, await workload.stop())).toEqual([])
+}, 300_000)
 
 async function waitForAgreement(cluster: TestCluster): Promise<void> {
   await eventually('all brokers agree on the controller', async () => {

@@ -8,17 +8,12 @@ import { auditCreations } from '../support/creation-audit.ts'
 import { eventually } from '../support/eventually.ts'
 import { startCluster } from '../support/reported-cluster.ts'
 import { create, newTopic } from '../support/requests.ts'
-import { isExtended } from '../support/run-length.ts'
 import { WireClient } from '../support/wire-client.ts'
 
 const pausedMs = 10_000
 const version = 7
 
-// Covered by test/replication/pause.test.ts:
-// "fails over when … is paused, and rejects its stale writes"
-// Covered by packages/tools/simulator/src/cluster/cluster-simulation.test.ts:
-// "cluster preserves its metadata and converges after faults"
-it.runIf(isExtended)('replaces a paused controller and fences its stale writes', async () => {
+it('replaces a paused controller and fences its stale writes', async () => {
   await using cluster = await startCluster()
   const oldController = await cluster.controller()
   const others = cluster.others(oldController)

@@ -23,7 +23,6 @@ import {
 } from '../support/replicated-topic.ts'
 import { startCluster } from '../support/reported-cluster.ts'
 import { fetch } from '../support/requests.ts'
-import { isExtended } from '../support/run-length.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
 const settings = { 'log.segment.bytes': String(1 << 20) }
@@ -113,13 +112,8 @@ async function expectRebuildAfter(stopMethod: 'stop' | 'kill'): Promise<void> {
 it('a leader corrupted after a kill transfers leadership and is rebuilt', () =>
   expectRebuildAfter('kill'))
 
-// Covered by test/replication/corruption.test.ts:
-// "a leader corrupted after a kill transfers leadership and is rebuilt"
-// Covered by test/replication/corruption.test.ts:
-// "a corrupt sole replica serves intact batches and returns CORRUPT_MESSAGE for the rest"
-it.runIf(isExtended)('a leader corrupted after a stop transfers leadership and is rebuilt', () =>
-  expectRebuildAfter('stop'),
-)
+it('a leader corrupted after a stop transfers leadership and is rebuilt', () =>
+  expectRebuildAfter('stop'))
 
 it('a leader that detects corruption while serving a lagging follower transfers leadership', async () => {
   await using cluster = await startCluster({ settings })
@@ -171,14 +165,8 @@ async function expectNoElectionAfter(corrupt: typeof removeLog): Promise<void> {
 it('a replica that lost its log tail is not elected and truncates no other replica', () =>
   expectNoElectionAfter(truncateTail))
 
-// Covered by packages/server/replicas/src/partitions/partitions.test.ts:
-// "is reported as lost if it existed before the restart"
-// Covered by packages/core/metadata/src/brokers/lost-replicas.test.ts:
-// "leaves the ELR and is not elected"
-it.runIf(isExtended)(
-  'a replica that lost its log is not elected and truncates no other replica',
-  () => expectNoElectionAfter(removeLog),
-)
+it('a replica that lost its log is not elected and truncates no other replica', () =>
+  expectNoElectionAfter(removeLog))
 
 it('a corrupt sole replica serves intact batches and returns CORRUPT_MESSAGE for the rest', async () => {
   await using cluster = await startCluster({ size: 1, settings })

@@ -4,7 +4,6 @@ import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
-import { isExtended } from '../support/run-length.ts'
 import { scrape, startScrapedCluster } from '../support/scraped-cluster.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
@@ -81,11 +80,7 @@ it('a new coordinator serves idle state without replaying the log', async () => 
   expect(Math.max(...replayed)).toBeLessThan(100)
 })
 
-// Covered by packages/server/coordinators/src/checkpoints/checkpoint.test.ts:
-// "fails a request instead of reporting no offsets when the store has lost its content"
-// Covered by packages/tools/simulator/src/groups/group-simulation.test.ts:
-// "groups resume from their committed offsets"
-it.runIf(isExtended)('rebuilds a deleted store from the logs', async () => {
+it('rebuilds a deleted store from the logs', async () => {
   await cluster.killAll()
   for (const broker of cluster.brokers) rmSync(storeOf(broker), { recursive: true })
   await cluster.startAll()

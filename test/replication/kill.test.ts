@@ -80,27 +80,19 @@ it(`keeps every acknowledged record across ${rounds} leader kills`, async () => 
   expect(await divergentReplicas(cluster, 'load')).toEqual([])
 }, 3_600_000)
 
-// Covered by test/faults/faults.test.ts:
-// "clients observe no anomalies under any fault"
-// Covered by test/replication/isolation.test.ts:
-// "an isolated broker sends its clients to the others, and serves those that have no other"
-it.runIf(isExtended)(
-  `Java producer resumes after each of ${rounds} leader failovers`,
-  async (context) => {
-    context.skip(!hasJavaTools())
-    await using cluster = await startCluster()
-    await createReplicated(cluster, 'steady', 1)
-    await using sender = new JavaSender(cluster.bootstrap, 'steady')
-    const failovers: Failover[] = []
-    for (let round = 0; round < rounds; round++) {
-      failovers.push(await measureFailover(cluster, 'steady', sender.acknowledged))
-    }
-    await sender.stop()
-    printFailovers('VerifiableProducer', failovers)
-    expect(await sender.acknowledged.findLost(cluster.bootstrap)).toEqual([])
-  },
-  3_600_000,
-)
+it(`Java producer resumes after each of ${rounds} leader failovers`, async (context) => {
+  context.skip(!hasJavaTools())
+  await using cluster = await startCluster()
+  await createReplicated(cluster, 'steady', 1)
+  await using sender = new JavaSender(cluster.bootstrap, 'steady')
+  const failovers: Failover[] = []
+  for (let round = 0; round < rounds; round++) {
+    failovers.push(await measureFailover(cluster, 'steady', sender.acknowledged))
+  }
+  await sender.stop()
+  printFailovers('VerifiableProducer', failovers)
+  expect(await sender.acknowledged.findLost(cluster.bootstrap)).toEqual([])
+}, 3_600_000)
 
 it('keeps every acknowledged record when all brokers are killed at once', async () => {
   await using cluster = await startCluster()

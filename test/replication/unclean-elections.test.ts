@@ -11,7 +11,6 @@ import { type CommandResult, naru } from '../support/naru.ts'
 import { partitionsOf, waitForFullIsr } from '../support/replicated-topic.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
 import { alter, batch, create, newTopic, operations, produce } from '../support/requests.ts'
-import { isExtended } from '../support/run-length.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
 const setting = 'unclean.leader.election.enable'
@@ -146,40 +145,33 @@ it('elects an out-of-sync replica only once unclean leader election is enabled',
   }
 })
 
-// Covered by packages/server/consensus/src/controller/unclean-elections.test.ts:
-// "on controller activation, and picks the longest log among the responders"
-// Covered by test/replication/unclean-elections.test.ts:
-// "elects an out-of-sync replica only once unclean leader election is enabled"
-it.runIf(isExtended)(
-  'elects the replica with the longest log, and the others converge on it',
-  async () => {
-    await using cluster = await startGrpcCluster()
-    // Two observers, so that the quorum keeps its majority while they and one voter are down.
-    const [oldLeader, lagging] = [await cluster.add(4), await cluster.add(5)]
-    for (const broker of [oldLeader, lagging]) await broker.start()
-    const [bestCandidate] = cluster.brokers as [ClusterBroker]
-    await createTopic(oldLeader, 'orders', {}, [4, 5, 1])
-    await write(oldLeader, 'orders', 'all three', -1)
-    await lagging.kill()
-    await waitForIsr(cluster, 'orders', [1, 4])
-    await write(oldLeader, 'orders', 'two', -1)
-    await bestCandidate.kill()
-    await waitForIsr(cluster, 'orders', [4])
-    await write(oldLeader, 'orders', 'one', -1)
-    await oldLeader.kill()
-    await waitForLeader(cluster, 'orders', -1)
-    for (const broker of [lagging, bestCandidate]) await broker.start()
-    await run(cluster, 'topic', 'set', 'orders', `${setting}=true`)
-    await waitForLeader(cluster, 'orders', 1)
-    await write(bestCandidate, 'orders', 'after', 1)
-    await waitForIsr(cluster, 'orders', [1, 5])
-    await oldLeader.start()
-    await waitForFullIsr(cluster, 'orders')
-    for (const broker of [oldLeader, lagging]) {
-      await run(cluster, 'partition', 'move', 'orders:0', '--to', `${broker.id},1,${9 - broker.id}`)
-      await run(cluster, 'partition', 'elect', 'orders:0')
-      await waitForLeader(cluster, 'orders', broker.id)
-      expect(await read(cluster, 'orders')).toEqual(['all three', 'two', 'after'])
-    }
-  },
-)
+it('elects the replica with the longest log, and the others converge on it', async () => {
+  await using cluster = await startGrpcCluster()
+  // Two observers, so that the quorum keeps its majority while they and one voter are down.
+  const [oldLeader, lagging] = [await cluster.add(4), await cluster.add(5)]
+  for (const broker of [oldLeader, lagging]) await broker.start()
+  const [bestCandidate] = cluster.brokers as [ClusterBroker]
+  await createTopic(oldLeader, 'orders', {}, [4, 5, 1])
+  await write(oldLeader, 'orders', 'all three', -1)
+  await lagging.kill()
+  await waitForIsr(cluster, 'orders', [1, 4])
+  await write(oldLeader, 'orders', 'two', -1)
+  await bestCandidate.kill()
+  await waitForIsr(cluster, 'orders', [4])
+  await write(oldLeader, 'orders', 'one', -1)
+  await oldLeader.kill()
+  await waitForLeader(cluster, 'orders', -1)
+  for (const broker of [lagging, bestCandidate]) await broker.start()
+  await run(cluster, 'topic', 'set', 'orders', `${setting}=true`)
+  await waitForLeader(cluster, 'orders', 1)
+  await write(bestCandidate, 'orders', 'after', 1)
+  await waitForIsr(cluster, 'orders', [1, 5])
+  await oldLeader.start()
+  await waitForFullIsr(cluster, 'orders')
+  for (const broker of [oldLeader, lagging]) {
+    await run(cluster, 'partition', 'move', 'orders:0', '--to', `${broker.id},1,${9 - broker.id}`)
+    await run(cluster, 'partition', 'elect', 'orders:0')
+    await waitForLeader(cluster, 'orders', broker.id)
+    expect(await read(cluster, 'orders')).toEqual(['all three', 'two', 'after'])
+  }
+})

@@ -6,7 +6,6 @@ import { eventually } from '../support/eventually.ts'
 import { runConsoleExamples } from '../support/guide-examples.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
-import { isExtended } from '../support/run-length.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
 const timeoutMs = 400_000
@@ -121,8 +120,7 @@ it(
   timeoutMs,
 )
 
-// The secured run takes every step of the plaintext one.
-it.each(isExtended ? ['--kill --secure', '--kill'] : ['--kill --secure'])(
+it.each(['--kill --secure', '--kill'])(
   'naru demo scale-out %s balances five and then three brokers, and loses nothing',
   async (flags) => {
     const command = `demo scale-out ${flags} --json`.split(' ')

@@ -3,7 +3,6 @@ import { ForwardingClient, Security } from '@naru/client/internal'
 import { systemRandom } from '@naru/platform'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
-import { isExtended } from '../support/run-length.ts'
 import { produceOverGrpc } from '../support/secured-grpc.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 import { TestPki } from '../support/test-pki.ts'
@@ -15,8 +14,7 @@ const jaasOf = (name: string) =>
   `LoginModule required username="${name}" password="${name}-secret" user_alice="alice-secret";`
 
 describe.each<[string, string]>([
-  // The other rows have the quorum's login and its TLS. In renewal.test.ts, a quorum has both.
-  ...(isExtended ? [['SASL_SSL', 'SASL_SSL'] as [string, string]] : []),
+  ['SASL_SSL', 'SASL_SSL'],
   ['SASL_SSL', 'SASL_PLAINTEXT'],
   ['SSL', 'SSL'],
 ])('a cluster whose inter-broker listener uses %s, and its quorum %s', (protocol, quorum) => {

@@ -213,11 +213,7 @@ describe('joined and windowed flights equal a batch computation', { timeout: 280
     await runWithFaults(cluster.bootstrap, brokerKills)
   })
 
-  // Covered by test/streams/flights.test.ts:
-  // "on Naru, while instances are killed, wiped and paused, and brokers are killed"
-  // test/streams/runtime.test.ts, which also runs on Kafka:
-  // "scales out after a warm-up, routes queries, and fails over to standbys"
-  it.runIf(isExtended && hasJavaTools())(
+  it.runIf(hasJavaTools())(
     'on Apache Kafka, while instances are killed, wiped and paused',
     async () => {
       await using kafka = await sharedKafka()

@@ -49,7 +49,7 @@ function temporaryDirectory(): string {
   return path
 }
 
-describeOnNaruAndKafka((broker, { runsAllCases }) => {
+describeOnNaruAndKafka((broker) => {
   const cli = (args: string[], input = '') =>
     naru([...args, '--bootstrap', broker.bootstrap], { input })
 
@@ -84,7 +84,7 @@ describeOnNaruAndKafka((broker, { runsAllCases }) => {
     }
   }
 
-  it.runIf(runsAllCases)("runs the guide's word count as printed", async () => {
+  it("runs the guide's word count as printed", async () => {
     const guide = readFileSync(join(root, 'docs/guides/STREAMS.md'), 'utf8')
     const program = /```ts\n(.*?)```/s.exec(guide)![1]!
     const cwd = temporaryDirectory()
@@ -140,34 +140,31 @@ describeOnNaruAndKafka((broker, { runsAllCases }) => {
     expect(new Set(app.restores.map((at) => at.startOffset))).toEqual(new Set([0n]))
   })
 
-  it.runIf(runsAllCases)(
-    'stops at a failed assertion without a commit, whatever its error policy',
-    async () => {
-      const app = await application()
-      const policy = { onError: () => 'continue' as const }
-      const broken = await app.start(count, { ...exactlyOnce, ...policy })
-      const [failure, onRecovery] = [once(broken, 'error'), vi.fn()]
-      broken.on('recovery', onRecovery)
-      const losesWrites = vi.spyOn(StateStore.prototype, 'drainChangelog')
-      onTestFinished(() => losesWrites.mockRestore())
-      losesWrites.mockImplementation(function* () {})
-      await app.send()
-      expect(await failure).toMatchObject([
-        {
-          name: 'AssertionError',
-          message: expect.stringContaining('must log every write to counts'),
-        },
-      ])
-      expect(broken.state).toBe('failed')
-      expect(onRecovery).not.toHaveBeenCalled()
-      losesWrites.mockRestore()
-      // Had the offsets been committed, the counts would be lost with the local state.
-      await expectCounts(
-        await app.start(count, { ...exactlyOnce, stateDir: temporaryDirectory() }),
-        1,
-      )
-    },
-  )
+  it('stops at a failed assertion without a commit, whatever its error policy', async () => {
+    const app = await application()
+    const policy = { onError: () => 'continue' as const }
+    const broken = await app.start(count, { ...exactlyOnce, ...policy })
+    const [failure, onRecovery] = [once(broken, 'error'), vi.fn()]
+    broken.on('recovery', onRecovery)
+    const losesWrites = vi.spyOn(StateStore.prototype, 'drainChangelog')
+    onTestFinished(() => losesWrites.mockRestore())
+    losesWrites.mockImplementation(function* () {})
+    await app.send()
+    expect(await failure).toMatchObject([
+      {
+        name: 'AssertionError',
+        message: expect.stringContaining('must log every write to counts'),
+      },
+    ])
+    expect(broken.state).toBe('failed')
+    expect(onRecovery).not.toHaveBeenCalled()
+    losesWrites.mockRestore()
+    // Had the offsets been committed, the counts would be lost with the local state.
+    await expectCounts(
+      await app.start(count, { ...exactlyOnce, stateDir: temporaryDirectory() }),
+      1,
+    )
+  })
 
   it('scales out after a warm-up, routes queries, and fails over to standbys', async () => {
     const app = await application()
@@ -243,40 +240,37 @@ describeOnNaruAndKafka((broker, { runsAllCases }) => {
     await poll(() => tasksIn(streams, 'running').length).toBe(3)
   })
 
-  it.runIf(runsAllCases)(
-    'rejects a topology that does not fit its inputs, its peers or its state',
-    async () => {
-      const app = await application()
-      const other = `${app.id}-other`
-      await broker.client.admin.createTopic(other, { partitions: 1 })
-      const joined: Definition = (input, builder) =>
-        input.join(builder.table<string, number>(other), (a) => a)
-      await expect(app.start(joined)).rejects.toThrow('must be co-partitioned')
-      await expect(app.start(count, { deadLetterTopic: app.topic })).rejects.toThrow(
-        'must not be an input',
-      )
-      await app.send()
-      const running = await app.start(count)
-      await poll(async () =>
-        (await broker.client.offsets(`${app.id}-counts-changelog`, 'latest')).get(0),
-      ).toBeGreaterThan(0n)
-      const renamed: Definition = (input) => input.groupByKey().count({ store: 'totals' })
-      const windowed: Definition = (input) =>
-        input.groupByKey().windowedBy({ type: 'tumbling', sizeMs: 5 }).count({ store: 'counts' })
-      await expect(app.start(windowed)).rejects.toThrow(
-        'holds a keyValue store, expected windows of 5 ms',
-      )
-      await expect(app.start(renamed)).rejects.toThrow(
-        `orphan the state in ${app.id}-counts-changelog`,
-      )
-      await expect(app.start(renamed, { allowOrphanedState: true })).rejects.toThrow(
-        'other sources or stores',
-      )
-      // The rejected upgrade must not lock out the current version.
-      await running.close()
-      await expectCounts(await app.start(count), 1)
-    },
-  )
+  it('rejects a topology that does not fit its inputs, its peers or its state', async () => {
+    const app = await application()
+    const other = `${app.id}-other`
+    await broker.client.admin.createTopic(other, { partitions: 1 })
+    const joined: Definition = (input, builder) =>
+      input.join(builder.table<string, number>(other), (a) => a)
+    await expect(app.start(joined)).rejects.toThrow('must be co-partitioned')
+    await expect(app.start(count, { deadLetterTopic: app.topic })).rejects.toThrow(
+      'must not be an input',
+    )
+    await app.send()
+    const running = await app.start(count)
+    await poll(async () =>
+      (await broker.client.offsets(`${app.id}-counts-changelog`, 'latest')).get(0),
+    ).toBeGreaterThan(0n)
+    const renamed: Definition = (input) => input.groupByKey().count({ store: 'totals' })
+    const windowed: Definition = (input) =>
+      input.groupByKey().windowedBy({ type: 'tumbling', sizeMs: 5 }).count({ store: 'counts' })
+    await expect(app.start(windowed)).rejects.toThrow(
+      'holds a keyValue store, expected windows of 5 ms',
+    )
+    await expect(app.start(renamed)).rejects.toThrow(
+      `orphan the state in ${app.id}-counts-changelog`,
+    )
+    await expect(app.start(renamed, { allowOrphanedState: true })).rejects.toThrow(
+      'other sources or stores',
+    )
+    // The rejected upgrade must not lock out the current version.
+    await running.close()
+    await expectCounts(await app.start(count), 1)
+  })
 
   it('does not start with empty state after its changelog was deleted', async () => {
     const { admin } = broker.client
@@ -322,65 +316,59 @@ describeOnNaruAndKafka((broker, { runsAllCases }) => {
     await expectCounts(await app.start(count, exactlyOnce), 2)
   })
 
-  it.runIf(runsAllCases)(
-    'rebuilds local state that may have missed compacted tombstones',
-    async () => {
-      const app = await application()
-      const define: Definition = (input) =>
-        input.groupByKey().count({ store: 'counts', logging: { 'delete.retention.ms': '1' } })
-      for (const [index, options] of [{}, { stateDir: temporaryDirectory() }, {}].entries()) {
-        await app.send()
-        await using streams = await app.start(define, options)
-        await expectCounts(streams, index + 1)
-      }
-      expect(app.restores.map(({ startOffset }) => startOffset)).toContain(0n)
-    },
-  )
+  it('rebuilds local state that may have missed compacted tombstones', async () => {
+    const app = await application()
+    const define: Definition = (input) =>
+      input.groupByKey().count({ store: 'counts', logging: { 'delete.retention.ms': '1' } })
+    for (const [index, options] of [{}, { stateDir: temporaryDirectory() }, {}].entries()) {
+      await app.send()
+      await using streams = await app.start(define, options)
+      await expectCounts(streams, index + 1)
+    }
+    expect(app.restores.map(({ startOffset }) => startOffset)).toContain(0n)
+  })
 
-  it.runIf(runsAllCases)(
-    'counts an ordered history exactly after a repartitioning, and reports a late record',
-    async () => {
-      const app = await application()
-      const [size, start, lateRecordTopic] = [8000, Date.now() - 3_600_000, `${app.id}-late`]
-      await broker.client.admin.createTopic(lateRecordTopic, { partitions: 1 })
-      const producer = broker.client.producer()
-      const send = (partition: number, times: number[]) =>
-        producer.sendAll(
-          times.map((time) => {
-            // Large enough that the merge cannot buffer a partition, and has to read it again.
-            const value = JSON.stringify(String(time % 2).repeat(time % 2 ? 1 : 2500))
-            return { topic: app.topic, partition, value, timestamp: BigInt(start + time) }
-          }),
-        )
-      let total = 0
-      const define: Definition = (input) =>
-        input
-          .groupBy(() => 'all', { name: 'moved' })
-          .windowedBy({ type: 'tumbling', sizeMs: 100, emit: 'onWindowClose' })
-          .count({ store: 'counts' })
-          .toStream()
-          .foreach((_, count) => {
-            total += count ?? 0
-          })
-      const evens = Array.from({ length: size }, (_, index) => 2 * index)
-      await Promise.all([
-        send(0, evens),
-        send(
-          1,
-          evens.map((time) => time + 1),
-        ),
-      ])
-      const options = { ...exactlyOnce, idleWatermarkLagMs: 200, lateRecordTopic }
-      await app.start(define, options)
-      await poll(() => total).toBe(2 * size)
-      await send(1, [1])
-      const lateEnds = () => broker.client.offsets(lateRecordTopic, 'latest', [0], 'read_committed')
-      await poll(async () => (await lateEnds()).get(0)).toBeGreaterThan(0n)
-      await expect(app.start(define, { watermarks: false })).rejects.toThrow('use of watermarks')
-    },
-  )
+  it('counts an ordered history exactly after a repartitioning, and reports a late record', async () => {
+    const app = await application()
+    const [size, start, lateRecordTopic] = [8000, Date.now() - 3_600_000, `${app.id}-late`]
+    await broker.client.admin.createTopic(lateRecordTopic, { partitions: 1 })
+    const producer = broker.client.producer()
+    const send = (partition: number, times: number[]) =>
+      producer.sendAll(
+        times.map((time) => {
+          // Large enough that the merge cannot buffer a partition, and has to read it again.
+          const value = JSON.stringify(String(time % 2).repeat(time % 2 ? 1 : 2500))
+          return { topic: app.topic, partition, value, timestamp: BigInt(start + time) }
+        }),
+      )
+    let total = 0
+    const define: Definition = (input) =>
+      input
+        .groupBy(() => 'all', { name: 'moved' })
+        .windowedBy({ type: 'tumbling', sizeMs: 100, emit: 'onWindowClose' })
+        .count({ store: 'counts' })
+        .toStream()
+        .foreach((_, count) => {
+          total += count ?? 0
+        })
+    const evens = Array.from({ length: size }, (_, index) => 2 * index)
+    await Promise.all([
+      send(0, evens),
+      send(
+        1,
+        evens.map((time) => time + 1),
+      ),
+    ])
+    const options = { ...exactlyOnce, idleWatermarkLagMs: 200, lateRecordTopic }
+    await app.start(define, options)
+    await poll(() => total).toBe(2 * size)
+    await send(1, [1])
+    const lateEnds = () => broker.client.offsets(lateRecordTopic, 'latest', [0], 'read_committed')
+    await poll(async () => (await lateEnds()).get(0)).toBeGreaterThan(0n)
+    await expect(app.start(define, { watermarks: false })).rejects.toThrow('use of watermarks')
+  })
 
-  it.runIf(runsAllCases)('stops at a record that can never be sent', async () => {
+  it('stops at a record that can never be sent', async () => {
     const app = await application()
     const streams = await app.start((input) =>
       input.mapValues(() => 'x'.repeat(5 << 20)).to(`${app.id}-output`),
@@ -406,93 +394,84 @@ describeOnNaruAndKafka((broker, { runsAllCases }) => {
     await poll(() => valuesOf(dead)).toEqual(keys.map(() => '3000'))
   })
 
-  it.runIf(runsAllCases)(
-    'finds the keys of any partitioner, and regroups an input that has grown',
-    async () => {
-      const app = await application()
-      await using producer = broker.client.producer()
-      const sendTo = (partition: number) =>
-        producer.sendAll(keys.map((key) => ({ topic: app.topic, partition, key, value: '1' })))
-      await sendTo(1)
-      const lookups = new KafkaStreams(customTable(app.topic), {
-        applicationId: `${app.id}-rows`,
-        bootstrap: broker.bootstrap,
-        stateDir: temporaryDirectory(),
-      })
-      onTestFinished(() => lookups.close())
-      await lookups.start()
-      await poll(() => Promise.all(keys.map((key) => lookups.store('rows').get(key)))).toEqual(
-        keys.map(() => 1),
-      )
-      await lookups.close()
-      const streams = await app.start(regroup, { maintenanceIntervalMs: 100 })
-      await expectCounts(streams, 1)
-      await broker.client.admin.createPartitions(app.topic, 3)
-      await poll(() => tasksIn(streams, 'running').length).toBe(5)
-      await sendTo(2)
-      await expectCounts(streams, 2)
-    },
-  )
+  it('finds the keys of any partitioner, and regroups an input that has grown', async () => {
+    const app = await application()
+    await using producer = broker.client.producer()
+    const sendTo = (partition: number) =>
+      producer.sendAll(keys.map((key) => ({ topic: app.topic, partition, key, value: '1' })))
+    await sendTo(1)
+    const lookups = new KafkaStreams(customTable(app.topic), {
+      applicationId: `${app.id}-rows`,
+      bootstrap: broker.bootstrap,
+      stateDir: temporaryDirectory(),
+    })
+    onTestFinished(() => lookups.close())
+    await lookups.start()
+    await poll(() => Promise.all(keys.map((key) => lookups.store('rows').get(key)))).toEqual(
+      keys.map(() => 1),
+    )
+    await lookups.close()
+    const streams = await app.start(regroup, { maintenanceIntervalMs: 100 })
+    await expectCounts(streams, 1)
+    await broker.client.admin.createPartitions(app.topic, 3)
+    await poll(() => tasksIn(streams, 'running').length).toBe(5)
+    await sendTo(2)
+    await expectCounts(streams, 2)
+  })
 
-  it.runIf(runsAllCases)(
-    'does not start on an input that has a key in two partitions',
-    async () => {
-      const app = await application()
-      await using producer = broker.client.producer()
-      // Each of the two partitions fits one partitioner.
-      const key = keys.find((it) => partitionForKey(Buffer.from(it), 2) !== crc32(it) % 2)!
-      await producer.sendAll(
-        [0, 1].map((partition) => ({ topic: app.topic, partition, key, value: '1' })),
-      )
-      const failure = app.start(count).then(async (streams) => (await once(streams, 'error'))[0])
-      expect(await failure.catch((error) => error)).toMatchObject({
-        cause: { name: 'MisplacedKeyError' },
-      })
-    },
-  )
+  it('does not start on an input that has a key in two partitions', async () => {
+    const app = await application()
+    await using producer = broker.client.producer()
+    // Each of the two partitions fits one partitioner.
+    const key = keys.find((it) => partitionForKey(Buffer.from(it), 2) !== crc32(it) % 2)!
+    await producer.sendAll(
+      [0, 1].map((partition) => ({ topic: app.topic, partition, key, value: '1' })),
+    )
+    const failure = app.start(count).then(async (streams) => (await once(streams, 'error'))[0])
+    expect(await failure.catch((error) => error)).toMatchObject({
+      cause: { name: 'MisplacedKeyError' },
+    })
+  })
 
-  it.runIf(runsAllCases)(
-    'keeps the state of keys that move to added partitions, on two instances',
-    async () => {
-      const { client } = broker
-      const app = await application()
-      const output = `${app.id}-output`
-      await client.admin.createTopic(output, { partitions: 2 })
-      const define: Definition = (input) =>
-        input
-          .groupByKey()
-          .count({ store: 'counts' })
-          .toStream()
-          .to(output, { name: 'output', ordering: 'inPlace' })
-      const expectOutput = (expected: bigint) =>
-        poll(async () => {
-          const latest = new Map<string, bigint>()
-          for await (const { key, value } of client.consume(output, fromStart)) {
-            const count = value!.readBigInt64BE()
-            if (count > (latest.get(`${key}`) ?? 0n)) latest.set(`${key}`, count)
-          }
-          return [...latest.values()]
-        }).toEqual(keys.map(() => expected))
-      const fromStart = {
-        from: 'earliest',
-        untilEnd: true,
-        isolationLevel: 'read_committed',
-      } as const
-      // Only the check before a commit can find the new partitions in time.
-      const options = { ...exactlyOnce, idleTimeoutMs: 100, maintenanceIntervalMs: 600_000 }
-      for (const stateDir of [temporaryDirectory(), temporaryDirectory()])
-        await app.start(define, { ...options, stateDir })
-      await app.send()
-      await expectOutput(1n)
-      for (const topic of [app.topic, output]) {
-        await client.admin.createPartitions(topic, 3)
-        await poll(async () => (await client.admin.describeTopic(topic)).partitions).toHaveLength(3)
-      }
-      await app.send()
-      await expectOutput(2n)
-      expect(await client.admin.findTopic(`${app.id}-output-ordered-repartition`)).toBeDefined()
-    },
-  )
+  it('keeps the state of keys that move to added partitions, on two instances', async () => {
+    const { client } = broker
+    const app = await application()
+    const output = `${app.id}-output`
+    await client.admin.createTopic(output, { partitions: 2 })
+    const define: Definition = (input) =>
+      input
+        .groupByKey()
+        .count({ store: 'counts' })
+        .toStream()
+        .to(output, { name: 'output', ordering: 'inPlace' })
+    const expectOutput = (expected: bigint) =>
+      poll(async () => {
+        const latest = new Map<string, bigint>()
+        for await (const { key, value } of client.consume(output, fromStart)) {
+          const count = value!.readBigInt64BE()
+          if (count > (latest.get(`${key}`) ?? 0n)) latest.set(`${key}`, count)
+        }
+        return [...latest.values()]
+      }).toEqual(keys.map(() => expected))
+    const fromStart = {
+      from: 'earliest',
+      untilEnd: true,
+      isolationLevel: 'read_committed',
+    } as const
+    // Only the check before a commit can find the new partitions in time.
+    const options = { ...exactlyOnce, idleTimeoutMs: 100, maintenanceIntervalMs: 600_000 }
+    for (const stateDir of [temporaryDirectory(), temporaryDirectory()])
+      await app.start(define, { ...options, stateDir })
+    await app.send()
+    await expectOutput(1n)
+    for (const topic of [app.topic, output]) {
+      await client.admin.createPartitions(topic, 3)
+      await poll(async () => (await client.admin.describeTopic(topic)).partitions).toHaveLength(3)
+    }
+    await app.send()
+    await expectOutput(2n)
+    expect(await client.admin.findTopic(`${app.id}-output-ordered-repartition`)).toBeDefined()
+  })
 
   it('reads an added partition from its start, even if it has skipped the history', async () => {
     const app = await application()

@@ -5,7 +5,6 @@ import { afterAll, beforeAll, describe } from 'vitest'
 import { BrokerProcess } from './broker-process.ts'
 import { smallInternalTopicSettings } from './internal-topics.ts'
 import { hasJavaTools } from './java-tools.ts'
-import { isExtended } from './run-length.ts'
 import { type RunningBroker, sharedKafka, suiteSettings } from './shared-kafka.ts'
 
 /** Valid in hooks and tests, but not while the suite is being collected. */
@@ -14,23 +13,13 @@ export interface BrokerUnderTest {
   readonly client: Client
 }
 
-interface SuiteOptions {
-  /**
-   * False against Apache Kafka in the short form. The suite may then leave out slow cases that do
-   * not depend on the kind of broker, because they still run against Naru.
-   */
-  readonly runsAllCases: boolean
-}
-
-type Suite = (broker: BrokerUnderTest, options: SuiteOptions) => void
+type Suite = (broker: BrokerUnderTest) => void
 
 /** Test files share one Kafka, so their topics, groups and transactional ids need `uniqueName`. */
 export function describeOnNaruAndKafka(suite: Suite): void {
   const startNaru = () => BrokerProcess.start([...suiteSettings, ...smallInternalTopicSettings])
-  describe('against Naru', () => suite(useBroker(startNaru), { runsAllCases: true }))
-  describe.skipIf(!hasJavaTools())('against Apache Kafka', () =>
-    suite(useBroker(sharedKafka), { runsAllCases: isExtended }),
-  )
+  describe('against Naru', () => suite(useBroker(startNaru)))
+  describe.skipIf(!hasJavaTools())('against Apache Kafka', () => suite(useBroker(sharedKafka)))
 }
 
 export function uniqueName(prefix: string): string {

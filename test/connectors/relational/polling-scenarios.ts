@@ -5,7 +5,7 @@ import type { SourceDriver } from '@naru/connect-api/testing'
 import { Temporal } from '@naru/data'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { isExtended, roundCount, seed } from '../../support/run-length.ts'
+import { roundCount, seed } from '../../support/run-length.ts'
 import { insertIds, range, type Struct, type TestDatabase } from './test-database.ts'
 
 export interface PollingDialect {
@@ -42,7 +42,7 @@ export function pollingScenarios(
   const byTimestamp = { mode: 'timestamp', 'timestamp.column.name': 'ts' }
   const timedTable = `CREATE TABLE t (id int NOT NULL, ts ${localTimestamp} NOT NULL)`
 
-  it.each(['incrementing', 'timestamp+incrementing', ...(isExtended ? ['timestamp'] : [])])(
+  it.each(['incrementing', 'timestamp+incrementing', 'timestamp'])(
     'reads each row of concurrent late committers once in %s mode, through restarts',
     async (mode) => {
       await using db = await createDatabase()

@@ -8,11 +8,8 @@ import { isExtended } from '../../support/run-length.ts'
 import { parseSteps } from './gray-faults.ts'
 import { missingRequirement, runInSandbox, spawnSandbox } from './sandbox.ts'
 
-/**
- * One fault for each reason of a demotion. test/replication/isolation.test.ts covers isolation, and
- * packages/server/rpc/src/setup-deadline.test.ts slow lookups.
- */
-const shortForm = 'full-disk:controller,hung-disk-of-two,slow-disk,large-packet-loss'
+const shortForm =
+  'full-disk:controller,hung-disk-of-two,isolation:controller,slow-disk,large-packet-loss,slow-dns'
 
 it(
   'default clients resume during a gray failure, and only the sick broker is demoted',
