@@ -42,6 +42,20 @@ function clientOf(service: ServiceName, broker = 0): GrpcStub {
   return client
 }
 
+let barrierCount = 0
+
+/**
+ * Waits until every broker has applied the earlier metadata changes. A response shows that only for
+ * the broker that sent it, so this makes one more change through each of them.
+ */
+async function waitForMetadata(): Promise<void> {
+  for (const address of addresses) {
+    using topics = new GrpcStub(address, 'TopicService')
+    const configs = { 'delete.retention.ms': String(++barrierCount) }
+    await topics.call('UpdateTopic', { name: 'orders', configs })
+  }
+}
+
 const invalid = (field: string) => ({ code: status.INVALID_ARGUMENT, field })
 const notFound = { code: status.NOT_FOUND }
 /** Rejected by the controller rather than by field validation. */
@@ -77,6 +91,7 @@ describe('MetadataService', () => {
 
   it('paginates topics across concurrent deletions', async () => {
     for (const name of ['page-a', 'page-b', 'page-c']) await kafka.admin.createTopic(name)
+    await waitForMetadata()
     const list = async (request: object) => {
       const { topics, nextPageToken } = await metadata.call('ListTopics', request)
       return [(topics as { name: string }[]).map(({ name }) => name), nextPageToken] as const
@@ -84,10 +99,7 @@ describe('MetadataService', () => {
     const [first, pageToken] = await list({ prefix: 'page-', pageSize: 2 })
     expect(first).toEqual(['page-a', 'page-b'])
     await kafka.admin.deleteTopic('page-b')
-    await eventually('the deletion', async () => {
-      const [names] = await list({ prefix: 'page-' })
-      return names.length === 2 ? true : undefined
-    })
+    await waitForMetadata()
     expect(await list({ prefix: 'page-', pageToken })).toEqual([['page-c'], ''])
     for (const request of [{ pageSize: -1 }, { pageSize: 1_001 }]) {
       await expect(metadata.call('ListTopics', request)).rejects.toMatchObject(invalid('page_size'))
@@ -258,6 +270,7 @@ describe('GroupService', () => {
 describe('TopicService', () => {
   let topics: GrpcStub
   const topicOverrides = async (name: string) => {
+    await waitForMetadata()
     const settings = await kafka.admin.describeTopicConfigs(name)
     const overrides = settings.filter(({ source }) => source === 'topic')
     return Object.fromEntries(overrides.map(({ name: key, value }) => [key, value]))
@@ -304,6 +317,7 @@ describe('TopicService', () => {
     expect(await topics.call('TrimTopic', request)).toEqual(trimmed)
     await topics.call('DeleteTopic', { name: 'created', validateOnly: true })
     await topics.call('DeleteTopic', { name: 'created' })
+    await waitForMetadata()
     expect(await kafka.admin.findTopic('created')).toBeUndefined()
   })
 
@@ -367,6 +381,7 @@ describe('ConfigService', () => {
     expect(await describeOne(broker, 'node.id')).toMatchObject({ ...read, isReadOnly: true })
     const key = 'follower.replication.throttled.rate'
     await configs.call('UpdateConfigs', { ...broker, configs: { [key]: '1000000' } })
+    await waitForMetadata()
     const set = { value: '1000000', source: 'CONFIG_SOURCE_BROKER' }
     expect(await describeOne(broker, key)).toMatchObject(set)
     const all = { scope: 'CONFIG_SCOPE_BROKER' }
@@ -410,6 +425,7 @@ describe('reassignments and elections', () => {
     operations = clientOf('OperationService', 1)
     partitions = clientOf('PartitionService')
     await kafka.admin.createTopic('moving', { partitions: 1, replicas: 1 })
+    await waitForMetadata()
   })
   afterAll(() => kafka.admin.deleteTopic('moving'))
 
@@ -425,6 +441,7 @@ describe('reassignments and elections', () => {
     const { operation } = await partitions.call('MovePartition', request)
     const name = 'moves/moving/0'
     expect(operation).toMatchObject({ name })
+    await waitForMetadata()
     const received = []
     for await (const message of operations.watch('WatchOperation', { name })) received.push(message)
     const done = { name, isDone: true, replicaIds: [to], addingIds: [], removingIds: [] }
@@ -435,6 +452,7 @@ describe('reassignments and elections', () => {
   })
 
   it('lists and cancels an ongoing reassignment', async () => {
+    await waitForMetadata()
     const { partitions: current } = await kafka.admin.describeTopic('moving')
     const sourceId = current[0]?.replicas[0] as number
     const controller = await cluster.controller()
