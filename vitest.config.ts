@@ -6,12 +6,8 @@ import { type Component, components } from './test/components.ts'
 import './test/support/compile-cache.ts'
 import { isExtended } from './test/support/run-length.ts'
 import { Sequencer } from './test/support/sequencer.ts'
+import { componentTests, mutationTests, simulationTests } from './test/support/test-patterns.ts'
 
-/** Checks that every mutation still matches the source text. */
-const mutationTests = 'packages/tools/simulator/src/mutations/*.test.ts'
-const simulatorTests = 'packages/tools/simulator/src/**/*.test.ts'
-/** Tests beside the code that are too slow for `npm test`, such as a crash at every step. */
-const slowTests = 'packages/*/*/src/**/*.slow.test.ts'
 /** Unit tests that mock a module, or depend on which modules their process has loaded. */
 const isolatedTests = 'packages/*/*/src/**/*.isolated.test.ts'
 
@@ -50,7 +46,7 @@ function componentProject(name: string, { setup = [] }: Component) {
   const nodeOptions = `${process.env['NODE_OPTIONS'] ?? ''} --require=${JSON.stringify(bundleHook)}`
   return project({
     name,
-    include: [`test/${name}/**/*.test.ts`],
+    include: [componentTests(name)],
     globalSetup: setups.map((path) => `test/${path}`),
     ...(usesBundle && {
       env: { NODE_OPTIONS: nodeOptions },
@@ -76,7 +72,7 @@ export default defineConfig({
       project({
         name: 'unit',
         include: ['packages/*/*/src/**/*.test.ts'],
-        exclude: [simulatorTests, slowTests, isolatedTests],
+        exclude: [...simulationTests.include, isolatedTests],
         // A process for each file would spend more time on imports than on tests.
         isolate: false,
         testTimeout: 120_000,
@@ -85,12 +81,7 @@ export default defineConfig({
         { name: 'unit-isolated', include: [isolatedTests], testTimeout: 120_000 },
         { canMockModules: true },
       ),
-      project({
-        name: 'simulation',
-        include: [simulatorTests, slowTests],
-        exclude: [mutationTests],
-        testTimeout: 300_000,
-      }),
+      project({ name: 'simulation', ...simulationTests, testTimeout: 300_000 }),
       // Run by `npm run check`.
       project({ name: 'tidy', include: ['test/*.test.ts', mutationTests], testTimeout: 120_000 }),
       // Run alone, because it uses the default ports. One step is `npm test` in a fresh clone.

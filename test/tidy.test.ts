@@ -211,14 +211,6 @@ describe('test helpers', () => {
 })
 
 describe('test components', () => {
-  it('include every test file under test/, so that CI runs it', () => {
-    const folders = files.flatMap(
-      ({ path }) => /^test\/([^/]+)\/.*\.test\.ts$/.exec(path)?.[1] ?? [],
-    )
-    const projects = [...Object.keys(components), 'readme', 'pods']
-    expect(projects).toEqual(expect.arrayContaining([...new Set(folders)]))
-  })
-
   it('include every package', () => {
     const listed = Object.values(components).flatMap((component) => component.packages)
     const isListed = ({ group, name }: Workspace) =>
@@ -310,7 +302,7 @@ describe('hygiene', () => {
 
   it('has no unimported files', () => {
     const entryPoints =
-      /\/(index|internal|main|checkout-loader|mutation-runner|mutations\/apply)\.tsx?$|\.(test|contract)\.ts$|^(dev\/(api|image|release|ci-summary|generate-docs|pack|prepare-tests|test-component)|test\/support\/(bundle\/setup|compile-cache|examples-ready|flink-ready|java-tools-ready|quick-imports|quiet-clients|restore-globals|seed-properties|sequencer|stream-peer)|test\/faults\/clients\/kafkajs-member)\.ts$/
+      /\/(index|internal|main|checkout-loader|mutation-runner|mutations\/apply)\.tsx?$|\.(test|contract)\.ts$|^(dev\/(api|image|release|ci\/duration-reporter|generate-docs|pack|prepare-tests|test-component)|test\/support\/(bundle\/setup|compile-cache|examples-ready|flink-ready|java-tools-ready|quick-imports|quiet-clients|restore-globals|seed-properties|sequencer|stream-peer)|test\/faults\/clients\/kafkajs-member)\.ts$/
     const imported = new Set(files.flatMap(importedFiles))
     const dead = files.filter((file) => !imported.has(file.path) && !entryPoints.test(file.path))
     expect(dead.map((file) => file.path)).toEqual([])

@@ -16,18 +16,16 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3]
     steps:
       - uses: actions/checkout@v5
         with:
-          # The upgrade test builds an earlier commit.
+          # The upgrade tests install an earlier commit.
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 24
-      - uses: actions/setup-go@v6
-        with:
-          go-version-file: examples/go/go.mod
-          cache-dependency-path: '**/go.sum'
-      - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/run --coverage
+      - uses: ./.github/actions/setup
+      # Every shard has the same unit tests, so only one measures their coverage.
+      - run: .ci/run --shard ${{ matrix.shard }} ${{ matrix.shard == 1 && '--coverage' || '' }}

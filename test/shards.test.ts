@@ -1,0 +1,78 @@
+// Which test files a CI run includes. test/dev/ci.test.ts tests the script that runs them.
+import { readFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { divide, planShards, shardCount } from '../dev/ci/shards.ts'
+import { run } from './support/run.ts'
+import { root, sourceFiles } from './support/sources.ts'
+
+describe('the plan of this checkout', () => {
+  it('has each test file once, unless it is in `npm test`, the README tests or the pod tests', async () => {
+    const vitest = join(root, 'node_modules/.bin/vitest')
+    const list = await run(process.execPath, [vitest, 'list', '-r', root, '--filesOnly', '--json'])
+    const listed: { file: string; projectName: string }[] = JSON.parse(list)
+    const pathsOf = (files: typeof listed) => files.map(({ file }) => relative(root, file)).sort()
+    const onDisk = sourceFiles().flatMap(({ path }) => (/\.test\.tsx?$/.test(path) ? path : []))
+    expect(pathsOf(listed)).toEqual(onDisk.sort())
+
+    const slow = listed.filter(
+      ({ projectName }) => !/^(tidy|unit.*|readme|pods)$/.test(projectName),
+    )
+    const { fixed, shards } = planShards()
+    expect([...fixed, ...shards.flat()].sort()).toEqual(pathsOf(slow))
+  })
+
+  it.each(['ci.yml', 'nightly.yml'])('has the shards that the workflow %s runs', (name) => {
+    const numbers = Array.from({ length: shardCount }, (_, index) => index + 1)
+    const workflow = readFileSync(join(root, '.github/workflows', name), 'utf8')
+    expect(workflow).toContain(`shard: [${numbers.join(', ')}]`)
+  })
+})
+
+describe('divide', () => {
+  const recorded = fc.dictionary(fc.uuid(), fc.integer({ min: 1, max: 900 }), {
+    minKeys: 1,
+    maxKeys: 300,
+    size: 'max',
+  })
+  const counts = fc.integer({ min: 1, max: 6 })
+
+  it('gives each shard its share of the time, to within the longest file', () => {
+    fc.assert(
+      fc.property(recorded, counts, (durations, count) => {
+        const files = Object.keys(durations)
+        const sum = (paths: string[]) => paths.reduce((total, path) => total + durations[path]!, 0)
+        const longest = Math.max(...Object.values(durations))
+        for (const shard of divide(files, durations, count))
+          expect(Math.abs(sum(shard) - sum(files) / count)).toBeLessThanOrEqual(longest)
+      }),
+    )
+  })
+
+  it('moves no other file when one is deleted', () => {
+    fc.assert(
+      fc.property(recorded, counts, (durations, count) => {
+        const [deleted, ...remaining] = Object.keys(durations)
+        const before = divide(Object.keys(durations), durations, count)
+        expect(divide(remaining, durations, count)).toEqual(
+          before.map((shard) => shard.filter((file) => file !== deleted)),
+        )
+      }),
+    )
+  })
+
+  it('puts each new file into one shard, and moves no other file', () => {
+    fc.assert(
+      fc.property(recorded, counts, fc.uniqueArray(fc.nat()), (durations, count, ids) => {
+        const files = Object.keys(durations)
+        const all = [...ids.map((id) => `new-${id}`), ...files]
+        const shards = divide(all, durations, count)
+        expect(shards.flat().sort()).toEqual(all.sort())
+        expect(shards.map((shard) => shard.filter((file) => file in durations))).toEqual(
+          divide(files, durations, count),
+        )
+      }),
+    )
+  })
+})
