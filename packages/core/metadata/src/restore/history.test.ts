@@ -1,13 +1,19 @@
-import { historyOf, upgradeTypes } from '@naru/model'
+import { historyOf, LEADER_EPOCHS_PER_HISTORY, upgradeTypes } from '@naru/model'
 import fc from 'fast-check'
-import { beforeEach, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import { cloneImage, emptyImage } from '../image.ts'
 import { imageRecords, restoreImage } from '../records/image-records.ts'
 import { naruVersion } from '../settings/feature-levels.ts'
 import { remoteStorageKey } from '../settings/static-configs.ts'
 import { idOf, TestCluster } from '../testing/cluster.ts'
 import { isHeld } from './cluster-restore.ts'
-import { firstProducerIdOf, highestLeaderEpoch, historyIdOf } from './history.ts'
+import {
+  firstProducerIdOf,
+  highestLeaderEpoch,
+  historyIdOf,
+  maxLeaderEpoch,
+  startHistory,
+} from './history.ts'
 
 const nowMs = Date.UTC(2027, 0, 1)
 let cluster: TestCluster
@@ -85,6 +91,40 @@ it('skips the epochs and producer ids of its parent, whatever the clock says', (
     }
   })
   fc.assert(property)
+})
+
+describe('the first leader epoch', () => {
+  const originMs = Date.UTC(2026, 0, 1)
+  const epochs = fc.oneof(fc.nat(10 ** 7), fc.nat(2 ** 31 - 1))
+  const ages = fc.nat(10 ** 8)
+
+  function firstEpoch(ownEpoch: number, usedLeaderEpoch: number, ageSeconds: number): number {
+    const image = emptyImage()
+    const parent = { id: 1n, parentId: 0n, cause: 'store-ahead', firstProducerId: 0n } as const
+    image.history = { ...parent, firstLeaderEpoch: ownEpoch }
+    const request = { ...parent, nowMs: originMs + ageSeconds * 1_000, hasRemoteStorage: false }
+    restoreImage(image, startHistory(image, { ...request, usedLeaderEpoch }))
+    return highestLeaderEpoch(image)
+  }
+
+  it('leaves room for 250,000 elections before clients infer another history', () => {
+    const property = fc.property(epochs, epochs, ages, (own, used, age) => {
+      const first = firstEpoch(own, used, age)
+      expect(historyOf(first + 250_000)).toBe(historyOf(first))
+      const least = Math.max(own + age, used) + LEADER_EPOCHS_PER_HISTORY
+      expect(first).toBeGreaterThanOrEqual(Math.min(least, maxLeaderEpoch))
+      expect(first + LEADER_EPOCHS_PER_HISTORY).toBeLessThan(2 ** 31)
+    })
+    fc.assert(property, { examples: [[0, 0, 999_999]] })
+  })
+
+  it('rises by at least one per second between two restores from one copy', () => {
+    const property = fc.property(fc.nat(10 ** 9), ages, fc.nat(10 ** 6), (own, age, later) => {
+      const gap = firstEpoch(own, 0, age + later) - firstEpoch(own, 0, age)
+      expect(gap).toBeGreaterThanOrEqual(later)
+    })
+    fc.assert(property)
+  })
 })
 
 it('starts ahead of an earlier restore from the same copy', () => {

@@ -5,7 +5,13 @@
  * See docs/internals/decisions/0015-one-history.md.
  */
 import { max } from '@naru/base'
-import { kafkaErrors, LEADER_EPOCHS_PER_HISTORY, type Result } from '@naru/model'
+import {
+  firstLeaderEpochOf,
+  historyOf,
+  kafkaErrors,
+  LEADER_EPOCHS_PER_HISTORY,
+  type Result,
+} from '@naru/model'
 import { partitionChanges } from '../brokers/brokers.ts'
 import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
@@ -14,8 +20,10 @@ import type { MetadataRecord } from '../records/records.ts'
 import { encodingLevel, historyLevel, naruVersion } from '../settings/feature-levels.ts'
 import { hasBrokerWithStore } from '../settings/static-configs.ts'
 
-/** Leaves room for the elections of the last history. */
-export const maxLeaderEpoch = 2 ** 31 - 1 - LEADER_EPOCHS_PER_HISTORY
+/** The start of the last complete range of leader epochs in an int32. */
+export const maxLeaderEpoch = firstLeaderEpochOf(historyOf(2 ** 31 - 1) - 1)
+/** A history starts within this many epochs of its range. The rest is for its elections. */
+const startEpochsPerRange = 0.75 * LEADER_EPOCHS_PER_HISTORY
 /** The least that a history adds to the producer id. */
 const producerIdGap = 10n ** 12n
 /** The first history counts from 2026-01-01. */
@@ -58,8 +66,10 @@ export function startHistory(image: MetadataImage, start: HistoryStart): Metadat
   const parentId = historyIdOf(image)
   const id = max(BigInt(Math.floor(nowMs)), parentId + 1n)
   const ageMs = elapsedMs(image.history?.id ?? image.recovery?.timestampMs ?? 0n, nowMs)
-  const usedEpoch = Math.max(highestLeaderEpoch(image) + Math.floor(ageMs / 1_000), usedLeaderEpoch)
-  const firstLeaderEpoch = Math.min(usedEpoch + LEADER_EPOCHS_PER_HISTORY, maxLeaderEpoch)
+  const firstLeaderEpoch = Math.max(
+    firstEpochAfter(highestLeaderEpoch(image), ageMs),
+    firstEpochAfter(usedLeaderEpoch, 0),
+  )
   const usedId = max(image.nextProducerId + BigInt(ageMs) * 1_000n, usedProducerId)
   const firstProducerId = usedId + producerIdGap
   const records: MetadataRecord[] = [
@@ -75,6 +85,21 @@ export function startHistory(image: MetadataImage, start: HistoryStart): Metadat
   const { ownerEpoch = 0, leaderEpoch = 0 } = image.restore ?? {}
   const restore = { phase: 'comparing', choice: 'none', ownerEpoch, leaderEpoch } as const
   return [...records, { type: 'clusterRestore', ...restore }]
+}
+
+/**
+ * Clients infer the history from the range that a leader epoch is in (`historyOf`). If a history
+ * began at 1,999,999, its first election would look like another restore. So `usedEpoch` is rounded
+ * up to the start of a range, and one whole range is skipped.
+ *
+ * Each second of `ageMs` then adds an epoch, leaving out the last quarter of every range. That term
+ * must not be rounded: two restores from one copy would get the same epochs for different records.
+ */
+function firstEpochAfter(usedEpoch: number, ageMs: number): number {
+  const seconds = Math.floor(ageMs / 1_000)
+  const unusedRange = Math.ceil(usedEpoch / LEADER_EPOCHS_PER_HISTORY) + 1
+  const range = unusedRange + Math.floor(seconds / startEpochsPerRange)
+  return Math.min(firstLeaderEpochOf(range) + (seconds % startEpochsPerRange), maxLeaderEpoch)
 }
 
 /** Exceeds or equals every leader epoch that this metadata has issued. */

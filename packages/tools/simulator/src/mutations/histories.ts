@@ -25,8 +25,8 @@ export const historyMutations: readonly Mutation[] = [
   {
     rule: 'H1: a history skips leader epochs',
     file: `${metadata}/history.ts`,
-    from: 'usedEpoch + LEADER_EPOCHS_PER_HISTORY',
-    to: 'usedEpoch + 1',
+    from: 'const range = unusedRange + ',
+    to: 'const range = unusedRange - 1 + ',
     detectedBy: historyTests,
   },
   {
