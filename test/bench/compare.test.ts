@@ -9,7 +9,7 @@ import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { isExtended } from '../support/run-length.ts'
 import { root } from '../support/sources.ts'
-import { entryPointOf, hasHistory, oldestCommit } from '../upgrades/installed-commit.ts'
+import { baselineCommit, entryPointOf, hasHistory } from '../upgrades/installed-commit.ts'
 
 const script = `${root}/packages/tools/bench/src/main.ts`
 const timeoutMs = 300_000
@@ -72,15 +72,15 @@ it('cleans up when it is interrupted', { timeout: timeoutMs }, async () => {
 })
 
 describe.runIf(hasHistory)('with the Git history', () => {
-  beforeAll(() => entryPointOf(oldestCommit))
+  beforeAll(() => entryPointOf(baselineCommit))
 
   it('compares with a commit', { timeout: timeoutMs }, async () => {
     const rows = isExtended ? [] : ['--rows', 'latency,failover']
     const length = [...shortRun, '--duration', '500ms', '--failover-topics', '2']
-    const args = ['compare', oldestCommit, ...rows, ...length, '--markdown']
+    const args = ['compare', baselineCommit, ...rows, ...length, '--markdown']
     const { code, stdout, stderr } = await naru(args, { script, timeoutMs })
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
-    expect(stdout).toMatch(RegExp(`\\| ${oldestCommit} \\| working tree \\(\\w{8}(, dirty)?\\) `))
+    expect(stdout).toMatch(RegExp(`\\| ${baselineCommit} \\| working tree \\(\\w{8}(, dirty)?\\) `))
     expect(stdout).not.toContain('both flush')
     expect(stdout).toMatch(/killing the controller, 20 partitions \(ms\) \| defaults \| \d/)
     expect(stdout).toMatch(/^\| Median latency \(ms\) \| defaults \| \d.* \| [\d.]+x \|/m)

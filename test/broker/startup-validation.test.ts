@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { crc32c, silentLogger } from '@naru/base'
 import { resolveConfig } from '@naru/broker'
 import { startBroker } from '@naru/broker/node'
-import { MetadataRuntime } from '@naru/consensus'
 import { supportedFeatures } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { nodeFileSystem, tcpTransport } from '@naru/platform'
@@ -90,12 +89,6 @@ function writeCheckpoint(version: number) {
   writeFileWithParents(pathOf('b/naru-checkpoint'), bytes)
 }
 
-/** Leaves the files that the versions before the manifest wrote. */
-function removeLaterFiles() {
-  for (const name of 'ab')
-    for (const file of ['naru-directories.json', 'naru-generation']) remove(`${name}/${file}`)
-}
-
 beforeAll(async () => {
   await withBroker({}, async (client) => {
     await client.createTopic('orders', { numPartitions: 2 })
@@ -121,8 +114,7 @@ it.each<[string, () => void, string, string]>([
   ['no identity', () => remove('b/meta.properties'), 'IDENTITY_MISMATCH', 'holds data'],
   ['a newer version', () => setProperty('b', 'version', '2'), 'UNSUPPORTED_DIRECTORY', 'newer'],
   ['a newer checkpoint', () => writeCheckpoint(9), 'UNSUPPORTED_DIRECTORY', 'newer'],
-  ['an earlier checkpoint', () => writeCheckpoint(1), 'UNSUPPORTED_DIRECTORY', 'before commit'],
-  ['an earlier version', removeLaterFiles, 'UNSUPPORTED_DIRECTORY', 'no naru-directories.json'],
+  ['an earlier checkpoint', () => writeCheckpoint(1), 'UNSUPPORTED_DIRECTORY', 'older format'],
   [
     'Kafka',
     () => writeFileWithParents(pathOf('c/bootstrap.checkpoint')),
@@ -263,7 +255,7 @@ it('fsyncs the parent of each directory that it creates', async () => {
   for (const parent of ['', 'new']) expect(sync).toHaveBeenCalledWith(pathOf(parent))
 })
 
-it('keeps a meta.properties with two cluster ids, as commit 08019ac6 writes it', async () => {
+it('keeps a meta.properties with two cluster ids, as an upgraded directory may have', async () => {
   const text = read('a/meta.properties').replace('cluster.id=', 'cluster.id=UPGRADED\ncluster.id=')
   writeFileWithParents(pathOf('a/meta.properties'), text)
   await withBroker({}, expectAllRecords)
@@ -280,19 +272,4 @@ it('completes a first startup that crashed before it wrote a manifest', async ()
   await expect(withBroker({})).rejects.toThrow('crash')
   crash.mockRestore()
   await withBroker({})
-})
-
-it('rejects metadata without a naru.version before it opens the logs', async () => {
-  const { open } = MetadataRuntime
-  using _ = vi.spyOn(MetadataRuntime, 'open').mockImplementation(async (options) => {
-    const runtime = await open(options)
-    runtime.image.features.delete('naru.version')
-    return runtime
-  })
-  const checkpoint = read('b/naru-checkpoint')
-  await expect(withBroker({})).rejects.toMatchObject({
-    code: 'UNSUPPORTED_DIRECTORY',
-    message: expect.stringContaining('no naru.version'),
-  })
-  expect(read('b/naru-checkpoint')).toBe(checkpoint)
 })

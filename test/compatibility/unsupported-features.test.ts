@@ -26,18 +26,6 @@ let driver: BrokerDriver
 beforeAll(async () => {
   broker = await BrokerProcess.start()
   driver = new BrokerDriver(broker.bootstrap)
-  // The last level without transactions.
-  const update = {
-    feature: 'naru.version',
-    maxVersionLevel: 2,
-    allowDowngrade: true,
-    upgradeType: 2,
-  }
-  await driver.requestRaw(apis.updateFeatures, 2, {
-    timeoutMs: 10_000,
-    featureUpdates: [update],
-    validateOnly: false,
-  })
 })
 
 afterAll(async () => {
@@ -57,46 +45,6 @@ it.each([1, 2, 3, 4, 5, 6])('FindCoordinator v%i rejects share coordinators', as
   )
   expect(coordinators).toHaveLength(version < 4 ? 1 : 2)
   expect(coordinators[0]?.errorMessage).toContain('must be 0 (group) or 1 (transaction)')
-})
-
-it('FindCoordinator explains how to enable transactions below naru.version 3', async () => {
-  const request = { key: 'k', keyType: 1, coordinatorKeys: [] }
-  expect(await driver.requestRaw(apis.findCoordinator, 3, request)).toMatchObject({
-    errorCode: unsupportedVersion,
-    errorMessage: expect.stringContaining('naru cluster upgrade'),
-  })
-})
-
-it.each([0, 1, 2, 3, 4, 5])(
-  'InitProducerId v%i rejects a transactional id below naru.version 3',
-  async (version) => {
-    const request = {
-      transactionalId: 't',
-      transactionTimeoutMs: 1,
-      producerId: -1n,
-      producerEpoch: -1,
-    }
-    const response = await driver.requestRaw(apis.initProducerId, version, request)
-    expect(response).toMatchObject({
-      errorCode: unsupportedVersion,
-      producerId: -1n,
-      producerEpoch: -1,
-    })
-  },
-)
-
-it('Produce rejects transactional batches below naru.version 3', async () => {
-  await driver.createTopic('orders')
-  const options = { producerId: 1n, producerEpoch: 0, baseSequence: 0, isTransactional: true }
-  const records = batch(['one'], options)
-  for (const version of [3, 11, 12]) {
-    const request = produce([{ topic: 'orders', records }], { transactionalId: 't' })
-    const response = await driver.requestRaw(apis.produce, version, request)
-    expect(response.responses[0]?.partitionResponses[0]).toMatchObject({
-      errorCode: unsupportedVersion,
-      baseOffset: -1n,
-    })
-  }
 })
 
 it.each([

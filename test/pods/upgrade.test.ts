@@ -6,26 +6,25 @@ import { expect } from 'vitest'
 import { commandsOf } from '../support/guide-examples.ts'
 import { run } from '../support/run.ts'
 import { root } from '../support/sources.ts'
-import { hasHistory } from '../upgrades/installed-commit.ts'
+import { baselineCommit, hasHistory } from '../upgrades/installed-commit.ts'
 import { image, imageValues, previousImage } from './context.ts'
 import { type Release, useRelease } from './release.ts'
 
-const previousCommit = '00769d0a'
 const guide = 'docs/guides/KUBERNETES.md'
 
 async function installPrevious(release: Release): Promise<void> {
   using directory = mkdtempDisposableSync(join(tmpdir(), 'naru-chart-'))
   const chart = join(directory.path, 'naru.tgz')
-  const tree = `${previousCommit}:deploy/helm`
+  const tree = `${baselineCommit}:deploy/helm`
   await run('git', ['-C', root, 'archive', '--format=tar.gz', `--output=${chart}`, tree, 'naru'])
   await release.install({ chart, image: previousImage })
 }
 
 function missing(): string | undefined {
-  if (!hasHistory) return `the Git history does not reach commit ${previousCommit}`
+  if (!hasHistory) return `the Git history does not reach commit ${baselineCommit}`
   return previousImage
     ? undefined
-    : `NARU_POD_PREVIOUS_IMAGE does not name ${previousCommit}'s image`
+    : `NARU_POD_PREVIOUS_IMAGE does not name ${baselineCommit}'s image`
 }
 
 const { release, scenario } = useRelease('upgrade', installPrevious, missing())
@@ -47,7 +46,7 @@ async function rollOut(): Promise<void> {
   await expectImage(image)
 }
 
-scenario(`a rolling upgrade replaces the chart and the image of commit ${previousCommit}`, rollOut)
+scenario(`a rolling upgrade replaces the chart and the image of commit ${baselineCommit}`, rollOut)
 
 scenario('the upgrade can be rolled back', async () => {
   await namespace.helm(['rollback', 'naru'])

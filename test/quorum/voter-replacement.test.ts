@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { connect } from '@naru/client'
 import { expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
-import { commandsOf, runCommands } from '../support/guide-examples.ts'
 import { naru } from '../support/naru.ts'
 import { enableHttp, waitForProbe } from '../support/probes.ts'
 import { runQuorumCommand, waitForObserver } from '../support/quorum-steps.ts'
@@ -48,14 +47,16 @@ it('keeps the quorum and all records while every disk is replaced in turn', asyn
   expect(await Array.fromAsync(records)).toHaveLength(3)
 }, 240_000)
 
-it('reports reduced fault tolerance until the vote returns, which takes naru.version 6', async () => {
-  await using cluster = await prepareCluster()
+it('reports reduced fault tolerance until the vote returns', async () => {
+  // The controller waits this long for the old disk, so the vote moves only by hand.
+  await using cluster = await prepareCluster({
+    settings: { 'broker.session.timeout.ms': '600000' },
+  })
   await enableHttp(cluster.brokers)
   await cluster.startAll()
   const [first, , third] = cluster.brokers as [ClusterBroker, ClusterBroker, ClusterBroker]
   await using client = await connect(first.bootstrap)
   const { cluster: admin } = client.admin
-  await admin.updateFeatures([{ feature: 'naru.version', level: 5, kind: 'safe-downgrade' }])
 
   await replaceDisk(third)
   await third.ready()
@@ -66,13 +67,8 @@ it('reports reduced fault tolerance until the vote returns, which takes naru.ver
   const health = await naru(['cluster', 'health', '-b', first.bootstrap])
   expect(health).toMatchObject({ code: 10, stdout: expect.stringContaining(reason) })
 
-  const byHand = commandsOf('docs/guides/RECOVERY.md', 'Before `naru.version` 6')
-  await runCommands(byHand, { env: { NARU_BOOTSTRAP: first.bootstrap } })
-  await waitForProbe(third, readiness)
-
-  await replaceDisk(third)
-  await third.ready()
-  await admin.updateFeatures([{ feature: 'naru.version', level: 6, kind: 'upgrade' }])
+  await runQuorumCommand(first, 'remove', '3', '--yes')
+  await runQuorumCommand(first, 'add', '3')
   await waitForProbe(third, readiness)
   await waitForProbe(first, '/healthz/cluster')
 

@@ -4,7 +4,6 @@ import { standardAuthorizer } from '@naru/model'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { allow } from '../support/acl-broker.ts'
 import { eventually } from '../support/eventually.ts'
-import { versionSupporting } from '../support/other-version.ts'
 import { produceOverGrpc } from '../support/secured-grpc.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 import { TestPki } from '../support/test-pki.ts'
@@ -87,24 +86,3 @@ it('explains the decision for a member of groups', async () => {
   expect(await check('Group:sales', 'Group:interns')).toMatchObject({ isAllowed: false })
   expect(await check('Group:operators')).toMatchObject({ reason: 'super-user' })
 })
-
-it('does not forward groups to a broker that would ignore them', async () => {
-  const { admin } = operator
-  const remote = (await admin.describeTopic('orders')).partitions.findIndex(
-    ({ leader }) => leader === 2,
-  )
-  await admin.acls.delete([{ resourceName: 'orders' }])
-  await admin.cluster.updateFeatures([
-    { feature: 'naru.version', level: 6, kind: 'safe-downgrade' },
-  ])
-  await cluster.broker(2).stop()
-  cluster.broker(2).entryPoint = versionSupporting({
-    'metadata.version': [7, 31],
-    'naru.version': [1, 6],
-    'transaction.version': [0, 2],
-  })
-  await cluster.broker(2).start()
-  await expect(writers.gRPC(await credentials('olga', 'operators'), remote)).rejects.toThrow(
-    'must be upgraded',
-  )
-}, 120_000)

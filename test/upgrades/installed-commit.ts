@@ -1,13 +1,14 @@
 /** Earlier versions of the broker, installed from the Git history. */
 import { spawnSync } from 'node:child_process'
 import { commitCache, installCommit, resolveCommit } from '@naru/bench'
+import { baselineCommit } from '@naru/metadata'
 import { root } from '../support/sources.ts'
 
-export const oldestCommit = '08019ac6'
+export { baselineCommit }
 
 /** False in a source archive or a shallow clone. */
 export const hasHistory =
-  spawnSync('git', ['-C', root, 'cat-file', '-e', oldestCommit]).status === 0
+  spawnSync('git', ['-C', root, 'cat-file', '-e', baselineCommit]).status === 0
 
 /** Returns the commit's `naru start`. Installs it in the cache of `npm run bench -- compare`. */
 export async function entryPointOf(commit: string): Promise<readonly string[]> {

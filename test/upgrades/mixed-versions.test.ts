@@ -1,15 +1,24 @@
 // A rolling upgrade (KIP-584) of broker processes that support different feature levels.
+import { baselineLevel, latestLevel } from '@naru/metadata'
 import { apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { CreateTopicsWorkload } from '../support/create-topics-workload.ts'
 import { auditCreations } from '../support/creation-audit.ts'
 import { eventually } from '../support/eventually.ts'
+import { naru } from '../support/naru.ts'
 import { versionSupporting } from '../support/other-version.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
 
-const older = versionSupporting({ 'metadata.version': [7, 29], 'naru.version': [1, 14] })
-const newer = versionSupporting({ 'metadata.version': [7, 31], 'naru.version': [1, 15] })
+const nextLevel = latestLevel + 1
+const older = versionSupporting({
+  'metadata.version': [7, 29],
+  'naru.version': [baselineLevel, latestLevel],
+})
+const newer = versionSupporting({
+  'metadata.version': [7, 31],
+  'naru.version': [baselineLevel, nextLevel],
+})
 const invalidUpdateVersion = 95
 
 /** The finalized feature levels that a broker reports. */
@@ -45,7 +54,7 @@ it('bootstraps at the common feature level, upgrades, and then rejects older bro
   for (const broker of cluster.brokers) {
     expect(await levelsSeenBy(broker)).toEqual({
       'metadata.version': 29,
-      'naru.version': 14,
+      'naru.version': latestLevel,
       'share.version': 2,
     })
   }
@@ -58,17 +67,23 @@ it('bootstraps at the common feature level, upgrades, and then rejects older bro
     ...rejected,
     errorMessage: 'Cannot set metadata.version to 31: broker 3 supports 7 to 29',
   })
-  expect(await upgrade(second, 'naru.version', 15)).toMatchObject(rejected)
+  const finalize = (...args: string[]) =>
+    naru(['cluster', 'upgrade', '-b', first.bootstrap, ...args])
+  const early = await finalize('--feature', `naru.version=${nextLevel}`, '--yes')
+  expect(early.stderr).toContain(`broker 3 supports ${baselineLevel} to ${latestLevel}`)
 
   third.entryPoint = newer
   await third.start()
   expect(await upgrade(third, 'metadata.version', 31)).toMatchObject({ errorCode: 0 })
-  expect(await upgrade(first, 'naru.version', 15)).toMatchObject({ errorCode: 0 })
+  expect((await finalize('--dry-run')).stdout).toContain(`from ${latestLevel} to ${nextLevel}`)
+  expect(await finalize('--yes')).toMatchObject({ code: 0 })
   await workload.waitForMore(20)
   for (const broker of cluster.brokers) {
     await eventually(`broker ${broker.id} reports the new levels`, async () => {
       const levels = await levelsSeenBy(broker)
-      return (levels['metadata.version'] === 31 && levels['naru.version'] === 15) || undefined
+      return (
+        (levels['metadata.version'] === 31 && levels['naru.version'] === nextLevel) || undefined
+      )
     })
   }
 
@@ -83,7 +98,7 @@ it('bootstraps at the common feature level, upgrades, and then rejects older bro
   await workload.waitForMore(20)
   third.entryPoint = undefined
   third.launch()
-  // The current build supports naru.version only up to level 14.
+  // The current build does not support the next naru.version.
   expect(await third.waitForExit()).toBe(1)
   third.entryPoint = newer
   await third.start()

@@ -1,5 +1,7 @@
 // Starts the current build on data of a future `naru.version` level with a new record format.
+
 import { connect } from '@naru/client'
+import { baselineLevel } from '@naru/metadata'
 import { expect, it } from 'vitest'
 import { versionSupporting } from '../support/other-version.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
@@ -11,12 +13,15 @@ registerHooks({
   load(url, context, next) {
     const loaded = next(url, context)
     if (!url.endsWith('/records/records.ts')) return loaded
-    return { ...loaded, source: String(loaded.source).replace('change: [1]', 'change: [1, ${futureLevel}]') }
+    return { ...loaded, source: String(loaded.source).replace('change: [baselineLevel]', 'change: [baselineLevel, ${futureLevel}]') }
   },
 })`
 const future = [
   `--import=data:text/javascript,${encodeURIComponent(hook)}`,
-  ...versionSupporting({ 'metadata.version': [7, 31], 'naru.version': [1, futureLevel] }),
+  ...versionSupporting({
+    'metadata.version': [7, 31],
+    'naru.version': [baselineLevel, futureLevel],
+  }),
 ]
 
 it('stops with a clear error on newer metadata, and leaves the data intact', async () => {

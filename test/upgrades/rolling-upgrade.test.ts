@@ -1,8 +1,9 @@
-// A rolling upgrade from the oldest supported commit, which is installed from the Git history.
-import { globSync, readFileSync } from 'node:fs'
+// A rolling upgrade from the baseline commit, which is installed from the Git history.
+import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { crc32 } from 'node:zlib'
+import { pathToFileURL } from 'node:url'
 import { type Client, connect } from '@naru/client'
+import { baselineLevel, latestLevel } from '@naru/metadata'
 import { Kafka, logLevel } from 'kafkajs'
 import { beforeAll, expect, it } from 'vitest'
 import { AckRecorder, lightLoad } from '../support/ack-recorder.ts'
@@ -12,10 +13,8 @@ import { naru } from '../support/naru.ts'
 import { auditRecords } from '../support/record-audit.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
 import { isExtended } from '../support/run-length.ts'
-import { entryPointOf, hasHistory, oldestCommit } from './installed-commit.ts'
-import { awaitInSync, latestLevel, levelOf } from './upgrade-steps.ts'
+import { baselineCommit, entryPointOf, hasHistory } from './installed-commit.ts'
 
-const oldestLevel = 5
 const topic = 'orders'
 const partitions = 3
 const recordsPerStep = isExtended ? 1_000 : 150
@@ -24,13 +23,19 @@ const settings = {
   'log.segment.bytes': '1048576',
   'offsets.topic.num.partitions': internalPartitions,
   'transaction.state.log.num.partitions': internalPartitions,
+  'share.coordinator.state.topic.num.partitions': internalPartitions,
+  'remote.log.storage.system.enable': 'true',
+  'remote.log.manager.task.interval.ms': '100',
+  'naru.remote.upload.interval.ms': '200',
+  'log.retention.check.interval.ms': '200',
 }
+const tiered = { 'remote.storage.enable': 'true', 'local.retention.ms': '1', 'segment.ms': '1000' }
 
-let oldest: readonly string[]
+let baseline: readonly string[]
 const current = undefined
 
 beforeAll(async () => {
-  oldest = await entryPointOf(oldestCommit)
+  if (hasHistory) baseline = await entryPointOf(baselineCommit)
 })
 
 /** Writes one aborted and one committed record to a partition that `leader` leads. */
@@ -48,21 +53,42 @@ async function writeTransactions(client: Client, leader: ClusterBroker): Promise
   })
 }
 
-/** Replaces a broker with the old code, which must exit without touching a log. */
-async function startOldest(broker: ClusterBroker) {
-  await broker.kill()
-  const logFiles = () =>
-    globSync(join(broker.dataDirectory, '*-[0-9]*/*')).map((file) => [
-      file,
-      crc32(readFileSync(file)),
-    ])
-  const before = logFiles()
-  broker.entryPoint = oldest
-  broker.launch()
-  const code = await broker.waitForExit(60_000)
-  expect(before).not.toEqual([])
-  expect(logFiles()).toEqual(before)
-  return `status ${code}: ${broker.process.tail}`
+async function levelOf({ admin }: Client): Promise<number | undefined> {
+  return (await admin.cluster.features()).find(({ feature }) => feature === 'naru.version')?.level
+}
+
+/** The condition for stopping the next broker. */
+async function awaitInSync(broker: ClusterBroker): Promise<void> {
+  await using client = await connect(broker.bootstrap)
+  await eventually('all replicas are in sync', async () => {
+    const all = await client.admin.partitions.list()
+    return all.every(({ isr, replicas }) => isr.length === replicas.length) || undefined
+  })
+}
+
+async function valuesOf(client: Client, name: string): Promise<string[]> {
+  const options = { from: 'earliest', untilEnd: true, isolationLevel: 'read_committed' } as const
+  return await Array.fromAsync(client.consume(name, options), ({ value }) => String(value))
+}
+
+/** Appends to the tiered topic, and waits until only the store has the record. */
+async function archive(client: Client, value: string): Promise<void> {
+  const { offset } = await client.producer().send({ topic: 'archive', value })
+  const localStart = async () =>
+    (await client.admin.storage.status('archive')).partitions[0]?.localStart
+  await expect.poll(localStart, { timeout: 90_000, interval: 100 }).toBeGreaterThan(offset)
+}
+
+/** Adds a job to the queue, and runs a worker until it has that job. Returns all that it got. */
+async function workUntil(client: Client, last: string): Promise<string[]> {
+  await client.producer().send({ topic: 'jobs', value: last })
+  const handled: string[] = []
+  await using queue = client.queue('workers')
+  await Promise.race([
+    queue.process('jobs', ({ value }) => handled.push(String(value)), { concurrency: 1 }),
+    eventually(`job ${last} has run`, () => handled.includes(last) || undefined),
+  ])
+  return handled
 }
 
 /** Starts a group member that commits as it reads. Returns the positions that it has seen. */
@@ -80,22 +106,27 @@ async function startGroupMember(bootstrap: string): Promise<Set<string> & AsyncD
 }
 
 it.runIf(hasHistory)(
-  'rolls forward, back and forward under load, finalizes, and then rejects the old code',
+  'rolls forward, back and forward under load, with a queue and a tiered topic',
   async () => {
     await using cluster = await prepareCluster({ settings })
     const [first, second, third] = cluster.brokers as [ClusterBroker, ClusterBroker, ClusterBroker]
-    for (const broker of cluster.brokers) broker.entryPoint = oldest
+    const bucket = join(cluster.directory, 'bucket')
+    mkdirSync(bucket)
+    for (const broker of cluster.brokers) {
+      broker.entryPoint = baseline
+      broker.settings.set('naru.remote.storage.url', pathToFileURL(bucket).href)
+    }
+    await cluster.enableGrpc()
     await cluster.startAll()
     await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 60_000 })
     await client.admin.createTopic(topic, { partitions, replicas: 3 })
     const recorder = new AckRecorder(client, { topic, partitions, ...lightLoad })
     recorder.start()
     await using seen = await startGroupMember(cluster.bootstrap)
-    const upgrade = () => naru(['cluster', 'upgrade', '--yes', '-b', first.bootstrap])
     let restarts = 0
     const roll = async (
       broker: ClusterBroker,
-      version: typeof oldest | undefined,
+      version: typeof baseline | undefined,
       how: 'stop' | 'kill' = 'stop',
     ) => {
       await broker[how]()
@@ -111,31 +142,42 @@ it.runIf(hasHistory)(
 
     await recorder.until(recordsPerStep)
     await writeTransactions(client, third)
-    await roll(first, current)
-    await roll(second, current)
-    expect((await upgrade()).stderr).toMatch(/supports 1 to 5/)
-    await roll(third, current)
-    expect(await levelOf(client)).toBe(oldestLevel)
+    // The third broker leads both topics, so each version continues what the other has written.
+    const assignments = [{ partition: 0, replicas: [3, 1, 2] }]
+    await client.admin.createTopic('archive', { assignments, configs: tiered })
+    await client.admin.createTopic('jobs', { assignments })
+    const deliverAtMs = Date.now() + 86_400_000
+    await client.producer().send({ topic: 'jobs', value: 'tomorrow', deliverAtMs })
+    const stages: string[] = []
+    const verify = async (stage: string) => {
+      stages.push(stage)
+      await archive(client, stage)
+      expect(await valuesOf(client, 'archive')).toEqual(stages)
+      expect(await workUntil(client, stage)).toEqual([stage])
+      expect(await valuesOf(client, 'ledger')).toEqual(['paid'])
+    }
+    await verify('baseline')
+
+    for (const broker of cluster.brokers) await roll(broker, current)
+    expect(await levelOf(client)).toBe(baselineLevel)
+    await verify('upgraded')
 
     // After SIGKILL, the old code has to replay the journal that the current code wrote.
-    await roll(second, oldest, 'kill')
-    await roll(third, oldest)
+    await roll(second, baseline, 'kill')
+    await roll(third, baseline)
+    await verify('rolled back')
+
     await roll(second, current, 'kill')
     await roll(third, current)
-    expect(await upgrade()).toMatchObject({ code: 0 })
+    const run = (...args: string[]) => naru([...args, '-b', first.bootstrap])
+    expect(await run('cluster', 'upgrade', '--yes')).toMatchObject({ code: 0 })
     await eventually(
       'the level is final',
       async () => (await levelOf(client)) === latestLevel || undefined,
     )
+    await verify('finalized')
+    expect(await run('storage', 'verify')).toMatchObject({ code: 0 })
 
-    expect(await startOldest(third)).toMatch(
-      /^status [12]: .*(newer version of Naru|levels 1 to 5)/s,
-    )
-    await roll(third, current, 'kill')
-
-    const options = { from: 'earliest', untilEnd: true, isolationLevel: 'read_committed' } as const
-    const ledger = await Array.fromAsync(client.consume('ledger', options))
-    expect(ledger.map(({ value }) => String(value))).toEqual(['paid'])
     const acks = await recorder.stop()
     expect(await auditRecords(cluster.bootstrap, topic, acks)).toEqual([])
     await eventually(

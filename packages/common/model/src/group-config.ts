@@ -214,16 +214,6 @@ export const groupConfigKeys: readonly GroupConfigKey[] = [
   ...standaloneKeys,
 ]
 
-/** Whether a known group config applies to share groups. */
-export function isShareGroupConfig(name: string): boolean {
-  return !name.startsWith('consumer.')
-}
-
-/** Whether a group config needs `naru.version` 14. */
-export function isQueueConfig(name: string): boolean {
-  return /^naru\.share\.(defaults|max\.records\.per\.second|paused)$/.test(name)
-}
-
 /** The dead-letter topic that a new queue gets. Groups may share one, since letters name theirs. */
 export function defaultDeadLetterTopic(groupId: string, prefix = 'dlq.'): string {
   return `${prefix || 'dlq.'}${groupId.replace(/[^\w.-]/g, '_')}`.slice(0, maxTopicNameLength)

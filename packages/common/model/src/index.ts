@@ -73,8 +73,6 @@ export {
   deadLetterTopicConfigs,
   defaultDeadLetterTopic,
   groupConfigKeys,
-  isQueueConfig,
-  isShareGroupConfig,
   parseShareOffsetReset,
   queueDefaults,
   validateGroupConfig,

@@ -152,7 +152,7 @@ const table = {
   UNSUPPORTED_DIRECTORY: [
     'NARU-DIR-006',
     'The directory was written by Apache Kafka, or by a version that is too old or too new',
-    'Upgrade old data through commit 08019ac6, or use an empty directory or the program that wrote it',
+    'Upgrade old data as the message describes, or use an empty directory or the program that wrote it',
   ],
   OVERLAPPING_DIRECTORIES: [
     'NARU-DIR-007',

@@ -28,7 +28,6 @@ export {
 } from './quota-fields.ts'
 export type { ForwardedIdentity, HeaderTags, RequestHeader } from './request-header.ts'
 export {
-  forwardedGroupsLevel,
   hasResponseHeaderTags,
   readHeaderTags,
   readRequestHeader,

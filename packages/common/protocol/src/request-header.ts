@@ -24,9 +24,6 @@ export interface ForwardedIdentity {
   readonly clientAddress: string
 }
 
-/** A broker that does not support this `naru.version` ignores the groups of an identity. */
-export const forwardedGroupsLevel = 7
-
 export interface HeaderTags {
   isUnordered?: boolean
   forwardedFor?: ForwardedIdentity | undefined

@@ -79,6 +79,7 @@ export {
 } from './quorum/roles.ts'
 export type { VoterStep } from './quorum/voter-replacement.ts'
 export { impairedVoters, nextVoterStep } from './quorum/voter-replacement.ts'
+export { encodingLevel } from './records/encoding-level.ts'
 export { captureImage, imageRecords, isSnapshot, restoreImage } from './records/image-records.ts'
 export type { MetadataRecord } from './records/records.ts'
 export {
@@ -121,24 +122,14 @@ export {
 export type { SupportedFeature } from './settings/feature-levels.ts'
 export {
   advertisedFeatures,
-  encodingLevel,
+  baselineCommit,
+  baselineLevel,
   finalizedLevels,
-  hasQueueFormats,
-  hasSharedObjects,
   initialFeatureRecords,
-  isRecoveryEnabled,
+  latestLevel,
+  naruLevelOf,
   naruVersion,
-  queuesLevel,
-  recoveryLevel,
   supportedFeatures,
-  validateBrokerDemotionEnabled,
-  validateControllersEnabled,
-  validateDirectoryMovesEnabled,
-  validateHostsEnabled,
-  validateQueuesEnabled,
-  validateShareGroupsEnabled,
-  validateTieringEnabled,
-  validateTransactionsEnabled,
 } from './settings/feature-levels.ts'
 export type { ConfigChange } from './settings/setting-changes.ts'
 export { configOperations } from './settings/setting-changes.ts'

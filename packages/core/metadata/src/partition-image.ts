@@ -48,7 +48,8 @@ export type PartitionState = Pick<
 /**
  * A cause ends with the recovery, or once every eligible replica is in an ISR that a follower has
  * joined: a leader has then led, and each possible successor has copied its log. Replay applies
- * this rule too, because older controllers do not.
+ * this rule too, because the log may hold records of controllers before the baseline,
+ * which did not.
  */
 export function remainingCause(
   { isRecovering, electionCause }: Pick<PartitionImage, 'isRecovering' | 'electionCause'>,

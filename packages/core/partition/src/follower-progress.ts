@@ -21,10 +21,7 @@ export class FollowerProgress {
   readonly nodeId: NodeId
   /** Broker epoch of the subscribing incarnation (KIP-903). */
   readonly brokerEpoch: bigint
-  /**
-   * The follower's log start offset when it subscribed. Undefined for older versions, which do not
-   * support follower fetching.
-   */
+  /** The follower's log start offset when it subscribed. Undefined if it serves no consumers. */
   readonly logStartOffset: bigint | undefined
   #logEndOffset: bigint
   #flushedOffset: bigint

@@ -89,7 +89,7 @@ export function* decodeProducerSnapshot(bytes: Buffer): Generator<void, Producer
   }
   const bodyPosition = reader.advance(count * entryBytes)
   const entries = { [Symbol.iterator]: () => readEntries(bytes, bodyPosition, count) }
-  // Kafka's snapshots have no trailer, nor do some that commit 08019ac6 took over.
+  // Kafka's snapshots have no trailer, nor do some that remain from before the baseline.
   if (reader.remaining === 0) return { ...emptySnapshot, entries }
   for (let index = 1; index <= count; index++) {
     reader.advance(readBatchCount(reader) * batchBytes)

@@ -33,7 +33,7 @@ import { resetIfNetworkDemoted, startKafkaListeners } from './listeners/kafka-li
 import { createLogDirAdmin } from './log-dir-admin.ts'
 import { joinCluster } from './membership.ts'
 import { createMemoryPool, logMemoryBounds } from './memory.ts'
-import { openMetadata } from './metadata.ts'
+import { assertLevelsSupported, openMetadata } from './metadata.ts'
 import { startPartitions } from './partitions.ts'
 import { yieldToRunningRecovery } from './recovery/first-start.ts'
 import { assertNotSuperseded } from './recovery/superseded-file.ts'
@@ -140,6 +140,7 @@ async function startNode(options: BrokerContext, components: BrokerComponents): 
   const metadata = disposables.use(await openMetadata(options, identity, hooks))
   components.metadata = metadata
   disposables.use(stamps)
+  assertLevelsSupported(config, metadata)
   options.policy.load(metadata.image)
   options.security.useCredentialsOf(metadata.image)
   checkVotersBeforeRestart(options, metadata)

@@ -1,7 +1,7 @@
 /** Wires up the cordons of log directories and the moves of replicas between them. */
 import type { MetadataRuntime } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
-import { brokerSetting, validateDirectoryMovesEnabled } from '@naru/metadata'
+import { brokerSetting } from '@naru/metadata'
 import { moveThrottleKey, parseThrottleRate } from '@naru/model'
 import { DirectoryCordons, type Partitions, ReplicaMoves } from '@naru/replicas'
 import { Throttle } from '@naru/replication'
@@ -41,9 +41,6 @@ export function createLogDirAdmin(
     await moves.stop()
     throttle.stop()
   })
-  const unsupported = validateDirectoryMovesEnabled(metadata.image)
-  if (staticCordons.length > 0 && metadata.image.clusterId !== '' && unsupported !== undefined)
-    logger.warn('cordons-not-reported', { reason: unsupported.message })
   const updateRate = () =>
     throttle.setRate(parseThrottleRate(brokerSetting(metadata.image, nodeId, moveThrottleKey)))
   updateRate()

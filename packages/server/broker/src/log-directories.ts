@@ -1,18 +1,17 @@
 import { mapConcurrently } from '@naru/async'
-import { type MetadataRuntime, SessionError } from '@naru/consensus'
+import type { MetadataRuntime } from '@naru/consensus'
 import {
   LogDirectory,
   OpenFiles,
   type RecoveryProgress,
   topicPartitionOfDirectory,
 } from '@naru/log'
-import { cordonedDirectories, naruVersion, validateFeatureLevels } from '@naru/metadata'
+import { cordonedDirectories } from '@naru/metadata'
 import { isAssignedLog, type TopicConfigs } from '@naru/replicas'
 import type { BrokerContext } from './context.ts'
 import { markCleanShutdown } from './membership.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
 import type { StorageStamps } from './storage/storage-stamps.ts'
-import { earlierFormat } from './storage/validation.ts'
 
 /** Opens the log directories, keyed by id. `onFailed` is called if one fails after startup. */
 export async function openLogDirectories(
@@ -32,12 +31,6 @@ export async function openLogDirectories(
   const { onRecovering, onFailed } = components
   const { image } = metadata
   const { nodeId } = config
-  // The registration checks this too, but recovery must not modify logs of a newer format.
-  const unsupported = validateFeatureLevels(image, { nodeId, features: metadata.features })
-  if (unsupported !== undefined) throw new SessionError(unsupported)
-  // Commit 08019ac6 gives such metadata a level last of all, so it was stopped before it was ready.
-  if (!image.features.has(naruVersion))
-    throw earlierFormat(config.metadataDir, `its metadata has no ${naruVersion}`)
   const paths = await storage.claim(image)
   const directories = new Map<string, LogDirectory>()
   const handleFailure = (directory: LogDirectory, error: unknown) => {

@@ -6,12 +6,16 @@ import {
   noNetwork,
   openMetadataStorage,
   type QuorumSettings,
+  SessionError,
 } from '@naru/consensus'
 import {
+  baselineLevel,
   defaultChangesPerBatch,
   defaultTiming,
   initialFeatureRecords,
   type MetadataRecord,
+  naruLevelOf,
+  validateFeatureLevels,
 } from '@naru/metadata'
 import { storedClusterId } from '@naru/model'
 import { bindHost } from './config/addresses.ts'
@@ -22,7 +26,7 @@ import { fenceWhenSuperseded } from './recovery/superseded-file.ts'
 import { controllerRegistration } from './roles/controller-role.ts'
 import { bootstrapUsers } from './security/bootstrap-users.ts'
 import { metadataLogName } from './storage/directory-files.ts'
-import { metadataLogMissing } from './storage/validation.ts'
+import { metadataLogMissing, upgradeHint } from './storage/validation.ts'
 
 /** Callbacks into the components that consume metadata. */
 interface MetadataDependencies
@@ -115,6 +119,17 @@ export async function openMetadata(
     logger,
     onFatal,
   })
+}
+
+/** The registration checks this too, but only after the node has opened and recovered its logs. */
+export function assertLevelsSupported(
+  { nodeId, role }: BrokerConfig,
+  { image, features }: MetadataRuntime,
+): void {
+  const subject = role === 'controller' ? role : 'broker'
+  const unsupported = validateFeatureLevels(image, { nodeId, features }, subject)
+  if (unsupported === undefined) return
+  throw new SessionError(unsupported, naruLevelOf(image) < baselineLevel ? upgradeHint : undefined)
 }
 
 function quorumSettings({ quorum, internal, peerAddresses }: BrokerConfig): QuorumSettings {

@@ -10,13 +10,7 @@ import {
   TimeSlicer,
 } from '@naru/base'
 import { type MetadataRuntime, registeredAddressOf } from '@naru/consensus'
-import {
-  brokerSetting,
-  impairmentOf,
-  isActive,
-  type MetadataImage,
-  validateBrokerDemotionEnabled,
-} from '@naru/metadata'
+import { brokerSetting, impairmentOf, isActive, type MetadataImage } from '@naru/metadata'
 import {
   type DynamicOnlyKeyName,
   type NodeId,
@@ -181,9 +175,7 @@ function createThrottles({ nodeId, clock }: ReplicationOptions, image: MetadataI
   }
 }
 
-/** None below the feature level, because an older broker would reject a probe. */
 function probedPeers(image: MetadataImage, self: NodeId): NodeId[] {
-  if (validateBrokerDemotionEnabled(image) !== undefined) return []
   const peers = image.brokers
     .values()
     .filter((broker) => broker.nodeId !== self && !broker.isFenced)

@@ -1,14 +1,13 @@
 /** The broker's cluster membership: registration, session and controlled shutdown. */
 import { type Clock, type Logger, sleep, type Timer } from '@naru/base'
-import {
-  type HealthReport,
-  type MetadataImage,
-  type MetadataRecord,
-  type RequestOf,
-  type SessionHeartbeat,
-  type SessionState,
-  type SupportedFeature,
-  validateHostsEnabled,
+import type {
+  HealthReport,
+  MetadataImage,
+  MetadataRecord,
+  RequestOf,
+  SessionHeartbeat,
+  SessionState,
+  SupportedFeature,
 } from '@naru/metadata'
 import type { NodeId, Result } from '@naru/model'
 import { BrokerSession } from './broker-session.ts'
@@ -76,7 +75,7 @@ export class BrokerMembership {
       logger,
       metadataOffset,
       onLost,
-      register: () => this.#submitRegistration(),
+      register: async () => options.submit(await this.#buildRegistration()),
       onRegistered: (brokerEpoch) => this.#onRegistered(brokerEpoch),
       heartbeatNow: () => this.heartbeatNow(),
       backoff: () => sleep(clock, retryBackoffMs),
@@ -224,14 +223,6 @@ export class BrokerMembership {
   get #isActive(): boolean {
     const broker = this.#options.image.brokers.get(this.#options.nodeId)
     return broker?.brokerEpoch === this.#session.brokerEpoch && broker?.isFenced === false
-  }
-
-  async #submitRegistration() {
-    const { image, submit } = this.#options
-    const command = await this.#buildRegistration()
-    // An older controller would register the broker without its host.
-    const needsLevel = command.hostId !== null && image.clusterId !== ''
-    return (needsLevel ? validateHostsEnabled(image) : undefined) ?? submit(command)
   }
 
   async #buildRegistration() {

@@ -29,11 +29,11 @@ export class SessionError extends Error {
   readonly kafka: KafkaError
   readonly hint: string
 
-  constructor(error: KafkaError) {
+  constructor(error: KafkaError, hint = hintFor(error)) {
     super(error.message)
     this.code = error.name
     this.kafka = error
-    this.hint = hintFor(error)
+    this.hint = hint
   }
 }
 

@@ -168,7 +168,7 @@ export class MetadataNode implements AsyncDisposable {
     return this.#startedMember.links.calls.call(nodeId, request)
   }
 
-  /** Asks another node whether it has a controller. One that predates the call counts as silent. */
+  /** Asks another node whether it has a controller. */
   async statusOf(nodeId: number, timeoutMs: number): Promise<PeerStatus> {
     const failure = await this.#startedMember.links.connect(nodeId)
     if (failure !== undefined) return failure === 'refused' ? 'down' : 'silent'

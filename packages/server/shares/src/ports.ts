@@ -33,7 +33,7 @@ export interface LoadedShareState {
   readonly snapshot: StoredSnapshot | undefined
   /** In offset order. */
   readonly pages: readonly StoredPage[]
-  /** Whether writes may have pages, which needs `naru.version` 14. Once true, it stays so. */
+  /** Whether writes may have pages. False for a group with a very long id. */
   readonly isPaged: boolean
   /**
    * Whether the partition was added after the group began to read its topic, or its topic was

@@ -176,7 +176,7 @@ it('accepts its own backup after a lower naru.version has made it forget the sto
   await epochOf(start())
   const { cluster, ports } = clusterOf()
   await clock.drive(new MetadataBackupWriter(ports).runOnce())
-  for (const level of [9, 12])
+  for (const level of [9, 14])
     replay(cluster.image, { type: 'feature', name: 'naru.version', level })
   expect([await epochOf(start()), isHeld(cluster.image)]).toEqual([0, false])
 })

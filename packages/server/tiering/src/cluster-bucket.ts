@@ -1,13 +1,6 @@
 /** Rule T1: establishes that the store is this history's, and keeps checking that it still is. */
 import { backoffMs, max, type ObjectStore, ObjectStoreError, randomId, sleep } from '@naru/base'
-import {
-  hasSharedObjects,
-  historyIdOf,
-  isHeld,
-  isRestoring,
-  type MetadataImage,
-  validateTieringEnabled,
-} from '@naru/metadata'
+import { historyIdOf, isHeld, isRestoring, type MetadataImage } from '@naru/metadata'
 import { isError } from '@naru/model'
 import { isAhead, readMetadataBackup, type StoredMetadata } from './backup/stored-metadata.ts'
 import { RemoteLogError } from './errors.ts'
@@ -145,14 +138,14 @@ export class ClusterBucket implements Bucket, Disposable {
     if (stored === undefined || !isAhead(stored, metadata)) return
     await this.reportAhead(() => isAhead(stored, metadata))
     if (!isAhead(stored, metadata)) return
-    const message = `The backup of the metadata in ${store.location} has changes that this cluster lacks. Run naru cluster restore, which needs naru.version 12`
+    const message = `The backup of the metadata in ${store.location} has changes that this cluster lacks. Run naru cluster restore`
     throw new ObjectStoreError('MISCONFIGURED', message)
   }
 
   /** Rule S5. The manifests cannot show that the disks lack the records of the last hours. */
   async #compareSharedObjects({ ownerEpoch }: StoredMarker): Promise<void> {
     const { store, metadata } = this.#options
-    const objects = hasSharedObjects(metadata.image) ? await listSharedObjects(store) : []
+    const objects = await listSharedObjects(store)
     const last = objects.findLast((object) => object.ownerEpoch === ownerEpoch)
     const isUnknown = () => last !== undefined && last.stamp > metadata.image.backupStamp
     if (isUnknown()) await this.reportAhead(isUnknown)
@@ -169,7 +162,7 @@ export class ClusterBucket implements Bucket, Disposable {
     })
   }
 
-  /** A cluster forgets its stamp below naru.version 10. Its own backup would then seem ahead. */
+  /** A past downgrade may have erased the cluster's stamp. Its own backup would seem ahead. */
   async #lastStamp(): Promise<bigint> {
     const { metadata } = this.#options
     const stored = metadata.image.history === undefined ? await this.#readBackup() : undefined
@@ -203,14 +196,8 @@ export class ClusterBucket implements Bucket, Disposable {
   /** Records the id unless the metadata has one. Resolves with the recorded id. */
   async #record({ storeId }: StoredMarker): Promise<string> {
     const { metadata } = this.#options
-    // Below that level, the controller may not know the command.
-    const result =
-      validateTieringEnabled(metadata.image) ??
-      (await metadata.submit({
-        type: 'bindRemoteStore',
-        storeId,
-        backupStamp: await this.#lastStamp(),
-      }))
+    const backupStamp = await this.#lastStamp()
+    const result = await metadata.submit({ type: 'bindRemoteStore', storeId, backupStamp })
     if (!isError(result)) return result.storeId
     const message = `Cannot record the id of ${this.store.location} in the metadata: ${result.message}`
     throw new ObjectStoreError('UNAVAILABLE', message)

@@ -4,7 +4,7 @@ import { historyIdOf, isRestoring, type MetadataImage } from '@naru/metadata'
 
 export const markerKey = 'cluster'
 
-/** Format 1 names a history. Older versions reject it, and so cannot write for an earlier one. */
+/** Format 1 names a history. Format 0 is that of a cluster's first history. */
 const formats = [0, 1]
 /** Well-formed as an ETag, but the version of no object. */
 const staleVersion = `"${'0'.repeat(32)}"`

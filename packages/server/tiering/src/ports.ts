@@ -115,8 +115,6 @@ export interface ManifestRegistry {
 
 /** The log start offsets that the metadata has in place of the manifests (rule T4). */
 export interface StartOffsetRegistry {
-  /** False below the `naru.version` that has the record. Every update then fails. */
-  readonly isEnabled: boolean
   /** 0 if there is none. */
   get(key: ManifestKey): bigint
   /** Resolves once `get` reflects the update, unless that is a deposed leader's. */

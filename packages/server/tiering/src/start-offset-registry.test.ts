@@ -20,9 +20,4 @@ it.each([
   const repeated = [update(0, 9n), update(0, 7n)]
   await Promise.all([...repeated, ...Array.from({ length: count }, (_, it) => update(it, 1n))])
   expect([commands.map(({ length }) => length), commands[0]?.[0]]).toEqual([sizes, 9n])
-  image.features.set('naru.version', 12)
-  expect(await update(0, 10n)).toMatchObject({
-    message: expect.stringContaining('naru.version 13'),
-  })
-  expect(commands).toHaveLength(sizes.length)
 })

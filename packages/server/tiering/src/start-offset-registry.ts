@@ -1,13 +1,10 @@
 /** Rule T4: keeps log start offsets in the metadata while the store does not take them. */
-import { hasSharedObjects, remoteStartOffsetOf, type StartOffsetUpdate } from '@naru/metadata'
-import { isError, type KafkaError, kafkaErrors, topicPartitionKey } from '@naru/model'
+import { remoteStartOffsetOf, type StartOffsetUpdate } from '@naru/metadata'
+import { isError, type KafkaError, topicPartitionKey } from '@naru/model'
 import type { ClusterPorts, ManifestKey, StartOffsetRegistry } from './ports.ts'
 
 /** Keeps a command far below the size limit of a log entry. */
 const maxUpdatesPerCommand = 2_000
-const disabled = kafkaErrors.UNSUPPORTED_VERSION.withMessage(
-  'That requires naru.version 13. Upgrade all brokers, then run: naru cluster upgrade',
-)
 
 type Metadata = Pick<ClusterPorts['metadata'], 'image' | 'submit'>
 
@@ -28,17 +25,11 @@ export class MetadataStartOffsets implements StartOffsetRegistry {
     this.#metadata = metadata
   }
 
-  get isEnabled(): boolean {
-    return hasSharedObjects(this.#metadata.image)
-  }
-
   get(key: ManifestKey): bigint {
     return remoteStartOffsetOf(this.#metadata.image, key)
   }
 
   update(update: StartOffsetUpdate): Promise<KafkaError | undefined> {
-    // An older controller does not know the command.
-    if (!this.isEnabled) return Promise.resolve(disabled)
     const { updates, result } = this.#open ?? this.#startBatch()
     const key = topicPartitionKey(update.remoteLogId, update.partition)
     const other = updates.get(key)

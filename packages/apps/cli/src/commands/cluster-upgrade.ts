@@ -39,7 +39,7 @@ export const command = clientCommand('upgrade', view)
     'after',
     examples(
       'naru cluster upgrade --dry-run',
-      'naru cluster upgrade --feature naru.version=3 --yes',
+      'naru cluster upgrade --feature transaction.version=2 --yes',
     ),
   )
 

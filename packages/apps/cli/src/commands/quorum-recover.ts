@@ -47,7 +47,6 @@ const view: View<Recovery> = {
     { name: 'lastIndex', type: 'int64', value: ({ lastIndex }) => lastIndex },
     { name: 'lastChangeMs', type: 'int64', value: ({ lastChangeMs: ms }) => ms && BigInt(ms) },
     { name: 'isIncomplete', type: 'boolean', value: ({ isIncomplete }) => isIncomplete },
-    { name: 'raisedLevel', type: 'int32', value: ({ raisedLevel }) => raisedLevel },
     { name: 'runningBrokers', type: 'int32[]', value: ({ runningIds }) => runningIds },
     { name: 'unknownLogs', type: 'string[]', value: ({ unknownLogs }) => unknownLogs },
     { name: 'backup', type: 'string', value: ({ backup }) => backup },
@@ -121,10 +120,9 @@ function formatReport(report: RecoveryReport): string {
 }
 
 function warningsOf(report: RecoveryReport): string[] {
-  const { isIncomplete, raisedLevel, runningIds, unknownLogs } = report
+  const { isIncomplete, runningIds, unknownLogs } = report
   return [
     isIncomplete && 'this metadata log is known to have lost entries',
-    raisedLevel !== undefined && `naru.version is raised to ${raisedLevel}; upgrade every broker`,
     unknownLogs.length > 0 && `unknown to the metadata, and set aside: ${listOf(unknownLogs)}`,
     runningIds.length > 0 && `brokers that must stop first: ${runningIds.join(', ')}`,
   ].filter((warning) => warning !== false)

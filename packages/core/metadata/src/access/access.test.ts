@@ -1,4 +1,4 @@
-import { type Acl, type AclFilter, matchesAclFilter, upgradeTypes } from '@naru/model'
+import { type Acl, type AclFilter, matchesAclFilter } from '@naru/model'
 import { aclFilterFields } from '@naru/protocol'
 import fc from 'fast-check'
 import { beforeEach, expect, it } from 'vitest'
@@ -35,19 +35,6 @@ const setQuota = (key: string, value: number | null, entityType = 'user') =>
     ops: [{ key, value: value ?? 0, remove: value === null }],
     validateOnly: false,
   })
-const downgrade = (level = 3) =>
-  cluster.errorOf({
-    type: 'updateFeatures',
-    updates: [{ name: 'naru.version', level, upgradeType: upgradeTypes['safe-downgrade'] }],
-    validateOnly: false,
-  })
-
-it('requires naru.version 7 for as long as a group has an ACL', () => {
-  expect(create({ ...orders, principal: 'Group:admins' })).toBeUndefined()
-  expect(downgrade(6)).toBe('INVALID_UPDATE_VERSION')
-  expect([remove({}), downgrade(6), create(orders)]).toEqual([undefined, undefined, undefined])
-  expect(create({ ...orders, principal: 'Group:admins' })).toBe('UNSUPPORTED_VERSION')
-})
 
 it.each<[AclFilter, Acl[]]>([
   [{}, []],
@@ -134,19 +121,5 @@ it('a snapshot replaces all ACLs and quotas', () => {
   expect(restored.acls).toEqual(cluster.image.acls)
   expect([...restored.clientQuotas.values()]).toEqual([
     { entity: { user: null }, values: { request_percentage: 12.5 } },
-  ])
-})
-
-it('ACLs and quotas require their feature level, and prevent a downgrade', () => {
-  create(orders)
-  expect(downgrade()).toBe('INVALID_UPDATE_VERSION')
-  remove({})
-  setQuota('producer_byte_rate', 1)
-  expect(downgrade()).toBe('INVALID_UPDATE_VERSION')
-  setQuota('producer_byte_rate', null)
-  expect(downgrade()).toBeUndefined()
-  expect([create(orders), setQuota('producer_byte_rate', 1)]).toEqual([
-    'UNSUPPORTED_VERSION',
-    'UNSUPPORTED_VERSION',
   ])
 })

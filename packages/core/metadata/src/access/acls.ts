@@ -5,7 +5,6 @@ import {
   aclKey,
   clusterResourceName,
   isError,
-  isGroupAcl,
   type KafkaError,
   kafkaErrors,
   matchesAclFilter,
@@ -15,7 +14,6 @@ import { type AclFilterFields, parseAclFilter } from '@naru/protocol'
 import { rejectCommand } from '../commands/command-definition.ts'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
-import { validateGroupAclsEnabled, validateSecurityEnabled } from '../settings/feature-levels.ts'
 
 const maxAcls = 200_000
 /** Kafka's limit. With `maxTextLength`, it bounds the size of a log entry. */
@@ -51,8 +49,6 @@ export function decideCreateAcls(
     ([key]) => !image.acls.has(key),
   )
   const rejection =
-    validateSecurityEnabled(image, 'ACLs') ??
-    (created.some(([, acl]) => isGroupAcl(acl)) ? validateGroupAclsEnabled(image) : undefined) ??
     acls.map(validateAcl).find((error) => error !== undefined) ??
     validateLimit('ACL changes per request', created.length, maxChangesPerRequest) ??
     validateLimit('ACLs', image.acls.size + created.length, maxAcls)

@@ -13,7 +13,6 @@ import { rejectCommand } from '../commands/command-definition.ts'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { RecordOf } from '../records/records.ts'
-import { validateSecurityEnabled } from '../settings/feature-levels.ts'
 
 const maxEntities = 100_000
 const maxNameLength = 1_024
@@ -41,7 +40,7 @@ export function decideAlterClientQuota(
   image: MetadataImage,
   { ops, validateOnly, ...request }: AlterQuotaRequest,
 ): Decision<Result<object>> {
-  const entity = validateSecurityEnabled(image, 'Quotas') ?? parseQuotaEntity(request.entity)
+  const entity = parseQuotaEntity(request.entity)
   if (isError(entity)) return rejectCommand(entity)
   const problem = validateEntity(entity) ?? validateChanges(ops)
   if (problem !== undefined) return rejectCommand(kafkaErrors.INVALID_REQUEST.withMessage(problem))

@@ -17,7 +17,7 @@ export interface SessionHeartbeat {
   readonly offlineDirectories: readonly string[]
   /** Peers that the broker suspects are down. */
   readonly peersDown: readonly NodeId[]
-  /** Absent until the broker has opened its directories, and from older versions. */
+  /** Absent until the broker has opened its directories. */
   readonly health?: HealthReport
   /** Means nothing to the controller, which repeats it in its response. */
   readonly sequence: bigint

@@ -24,10 +24,6 @@ import {
 import { changeContext, isActive, isAvailable, isDirectoryOnline } from '../partitions/replicas.ts'
 import { type ChangedPartition, partitionRecords } from '../records/partition-records.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import {
-  validateBrokerDemotionEnabled,
-  validateDirectoryMovesEnabled,
-} from '../settings/feature-levels.ts'
 import { cordonedDirectoriesRecord, uncordonRecords } from './cordon.ts'
 import { isSameDemotion } from './demotions.ts'
 
@@ -114,7 +110,7 @@ export function decideDemotion(
   context: DecideContext,
 ): Decision<Result<object>> {
   const { nodeId, demotion, isDemoted } = request
-  const broker = validateBrokerDemotionEnabled(image) ?? registeredBroker(image, nodeId)
+  const broker = registeredBroker(image, nodeId)
   if (isError(broker)) return { records: [], response: broker }
   const before = image.demotions.get(nodeId) ?? []
   const others = before.filter((other) => !isSameDemotion(other, demotion))
@@ -170,7 +166,7 @@ export function decideCordonedDirectories(
   image: MetadataImage,
   key: BrokerKey & { readonly directories: readonly string[] },
 ): Decision<Result<object>> {
-  const broker = validateDirectoryMovesEnabled(image) ?? currentBroker(image, key)
+  const broker = currentBroker(image, key)
   if (isError(broker)) return { records: [], response: broker }
   return { records: [cordonedDirectoriesRecord(key.nodeId, key.directories)], response: {} }
 }
@@ -272,12 +268,12 @@ export function partitionChanges(
       const after = applyPartitionChange(before, change, topicContext)
       if (after === before) continue
       if (changes.length >= settings.changesPerBatch) {
-        return { records: partitionRecords(image, changes), isPartial: true }
+        return { records: partitionRecords(changes), isPartial: true }
       }
       changes.push({ before, after })
     }
   }
-  return { records: partitionRecords(image, changes), isPartial: false }
+  return { records: partitionRecords(changes), isPartial: false }
 }
 
 function stateRecord(broker: BrokerImage): MetadataRecord {

@@ -104,13 +104,6 @@ describe('a cordoned log directory', () => {
     cluster.runOrThrow({ type: 'unregisterBroker', nodeId: 1 })
     expect(cluster.image.configs.size).toBe(0)
   })
-
-  it('is rejected while older brokers may be running', () => {
-    const cluster = new TestCluster(1)
-    cluster.image.features.set('naru.version', 5)
-    expect(set(cluster, '1', cordonKey, '/data')).toBe('UNSUPPORTED_VERSION')
-    expect(set(cluster, '1', cordonKey, '*')).toBeUndefined()
-  })
 })
 
 describe('subtracting *', () => {
@@ -171,11 +164,4 @@ it('partitions added during a reassignment have its target replication factor', 
   cluster.topic([1, 2])
   reassign(cluster, [1, 3])
   expect(grow(cluster, 2)[0]?.replicas).toHaveLength(2)
-})
-
-it('rejects cordons and throttles while older brokers may be running', () => {
-  const cluster = new TestCluster(1)
-  cluster.image.features.set('naru.version', 4)
-  expect(set(cluster, '1', cordonKey, '*')).toBe('UNSUPPORTED_VERSION')
-  expect(set(cluster, '', reassignmentThrottleKey, '100')).toBe('UNSUPPORTED_VERSION')
 })

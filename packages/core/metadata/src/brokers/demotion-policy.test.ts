@@ -249,10 +249,3 @@ it("never ends an operator's demotion", () => {
   controller.cluster.runOrThrow(command)
   expect(controller.run(60_000)).toEqual(['1 operator'])
 })
-
-it('demotes no broker below naru.version 11', () => {
-  const controller = new Controller()
-  controller.cluster.image.features.set('naru.version', 10)
-  controller.disks.set(1, { isFull: true })
-  expect(controller.run(60_000)).toEqual([])
-})

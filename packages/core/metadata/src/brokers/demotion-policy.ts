@@ -6,7 +6,6 @@
 import type { DemotionReason, NodeId } from '@naru/model'
 import type { Command } from '../commands/commands.ts'
 import type { Demotion, MetadataImage } from '../image.ts'
-import { validateBrokerDemotionEnabled } from '../settings/feature-levels.ts'
 import { isSameDemotion } from './demotions.ts'
 import { diagnose, type ReportingBroker, unreachablePeersOf } from './diagnosis.ts'
 import type { HealthReport } from './health-report.ts'
@@ -83,7 +82,7 @@ export class DemotionPolicy {
     this.#histories.set(nodeId, Object.assign(history, { report, reportedMs: this.#observedMs }))
     if (this.#observedMs - this.#evaluatedMs < evaluationIntervalMs) return []
     this.#evaluatedMs = this.#observedMs
-    return validateBrokerDemotionEnabled(this.#image) === undefined ? this.#evaluate() : []
+    return this.#evaluate()
   }
 
   /** Called when a command is applied or has failed. */

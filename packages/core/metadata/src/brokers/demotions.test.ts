@@ -1,4 +1,4 @@
-import { type DemotionReason, upgradeTypes } from '@naru/model'
+import type { DemotionReason } from '@naru/model'
 import { describe, expect, it } from 'vitest'
 import { cloneImage, emptyImage } from '../image.ts'
 import { imbalancedPartitions } from '../partitions/preferred-leaders.ts'
@@ -138,18 +138,5 @@ describe('a demotion', () => {
     cluster.runOrThrow(command(1, 'operator'))
     cluster.runOrThrow(command(1, 'operator'))
     expect(cluster.records).toEqual([])
-  })
-
-  it('requires naru.version 11, and prevents a downgrade', () => {
-    const cluster = withTopic()
-    const updates = [
-      { name: 'naru.version', level: 10, upgradeType: upgradeTypes['safe-downgrade'] },
-    ]
-    const downgrade = { type: 'updateFeatures', updates, validateOnly: false } as const
-    cluster.runOrThrow(command(1, 'operator'))
-    expect(() => cluster.runOrThrow(downgrade)).toThrow('broker 1 is demoted')
-    cluster.runOrThrow({ ...command(1, 'operator'), isDemoted: false })
-    cluster.runOrThrow(downgrade)
-    expect(cluster.errorOf(command(1, 'operator'))).toBe('UNSUPPORTED_VERSION')
   })
 })

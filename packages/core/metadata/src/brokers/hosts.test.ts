@@ -1,4 +1,4 @@
-import { isError, upgradeTypes } from '@naru/model'
+import { isError } from '@naru/model'
 import { beforeEach, expect, it } from 'vitest'
 import { decodeCommand, encodeCommand } from '../commands/command-codec.ts'
 import { emptyImage } from '../image.ts'
@@ -22,11 +22,6 @@ function register(nodeId: number, changes: Partial<Registration>): string | unde
   return isError(response) ? response.message : undefined
 }
 
-function downgrade() {
-  const updates = [{ name: 'naru.version', level: 7, upgradeType: upgradeTypes['safe-downgrade'] }]
-  return cluster.run({ type: 'updateFeatures', updates, validateOnly: false })
-}
-
 it('carries the host and the shard number in the command and in snapshots', () => {
   const registration = cluster.registration(12, { hostId: 'a', shardId: 2 })
   const command = { type: 'registerBroker', ...registration } as const
@@ -37,11 +32,7 @@ it('carries the host and the shard number in the command and in snapshots', () =
   expect(siblingsOf(restored, 11)).toEqual([10])
 })
 
-it('requires naru.version 8 for as long as a broker names its host', () => {
-  expect(downgrade()).toMatchObject({ message: expect.stringContaining('broker 10 is on host a') })
-  for (const nodeId of [10, 11, 20, 21]) cluster.start(nodeId)
-  expect(downgrade()).toEqual({})
-  expect(register(10, { hostId: 'a' })).toMatch(/naru.version 8.*naru cluster upgrade/)
+it('forgets the host of a broker that registers without one', () => {
   cluster.start(10)
   expect(cluster.image.brokers.get(10)).toMatchObject({ hostId: null, shardId: 0 })
   expect(siblingsOf(cluster.image, 10)).toEqual([])

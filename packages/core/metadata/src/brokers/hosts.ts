@@ -1,7 +1,6 @@
 /** A host holds at most one replica of each partition and one voter, and is in one rack. */
 import { type KafkaError, kafkaErrors, type NodeId } from '@naru/model'
 import type { BrokerImage, MetadataImage } from '../image.ts'
-import { validateHostsEnabled } from '../settings/feature-levels.ts'
 
 type Location = Pick<BrokerImage, 'nodeId' | 'hostId' | 'rack'>
 
@@ -55,9 +54,6 @@ export function validateLocation(
 ): KafkaError | undefined {
   const { nodeId, hostId } = location
   if (hostId === null) return undefined
-  // The first registration sets the feature levels.
-  const unsupported = image.clusterId === '' ? undefined : validateHostsEnabled(image)
-  if (unsupported !== undefined) return unsupported
   const siblings = siblingsAt(image, location)
   const reason =
     validateSameRack(image.brokers.get(nodeId), location, siblings) ??

@@ -63,7 +63,7 @@ export function decideLostReplicas(
     if (after !== before) changes.push({ before, after })
     return { topicId, partition, isDiscarded }
   })
-  return { records: partitionRecords(image, changes), response: { replicas } }
+  return { records: partitionRecords(changes), response: { replicas } }
 }
 
 /**

@@ -126,11 +126,15 @@ export function validateFeatureLevels(
     const range =
       supported === undefined
         ? 'does not support the feature'
-        : `supports only levels ${supported.min} to ${supported.max}`
+        : `supports only ${formatRange(supported)}`
     const message = `The cluster is at ${name} ${level}, but ${role} ${request.nodeId} ${range}`
     return kafkaErrors.UNSUPPORTED_VERSION.withMessage(message)
   }
   return undefined
+}
+
+function formatRange({ min, max }: SupportedFeature): string {
+  return min === max ? `level ${min}` : `levels ${min} to ${max}`
 }
 
 /**

@@ -1,8 +1,5 @@
-import { upgradeTypes } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { uncleanElectionCandidates } from '../partitions/unclean-elections.ts'
-import { imageRecords } from '../records/image-records.ts'
-import { encodeMetadataRecords } from '../records/records.ts'
 import { directoryOfBroker, idOf, TestCluster } from '../testing/cluster.ts'
 import { reportedStamp } from './storage-stamps.ts'
 
@@ -97,15 +94,5 @@ describe('a storage stamp', () => {
     expect(report(8n)).toBe(8n)
     cluster.start(1)
     expect(report(5n)).toBe(8n)
-  })
-
-  it('is not stored below naru.version 6', () => {
-    report(8n)
-    const updates = [
-      { name: 'naru.version', level: 5, upgradeType: upgradeTypes['safe-downgrade'] },
-    ]
-    cluster.runOrThrow({ type: 'updateFeatures', updates, validateOnly: false })
-    expect(report(9n)).toBe(0n)
-    expect(() => encodeMetadataRecords(imageRecords(cluster.image), 5)).not.toThrow()
   })
 })

@@ -6,7 +6,6 @@
 import { isError, type NodeId, type Result } from '@naru/model'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
-import { isRecoveryEnabled } from '../settings/feature-levels.ts'
 import { type BrokerKey, currentBroker } from './brokers.ts'
 
 export interface StorageStamp {
@@ -37,7 +36,6 @@ export function decideStorageStamps(
   const controller = image.controllers.get(request.nodeId)
   const broker = controller ? { ...controller, directories: [] } : currentBroker(image, request)
   if (isError(broker)) return { records: [], response: broker }
-  if (!isRecoveryEnabled(image)) return { records: [], response: {} }
   const { nodeId, metadataDirectory, directories } = broker
   let isRaised = false
   const stamps = [metadataStorageId(nodeId, metadataDirectory), ...directories].map((storageId) => {

@@ -53,7 +53,6 @@ export const brokerCommands = {
       features: array(struct({ name: string, min: int16, max: int16 })),
       /** Set by the controller, from its sessions. */
       isPreviousUnresponsive: boolean,
-      /** An older controller would ignore the host, so the broker checks the level first. */
       hostId: tagged(0, 0, nullableString, null),
       shardId: tagged(1, 0, int32, 0),
     }),

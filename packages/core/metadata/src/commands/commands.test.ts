@@ -51,7 +51,6 @@ const commands: Command[] = [
     validateOnly: true,
   },
   { type: 'allocateProducerIds' },
-  { type: 'skipProducerIds' },
   { type: 'registerBroker', ...new TestCluster(1).registration(1, { rack: 'r' }) },
   { type: 'fenceBroker', nodeId: 1, brokerEpoch: 2n, cause: 'why' },
   { type: 'unfenceBroker', nodeId: 1, brokerEpoch: 2n },

@@ -7,7 +7,6 @@ import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { encodingLevel } from '../settings/feature-levels.ts'
 import { inheritSettings } from '../settings/static-configs.ts'
 import type { CommandDefinition } from './command-definition.ts'
 import { definitions } from './command-table.ts'
@@ -49,8 +48,7 @@ function withChangeRecord(
   command: Command,
   { records, nowMs }: { records: readonly MetadataRecord[]; nowMs: number },
 ): readonly MetadataRecord[] {
-  // The `change` record does not exist at level 0.
-  if (records.length === 0 || encodingLevel(image, records) === 0) return records
+  if (records.length === 0) return records
   const cause = causeOf(image, command)
   return [{ type: 'change', timestampMs: BigInt(nowMs), cause }, ...records]
 }

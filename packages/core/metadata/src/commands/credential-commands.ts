@@ -2,7 +2,6 @@ import { kafkaErrors } from '@naru/model'
 import { array, int8, string, struct } from '@naru/protocol'
 import { scramCredential, scramCredentialKey } from '../access/scram-credentials.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { validateSecurityEnabled } from '../settings/feature-levels.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
 /** Every broker keeps all credentials in memory. */
@@ -18,8 +17,6 @@ export const credentialCommands = {
     response: struct({}),
     isIdempotent: false,
     decide(image, { deletions, upsertions }) {
-      const disabled = validateSecurityEnabled(image, 'SCRAM credentials')
-      if (disabled !== undefined) return rejectCommand(disabled)
       const isNew = ({ name, mechanism }: { name: string; mechanism: number }) =>
         !image.scramCredentials.has(scramCredentialKey(name, mechanism))
       const missing = deletions.find(isNew)

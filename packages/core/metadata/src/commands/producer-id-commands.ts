@@ -25,11 +25,4 @@ export const producerIdCommands = {
       }
     },
   }),
-  /** A restored broker of an older version waits for this. A history skips any lost ids. */
-  skipProducerIds: defineCommand({
-    request: struct({}),
-    response: struct({}),
-    isIdempotent: true,
-    decide: () => ({ records: [], response: {} }),
-  }),
 }

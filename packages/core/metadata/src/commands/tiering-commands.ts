@@ -4,11 +4,6 @@ import { array, boolean, int32, int64, string, struct, tagged, uuid } from '@nar
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { isRestoring, validateNotHeld, wasEmpty } from '../restore/cluster-restore.ts'
-import {
-  encodingLevel,
-  sharedObjectsLevel,
-  validateTieringEnabled,
-} from '../settings/feature-levels.ts'
 import { decideStartOffsets } from '../topics/remote-start-offsets.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
@@ -22,8 +17,6 @@ export const tieringCommands = {
     response: struct({ storeId: string }),
     isIdempotent: true,
     decide(image, { storeId, backupStamp }) {
-      const disabled = validateTieringEnabled(image)
-      if (disabled !== undefined) return rejectCommand(disabled)
       if (storeId === '')
         return rejectCommand(kafkaErrors.INVALID_REQUEST.withMessage('storeId must not be empty'))
       const current = image.remoteStoreId
@@ -100,11 +93,6 @@ export const tieringCommands = {
     response: struct({}),
     isIdempotent: true,
     decide(image, { updates }) {
-      const level = encodingLevel(image, [])
-      if (level < sharedObjectsLevel) {
-        const message = `naru.version must be >= ${sharedObjectsLevel}, got ${level}`
-        return rejectCommand(kafkaErrors.UNSUPPORTED_VERSION.withMessage(message))
-      }
       // The takeover must find the offsets that it has compared with the store.
       const held = validateNotHeld(image, 'delete records')
       if (held !== undefined) return rejectCommand(held)

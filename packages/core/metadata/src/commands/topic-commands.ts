@@ -14,7 +14,6 @@ import type { ControllerSettings } from '../controller-settings.ts'
 import type { TopicImage } from '../image.ts'
 import { retentionHold } from '../records/records.ts'
 import { validateNotHeld } from '../restore/cluster-restore.ts'
-import { validateQueuesEnabled } from '../settings/feature-levels.ts'
 import { validateDeletion } from '../topics/coordinator-topics.ts'
 import { raiseRetentionHold } from '../topics/retention-holds.ts'
 import {
@@ -98,8 +97,6 @@ export const topicCommands = {
     response: struct({}),
     isIdempotent: true,
     decide(image, request, { nowMs }) {
-      const disabled = validateQueuesEnabled(image, 'Retention holds')
-      if (disabled !== undefined) return rejectCommand(disabled)
       const current = image.retentionHolds.get(request.topicId)
       const hold = raiseRetentionHold(current, request, nowMs)
       const isSame = hold.retentionMs === current?.retentionMs && hold.untilMs === current.untilMs

@@ -117,20 +117,15 @@ it('emits events for shutdowns, reassignments, feature changes and unregistratio
 })
 
 describe('partitionStates records', () => {
-  const [older, newer] = [1, 2]
-
-  /** Runs the steps at a feature level and collects the events and record types. */
-  function runAtLevel(level: number) {
-    cluster = new TestCluster(1, 2, 3)
-    cluster.image.features.set('naru.version', level)
-    createTopics()
-    const types = new Set<string>()
-    const events = steps.flatMap((step) => {
-      const stepEvents = eventsOf(step)
-      for (const { type } of cluster.records) types.add(type)
-      return stepEvents
-    })
-    return { types, events, image: cluster.image }
+  /** Expands the states to the records that a full change of each partition would have. */
+  function expand(record: MetadataRecord): MetadataRecord[] {
+    if (record.type !== 'partitionStates') return [record]
+    const { partitions } = cluster.image.topicsById.get(record.topicId)!
+    return record.partitions.map((it) => ({
+      ...partitions[it.partition]!,
+      ...it,
+      type: 'partition',
+    }))
   }
 
   function createTopics(): void {
@@ -169,13 +164,14 @@ describe('partitionStates records', () => {
   ]
 
   it('produce the same events as full partition records', () => {
-    const [full, compact] = [runAtLevel(older), runAtLevel(newer)]
-    expect([full.types.has('partitionStates'), compact.types.has('partitionStates')]).toEqual([
-      false,
-      true,
-    ])
-    expect(compact.events).toEqual(full.events)
-    expect(new Set(compact.events.map(({ type }) => type))).toEqual(
+    createTopics()
+    const events = steps.flatMap((step) => {
+      const before = cloneImage(cluster.image)
+      const compact = eventsOf(step)
+      expect(compact).toEqual(replayWithEvents(before, cluster.records.flatMap(expand)))
+      return compact
+    })
+    expect(new Set(events.map(({ type }) => type))).toEqual(
       new Set([
         ...['brokerFenced', 'brokerRegistered', 'brokerUnfenced', 'brokerShuttingDown'],
         ...['leaderElected', 'isrShrunk', 'isrExpanded', 'reassignmentStarted'],

@@ -76,7 +76,7 @@ export function decideAlterPartition(
     const state = { isr, leader, leaderEpoch, partitionEpoch, minIsr, isFlushed, isRecovering }
     return { topicId, partition, errorCode: kafkaErrors.NONE.code, ...state }
   })
-  return { records: partitionRecords(image, changes), response: { partitions } }
+  return { records: partitionRecords(changes), response: { partitions } }
 }
 
 interface Proposal {

@@ -6,7 +6,6 @@ import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import { partitionRecords } from '../records/partition-records.ts'
-import { validateDirectoryMovesEnabled } from '../settings/feature-levels.ts'
 import { applyPartitionChange } from './partition-change.ts'
 import { changeContext, directoryOf, isDirectoryOnline } from './replicas.ts'
 
@@ -29,7 +28,7 @@ export function decideDirectoryAssignment(
   context: DecideContext,
 ): Decision<Result<object>> {
   const { nodeId, directoryId } = request
-  const broker = validateDirectoryMovesEnabled(image) ?? currentBroker(image, request)
+  const broker = currentBroker(image, request)
   if (isError(broker)) return rejectCommand(broker)
   const topic = image.topicsById.get(request.topicId)
   const before = topic?.partitions[request.partition]
@@ -45,5 +44,5 @@ export function decideDirectoryAssignment(
     return rejectCommand(kafkaErrors.KAFKA_STORAGE_ERROR)
   const change = { assignment, bump: true, isWiped: before.leader === nodeId }
   const after = applyPartitionChange(before, change, changeContext(image, topic.name, context))
-  return { records: partitionRecords(image, [{ before, after }]), response: {} }
+  return { records: partitionRecords([{ before, after }]), response: {} }
 }

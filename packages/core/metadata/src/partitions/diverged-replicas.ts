@@ -43,5 +43,5 @@ export function decideDivergedReplicas(
     }
     changes.set(before, { before, after })
   }
-  return { records: partitionRecords(image, [...changes.values()]), response: {} }
+  return { records: partitionRecords([...changes.values()]), response: {} }
 }

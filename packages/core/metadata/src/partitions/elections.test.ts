@@ -42,7 +42,6 @@ describe('the preferred leader', () => {
   })
 
   it('is recorded as a change of state, which brokers apply to active partitions first', () => {
-    cluster.image.features.set('naru.version', 2)
     cluster.topic([1, 2, 3])
     cluster.fence(1)
     cluster.unfence(1)

@@ -66,7 +66,7 @@ function electPreferred(
   }
   const context = changeContext(image, topic, { settings })
   const after = applyPartitionChange(before, { preferred: first }, context)
-  if (after.leader === first) return partitionRecords(image, [{ before, after }])
+  if (after.leader === first) return partitionRecords([{ before, after }])
   const isDemoted = replicaImpairment(image, before, first) !== impairments.none
   const reason = isDemoted ? 'demoted' : 'unavailable or not in the ISR'
   const message = `Preferred replica ${first} of ${topic}-${before.partition} is ${reason}`
@@ -84,7 +84,7 @@ function electUnclean(
   }
   const context = changeContext(image, topic, { settings })
   const clean = applyPartitionChange(before, {}, context)
-  if (clean.leader !== -1) return partitionRecords(image, [{ before, after: clean }])
+  if (clean.leader !== -1) return partitionRecords([{ before, after: clean }])
   const usable = candidates.filter(
     ({ nodeId, brokerEpoch }) =>
       before.replicas.includes(nodeId) &&

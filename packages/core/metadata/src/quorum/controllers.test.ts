@@ -115,19 +115,10 @@ describe('feature levels', () => {
     cluster.features = withMax(99)
     cluster.start(1, { features: withMax(99) })
     for (const id of [101, 102]) cluster.runOrThrow(registration(id, { features: withMax(99) }))
-    expect(setLevel(cluster, 99, 1)).toContain('controller 103 supports 1 to')
+    expect(setLevel(cluster, 99, 1)).toContain('controller 103 supports 14 to')
     cluster.runOrThrow(registration(103, { features: withMax(99) }))
     expect(setLevel(cluster, 99, 1)).toBeUndefined()
     expect(cluster.errorOf(registration(103))).toBe('UNSUPPORTED_VERSION')
-  })
-
-  it('exclude controllers below naru.version 8', () => {
-    expect(setLevel(dedicatedCluster(1), 7, 2)).toContain('dedicated controller 101')
-    const cluster = new TestCluster(1)
-    report(cluster, 1, { 'process.roles': 'broker' })
-    expect(setLevel(cluster, 7, 2)).toBeUndefined()
-    expect(() => encodeMetadataRecords(imageRecords(cluster.image), 7)).not.toThrow()
-    expect(cluster.errorOf(registration(101))).toBe('UNSUPPORTED_VERSION')
   })
 })
 

@@ -9,7 +9,6 @@ import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { ControllerImage, MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { validateControllersEnabled } from '../settings/feature-levels.ts'
 
 export interface ControllerRegistration extends ControllerImage {
   /** The directory that is registered so far has stopped replicating the metadata log. */
@@ -40,9 +39,7 @@ export function validateController(
   controller: ControllerImage,
 ): KafkaError | undefined {
   return (
-    validateControllersEnabled(image) ??
-    validateFeatureLevels(image, controller, 'controller') ??
-    validateNotBroker(image, controller)
+    validateFeatureLevels(image, controller, 'controller') ?? validateNotBroker(image, controller)
   )
 }
 

@@ -1,4 +1,4 @@
-import { upgradeTypes, type VoterKey } from '@naru/model'
+import type { VoterKey } from '@naru/model'
 import { beforeEach, expect, it } from 'vitest'
 import { emptyImage } from '../image.ts'
 import { imageRecords, restoreImage } from '../records/image-records.ts'
@@ -7,11 +7,6 @@ import { impairedVoters, nextVoterStep, type QuorumState } from './voter-replace
 
 const original = (nodeId: number) => ({ nodeId, directoryId: directoryOfBroker(nodeId) })
 const replacement = (nodeId: number) => ({ nodeId, directoryId: idOf(2_000 + nodeId) })
-const downgrade = {
-  type: 'updateFeatures',
-  updates: [{ name: 'naru.version', level: 5, upgradeType: upgradeTypes['safe-downgrade'] }],
-  validateOnly: false,
-} as const
 
 let cluster: TestCluster
 let voters: VoterKey[]
@@ -95,19 +90,6 @@ it('gives no vote to a node that was removed or unregistered', () => {
   cluster.unfence(3)
   expect(advance()).toEqual([])
   expect(impaired()).toEqual([])
-})
-
-it('only reports a replaced voter below naru.version 6', () => {
-  cluster.runOrThrow(downgrade)
-  startOn(replacement(3))
-  expect(advance()).toEqual([])
-  expect(impaired()).toEqual(['3 replaced'])
-})
-
-it('rejects a downgrade while a node is owed a vote', () => {
-  startOn(replacement(3))
-  advance(2)
-  expect(cluster.errorOf(downgrade)).toBe('INVALID_UPDATE_VERSION')
 })
 
 it('reports a recovering voter', () => {

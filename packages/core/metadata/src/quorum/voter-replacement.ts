@@ -20,7 +20,6 @@ import {
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import { isActive } from '../partitions/replicas.ts'
-import { encodingLevel, naruVersion, recoveryLevel } from '../settings/feature-levels.ts'
 import { isBrokerOnly, metadataDirectoryOf } from './roles.ts'
 
 export interface VoterStep extends VoterKey {
@@ -37,7 +36,6 @@ export interface QuorumState {
 
 /** The next step that is safe now, if any. Finishes a replacement before it starts another. */
 export function nextVoterStep(image: MetadataImage, quorum: QuorumState): VoterStep | undefined {
-  if (encodingLevel(image, []) < recoveryLevel) return undefined
   const successorOf = (nodeId: NodeId) => {
     const broker = image.brokers.get(nodeId)
     const directoryId = metadataDirectoryOf(image, nodeId)
@@ -83,10 +81,6 @@ export function decidePendingVoter(
   { nodeId, directoryId, isPending }: VoterKey & { readonly isPending: boolean },
 ): Decision<Result<object>> {
   if (image.pendingVoters.has(nodeId) === isPending) return { records: [], response: {} }
-  if (encodingLevel(image, []) < recoveryLevel) {
-    const message = `Replacing a voter automatically requires ${naruVersion} ${recoveryLevel}`
-    return { records: [], response: kafkaErrors.UNSUPPORTED_VERSION.withMessage(message) }
-  }
   if (metadataDirectoryOf(image, nodeId) === undefined && isPending) {
     const message = `Broker ${nodeId} is not registered`
     return { records: [], response: kafkaErrors.BROKER_ID_NOT_REGISTERED.withMessage(message) }

@@ -48,7 +48,7 @@ export function compactPartition<F extends Record<keyof PartitionImage, Type<unk
 
 const flushedFlag = 1
 const recoveringFlag = 2
-/** The next three bits hold the election cause of a recovery. Older versions ignore them. */
+/** The next three bits hold the election cause of a recovery. */
 const causeShift = 2
 const causeMask = 0b111
 

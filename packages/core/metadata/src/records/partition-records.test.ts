@@ -4,7 +4,6 @@ import { partitionRecords } from './partition-records.ts'
 
 it('consecutive state-only changes of a topic share one record', () => {
   const cluster = new TestCluster(1, 2)
-  cluster.image.features.set('naru.version', 2)
   cluster.topic([1, 2])
   const [topicId, other] = [idOf(1), idOf(2)]
   const changes = [
@@ -17,7 +16,7 @@ it('consecutive state-only changes of a topic share one record', () => {
     const before = { ...cluster.partition, topicId: change.topicId, partition: change.partition }
     return { before, after: { ...before, isr: [1], ...change } }
   })
-  expect(partitionRecords(cluster.image, changes)).toMatchObject([
+  expect(partitionRecords(changes)).toMatchObject([
     { type: 'partitionStates', topicId, partitions: [{ partition: 0 }, { partition: 1 }] },
     { type: 'partition', topicId, partition: 2 },
     { type: 'partitionStates', topicId, partitions: [{ partition: 3 }] },

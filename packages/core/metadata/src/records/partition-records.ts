@@ -1,8 +1,6 @@
 /** Converts changed partitions to records. Uses the compact one if only the state has changed. */
-import type { MetadataImage } from '../image.ts'
 import type { PartitionImage, PartitionState } from '../partition-image.ts'
-import { naruVersion } from '../settings/feature-levels.ts'
-import { type MetadataRecord, partitionStatesLevel } from './records.ts'
+import type { MetadataRecord } from './records.ts'
 
 export interface ChangedPartition {
   readonly before: PartitionImage
@@ -10,16 +8,12 @@ export interface ChangedPartition {
 }
 
 /** Preserves the order of the changes. Consecutive changes of a topic share a record. */
-export function partitionRecords(
-  image: MetadataImage,
-  changes: readonly ChangedPartition[],
-): MetadataRecord[] {
-  const supportsStates = (image.features.get(naruVersion) ?? 0) >= partitionStatesLevel
+export function partitionRecords(changes: readonly ChangedPartition[]): MetadataRecord[] {
   const records: MetadataRecord[] = []
   let topicId = ''
   let states: PartitionState[] = []
   for (const { before, after } of changes) {
-    if (!supportsStates || !isStateChange(before, after)) {
+    if (!isStateChange(before, after)) {
       records.push({ type: 'partition', ...after })
       topicId = ''
       continue

@@ -65,15 +65,48 @@ it('replays version 0 records and leaves the broker fenced', () => {
   expect(image.nextProducerId).toBe(5_000n)
 })
 
-it('does not write fields or records above the feature level', () => {
-  const orders: MetadataRecord = { type: 'topic', topicId: idOf(1), name: 'orders' }
-  const removed: MetadataRecord = { type: 'removeTopic', topicId: idOf(1), pendingBrokers: [7] }
-  expect(decodeMetadataRecords(encodeMetadataRecords([orders, removed], 0))).toEqual([
-    orders,
-    { ...removed, pendingBrokers: null },
+it('decodes version 1 of the broker and partition records', () => {
+  const hex = [
+    '02', // records
+    '0101000000010000000000000004', // broker 1, epoch 4
+    `${'00'.repeat(15)}05000101`, // incarnation; no rack, endpoints or directories
+    `${'00'.repeat(15)}06`, // metadata directory
+    '020266000100050000', // feature 'f', 1 to 5
+    `0301${'00'.repeat(15)}0100000000`, // partition 0
+    `020000000102${'00'.repeat(15)}060200000001`, // replicas, directories and ISR
+    '000000010000000300000005', // leader 1, epochs 3 and 5
+    '02000000020200000003', // ELR [2], last known ELR [3]
+    '000000020001', // min ISR 2, not flushed, recovering
+    '02000000040200000005020000000600', // adding [4], removing [5], removed [6]
+  ]
+  expect(decodeMetadataRecords(Buffer.from(hex.join(''), 'hex'))).toMatchObject([
+    { metadataDirectory: idOf(6), features: [{ name: 'f', min: 1, max: 5 }], hostId: null },
+    {
+      leaderEpoch: 3,
+      elr: [2],
+      lastKnownElr: [3],
+      minIsr: 2,
+      isFlushed: false,
+      isRecovering: true,
+      electionCause: 'unknown',
+      addingReplicas: [4],
+      removingReplicas: [5],
+      removedReplicas: [6],
+    },
   ])
+})
+
+it('replays a downgrade below the baseline by dropping what the lower level lacks', () => {
+  const image = emptyImage()
+  replay(image, { type: 'remoteStore', storeId: 's', backupStamp: 1n })
+  replay(image, { type: 'storageStamps', nodeId: 1, stamps: [{ storageId: 'a', stamp: 1n }] })
+  for (const level of [9, 14]) replay(image, { type: 'feature', name: 'naru.version', level })
+  expect([image.remoteStoreId, image.storageStamps.size]).toEqual([undefined, 1])
+})
+
+it('does not write a record below its feature level', () => {
   const change: MetadataRecord = { type: 'change', timestampMs: 1n, cause: '' }
-  expect(() => encodeMetadataRecords([change], 0)).toThrow('no record change')
+  expect(() => encodeMetadataRecords([change], 13)).toThrow('no record change')
 })
 
 const int32 = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 })
@@ -112,26 +145,13 @@ const partitionStates = fc.record({
   partitions: fc.array(fc.record(state), { maxLength: 3 }),
 })
 
-it('partition records round-trip in the compact and full formats', () => {
-  fc.assert(
-    fc.property(fc.array(partitions), (records) => {
-      const roundTrip = (level: number) =>
-        decodeMetadataRecords(encodeMetadataRecords(records, level))
-      expect(roundTrip(1)).toEqual(records.map((it) => ({ ...it, electionCause: 'unknown' })))
-      expect(roundTrip(2)).toEqual(records)
-    }),
-  )
+it('partition records round-trip', () => {
   const compact: fc.Arbitrary<MetadataRecord> = fc.oneof(partitions, partitionStates)
   fc.assert(
     fc.property(fc.array(compact), (records) => {
       expect(decodeMetadataRecords(encodeMetadataRecords(records))).toEqual(records)
     }),
   )
-})
-
-it('does not write partitionStates below its feature level', () => {
-  const record: MetadataRecord = { type: 'partitionStates', topicId: idOf(1), partitions: [] }
-  expect(() => encodeMetadataRecords([record], 1)).toThrow('no record partitionStates')
 })
 
 it('arbitrary bytes either decode or throw DecodeError', () => {

@@ -26,6 +26,7 @@ import {
 import { scramCredential } from '../access/scram-credentials.ts'
 import { enumeration } from '../enumeration.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
+import { baselineLevel, latestLevel } from '../settings/feature-levels.ts'
 import { acl, quotaEntity } from './access-codecs.ts'
 import { demotion } from './demotion-codec.ts'
 import { compactPartition, partitionStates } from './partition-codecs.ts'
@@ -223,52 +224,50 @@ type RecordType = keyof Schemas
 const types = Object.keys(schemas) as RecordType[]
 
 /**
- * The minimum `naru.version` level for each version of each record type. No cluster runs at level
- * 0, but the log of one that commit 08019ac6 took over may begin with records of that level.
+ * Marks a version that is decoded, but written at no level. An upgrade rewrites neither the log nor
+ * the snapshots, so those of a cluster that began below the baseline may still hold the version.
  */
-const levels: { readonly [T in RecordType]: readonly number[] } = {
-  cluster: [0],
-  broker: [0, 1, 8],
-  topic: [0],
-  partition: [0, 1, 2],
-  removeTopic: [0, 1],
-  config: [0],
-  producerIds: [0],
-  feature: [0],
-  brokerState: [1],
-  unregisterBroker: [1],
-  uncleanElection: [1],
-  deletionConfirmed: [1],
-  change: [1],
-  partitionStates: [2],
-  quorumLeader: [2],
-  acl: [4],
-  removeAcl: [4],
-  clientQuota: [4],
-  scramCredential: [4],
-  removeScramCredential: [4],
-  pendingVoter: [6],
-  quorumRecovery: [6],
-  storageStamps: [6],
-  controller: [8],
-  unregisterController: [8],
-  staticConfigs: [8],
-  remoteLog: [10],
-  removeRemoteLog: [10],
-  remoteLogDeletionConfirmed: [10],
-  remoteStore: [10],
-  clusterRestore: [10],
-  deletedTopicIds: [10],
-  demotions: [11],
-  history: [12],
-  remoteStartOffset: [13],
-  retentionHold: [14],
-}
+const decodeOnly = Number.POSITIVE_INFINITY
 
-/** The newest level of `naru.version` that has records. */
-export const recordLevel = 14
-/** The level that introduced `partitionStates`, `quorumLeader` and compact `partition` records. */
-export const partitionStatesLevel = 2
+/** The minimum `naru.version` level for each version of each record type. */
+const levels: { readonly [T in RecordType]: readonly number[] } = {
+  cluster: [baselineLevel],
+  broker: [decodeOnly, decodeOnly, baselineLevel],
+  topic: [baselineLevel],
+  partition: [decodeOnly, decodeOnly, baselineLevel],
+  removeTopic: [decodeOnly, baselineLevel],
+  config: [baselineLevel],
+  producerIds: [baselineLevel],
+  feature: [baselineLevel],
+  brokerState: [baselineLevel],
+  unregisterBroker: [baselineLevel],
+  uncleanElection: [baselineLevel],
+  deletionConfirmed: [baselineLevel],
+  change: [baselineLevel],
+  partitionStates: [baselineLevel],
+  quorumLeader: [baselineLevel],
+  acl: [baselineLevel],
+  removeAcl: [baselineLevel],
+  clientQuota: [baselineLevel],
+  scramCredential: [baselineLevel],
+  removeScramCredential: [baselineLevel],
+  pendingVoter: [baselineLevel],
+  quorumRecovery: [baselineLevel],
+  storageStamps: [baselineLevel],
+  controller: [baselineLevel],
+  unregisterController: [baselineLevel],
+  staticConfigs: [baselineLevel],
+  remoteLog: [baselineLevel],
+  removeRemoteLog: [baselineLevel],
+  remoteLogDeletionConfirmed: [baselineLevel],
+  remoteStore: [baselineLevel],
+  clusterRestore: [baselineLevel],
+  deletedTopicIds: [baselineLevel],
+  demotions: [baselineLevel],
+  history: [baselineLevel],
+  remoteStartOffset: [baselineLevel],
+  retentionHold: [baselineLevel],
+}
 
 export type MetadataRecord = {
   [T in RecordType]: { readonly type: T } & ReadonlyDeep<ValueOf<Schemas[T]>>
@@ -301,7 +300,7 @@ export class MetadataRecordsWriter {
   readonly #encodings = new Map<RecordType, RecordEncoding>()
   #count = 0
 
-  constructor(level = recordLevel) {
+  constructor(level = latestLevel) {
     this.#level = level
   }
 

@@ -12,12 +12,7 @@ import { parseQuotaEntity } from '@naru/protocol'
 import { copyCredential, scramCredentialKey } from '../access/scram-credentials.ts'
 import { configKey, type DeletedTopic, type MetadataImage, type TopicImage } from '../image.ts'
 import { partitionWith } from '../partition-image.ts'
-import {
-  hasQueueFormats,
-  isRecoveryEnabled,
-  validateControllersEnabled,
-  validateTieringEnabled,
-} from '../settings/feature-levels.ts'
+import { naruVersion } from '../settings/feature-levels.ts'
 import type { MetadataRecord, RecordOf } from './records.ts'
 
 type ReplayHandlers = {
@@ -138,11 +133,13 @@ const handlers: ReplayHandlers = {
   },
   feature(image, { name, level }) {
     image.features.set(name, level)
-    // A snapshot at a lower level cannot hold them.
-    if (!hasQueueFormats(image)) image.retentionHolds.clear()
-    if (!isRecoveryEnabled(image)) image.storageStamps.clear()
-    if (validateControllersEnabled(image) !== undefined) image.staticConfigs.clear()
-    if (validateTieringEnabled(image) === undefined) return
+    if (name !== naruVersion) return
+    // The log may hold a downgrade below the baseline, and a later upgrade. Brokers of the baseline
+    // commit drop what the lower level lacks, and every node must arrive at the same image.
+    if (level < 14) image.retentionHolds.clear()
+    if (level < 8) image.staticConfigs.clear()
+    if (level < 6) image.storageStamps.clear()
+    if (level >= 10) return
     image.remoteStoreId = undefined
     image.backupStamp = -1n
     image.restore = undefined

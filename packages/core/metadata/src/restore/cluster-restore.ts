@@ -21,8 +21,8 @@ import type { PartitionImage } from '../partition-image.ts'
 import { isActive } from '../partitions/replicas.ts'
 import { unregisteredVoters } from '../quorum/roles.ts'
 import type { MetadataRecord, RecordOf } from '../records/records.ts'
-import { historyLevel, naruVersion } from '../settings/feature-levels.ts'
-import { decideUpdateFeatures, validateUpgrade } from '../settings/features.ts'
+import { baselineCommit, baselineLevel, naruVersion } from '../settings/feature-levels.ts'
+import { decideUpdateFeatures } from '../settings/features.ts'
 import { allRemoteStartOffsets, removalOf } from '../topics/remote-start-offsets.ts'
 import { enterHistory, maxLeaderEpoch, startHistory } from './history.ts'
 import type { BackupPart } from './metadata-backup.ts'
@@ -115,7 +115,7 @@ export function decideBeginRestore(
       `Leader epoch must be < ${maxLeaderEpoch}, got ${usedLeaderEpoch}`,
     )
   const features =
-    (restore === undefined ? validateEmpty(image, context) : undefined) ??
+    (restore === undefined ? (validateEmpty(image) ?? validateBaseline(request)) : undefined) ??
     (choice === 'store' ? validateAllRunning(image, context.voterIds ?? []) : undefined) ??
     decideFeatures(image, request, context)
   if (isError(features)) return features
@@ -142,7 +142,7 @@ export function decideBeginRestore(
   ]
 }
 
-function validateEmpty(image: MetadataImage, context: DecideContext): KafkaError | undefined {
+function validateEmpty(image: MetadataImage): KafkaError | undefined {
   const [topic] = image.topics.keys()
   if (topic !== undefined) {
     return INVALID_REQUEST.withMessage(
@@ -154,7 +154,15 @@ function validateEmpty(image: MetadataImage, context: DecideContext): KafkaError
       'The cluster already owns another object store. Empty the directories of all its nodes, and start them with this naru.remote.storage.url',
     )
   }
-  return validateUpgrade(image, historyLevel, context)
+  return undefined
+}
+
+function validateBaseline({ features }: BackupPart<'features'>): KafkaError | undefined {
+  const level = features.find(({ name }) => name === naruVersion)?.level
+  if (level === undefined || level >= baselineLevel) return undefined
+  return INVALID_REQUEST.withMessage(
+    `The backup in the store is at ${naruVersion} ${level}, but this version requires ${baselineLevel}. Restore it into a new cluster of commit ${baselineCommit}, and then upgrade that cluster. See docs/guides/UPGRADES.md#earlier-versions`,
+  )
 }
 
 /** Every broker must get its share of the replicas, and delete the logs that are replaced. */
@@ -175,7 +183,7 @@ function decideFeatures(
 ): Records {
   const updates = features.flatMap(({ name, level }) => {
     const current = image.features.get(name) ?? 0
-    if (name === naruVersion && level <= Math.max(current, historyLevel)) return []
+    if (name === naruVersion && level <= current) return []
     const upgradeType = level < current ? upgradeTypes['safe-downgrade'] : upgradeTypes.upgrade
     return [{ name, level, upgradeType }]
   })

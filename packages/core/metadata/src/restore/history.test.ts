@@ -1,9 +1,8 @@
-import { historyOf, LEADER_EPOCHS_PER_HISTORY, upgradeTypes } from '@naru/model'
+import { historyOf, LEADER_EPOCHS_PER_HISTORY } from '@naru/model'
 import fc from 'fast-check'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { cloneImage, emptyImage } from '../image.ts'
 import { imageRecords, restoreImage } from '../records/image-records.ts'
-import { naruVersion } from '../settings/feature-levels.ts'
 import { remoteStorageKey } from '../settings/static-configs.ts'
 import { idOf, TestCluster } from '../testing/cluster.ts'
 import { isHeld } from './cluster-restore.ts'
@@ -25,12 +24,6 @@ beforeEach(() => {
 
 const start = (cause: 'restored-disks' | 'store-ahead' = 'restored-disks') =>
   ({ type: 'startHistory', cause, parentId: historyIdOf(cluster.image) }) as const
-const setLevel = (level: number) =>
-  ({
-    type: 'updateFeatures',
-    updates: [{ name: naruVersion, level, upgradeType: upgradeTypes['safe-downgrade'] }],
-    validateOnly: false,
-  }) as const
 
 function createTopic(id: number, partitions: number) {
   const topic = { name: `t${id}`, partitions, replicationFactor: 3, assignments: [], configs: [] }
@@ -180,12 +173,4 @@ it('compares again if the store is replaced during the takeover', () => {
   cluster.runOrThrow({ type: 'beginRestore', historyId, storeId: 's', choice: 'store', ...bounds })
   cluster.runOrThrow({ type: 'replaceRemoteStore', previousStoreId: 's', storeId: 'new' })
   expect(cluster.image.restore).toMatchObject({ phase: 'comparing', choice: 'none' })
-})
-
-it('raises naru.version for good, but not on the report of a broker', () => {
-  cluster.runOrThrow(setLevel(11))
-  expect(cluster.errorOf(start('store-ahead'))).toBe('UNSUPPORTED_VERSION')
-  cluster.runOrThrow(start())
-  expect(cluster.image.features.get(naruVersion)).toBe(12)
-  expect(cluster.errorOf(setLevel(11))).toBe('INVALID_UPDATE_VERSION')
 })

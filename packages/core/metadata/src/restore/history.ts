@@ -5,19 +5,12 @@
  * See docs/internals/decisions/0015-one-history.md.
  */
 import { max } from '@naru/base'
-import {
-  firstLeaderEpochOf,
-  historyOf,
-  kafkaErrors,
-  LEADER_EPOCHS_PER_HISTORY,
-  type Result,
-} from '@naru/model'
+import { firstLeaderEpochOf, historyOf, LEADER_EPOCHS_PER_HISTORY, type Result } from '@naru/model'
 import { partitionChanges } from '../brokers/brokers.ts'
 import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { History, MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { encodingLevel, historyLevel, naruVersion } from '../settings/feature-levels.ts'
 import { hasBrokerWithStore } from '../settings/static-configs.ts'
 
 /** The start of the last complete range of leader epochs in an int32. */
@@ -76,8 +69,6 @@ export function startHistory(image: MetadataImage, start: HistoryStart): Metadat
     { type: 'history', id, parentId, cause, firstLeaderEpoch, firstProducerId },
     { type: 'producerIds', nextProducerId: firstProducerId },
   ]
-  if (encodingLevel(image, []) < historyLevel)
-    records.unshift({ type: 'feature', name: naruVersion, level: historyLevel })
   const usesStore =
     start.hasRemoteStorage || hasBrokerWithStore(image) || image.remoteLogIds.size > 0
   if (image.remoteStoreId === undefined || !usesStore) return records
@@ -121,11 +112,6 @@ export function decideStartHistory(
 ): Decision<Result<object>> {
   if (parentId !== historyIdOf(image)) return enterHistory(image, context)
   const isReport = cause === 'store-ahead'
-  // A report about what an older version has tolerated must not finalize an upgrade.
-  if (isReport && encodingLevel(image, []) < historyLevel) {
-    const message = `A hold requires naru.version >= ${historyLevel}, got ${encodingLevel(image, [])}`
-    return { records: [], response: kafkaErrors.UNSUPPORTED_VERSION.withMessage(message) }
-  }
   const { nowMs, settings } = context
   // Without the hold, the broker would repeat its report until the leader epochs are used up.
   const hasRemoteStorage = isReport || settings.hasRemoteStorage === true

@@ -24,9 +24,9 @@ import {
 } from '@naru/protocol'
 import { configKey, type MetadataImage, type TopicImage } from '../image.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
+import { encodingLevel } from '../records/encoding-level.ts'
 import { captureImage } from '../records/image-records.ts'
 import { encodeMetadataRecords, type MetadataRecord, retentionHold } from '../records/records.ts'
-import { encodingLevel } from '../settings/feature-levels.ts'
 import { allRemoteStartOffsets } from '../topics/remote-start-offsets.ts'
 import { highestLeaderEpoch } from './history.ts'
 

@@ -20,7 +20,6 @@ import { topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { replay } from '../records/replay.ts'
 import { validateTieredDefaults } from '../topics/remote-logs.ts'
-import { validateDirectoryMovesEnabled, validateScalingEnabled } from './feature-levels.ts'
 import { applyOperation, type ConfigChange, configRecords } from './setting-changes.ts'
 
 const { INVALID_CONFIG, INVALID_REQUEST } = kafkaErrors
@@ -78,7 +77,7 @@ function resolveValue(image: MetadataImage, broker: string, change: ConfigChange
       `Broker-level ${name} cannot be altered; set it cluster-wide or per topic`,
     )
   }
-  const rejection = validateScalingKey(image, broker, name)
+  const rejection = validateScalingKey(broker, name)
   if (rejection !== undefined) return rejection
   const current = image.configs.get(configKey(resourceTypes.broker, broker))?.get(name)
   const rawValue = applyOperation(
@@ -92,23 +91,17 @@ function resolveValue(image: MetadataImage, broker: string, change: ConfigChange
   }
   const validated = validateConfigValue(key, rawValue)
   if (validated.problem !== undefined) return INVALID_REQUEST.withMessage(validated.problem)
-  const isPerDirectory = name === cordonKey && !['', '*'].includes(validated.value)
-  return (isPerDirectory ? validateDirectoryMovesEnabled(image) : undefined) ?? validated.value
+  return validated.value
 }
 
-function validateScalingKey(
-  image: MetadataImage,
-  broker: string,
-  name: string,
-): KafkaError | undefined {
-  if (name !== cordonKey && name !== reassignmentThrottleKey) return undefined
+function validateScalingKey(broker: string, name: string): KafkaError | undefined {
   if (name === cordonKey && broker === '') {
     return INVALID_CONFIG.withMessage(`${name} must be set per broker, not cluster-wide`)
   }
   if (name === reassignmentThrottleKey && broker !== '') {
     return INVALID_CONFIG.withMessage(`${name} must be set cluster-wide, not per broker`)
   }
-  return validateScalingEnabled(image)
+  return undefined
 }
 
 /** A view of the image after the config records of `broker`. */

@@ -64,11 +64,7 @@ export function decideTopicConfig(
     if (isError(value)) return value
     const rejected =
       validateRequiredConfig(request.topic, change.name, value) ??
-      validateSchemaValidation(
-        image,
-        { topic: request.topic, name: change.name, value },
-        settings,
-      ) ??
+      validateSchemaValidation({ topic: request.topic, name: change.name, value }, settings) ??
       validateMirrorState(image, request.topic, { name: change.name, value })
     if (rejected !== undefined) return rejected
     // Deleting an unknown key is allowed, as in Kafka.

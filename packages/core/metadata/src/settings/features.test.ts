@@ -1,8 +1,16 @@
 import { upgradeTypes } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { idOf, TestCluster } from '../testing/cluster.ts'
+import { cloneImage } from '../image.ts'
+import { encodingLevel } from '../records/encoding-level.ts'
+import { TestCluster } from '../testing/cluster.ts'
 import { validateDeletion, validateGrowth } from '../topics/coordinator-topics.ts'
-import { finalizedLevels, initialLevels, supportedFeatures } from './feature-levels.ts'
+import {
+  baselineLevel,
+  finalizedLevels,
+  initialLevels,
+  latestLevel,
+  supportedFeatures,
+} from './feature-levels.ts'
 
 let cluster: TestCluster
 beforeEach(() => {
@@ -56,6 +64,7 @@ describe('a feature level (KIP-584)', () => {
     ["a level above the controller's maximum", 'metadata.version', 32, upgrade],
     ["a level below the controller's minimum", 'metadata.version', 6, unsafeDowngrade],
     ['an unknown feature', 'group.version', 1, upgrade],
+    ['a level below the baseline', 'naru.version', baselineLevel - 1, unsafeDowngrade],
     ['disabling naru.version', 'naru.version', 0, unsafeDowngrade],
   ])('is not changed by %s', (_, name, level, upgradeType) => {
     expect(update(name, level, upgradeType)).toBe('INVALID_UPDATE_VERSION')
@@ -64,28 +73,13 @@ describe('a feature level (KIP-584)', () => {
   it('must be supported by every registered broker, including fenced ones', () => {
     const features = [
       { name: 'metadata.version', min: 7, max: 29 },
-      { name: 'naru.version', min: 1, max: 14 },
+      { name: 'naru.version', min: baselineLevel, max: latestLevel },
       { name: 'transaction.version', min: 0, max: 2 },
     ]
     cluster.start(3, { features })
     expect(update('metadata.version', 30, upgrade)).toBe('INVALID_UPDATE_VERSION')
     cluster.runOrThrow({ type: 'unregisterBroker', nodeId: 3 })
     expect(update('metadata.version', 30, upgrade)).toBeUndefined()
-  })
-
-  it('cannot disable transactions once they have been used', () => {
-    expect(update('naru.version', 2, safeDowngrade)).toBeUndefined()
-    expect(update('naru.version', 3, upgrade)).toBeUndefined()
-    const topic = {
-      name: '__transaction_state',
-      partitions: 1,
-      replicationFactor: 1,
-      assignments: [],
-      configs: [],
-    }
-    cluster.runOrThrow({ type: 'createTopic', topic, topicId: idOf(9), validateOnly: false })
-    expect(update('naru.version', 2, unsafeDowngrade)).toBe('INVALID_UPDATE_VERSION')
-    expect(update('transaction.version', 0, safeDowngrade)).toBeUndefined()
   })
 
   it('is updated atomically with the others in the request', () => {
@@ -108,87 +102,41 @@ describe('a feature level (KIP-584)', () => {
     expect(cluster.errorOf(command)).toBe('INVALID_REQUEST')
   })
 
-  it('lets mixed-version brokers form a cluster at the older level', () => {
-    const older = [
-      { name: 'metadata.version', min: 7, max: 29 },
-      { name: 'naru.version', min: 1, max: 1 },
-    ]
-    const newer = [
-      { name: 'metadata.version', min: 7, max: 40 },
-      { name: 'naru.version', min: 1, max: 2 },
-    ]
-    const mixed = new TestCluster()
-    mixed.start(1, { features: older })
-    mixed.start(2, { features: newer })
-    mixed.unfence(1, 2)
-    expect(mixed.image.features.get('naru.version')).toBe(1)
-    mixed.topic([1, 2])
-    expect(mixed.partition.isr).toEqual([1, 2])
-    mixed.fence(1)
-    expect(mixed.records.map(({ type }) => type)).toEqual(['change', 'brokerState', 'partition'])
-    expect(mixed.partition).toMatchObject({ leader: 2, isr: [2], elr: [1] })
+  it('starts at the older level in a mixed cluster, and applies from the upgrade on', () => {
+    const upTo = (max: number) => [{ name: 'naru.version', min: baselineLevel, max }]
+    const nextLevel = latestLevel + 1
+    cluster = new TestCluster()
+    cluster.features = upTo(nextLevel)
+    cluster.start(1, { features: upTo(baselineLevel) })
+    cluster.start(2, { features: upTo(nextLevel) })
+    expect(update('naru.version', nextLevel, upgrade)).toBe('INVALID_UPDATE_VERSION')
+    cluster.start(1, { features: upTo(nextLevel) })
+    const before = cloneImage(cluster.image)
+    expect(update('naru.version', nextLevel, upgrade)).toBeUndefined()
+    expect(encodingLevel(before, [])).toBe(baselineLevel)
+    expect(encodingLevel(before, cluster.records)).toBe(nextLevel)
+    expect(encodingLevel(cluster.image, [])).toBe(nextLevel)
   })
 
-  it('changes the record format immediately after an upgrade', () => {
-    const older = new TestCluster()
-    const features = [
-      { name: 'metadata.version', min: 7, max: 29 },
-      { name: 'naru.version', min: 1, max: 1 },
-    ]
-    older.start(1, { features })
-    older.start(1)
-    older.unfence(1)
-    older.topic([1])
-    const updates = [{ name: 'naru.version', level: 2, upgradeType: upgrade }]
-    older.runOrThrow({ type: 'updateFeatures', updates, validateOnly: false })
-    older.fence(1)
-    const types = older.records.map(({ type }) => type)
-    expect(types).toEqual(['change', 'brokerState', 'partitionStates'])
-    expect(older.partition).toMatchObject({ leader: -1, isr: [], elr: [1], leaderEpoch: 1 })
+  it('encodes at the baseline while the log from before an upgrade is replayed', () => {
+    cluster.image.features.set('naru.version', 10)
+    expect(encodingLevel(cluster.image, [])).toBe(baselineLevel)
   })
 })
 
 describe('share groups', () => {
   const shareLevel = () => new Map(finalizedLevels(cluster.image)).get('share.version')
-  const setConfig = (name: string, value: string | null) =>
-    cluster.errorOf({
-      type: 'alterGroupConfig',
-      group: 'jobs',
-      changes: [{ name, operation: value === null ? 'delete' : 'set', value }],
-      validateOnly: false,
-    })
 
-  it('have a share.version that follows naru.version and cannot be set against it', () => {
+  it('have a share.version that cannot be changed', () => {
     expect(shareLevel()).toBe(2)
     expect(update('share.version', 2, upgrade)).toBeUndefined()
     expect(update('share.version', 1, safeDowngrade)).toBe('INVALID_UPDATE_VERSION')
     expect(update('share.version', 0, unsafeDowngrade)).toBe('INVALID_UPDATE_VERSION')
-    expect(update('naru.version', 8, safeDowngrade)).toBeUndefined()
-    expect(shareLevel()).toBeUndefined()
-    expect(update('share.version', 2, upgrade)).toBe('INVALID_UPDATE_VERSION')
-    const updates = [
-      { name: 'share.version', level: 2, upgradeType: upgrade },
-      { name: 'naru.version', level: 9, upgradeType: upgrade },
-    ]
-    cluster.runOrThrow({ type: 'updateFeatures', updates, validateOnly: false })
-    expect(shareLevel()).toBe(2)
     expect(cluster.image.features.has('share.version')).toBe(false)
   })
 
-  it('require naru.version 9 for as long as a group has one of their configs', () => {
-    expect(setConfig('naru.share.ordering', 'key')).toBeUndefined()
-    expect(update('naru.version', 8, unsafeDowngrade)).toBe('INVALID_UPDATE_VERSION')
-    expect(setConfig('naru.share.ordering', null)).toBeUndefined()
-    expect(setConfig('consumer.session.timeout.ms', '50000')).toBeUndefined()
-    expect(update('naru.version', 8, safeDowngrade)).toBeUndefined()
-    expect(setConfig('share.auto.offset.reset', 'earliest')).toBe('UNSUPPORTED_VERSION')
-  })
-
-  it('keep naru.version 9 and their state topic once they have been used', () => {
+  it('have a state topic that cannot be deleted or grown', () => {
     const name = '__share_group_state'
-    const topic = { name, partitions: 1, replicationFactor: 1, assignments: [], configs: [] }
-    cluster.runOrThrow({ type: 'createTopic', topic, topicId: idOf(9), validateOnly: false })
-    expect(update('naru.version', 8, unsafeDowngrade)).toBe('INVALID_UPDATE_VERSION')
     expect(validateDeletion(name)?.name).toBe('INVALID_TOPIC_EXCEPTION')
     expect(validateGrowth(name)?.name).toBe('INVALID_TOPIC_EXCEPTION')
   })

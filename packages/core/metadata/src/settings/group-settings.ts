@@ -1,16 +1,7 @@
 /** Validates and applies per-group config overrides. */
-import {
-  isError,
-  isQueueConfig,
-  isShareGroupConfig,
-  kafkaErrors,
-  type Result,
-  resourceTypes,
-  validateGroupConfig,
-} from '@naru/model'
+import { isError, kafkaErrors, type Result, resourceTypes, validateGroupConfig } from '@naru/model'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { validateQueuesEnabled, validateShareGroupsEnabled } from './feature-levels.ts'
 import { applyOperation, type ConfigChange, configRecords } from './setting-changes.ts'
 
 /** The group does not have to exist yet. */
@@ -30,9 +21,6 @@ export function decideGroupSettings(
     const validated = validateGroupConfig(change.name, rawValue)
     if (validated.problem !== undefined)
       return kafkaErrors.INVALID_CONFIG.withMessage(validated.problem)
-    if (isQueueConfig(change.name))
-      return validateQueuesEnabled(image, `Groups with ${change.name}`) ?? validated.value
-    const disabled = isShareGroupConfig(change.name) ? validateShareGroupsEnabled(image) : undefined
-    return disabled ?? validated.value
+    return validated.value
   })
 }

@@ -7,7 +7,6 @@ import type { ControllerSettings } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage, StaticConfigs } from '../image.ts'
 import { metadataDirectoryOf } from '../quorum/roles.ts'
-import { validateControllersEnabled } from './feature-levels.ts'
 
 /** The keys that a dedicated controller inherits, besides topic defaults by their topic key. */
 export const inheritedKeys = [
@@ -41,7 +40,6 @@ export function decideStaticConfigs(
 /** False also for a process that has the id of another node, whose report it must not replace. */
 export function needsReport(image: MetadataImage, report: Report): boolean {
   const { nodeId, metadataDirectory, configs } = report
-  if (validateControllersEnabled(image) !== undefined) return false
   if ((metadataDirectoryOf(image, nodeId) ?? metadataDirectory) !== metadataDirectory) return false
   return textOf(image.staticConfigs.get(nodeId) ?? []) !== textOf(configs)
 }

@@ -5,13 +5,14 @@ import { type Command, type CommandType, decide, type ResponseOf } from '../comm
 import type { ControllerSettings } from '../controller-settings.ts'
 import { emptyImage, type MetadataImage } from '../image.ts'
 import type { PartitionImage } from '../partition-image.ts'
+import { encodingLevel } from '../records/encoding-level.ts'
 import {
   decodeMetadataRecords,
   encodeMetadataRecords,
   type MetadataRecord,
 } from '../records/records.ts'
 import { replay } from '../records/replay.ts'
-import { encodingLevel, supportedFeatures } from '../settings/feature-levels.ts'
+import { supportedFeatures } from '../settings/feature-levels.ts'
 
 /** A UUID for a number. */
 export function idOf(number: number): string {

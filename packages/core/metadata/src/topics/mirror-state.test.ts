@@ -2,7 +2,6 @@ import {
   mirrorStateConfig as name,
   resourceTypes,
   mirrorTruncationConfig as truncation,
-  upgradeTypes,
 } from '@naru/model'
 import { beforeEach, expect, it } from 'vitest'
 import { configKey } from '../image.ts'
@@ -26,13 +25,6 @@ const alter = (configs: Record<string, string | null>) =>
 
 const change = (value: string | null) => alter({ [name]: value })
 
-const downgrade = (level = 4) =>
-  cluster.errorOf({
-    type: 'updateFeatures',
-    updates: [{ name: 'naru.version', level, upgradeType: upgradeTypes['safe-downgrade'] }],
-    validateOnly: false,
-  })
-
 it('advances the state of a mirror topic one step at a time, and never back', () => {
   cluster.topic([1], { [name]: 'mirroring' })
   const steps = [null, 'none', 'mirroring', 'promoting', 'mirroring', null, 'mirroring']
@@ -43,19 +35,6 @@ it('advances the state of a mirror topic one step at a time, and never back', ()
 it('keeps the state when the other configs are replaced', () => {
   cluster.topic([1], { [name]: 'mirroring' })
   expect(toIncrementalChanges(cluster.image, 'orders', [])).toEqual([])
-})
-
-it('requires naru.version 5 for as long as a mirror topic exists', () => {
-  cluster.topic([1], { [name]: 'mirroring' })
-  expect(downgrade()).toBe('INVALID_UPDATE_VERSION')
-  change('promoting')
-  change(null)
-  expect(downgrade()).toBeUndefined()
-})
-
-it('rejects a mirror topic below naru.version 5', () => {
-  downgrade()
-  expect(() => cluster.topic([1], { [name]: 'mirroring' })).toThrow(/INVALID_CONFIG|naru.version 5/)
 })
 
 it('truncates a demoted topic in new leader epochs, and at no other time', () => {
@@ -73,16 +52,4 @@ it('truncates a demoted topic in new leader epochs, and at no other time', () =>
   expect(configs?.get(truncation)).toBe('5:1')
   expect([truncate('0'), alter({ [truncation]: null })]).toEqual(Array(2).fill('INVALID_CONFIG'))
   expect(toIncrementalChanges(cluster.image, 'orders', [])).toEqual([])
-})
-
-it('requires naru.version 6 from a demotion until its truncation is deleted', () => {
-  cluster.topic([1])
-  change('demoting')
-  expect(downgrade(5)).toBe('INVALID_UPDATE_VERSION')
-  alter({ [name]: 'mirroring', [truncation]: '0' })
-  change('promoting')
-  change(null)
-  expect(downgrade(5)).toBe('INVALID_UPDATE_VERSION')
-  expect([alter({ [truncation]: null }), downgrade(5)]).toEqual([undefined, undefined])
-  expect(change('demoting')).toBe('INVALID_CONFIG')
 })

@@ -13,10 +13,6 @@ import {
 } from '@naru/model'
 import { configKey, type MetadataImage } from '../image.ts'
 import type { RecordOf } from '../records/records.ts'
-import {
-  validateMirrorDemotionEnabled,
-  validateMirrorsEnabled,
-} from '../settings/feature-levels.ts'
 import { remoteStartOffsetOf } from './remote-start-offsets.ts'
 
 type ConfigRecord = RecordOf<'config'>
@@ -45,12 +41,6 @@ export function mirrorTruncationOf(
   return parseMirrorTruncations(overrideOf(image, topic, mirrorTruncationConfig) ?? '')[partition]
 }
 
-/** Whether brokers below `recoveryLevel` would mishandle the topic. */
-export function usesDemotion(image: MetadataImage, topic: string): boolean {
-  const truncations = overrideOf(image, topic, mirrorTruncationConfig)
-  return mirrorStateOf(image, topic) === 'demoting' || truncations !== null
-}
-
 /**
  * The log of a mirror topic must be a copy of the source's, so the topic is either new or passes
  * through `demoting`. It cannot skip `promoting`, which discards the source's producer state.
@@ -63,10 +53,6 @@ export function validateMirrorState(
   const isNew = !image.topics.has(topic)
   if (name === mirrorTruncationConfig && isNew) return invalid(`A new topic cannot have ${name}`)
   if (name !== mirrorStateConfig) return undefined
-  const validateEnabled =
-    value === 'demoting' ? validateMirrorDemotionEnabled : validateMirrorsEnabled
-  const disabled = value === null ? undefined : validateEnabled(image)
-  if (disabled !== undefined) return invalid(disabled.message)
   const current = mirrorStateOf(image, topic)
   const allowed = isInternalTopic(topic) ? [] : isNew ? ['mirroring'] : nextStates[current]
   const requested = value ?? 'none'

@@ -21,11 +21,7 @@ export function validateConfigs(
       return kafkaErrors.INVALID_CONFIG.withMessage(validated.problem)
     const rejected =
       validateRequiredConfig(topic.name, name, validated.value) ??
-      validateSchemaValidation(
-        image,
-        { topic: topic.name, name, value: validated.value },
-        settings,
-      ) ??
+      validateSchemaValidation({ topic: topic.name, name, value: validated.value }, settings) ??
       validateMirrorState(image, topic.name, { name, value: validated.value })
     if (rejected !== undefined) return rejected
     configs.set(name, validated.value)

@@ -17,7 +17,6 @@ let cluster: TestCluster
 beforeEach(() => {
   cluster = new TestCluster(1, 2)
   cluster.settings = { ...settingsWith(), hasRemoteStorage: true }
-  cluster.image.features.set('naru.version', 10)
 })
 
 /** Returns the message of a rejection. */
@@ -39,12 +38,6 @@ const alter = (configs: Configs) =>
   })
 const alterBroker = (broker: string, configs: Configs) =>
   run({ type: 'alterBrokerConfig', broker, changes: changesOf(configs), validateOnly: false })
-const downgrade = () =>
-  run({
-    type: 'updateFeatures',
-    updates: [{ name: 'naru.version', level: 9, upgradeType: 2 }],
-    validateOnly: false,
-  })
 const currentId = () => remoteLogIdOf(cluster.image, idOf(1)) as string
 const recordManifest = (remoteLogId: string, partition: number) =>
   run({ type: 'recordManifest', remoteLogId, topicId: idOf(1), partition })
@@ -97,22 +90,6 @@ describe('a remote log id', () => {
     expect(cloneImage(restored)).toEqual(cluster.image)
     restoreImage(restored, [])
     expect(restored).toEqual(emptyImage())
-  })
-
-  it('prevents a downgrade until its deletion is confirmed', () => {
-    cluster.topic([1], tiered)
-    run({ type: 'bindRemoteStore', storeId: 'a', backupStamp: 0n })
-    const remoteLogId = currentId()
-    expect(downgrade()).toContain('topic orders')
-    deleteTopic()
-    expect(downgrade()).toContain('topic orders')
-    run({ type: 'confirmRemoteLogDeletion', remoteLogId })
-    expect(downgrade()).toBeUndefined()
-    expect(() => encodeMetadataRecords(imageRecords(cluster.image), 9)).not.toThrow()
-    expect(() => cluster.topic([1], tiered, idOf(2))).toThrow('naru.version 10')
-    expect(run({ type: 'bindRemoteStore', storeId: 'a', backupStamp: 0n })).toContain(
-      'naru.version 10',
-    )
   })
 })
 
@@ -235,10 +212,10 @@ describe('naru.remote.storage.default.enable', () => {
     expect(create('wrong', { ...short, 'local.retention.ms': '2000' })).toContain('must not exceed')
   })
 
-  it('creates plain topics below naru.version 10, and never changes an existing one', () => {
-    cluster.image.features.set('naru.version', 9)
+  it('never changes an existing topic', () => {
+    cluster.settings = { ...cluster.settings, isTieredByDefault: false }
     expect(create('orders')).toBe(false)
-    cluster.image.features.set('naru.version', 10)
+    cluster.settings = { ...cluster.settings, isTieredByDefault: true }
     expect(alter({ 'retention.ms': '1000', 'remote.storage.enable': null })).toBeUndefined()
     expect([isTiered('orders'), create('later')]).toEqual([false, true])
   })

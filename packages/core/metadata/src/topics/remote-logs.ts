@@ -15,7 +15,6 @@ import { configKey, type MetadataImage, type TopicImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { validateLoadingTopic } from '../restore/cluster-restore.ts'
 import { dynamicTopicDefault, topicDefault } from '../settings/broker-settings.ts'
-import { validateTieringEnabled } from '../settings/feature-levels.ts'
 import { remoteStorageKey } from '../settings/static-configs.ts'
 
 const { INVALID_CONFIG } = kafkaErrors
@@ -62,7 +61,7 @@ export function decideTiering(
     )
   }
   const problem =
-    (currentId === undefined ? validateAvailable(image, topic, settings) : undefined) ??
+    (currentId === undefined ? validateAvailable(topic, settings) : undefined) ??
     validateRestrictedKeys(image, overrides, settings) ??
     validateLocalRetention((name) => overrides(name) ?? topicDefault(image, name, settings))
   if (problem !== undefined)
@@ -83,7 +82,7 @@ export function defaultTieringConfigs(
   settings: ControllerSettings,
 ): [TopicConfigName, string][] {
   if (!settings.isTieredByDefault || overrides('remote.storage.enable') !== undefined) return []
-  if (validateAvailable(image, topic, settings) !== undefined) return []
+  if (validateAvailable(topic, settings) !== undefined) return []
   const setting = (name: TopicConfigName) => overrides(name) ?? topicDefault(image, name, settings)
   const policies = settingsOfBrokers(image, overrides, settings).map((it) => it('cleanup.policy'))
   if (policies.some((policy) => listOf(policy).includes('compact'))) return []
@@ -134,13 +133,10 @@ function overridesOf(image: MetadataImage, topic: string): Overrides {
 }
 
 function validateAvailable(
-  image: MetadataImage,
   topic: string,
   { nodeId, isDedicated, hasRemoteStorage }: ControllerSettings,
 ): string | undefined {
   if (isInternalTopic(topic)) return 'it is an internal topic'
-  const disabled = validateTieringEnabled(image)
-  if (disabled !== undefined) return disabled.message
   if (hasRemoteStorage) return undefined
   const evidence = isDedicated ? 'none has it' : `broker ${nodeId} does not have it`
   return `every broker needs ${remoteStorageKey}=true, and ${evidence}`

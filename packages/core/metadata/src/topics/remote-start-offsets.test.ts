@@ -11,7 +11,6 @@ let key: { remoteLogId: string; topicId: string; partition: number }
 beforeEach(() => {
   cluster = new TestCluster(1, 2)
   cluster.settings = { ...settingsWith(), hasRemoteStorage: true }
-  cluster.image.features.set('naru.version', 13)
   cluster.topic([1], { 'remote.storage.enable': 'true' })
   const remoteLogId = cluster.image.remoteLogIds.get(idOf(1)) as string
   key = { remoteLogId, topicId: idOf(1), partition: 0 }
@@ -48,11 +47,6 @@ it('a recorded start offset only advances, until a manifest has it', () => {
 
 it('ignores another leader epoch or remote log', () => {
   expect([update(5n, { leaderEpoch: 1 }), update(5n, { remoteLogId: 'old' })]).toEqual([0n, 0n])
-})
-
-it('needs naru.version 13', () => {
-  cluster.image.features.set('naru.version', 12)
-  expect(update(5n)).toBe('UNSUPPORTED_VERSION')
 })
 
 it('is forgotten with its remote log', () => {

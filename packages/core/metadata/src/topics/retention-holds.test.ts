@@ -1,4 +1,3 @@
-import { upgradeTypes } from '@naru/model'
 import { beforeEach, expect, it } from 'vitest'
 import { cloneImage, emptyImage } from '../image.ts'
 import { imageRecords, restoreImage } from '../records/image-records.ts'
@@ -18,11 +17,6 @@ function hold(retentionMs: bigint, untilMs: bigint) {
   const error = cluster.errorOf({ type: 'holdRetention', topicId, retentionMs, untilMs })
   const held = cluster.image.retentionHolds.get(topicId)
   return error ?? (held && [held.retentionMs, held.untilMs])
-}
-
-function downgrade() {
-  const updates = [{ name: 'naru.version', level: 13, upgradeType: upgradeTypes['safe-downgrade'] }]
-  return cluster.run({ type: 'updateFeatures', updates, validateOnly: false })
 }
 
 it('a request only raises either value, until the hold lapses', () => {
@@ -50,17 +44,6 @@ it('is removed with its topic, and is not granted afterwards', () => {
   hold(50n, 2_000n)
   cluster.runOrThrow({ type: 'deleteTopic', name: null, topicId })
   expect(hold(60n, 2_000n)).toBeUndefined()
-})
-
-it('needs naru.version 14, which cannot be lowered until the hold lapses', () => {
-  hold(50n, 2_000n)
-  expect(downgrade()).toMatchObject({
-    message: expect.stringContaining('retention hold of topic orders'),
-  })
-  cluster.nowMs = 2_000
-  expect(downgrade()).toEqual({})
-  expect(cluster.image.retentionHolds.size).toBe(0)
-  expect(hold(50n, 3_000n)).toBe('UNSUPPORTED_VERSION')
 })
 
 it.each([

@@ -3,21 +3,12 @@ import {
   isInternalTopic,
   type KafkaError,
   kafkaErrors,
-  resourceTypes,
   schemasTopic,
   schemaValidationSwitches,
 } from '@naru/model'
 import type { ControllerSettings } from '../controller-settings.ts'
-import { configKey, type MetadataImage } from '../image.ts'
-import { validateSchemaValidationEnabled } from '../settings/feature-levels.ts'
-
-export function validatesSchemas(image: MetadataImage, topic: string): boolean {
-  const overrides = image.configs.get(configKey(resourceTypes.topic, topic))
-  return schemaValidationSwitches.some((name) => overrides?.get(name) === 'true')
-}
 
 export function validateSchemaValidation(
-  image: MetadataImage,
   { topic, name, value }: { topic: string; name: string; value: string | null },
   { nodeId, isDedicated, hasSchemaRegistry }: ControllerSettings,
 ): KafkaError | undefined {
@@ -26,8 +17,6 @@ export function validateSchemaValidation(
     kafkaErrors.INVALID_CONFIG.withMessage(`Cannot enable ${name} on topic ${topic}: ${reason}`)
   if (isInternalTopic(topic) || topic === schemasTopic)
     return invalid('its records have no schema ids')
-  const disabled = validateSchemaValidationEnabled(image)
-  if (disabled !== undefined) return invalid(disabled.message)
   if (hasSchemaRegistry) return undefined
   const evidence = isDedicated ? 'none has it' : `broker ${nodeId} has none`
   return invalid(`every broker needs confluent.schema.registry.url, and ${evidence}`)

@@ -225,8 +225,7 @@ export class ClusterAdmin {
   /**
    * Demotes a broker until `reinstateBroker`, even across restarts. Resolves when the other in-sync
    * replicas lead its partitions; a controller hands over its role shortly afterwards. Idempotent.
-   * Uses gRPC. Rejects with BROKER_ID_NOT_REGISTERED for an unknown id or a dedicated controller,
-   * and below `naru.version` 11.
+   * Uses gRPC. Rejects with BROKER_ID_NOT_REGISTERED for an unknown id or a dedicated controller.
    */
   async demoteBroker(nodeId: number): Promise<void> {
     checkArguments('demoteBroker', arguments, { nodeId: is.int32 })

@@ -65,7 +65,7 @@ export interface StorageStatus {
   readonly problems: readonly string[]
   /** Covers the whole cluster, whichever topic is selected. */
   readonly requests: readonly StoreRequests[]
-  /** The brokers that `requests` omits, because they are down or of an older version. */
+  /** The brokers that `requests` omits, because they are down. */
   readonly uncountedBrokerIds: readonly number[]
   /**
    * The topics that are neither tiered nor compacted, which a restore from the store brings back

@@ -16,7 +16,6 @@ import {
   type Api,
   apis,
   type ForwardedIdentity,
-  forwardedGroupsLevel,
   type HeaderTags,
   hasResponseHeaderTags,
   readHeaderTags,
@@ -207,15 +206,6 @@ export class Connection {
     // A broker that does not support this version responds with a v0 error (KIP-511).
     if (response.errorCode === kafkaErrors.UNSUPPORTED_VERSION.code) {
       response = await this.#send(api, 0, clientSoftware)
-    }
-    const level = response.supportedFeatures.find(({ name }) => name === 'naru.version')?.maxVersion
-    // Such a broker would serve the caller as if no DENY for its groups existed.
-    if (forwardedFor?.groups?.length && (level ?? 0) < forwardedGroupsLevel) {
-      const message = `${this.#name} must be upgraded to enforce the ACLs of a token's groups`
-      throw new NaruError('NARU_UNSUPPORTED', message, {
-        reason: 'UNSUPPORTED_API',
-        address: this.address,
-      })
     }
     for (const { apiKey, minVersion, maxVersion } of response.apiKeys) {
       this.#versions.set(apiKey, { min: minVersion, max: maxVersion })

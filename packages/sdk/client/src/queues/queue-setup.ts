@@ -13,7 +13,6 @@ import type { Cluster } from '../cluster.ts'
 import { checkErrorCode, NaruError } from '../errors.ts'
 import { initOffsetReset, setGroupConfigs } from './offset-reset.ts'
 
-const extensionsLevel = 14
 /** Kafka's `share.version` with dead-letter topics (KIP-1191). */
 const deadLettersLevel = 2
 const topicKey = 'errors.deadletterqueue.topic.name'
@@ -37,7 +36,7 @@ export async function setUpQueue(
       share: connection.featureLevel('share.version'),
     }
   })
-  if (levels.naru >= extensionsLevel) return
+  if (levels.naru > 0) return
   const missing = [...missingFeatures]
   try {
     const hasDeadLetters = await configure(cluster, groupId, levels.share >= deadLettersLevel)
@@ -49,8 +48,7 @@ export async function setUpQueue(
       `the group could not be set up, and may skip or discard jobs (${error.message})`,
     )
   }
-  const subject = levels.naru > 0 ? `Below naru.version ${extensionsLevel}` : 'With Apache Kafka'
-  const message = `${subject}, ${missing.join('; ')}`
+  const message = `With Apache Kafka, ${missing.join('; ')}`
   cluster.report('membership', new NaruError('NARU_UNSUPPORTED', message), groupId)
 }
 

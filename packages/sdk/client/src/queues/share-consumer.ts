@@ -109,8 +109,8 @@ export class ShareConsumer {
   }
 
   /**
-   * Whether the cluster is Naru at `naru.version` 14 or later. Otherwise every release costs an
-   * attempt and takes effect at once, a delay may be ignored, and locks end with their leader.
+   * Whether the cluster is Naru. Otherwise every release costs an attempt and takes effect at once,
+   * a delay may be ignored, and locks end with their leader.
    */
   get hasExtensions(): boolean {
     return this.#hasExtensions

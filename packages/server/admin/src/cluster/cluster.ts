@@ -6,12 +6,7 @@ import {
   type QuorumChange,
   registeredAddressOf,
 } from '@naru/consensus'
-import {
-  controllerImpairmentOf,
-  isBrokerOnly,
-  validateBrokerDemotionEnabled,
-  wholeBroker,
-} from '@naru/metadata'
+import { controllerImpairmentOf, isBrokerOnly, wholeBroker } from '@naru/metadata'
 import {
   errorOf,
   type KafkaError,
@@ -132,10 +127,7 @@ export class Cluster implements ClusterAdmin {
     return this.#change({ kind: 'transfer', nodeId, directoryId: '' })
   }
 
-  /** An older controller does not know the command, so the local image is consulted first. */
   async setDemoted(nodeId: NodeId, isDemoted: boolean): Promise<KafkaError | undefined> {
-    const disabled = validateBrokerDemotionEnabled(this.#metadata.image)
-    if (disabled !== undefined) return disabled
     const demotion = { ...wholeBroker, reason: 'operator' } as const
     const cause = `broker ${nodeId} ${isDemoted ? 'demoted' : 'reinstated'}: ${demotion.reason}`
     const command = { type: 'setDemotion', nodeId, demotion, isDemoted, cause } as const

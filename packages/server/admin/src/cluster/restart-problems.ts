@@ -11,7 +11,7 @@ const restartProblems = defineOperation({
 
 /**
  * Serves the reasons why this node would not come back from a restart, and returns a function that
- * asks any node. One that is down or of an earlier version has none.
+ * asks any node. One that is down has none.
  */
 export function serveRestartProblems(
   self: NodeId,

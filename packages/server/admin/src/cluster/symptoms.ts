@@ -75,7 +75,7 @@ export function describeFailedCoordinators(nodeId: NodeId, coordinators: Coordin
 
 /**
  * Serves the symptoms of this broker, and returns a function that asks any broker. One that is down
- * or of an earlier version has none.
+ * has none.
  */
 export function serveSymptoms(
   operations: BrokerOperations,

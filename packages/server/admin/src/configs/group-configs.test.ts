@@ -86,7 +86,7 @@ it("gives a share group Kafka's defaults, and then its overrides", () => {
     lockDurationMs: 30_000,
     deliveryCountLimit: 5,
     maxRecordLocks: 2_000,
-    maxWaitingRecords: 10_000,
+    maxWaitingRecords: 2_000_000,
     windowType: 'records',
     retryBackoffMs: 0,
     retryBackoffMaxMs: 60_000,
@@ -97,7 +97,7 @@ it("gives a share group Kafka's defaults, and then its overrides", () => {
     offsetReset: 'latest',
     isReadCommitted: false,
     isRenewEnabled: true,
-    maxDelayMs: 0,
+    maxDelayMs: 31 * 86_400_000,
     deadLetters: undefined,
   }
   const { configs } = setUp({
@@ -121,10 +121,8 @@ it("gives a share group Kafka's defaults, and then its overrides", () => {
   })
 })
 
-it('a queue has safe defaults from naru.version 14 on, and its failed records await a topic', () => {
-  const { configs, image } = setUp({ 'naru.share.defaults': 'queue' })
-  expect(configs.shareSettings('other')).toMatchObject({ maxDelayMs: 0, maxWaitingRecords: 10_000 })
-  image.features.set('naru.version', 14)
+it('a queue has safe defaults, and its failed records await a topic', () => {
+  const { configs } = setUp({ 'naru.share.defaults': 'queue' })
   const limits = { maxDelayMs: 31 * 86_400_000, maxWaitingRecords: 2_000_000 }
   expect(configs.shareSettings('other')).toMatchObject({ ...limits, hasDeadLetterQueue: false })
   expect(configs.shareSettings('g')).toMatchObject({

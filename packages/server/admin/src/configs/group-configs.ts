@@ -1,7 +1,7 @@
 /** Per-group config overrides, bounded by broker configs. */
 import type { MetadataRuntime } from '@naru/consensus'
 import type { ConsumerGroupTimeouts } from '@naru/group-coordinator'
-import { type ConfigChange, configKey, hasQueueFormats } from '@naru/metadata'
+import { type ConfigChange, configKey } from '@naru/metadata'
 import {
   configSources,
   errorOf,
@@ -24,11 +24,6 @@ type Overrides = ReadonlyMap<string, string> | undefined
 
 const topicKey = 'errors.deadletterqueue.topic.name'
 const noOverrides: ReadonlyMap<string, string> = new Map()
-/** Before `naru.version` 14, each write of a share-partition lists all its waiting records. */
-const unpagedDefaults: Readonly<Record<string, string>> = {
-  'naru.share.delivery.delay.max.ms': '0',
-  'naru.share.partition.max.waiting.records': '10000',
-}
 const keysByName = new Map<string, GroupConfigKey>(groupConfigKeys.map((key) => [key.name, key]))
 
 export interface GroupConfigsOptions {
@@ -45,8 +40,7 @@ export interface GroupConfigsOptions {
 export class GroupConfigs {
   readonly #options: GroupConfigsOptions
   /** By a group's overrides, which a change replaces. */
-  #shareSettings = new WeakMap<object, ShareGroupSettings>()
-  #hasQueueFormats = false
+  readonly #shareSettings = new WeakMap<object, ShareGroupSettings>()
 
   constructor(options: GroupConfigsOptions) {
     this.#options = options
@@ -81,10 +75,6 @@ export class GroupConfigs {
   /** The current settings of a share group. Cheap enough to call for every request. */
   shareSettings(groupId: string): ShareGroupSettings {
     const overrides = this.#overrides(groupId) ?? noOverrides
-    if (this.#hasQueueFormats !== hasQueueFormats(this.#options.metadata.image)) {
-      this.#hasQueueFormats = !this.#hasQueueFormats
-      this.#shareSettings = new WeakMap()
-    }
     const settings = this.#shareSettings.get(overrides) ?? this.#parseShareSettings(overrides)
     this.#shareSettings.set(overrides, settings)
     return settings
@@ -179,8 +169,6 @@ export class GroupConfigs {
   }
 
   #defaultOf(overrides: Overrides, name: GroupConfigName): string {
-    if (!hasQueueFormats(this.#options.metadata.image))
-      return unpagedDefaults[name] ?? keyOf(name).default
     return (isQueue(overrides) ? queueDefaults[name] : undefined) ?? keyOf(name).default
   }
 

@@ -1,5 +1,5 @@
 /** Verifies everything in the store that clients or a restore need. */
-import { hasSharedObjects, type MetadataImage, remoteLogIdOf } from '@naru/metadata'
+import { type MetadataImage, remoteLogIdOf } from '@naru/metadata'
 import { listOf, type NodeId, type TopicPartition } from '@naru/model'
 import { array, boolean, int32, int64, string, struct, tagged } from '@naru/protocol'
 import type { TopicConfigs } from '@naru/replicas'
@@ -120,7 +120,6 @@ async function reportSharedObjects(
   { metadata, operations }: StorageSources,
   findings: readonly Finding[],
 ): Promise<Finding[]> {
-  if (!hasSharedObjects(metadata.image)) return []
   const corruptKeys = findings.filter(({ kind }) => kind === 'corrupt').map(({ key }) => key)
   const ask = async (nodeId: NodeId): Promise<Finding[]> => {
     const response = await operations.call(nodeId, replaceSharedObjectsOperation, { corruptKeys })

@@ -1,11 +1,10 @@
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { silentLogger } from '@naru/base'
 import { nodeFileSystem, systemClock, systemRandom } from '@naru/platform'
 import type { BrokerConfig } from '../config/config.ts'
 import type { OfflineOptions } from '../recovery/stopped-broker.ts'
+import { assertBaselineData } from './baseline-check.ts'
 import { createNetwork, createSecurity } from './connections.ts'
+import { createScratch } from './scratch.ts'
 import { toStartupError } from './startup-error.ts'
 
 /**
@@ -18,6 +17,7 @@ export async function runOffline<T>(
   command: (options: OfflineOptions) => Promise<T>,
 ): Promise<T> {
   try {
+    await assertBaselineData(config)
     await using security = await createSecurity({ config, logger: silentLogger })
     return await command({
       config,
@@ -30,11 +30,4 @@ export async function runOffline<T>(
   } catch (error) {
     throw toStartupError(error) ?? error
   }
-}
-
-/** In a container, the data directory may be the only writable one. */
-async function createScratch(fallback: string) {
-  const createIn = (parent: string) => mkdtemp(join(parent, 'naru-scratch.'))
-  const path = await createIn(tmpdir()).catch(() => createIn(fallback))
-  return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true }) }
 }

@@ -12,6 +12,7 @@ import {
 import { type Broker, createBroker } from '../broker.ts'
 import type { BrokerOptions } from '../context.ts'
 import { SecretWatch } from '../security/secret-watch.ts'
+import { assertBaselineData, markBaselineData } from './baseline-check.ts'
 import { CompactionThread } from './compaction-thread.ts'
 import { createNetwork, createSecurity } from './connections.ts'
 import { openObjectStore } from './object-store.ts'
@@ -37,12 +38,13 @@ export async function startBroker(options: NodeBrokerOptions): Promise<Broker> {
   const { config, features = supportedFeatures } = options
   try {
     await assertShardsMatch(config, options.supervisor !== undefined)
+    await assertBaselineData(config)
     const isTiered = config.get('remote.log.storage.system.enable') && config.role !== 'controller'
     const secrets = new SecretWatch({ ...options, clock: systemClock })
     const objectStore = isTiered ? await openObjectStore(config, secrets) : undefined
     const security = await createSecurity(options, secrets)
     secrets.start()
-    return await createBroker({
+    const broker = await createBroker({
       ...options,
       features,
       clock: systemClock,
@@ -58,6 +60,8 @@ export async function startBroker(options: NodeBrokerOptions): Promise<Broker> {
       readMemoryUsage: Number.isFinite(config.memoryLimitBytes) ? memoryUsageReader() : undefined,
       openCompactor: () => new CompactionThread(),
     })
+    await markBaselineData(config)
+    return broker
   } catch (error) {
     if (error instanceof ConfigError) throw error.without(config.secrets)
     throw toStartupError(error) ?? error

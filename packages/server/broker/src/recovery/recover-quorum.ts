@@ -4,7 +4,6 @@ import { installRecovery, lockDirectory } from '@naru/consensus'
 import { type LogEnd, readLogEnd, topicPartitionOfDirectory } from '@naru/log'
 import {
   type MetadataImage,
-  naruVersion,
   planRecovery,
   type RecoveryOutcome,
   type RecoveryPlan,
@@ -44,8 +43,6 @@ export interface RecoveryReport {
   readonly lastChangeMs: number | undefined
   /** Whether the metadata log is known to have lost entries. */
   readonly isIncomplete: boolean
-  /** The new `naru.version`, if the recovery has to raise it. */
-  readonly raisedLevel: number | undefined
   /** Brokers that must stop before the recovery. */
   readonly runningIds: readonly NodeId[]
   readonly partitions: readonly {
@@ -109,7 +106,6 @@ async function prepare(
     lastEpochOf: ({ name }, partition) =>
       assigned.get(topicPartitionKey(name, partition))?.lastEpoch,
   })
-  const level = plan.image.features.get(naruVersion)
   const report = {
     nodeId: survivor.nodeId,
     clusterId: image.clusterId,
@@ -119,7 +115,6 @@ async function prepare(
     lastIndex,
     lastChangeMs,
     isIncomplete: log.isRecovering,
-    raisedLevel: level === image.features.get(naruVersion) ? undefined : level,
     runningIds: (await runningPeers(options, broker, image)).map(({ nodeId }) => nodeId),
     partitions: plan.partitions.map((entry) => ({
       ...entry,

@@ -48,14 +48,21 @@ export async function inspectStoppedBroker(options: OfflineOptions): Promise<Sto
   }
 }
 
-/** Reads a copy of the metadata log, which leaves the original untouched. */
+/** Throws if the log is empty. Leaves its files untouched. */
 export async function readLog(options: OfflineOptions, broker: StoppedBroker): Promise<OfflineLog> {
-  const { config, fileSystem } = options
-  await using scratch = await options.createScratch()
-  await copyLog(fileSystem, broker.directory, scratch.path)
-  const log = await readOfflineLog(fileSystem, scratch.path)
-  if (log.image.clusterId === '') throw noMetadataError(config)
+  const log = await readLogCopy(options, broker.directory)
+  if (log.image.clusterId === '') throw noMetadataError(options.config)
   return log
+}
+
+/** Reads a copy of the metadata log, because LevelDB modifies the files that it opens. */
+export async function readLogCopy(
+  { fileSystem, createScratch }: Pick<OfflineOptions, 'fileSystem' | 'createScratch'>,
+  directory: string,
+): Promise<OfflineLog> {
+  await using scratch = await createScratch()
+  await copyLog(fileSystem, directory, scratch.path)
+  return await readOfflineLog(fileSystem, scratch.path)
 }
 
 /** The nodes with a metadata log that respond at any address known to this one. */
@@ -90,14 +97,14 @@ export async function backUpLog(
   return path
 }
 
-/** Omits the timeline, which is large and is not needed to restore the log. */
+/** Omits the timeline and the coordinators' checkpoints, which are large and no part of the log. */
 async function copyLog(fileSystem: FileSystem, from: string, to: string): Promise<void> {
   await makeDurableDirectory(fileSystem, to)
   for (const name of await fileSystem.list(from)) {
     const path = `${from}/${name}`
     if (!(await fileSystem.stat(path))?.isDirectory)
       await copyFile(fileSystem, path, { to: `${to}/${name}` })
-    else if (name !== 'timeline') await copyLog(fileSystem, path, `${to}/${name}`)
+    else if (name === 'snapshots') await copyLog(fileSystem, path, `${to}/${name}`)
   }
 }
 

@@ -9,7 +9,6 @@ import {
   remoteStorageKey,
   rolesKey,
   schemaRegistryKey,
-  validateControllersEnabled,
   validateNotController,
 } from '@naru/metadata'
 import { isError } from '@naru/model'
@@ -71,11 +70,9 @@ export class BrokerRole implements NodeRole, Disposable {
     const { image, voterIds } = this.#metadata
     if (!voterIds.includes(nodeId) && !image.pendingVoters.has(nodeId)) return
     const message = `Node ${nodeId} is a voter, so process.roles must include controller, got broker`
-    // Earlier versions let such a node vote. One that did so when the level was raised has reported
-    // its role, and must keep starting, or a restart would cost the quorum its vote.
-    const isTolerated =
-      validateControllersEnabled(image) !== undefined || isBrokerOnly(image, nodeId)
-    if (isTolerated) logger.warn('role-ignored', { message })
+    // Such a node could vote before the baseline, and keeps its vote through an upgrade. Then it
+    // has reported its role, and must keep starting, or a restart would cost the quorum its vote.
+    if (isBrokerOnly(image, nodeId)) logger.warn('role-ignored', { message })
     else throw roleError(message, 'Restore process.roles, or first run naru quorum move')
   }
 

@@ -82,7 +82,6 @@ export class ControllerRole implements NodeRole {
     return isControllerRegistered(this.#dependencies.metadata.image, this.#registration)
   }
 
-  /** An older leader does not know the command, so the local image is consulted first. */
   #validate(): void {
     const rejection = validateController(this.#dependencies.metadata.image, this.#registration)
     if (rejection === undefined) return

@@ -45,7 +45,8 @@ export function parseMetaProperties(text: string): MetaProperties {
   return {
     version: Number(/^version=(\d+)$/m.exec(text)?.[1] ?? formatVersion),
     nodeId: nodeId === undefined ? undefined : Number(nodeId),
-    // As in Java's properties files, the last value wins. Commit 08019ac6 writes two.
+    // As in Java's properties files, the last value wins. A file from before the baseline may
+    // have two, and an upgrade does not rewrite it.
     clusterId: [...text.matchAll(/^cluster\.id=(\S+)$/gm)].at(-1)?.[1],
     directoryId: /^directory\.id=([\w-]{22})$/m.exec(text)?.[1],
   }

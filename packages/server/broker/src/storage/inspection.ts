@@ -12,7 +12,6 @@ import {
   parseManifest,
   parseMetaProperties,
 } from './directory-files.ts'
-import { stampName } from './stamp-file.ts'
 
 interface Contents {
   readonly path: string
@@ -25,8 +24,6 @@ interface Contents {
   readonly hasMetadataLog?: boolean
   /** Set if one of the files has a format that this version cannot read. */
   readonly unsupportedFormat?: 'earlier' | 'newer' | undefined
-  /** Whether a file, intact or not, shows that a supported version has used the directory. */
-  readonly hasSupportedVersionFile?: boolean
   /** An entry that only Apache Kafka creates. */
   readonly kafkaFile?: string | undefined
 }
@@ -110,7 +107,6 @@ async function readContents(
       (name) => !metadataSubdirectories.includes(name),
     ),
     unsupportedFormat: isNewer ? 'newer' : checkpoint && unsupportedCheckpointFormat(checkpoint),
-    hasSupportedVersionFile: names.includes(manifestName) || names.includes(stampName),
     kafkaFile: kafkaFiles.find((name) => names.includes(name)) ?? kafkaLock ?? kafkaMeta,
   }
 }

@@ -1,7 +1,6 @@
 import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/fakes'
 import { DiskQueue, retryingFileSystem } from '@naru/log'
-import { naruVersion, recoveryLevel } from '@naru/metadata'
 import { TestCluster } from '@naru/metadata/testing'
 import { expect, it } from 'vitest'
 import { metadataLogName } from './directory-files.ts'
@@ -20,7 +19,6 @@ it('raises the stamps of other directories while one disk hangs', async () => {
   const opening = StorageStamps.open({ ...shared, config, fileSystem }, 'id')
   const stamps = await clock.drive(opening)
   const { image } = new TestCluster(1, 2)
-  image.features.set(naruVersion, recoveryLevel)
   for (const directory of directories) {
     const state = { start: { kind: 'new' }, offline: undefined } as const
     stamps.onOpened(image, directory.path, { ...directory, ...state })

@@ -15,7 +15,6 @@ import {
 import type { LocalStamp, MetadataRuntime } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
 import {
-  isRecoveryEnabled,
   type MetadataImage,
   type MetadataRecord,
   metadataStorageId,
@@ -126,7 +125,7 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     const { config, logger } = this.#options
     const { path, start } = directory
     const found = this.#found.get(path)
-    if (found === undefined || start.kind === 'new' || !isRecoveryEnabled(image)) return
+    if (found === undefined || start.kind === 'new') return
     const reported = reportedStamp(image, config.nodeId, directoryId)
     const isOutdated = found.stamp < reported
     // A copy of a cleanly closed directory is complete unless its broker has run since.
@@ -196,7 +195,7 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     if (this.#isBusy || metadata === undefined) return
     const { image } = metadata
     // Stamps protect the replicas of other nodes.
-    if (image.brokers.size + image.controllers.size < 2 || !isRecoveryEnabled(image)) return
+    if (image.brokers.size + image.controllers.size < 2) return
     if (this.#written.size + this.#unreported.size === 0) return
     this.#isBusy = true
     void this.#raise(metadata)
@@ -220,7 +219,7 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
    * based on the time, because a restored broker has forgotten the stamps that it used.
    */
   async #writeFiles(image: MetadataImage): Promise<void> {
-    if (this.#written.size === 0 || !isRecoveryEnabled(image)) return
+    if (this.#written.size === 0) return
     const { config, clock } = this.#options
     const written = [...this.#directories].filter(
       ([id, { offline }]) => this.#written.has(id) && offline === undefined,

@@ -1,14 +1,9 @@
 /** Decides whether a broker may start on its directories. Pure. See docs/guides/STORAGE.md. */
 
-import type { MetadataImage } from '@naru/metadata'
+import { baselineCommit, type MetadataImage } from '@naru/metadata'
 import { isGeneratedClusterId, publicClusterId } from '@naru/model'
 import type { SourcedSetting } from '../config/addresses.ts'
-import {
-  type ManifestEntry,
-  manifestName,
-  metadataLogName,
-  metaPropertiesName,
-} from './directory-files.ts'
+import { type ManifestEntry, metadataLogName, metaPropertiesName } from './directory-files.ts'
 import type { InspectedDirectory } from './inspection.ts'
 
 /** The directories are not safe to use. `hint` describes the remedy. */
@@ -30,6 +25,9 @@ export class DirectoryValidationError extends Error {
     this.hint = hint
   }
 }
+
+/** The remedy for data, or a cluster, from before the baseline. */
+export const upgradeHint = `Run commit ${baselineCommit} on every existing node with the same configuration, run naru cluster upgrade, and then start this version. See docs/guides/UPGRADES.md#earlier-versions`
 
 export interface Expectations {
   readonly nodeId: number
@@ -64,7 +62,6 @@ export function validateDirectories(directories: Directories, expected: Expectat
   if (metadataDir.error) throw metadataDir.error
   if (logDirs.every((dir) => dir.error)) throw logDirs[0]?.error
   for (const directory of directories) validateFormat(directory)
-  validateUpgraded(directories)
   for (const directory of directories) {
     validateOwner(directory, expected.nodeId)
     for (const other of directories) if (other !== directory) validateDistinct(directory, other)
@@ -91,7 +88,10 @@ function validateFormat(directory: InspectedDirectory): void {
       'Use an empty directory, which needs no formatting, and copy topics over the network',
     )
   }
-  if (unsupportedFormat === 'earlier') throw earlierFormat(path, 'its checkpoint has version 1')
+  if (unsupportedFormat === 'earlier') {
+    const message = `${path} has an older format than this version supports`
+    throw new DirectoryValidationError('UNSUPPORTED_DIRECTORY', message, upgradeHint)
+  }
   if (unsupportedFormat === 'newer') {
     throw new DirectoryValidationError(
       'UNSUPPORTED_DIRECTORY',
@@ -99,21 +99,6 @@ function validateFormat(directory: InspectedDirectory): void {
       'Run the version that last used the directory',
     )
   }
-}
-
-/** Every supported version writes the manifest before it opens the logs of a directory. */
-function validateUpgraded(directories: Directories): void {
-  if (directories.some((dir) => dir.hasSupportedVersionFile)) return
-  const used = directories.find((dir) => dir.hasLogs)
-  if (used !== undefined) throw earlierFormat(used.path, `it has no ${manifestName}`)
-}
-
-export function earlierFormat(path: string, evidence: string): DirectoryValidationError {
-  return new DirectoryValidationError(
-    'UNSUPPORTED_DIRECTORY',
-    `${path} was written by a version before commit 08019ac6, the oldest supported one: ${evidence}`,
-    'Start commit 08019ac6 with the same configuration, wait until the broker is ready, stop it, and then start this version. In a cluster, bring every broker to that commit first. See docs/guides/UPGRADES.md#earlier-versions',
-  )
 }
 
 function validateOwner(directory: InspectedDirectory, nodeId: number): void {

@@ -112,13 +112,6 @@ it('writes a quorumLeader record before processing commands', async () => {
   expect(env.leaders).toEqual([{ type: 'quorumLeader', nodeId: 3, leaderEpoch: 7 }])
   expect(env.types).toEqual([])
   controller.stop()
-  // Brokers at the previous feature level cannot decode the record.
-  const older = new TestEnvironment()
-  older.cluster.image.features.set('naru.version', 1)
-  const other = older.controller()
-  await older.clock.drive(other.readIndex())
-  expect(older.leaders).toEqual([])
-  other.stop()
 })
 
 it('removes a broker from its partitions, one batch per tick, before fencing it', async () => {

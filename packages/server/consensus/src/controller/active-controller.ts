@@ -178,8 +178,7 @@ export class ActiveController {
     // Rule H1: this must be the term's first proposal, which lets the restored voters recover.
     if (node.raft.isAfterRollback) await this.#startHistory(image)
     const { term } = node.raft
-    const records = leaderRecords(image, { nodeId, term, nowMs: clock.now() })
-    if (records.length > 0) this.#propose(image, records)
+    this.#propose(image, leaderRecords({ nodeId, term, nowMs: clock.now() }))
     await this.#finishElections(image)
     if (!this.#isStopped) {
       this.#startBackgroundTasks()

@@ -22,7 +22,7 @@ export async function openLevel(directory: string): Promise<BinaryLevel> {
   } catch (error) {
     throw isLocked(error) ? directoryLocked(directory, error) : error
   }
-  // The metadata log holds SCRAM verifiers, and earlier versions let every user read its files.
+  // The metadata log holds SCRAM verifiers, and LevelDB has no option for the mode of its files.
   // The call fails if the broker uses the directory as a member of its group.
   await chmod(directory, 0o700).catch(() => {})
   return level

@@ -17,7 +17,6 @@ function setUp(leaders: number[]) {
   const image = {
     topics: new Map([['orders', { partitions }]]),
     brokers: new Map([2, 3].map((id) => [id, { isFenced: false }])),
-    features: new Map([['naru.version', 3]]),
   }
   const callPeer = vi.fn<PeerCalls['callPeer']>(async (nodeId, { operation, payload }) =>
     nodeId === 3 ? new Promise(() => {}) : operations.dispatch(operation, payload),

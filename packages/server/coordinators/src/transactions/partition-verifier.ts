@@ -1,6 +1,5 @@
 /** Asks the coordinator to verify or add a partition, on behalf of its leader (KIP-890). */
 import type { Clock } from '@naru/base'
-import { validateTransactionsEnabled } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { boolean, int16, int64, string, struct, type ValueOf } from '@naru/protocol'
 import type { TransactionVerifier, VerificationRequest } from '@naru/replicas'
@@ -56,8 +55,6 @@ export class PartitionVerifier implements TransactionVerifier {
   }
 
   async verify({ partition, ...producer }: VerificationRequest): Promise<Result<undefined>> {
-    const disabled = validateTransactionsEnabled(this.#options.metadata.image)
-    if (disabled !== undefined) return disabled
     if (producer.verifyOnly && !this.#options.isVerificationEnabled()) return undefined
     if (this.#options.topic.image === undefined) return kafkaErrors.COORDINATOR_NOT_AVAILABLE
     const { request, errors } = this.#pendingFor(producer)

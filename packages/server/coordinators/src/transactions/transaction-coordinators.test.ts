@@ -18,7 +18,7 @@ it('admits only EndTxn on an exhausted disk', async () => {
   const topics = new Map([['orders', { partitions: [{}] }]])
   const reserve = { isExhausted: true }
   const coordinators = new TransactionCoordinators({
-    metadata: { image: { features: new Map([['naru.version', 3]]), topics } },
+    metadata: { image: { topics } },
     settings: {},
     topic: { partitionFor: () => 0 },
     partitions: { getTrustedLeader: () => ({ leader: {}, directory: { reserve } }) },

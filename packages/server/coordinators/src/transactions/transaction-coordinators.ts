@@ -3,7 +3,7 @@
  * `__transaction_state` that it leads.
  */
 import type { MetadataRuntime } from '@naru/consensus'
-import { firstProducerIdOf, validateTransactionsEnabled } from '@naru/metadata'
+import { firstProducerIdOf } from '@naru/metadata'
 import {
   isError,
   type KafkaError,
@@ -105,8 +105,7 @@ export class TransactionCoordinators {
 
   /** The broker that coordinates a transactional id. */
   async find(transactionalId: string): Promise<Result<NodeId>> {
-    const { metadata, topic } = this.#options
-    return validateTransactionsEnabled(metadata.image) ?? topic.findLeader(transactionalId)
+    return this.#options.topic.findLeader(transactionalId)
   }
 
   async initProducer(request: InitProducerRequest): Promise<Result<ProducerIdAndEpoch>> {
@@ -196,8 +195,6 @@ export class TransactionCoordinators {
   }
 
   async #execute<T>(transactionalId: string, command: Command<T>): Promise<Result<T>> {
-    const disabled = validateTransactionsEnabled(this.#options.metadata.image)
-    if (disabled !== undefined) return disabled
     if (transactionalId === '') return kafkaErrors.INVALID_REQUEST
     for (;;) {
       const result = await this.#host.execute(transactionalId, command)

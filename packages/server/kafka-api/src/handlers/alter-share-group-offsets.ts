@@ -1,4 +1,3 @@
-import { validateShareGroupsEnabled } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
 import { defineHandler, type HandlerContext } from '@naru/network'
 import { onGroup, onTopic } from '@naru/pipeline'
@@ -13,10 +12,9 @@ type TopicRequest = RequestOf<typeof apis.alterShareGroupOffsets>['topics'][numb
 
 /** Moves the start offsets of an empty share group, which is created if it does not exist. */
 export function alterShareGroupOffsets(ports: AlterPorts) {
-  const { groups, metadata, shareState, access } = ports
+  const { groups, shareState, access } = ports
   return defineHandler(apis.alterShareGroupOffsets, async ({ groupId, topics }, context) => {
-    const rejection =
-      access?.check(context, onGroup('READ', groupId)) ?? validateShareGroupsEnabled(metadata.image)
+    const rejection = access?.check(context, onGroup('READ', groupId))
     if (rejection !== undefined) return { ...errorFields(rejection), responses: [] }
     const checked = topics.map((topic) => checkTopic(ports, topic, context))
     const { principal } = context

@@ -1,5 +1,5 @@
 import type { ConsumerGroupView, Partitions } from '@naru/group-coordinator'
-import { type MetadataImage, validateShareGroupsEnabled } from '@naru/metadata'
+import type { MetadataImage } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler, type HandlerContext } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf, subscribedTopicNames } from '@naru/protocol'
@@ -29,15 +29,10 @@ export function consumerGroupDescribe(ports: DescribePorts) {
 /** The response has a subset of the fields of ConsumerGroupDescribe. */
 export function shareGroupDescribe(ports: DescribePorts) {
   return defineHandler(apis.shareGroupDescribe, (request, context) =>
-    describeAll(
-      ports,
-      request,
-      context,
-      async (groupId) =>
-        validateShareGroupsEnabled(ports.metadata.image) ??
-        ports.groups.execute<ConsumerGroupView>(groupId, (coordinator, respond, time) =>
-          coordinator.describeShareGroup(groupId, respond, time),
-        ),
+    describeAll(ports, request, context, async (groupId) =>
+      ports.groups.execute<ConsumerGroupView>(groupId, (coordinator, respond, time) =>
+        coordinator.describeShareGroup(groupId, respond, time),
+      ),
     ),
   )
 }

@@ -1,4 +1,3 @@
-import { validateShareGroupsEnabled } from '@naru/metadata'
 import { isError, kafkaErrors, type Result, type TopicId, zeroTopicId } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { onGroup, onTopic } from '@naru/pipeline'
@@ -18,9 +17,7 @@ const hasNoOffsets = UNKNOWN_TOPIC_OR_PARTITION.withMessage(
 /** Deletes the state that an empty share group has of some topics. */
 export function deleteShareGroupOffsets({ groups, metadata, shareState, access }: DeletePorts) {
   return defineHandler(apis.deleteShareGroupOffsets, async ({ groupId, topics }, context) => {
-    const rejection =
-      access?.check(context, onGroup('DELETE', groupId)) ??
-      validateShareGroupsEnabled(metadata.image)
+    const rejection = access?.check(context, onGroup('DELETE', groupId))
     if (rejection !== undefined) return { ...errorFields(rejection), responses: [] }
     const resolve = (topicName: string): Result<TopicId> =>
       access?.check(context, onTopic('READ', topicName)) ??

@@ -1,5 +1,4 @@
 import { max } from '@naru/base'
-import { validateShareGroupsEnabled } from '@naru/metadata'
 import { isError, kafkaErrors, type Result, topicPartitionKey, zeroTopicId } from '@naru/model'
 import { defineHandler, type HandlerContext } from '@naru/network'
 import { onGroup, onTopic } from '@naru/pipeline'
@@ -41,7 +40,6 @@ async function describeGroup(
   const { metadata, shareState, access } = ports
   const progress =
     access?.check(context, onGroup('DESCRIBE', groupId)) ??
-    validateShareGroupsEnabled(metadata.image) ??
     (groupId === '' ? kafkaErrors.INVALID_GROUP_ID : await shareState.describe(groupId))
   if (isError(progress)) return progress
   const positions = await positionsOf(ports, progress)

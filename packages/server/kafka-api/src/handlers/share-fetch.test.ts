@@ -11,11 +11,10 @@ const topicId = 'AAAAAAAAAAAAAAAAAAAAAA'
 const context = { listener: 'EXTERNAL', attachToResponse() {} } as unknown as HandlerContext
 
 /** Broker 2 leads partition 0, and partition 1 has no leader. */
-function fetch(fields: Partial<RequestOf<typeof apis.shareFetch>> = {}, level = 9) {
+function fetch(fields: Partial<RequestOf<typeof apis.shareFetch>> = {}) {
   const endpoints = [{ listener: 'EXTERNAL', host: 'two', port: 9092 }]
   const image = {
     ...emptyImage(),
-    features: new Map([['naru.version', level]]),
     brokers: new Map([2, 3].map((nodeId) => [nodeId, { nodeId, endpoints, rack: null }])),
     topicsById: new Map([
       [topicId, { partitions: [{ leader: 2, leaderEpoch: 7 }, { leader: -1 }] }],
@@ -59,8 +58,4 @@ it.each([
   { isRenewAck: true, maxWaitMs: 1 },
 ])('rejects %j', async (fields) => {
   expect(await fetch(fields)).toMatchObject({ errorCode: kafkaErrors.INVALID_REQUEST.code })
-})
-
-it('requires the feature level of share groups', async () => {
-  expect(await fetch({}, 8)).toMatchObject({ errorCode: kafkaErrors.UNSUPPORTED_VERSION.code })
 })

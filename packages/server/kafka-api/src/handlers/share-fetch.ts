@@ -1,6 +1,5 @@
 /** ShareFetch and ShareAcknowledge (KIP-932). */
 import { BufferPool } from '@naru/base'
-import { validateShareGroupsEnabled } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler, type HandlerContext } from '@naru/network'
 import { onGroup, onTopic } from '@naru/pipeline'
@@ -79,13 +78,11 @@ export function shareAcknowledge(ports: AcknowledgePorts) {
 }
 
 function parseRequest(
-  { metadata, access }: AcknowledgePorts,
+  { access }: AcknowledgePorts,
   request: RequestOf<typeof apis.shareAcknowledge>,
   context: HandlerContext,
 ): Result<ShareAcknowledgeRequest> {
   const { groupId, memberId } = request
-  const unsupported = validateShareGroupsEnabled(metadata.image)
-  if (unsupported !== undefined) return unsupported
   if (!groupId) return kafkaErrors.INVALID_REQUEST.withMessage('The group id must not be empty')
   const onOwnGroup = onGroup('READ', groupId)
   const denial = access?.check(context, onOwnGroup)

@@ -1,5 +1,4 @@
 import type { ConsumerHeartbeatResult } from '@naru/group-coordinator'
-import { hasQueueFormats, validateShareGroupsEnabled } from '@naru/metadata'
 import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
@@ -10,16 +9,15 @@ import { heartbeatResponse } from './consumer-group-heartbeat.ts'
 const emptyGroupId = kafkaErrors.INVALID_REQUEST.withMessage('GroupId must not be empty')
 
 export function shareGroupHeartbeat(ports: QueuePorts) {
-  const { groups, metadata } = ports
+  const { groups } = ports
   return defineHandler(apis.shareGroupHeartbeat, async (request, context) => {
     const { subscribedTopicNames: topicNames, createsQueue, ...member } = request
     const { groupId, memberEpoch } = member
     const { principal, clientId, clientAddress } = context
     const clientHost = memberHost(clientAddress)
     const heartbeat = { ...member, topicNames, principal, clientId, clientHost }
-    const isWorker = createsQueue === true && memberEpoch >= 0 && hasQueueFormats(metadata.image)
+    const isWorker = createsQueue === true && memberEpoch >= 0
     const result =
-      validateShareGroupsEnabled(metadata.image) ??
       (groupId === '' ? emptyGroupId : undefined) ??
       (isWorker && memberEpoch === 0 ? await createQueue(ports, context, groupId) : undefined) ??
       (await groups.execute<ConsumerHeartbeatResult>(groupId, (coordinator, respond, time) =>

@@ -14,8 +14,8 @@ export interface LogIdentity {
   readonly firstOffset: bigint
   readonly flushMode: FlushMode
   /**
-   * The directory name, which distinguishes the log from a copy. Absent in logs that commit
-   * 08019ac6 took over from an earlier version.
+   * The directory name, which distinguishes the log from a copy. Absent in logs that were
+   * created long before the baseline.
    */
   readonly name?: string | undefined
   /** The journal run that created the log, in hex. Proves ownership until a checkpoint lists it. */
@@ -37,7 +37,7 @@ export function encodeIdentity(identity: LogIdentity): Buffer {
 /** Returns undefined if the file is incomplete or corrupt. */
 export function decodeIdentity(bytes: Buffer): LogIdentity | undefined {
   const text = bytes.toString('latin1')
-  // A log that commit 08019ac6 took over from an earlier version may have no checksum.
+  // A log from before the baseline may have no checksum: an upgrade does not add one.
   const crcMatch = /^(.*)naru_crc: ([^\n]*)\n$/s.exec(text)
   if (crcMatch !== null && checksum(crcMatch[1] as string) !== crcMatch[2]) return undefined
   const fields = new Map<string, string>()

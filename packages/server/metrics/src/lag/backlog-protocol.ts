@@ -1,6 +1,5 @@
 /**
  * The inter-broker operation by which a coordinator asks a leader what follows committed offsets.
- * A broker that predates it rejects it, and the lag of its partitions is then omitted.
  */
 import type { TopicId } from '@naru/model'
 import { array, int32, int64, struct, uuid } from '@naru/protocol'

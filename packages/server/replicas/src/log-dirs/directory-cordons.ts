@@ -3,12 +3,7 @@
  * controller places replicas by directory id, so the broker reports the ids.
  */
 import { type Clock, type Logger, sleep } from '@naru/base'
-import {
-  type ConfigChange,
-  cordonedDirectories,
-  dynamicBrokerSetting,
-  validateDirectoryMovesEnabled,
-} from '@naru/metadata'
+import { type ConfigChange, cordonedDirectories, dynamicBrokerSetting } from '@naru/metadata'
 import {
   cordonKey,
   isError,
@@ -118,7 +113,7 @@ export class DirectoryCordons {
     if (this.#isStopped || !metadata.isRegistered) return undefined
     const ids = [...directories].filter(([, { path }]) => this.isCordoned(path)).map(([id]) => id)
     if (ids.join() === cordonedDirectories(image, nodeId).join()) return undefined
-    return validateDirectoryMovesEnabled(image) === undefined ? ids : undefined
+    return ids
   }
 }
 

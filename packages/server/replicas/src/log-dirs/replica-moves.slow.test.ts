@@ -283,10 +283,3 @@ it("rejects moves with Kafka's errors", async () => {
     'LOG_DIR_NOT_FOUND',
   ])
 })
-
-it('rejects moves while older brokers may be running', async () => {
-  const broker = new TwoDisks(1)
-  broker.controller.image.features.set('naru.version', 5)
-  await broker.start()
-  expect(await broker.clock.drive(broker.move('/b'))).toBe('UNSUPPORTED_VERSION')
-})

@@ -7,7 +7,6 @@ import {
   LogDirectoryError,
   topicPartitionOfDirectory,
 } from '@naru/log'
-import { validateDirectoryMovesEnabled } from '@naru/metadata'
 import { type KafkaError, kafkaErrors, type TopicPartition, topicPartitionKey } from '@naru/model'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import { ignoreDirectoryFailure, parallelLogs } from '../partitions/replica-logs.ts'
@@ -128,10 +127,8 @@ export class ReplicaMoves {
   }
 
   async #alter({ topic, partition, path }: RequestedMove): Promise<KafkaError | undefined> {
-    const { directories, failedPaths, cordons, metadata, partitions } = this.#options
+    const { directories, failedPaths, cordons, partitions } = this.#options
     const { KAFKA_STORAGE_ERROR } = kafkaErrors
-    const unsupported = validateDirectoryMovesEnabled(metadata.image)
-    if (unsupported !== undefined) return unsupported
     const target = [...directories.values()].find((directory) => directory.path === path)
     if (failedPaths.includes(path) || target?.offline !== undefined) return KAFKA_STORAGE_ERROR
     if (target === undefined) return kafkaErrors.LOG_DIR_NOT_FOUND

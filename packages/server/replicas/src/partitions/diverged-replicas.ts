@@ -1,7 +1,6 @@
 /** Reports followers whose leader lacks committed records, which takes their partitions offline. */
 import { type Clock, sleep } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { isRecoveryEnabled } from '@naru/metadata'
 import { isError, type NodeId } from '@naru/model'
 import type { FollowerReplica } from '@naru/replication'
 
@@ -11,7 +10,7 @@ const retryBackoffMs = 1_000
 
 export interface DivergedReplicasOptions {
   readonly nodeId: NodeId
-  readonly metadata: Pick<MetadataRuntime, 'image' | 'submit' | 'membership'>
+  readonly metadata: Pick<MetadataRuntime, 'submit' | 'membership'>
   readonly clock: Clock
 }
 
@@ -24,9 +23,8 @@ export class DivergedReplicas {
     this.#options = options
   }
 
-  /** Reports `follower` until the controller has responded. Requires `naru.version` 6. */
+  /** Reports `follower` until the controller has responded. */
   add(follower: FollowerReplica): void {
-    if (!isRecoveryEnabled(this.#options.metadata.image)) return
     this.#pending.add(follower)
     if (!this.#isBusy) void this.#reportAll()
   }

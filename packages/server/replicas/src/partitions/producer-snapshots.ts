@@ -13,7 +13,7 @@ import type { StartState } from '@naru/replication'
 import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
 import { storageError } from '../storage-error.ts'
 
-/** A snapshot may exceed the size of a message, so it is sent in parts. Older versions send all. */
+/** A snapshot may exceed the size of a message, so it is sent in parts. */
 const producerSnapshot = defineOperation({
   name: 'producerSnapshot',
   request: struct({
@@ -21,7 +21,7 @@ const producerSnapshot = defineOperation({
     partition: int32,
     leaderEpoch: int32,
     offset: int64,
-    /** Where the part starts, or -1 for the whole snapshot. */
+    /** Where the part starts. */
     position: tagged(0, 0, int32, -1),
   }),
   response: struct({
@@ -61,7 +61,7 @@ export async function fetchProducerSnapshot(
     operations.call(leader, producerSnapshot, { ...request, position })
   const first = await fetchPart(0)
   if (!first?.snapshot.length) return undefined
-  const producers = Buffer.allocUnsafe(Math.max(first.snapshot.length, first.totalBytes))
+  const producers = Buffer.allocUnsafe(first.totalBytes)
   for (let position = first.snapshot.copy(producers); position < producers.length; ) {
     const part = await fetchPart(position)
     if (!part?.snapshot.length || part.version !== first.version) return undefined
@@ -98,7 +98,7 @@ export function serveProducerSnapshots(
     if (chunks === undefined) latest.delete(leader)
     if (chunks === undefined || leaderOf(topicId, partition) !== leader) return unavailable
     const totalBytes = chunks.reduce((sum, { length }) => sum + length, 0)
-    const snapshot = position < 0 ? Buffer.concat(chunks) : partAt(chunks, position)
+    const snapshot = partAt(chunks, position)
     return { snapshot, lastEpoch, totalBytes, version: served.version }
   })
 }

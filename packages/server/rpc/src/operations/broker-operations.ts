@@ -27,7 +27,7 @@ export class BrokerOperations {
     this.#options = options
   }
 
-  /** Serves `operation` from now on. Earlier calls fail, as on a broker that predates it. */
+  /** Serves `operation` from now on. Earlier calls fail. */
   register<Request, Response>(
     { name, request, response }: BrokerOperation<Request, Response>,
     handle: (request: Request) => Promise<Response>,

@@ -95,7 +95,6 @@ export class Delivery {
     this.writer = new StateWriter({
       ...options,
       takeChanges: () => {
-        if (options.state.isPaged) failFast(() => partition.enablePages())
         const { snapshot, pages } = failFast(() => partition.takeChanges())
         const lineage = lineageIn(options.replica, snapshot.endOffset)
         return { snapshot: { ...snapshot, lineage }, pages }

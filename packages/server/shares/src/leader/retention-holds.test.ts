@@ -70,12 +70,6 @@ it('needs no hold for a short delay, one that has long ended, or an unlimited re
   expect([hold(365 * dayMs), retainedUntilMs(0)]).toEqual([undefined, Infinity])
 })
 
-it('requests nothing below naru.version 14', () => {
-  const { cluster, hold } = setUp()
-  cluster.image.features.set('naru.version', 13)
-  expect(hold(30 * dayMs)).toBeUndefined()
-})
-
 it.each([
   { timestampMs: -1, isKept: true },
   { timestampMs: 0, isKept: false },

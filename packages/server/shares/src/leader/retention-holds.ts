@@ -1,7 +1,7 @@
 /** Keeps delayed records from being deleted by `retention.ms` before they are due. */
 import type { Clock, Logger } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { hasQueueFormats, type RetentionHold, raiseRetentionHold } from '@naru/metadata'
+import { type RetentionHold, raiseRetentionHold } from '@naru/metadata'
 import { isError, type KafkaError, type TopicId } from '@naru/model'
 import type { LocalReplica } from '@naru/replicas'
 
@@ -50,9 +50,9 @@ export class RetentionHolds {
 
   /**
    * Keeps the batches from `timestampMs` on for at least half of `retention.ms` beyond `dueAtMs`.
-   * Returns undefined if they are kept already, or `naru.version` is below 14. Otherwise resolves
-   * once the hold is committed. A batch that is older than {@link maxAgeInPeriods} may still be
-   * deleted earlier, which {@link retainedUntilMs} shows.
+   * Returns undefined if they are kept already. Otherwise resolves once the hold is committed. A
+   * batch that is older than {@link maxAgeInPeriods} may still be deleted earlier,
+   * which {@link retainedUntilMs} shows.
    */
   hold(
     replica: LocalReplica,
@@ -61,7 +61,7 @@ export class RetentionHolds {
     const { metadata, clock } = this.#options
     const { topicId, config } = replica
     const { retentionMs } = config
-    if (retentionMs < 0 || !hasQueueFormats(metadata.image)) return undefined
+    if (retentionMs < 0) return undefined
     const nowMs = clock.now()
     const oldestMs = nowMs - maxAgeInPeriods * retentionMs
     const batchMs = retainedFromMs(timestampMs, retentionMs, nowMs)

@@ -1,7 +1,6 @@
 /** The `ShareStateStore` of a broker: sends each call to the share coordinator of its group. */
 import { max } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { hasQueueFormats, validateShareGroupsEnabled } from '@naru/metadata'
 import {
   isError,
   type KafkaError,
@@ -50,8 +49,7 @@ export class ReplicatedShareState implements ShareStateStore {
   }
 
   async load(request: LoadRequest): Promise<Result<LoadedShareState>> {
-    const loaded =
-      validateShareGroupsEnabled(this.#metadata.image) ?? (await this.#operations.load(request))
+    const loaded = await this.#operations.load(request)
     if (isError(loaded)) return loaded
     const { groupId, topicId, partition } = request
     const grant = { groupId, topicId, partition, stateEpoch: loaded.stateEpoch }
@@ -60,8 +58,6 @@ export class ReplicatedShareState implements ShareStateStore {
     const hasPages = snapshot !== undefined && isContinuedInPages(snapshot)
     const pages = hasPages ? await this.#readPages(grant) : []
     if (isError(pages)) return pages
-    const metadata = this.#metadata
-    const isPageable = Buffer.byteLength(groupId) <= maxPagedGroupIdBytes
     let sequence = 0n
     let confirmedSequence = 0n
     const state = {
@@ -69,10 +65,7 @@ export class ReplicatedShareState implements ShareStateStore {
       pages,
       isAddedPartition: partition >= loaded.initialPartitionCount,
       isOverLimit: loaded.isOverLimit,
-      // The previous leader may have seen the upgrade before this broker.
-      get isPaged() {
-        return snapshot?.totals !== undefined || (isPageable && hasQueueFormats(metadata.image))
-      },
+      isPaged: Buffer.byteLength(groupId) <= maxPagedGroupIdBytes,
       write: async (next, changes) => {
         const write = { ...grant, sequence: ++sequence, snapshot: encodeSnapshot(next) }
         const isOverLimit = await (next.totals === undefined
@@ -124,8 +117,7 @@ export class ReplicatedShareState implements ShareStateStore {
   ): Promise<KafkaError | undefined> {
     const offsets = request.offsets.map((offset) => ({ ...offset, lineage: [...offset.lineage] }))
     const reset = (version: bigint) => this.#operations.reset({ ...request, version, offsets })
-    return await (validateShareGroupsEnabled(this.#metadata.image) ??
-      this.#change(request.groupId, check, reset))
+    return await this.#change(request.groupId, check, reset)
   }
 
   async delete(

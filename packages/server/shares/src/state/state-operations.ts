@@ -113,7 +113,7 @@ export function registerStateOperations(
   }
 }
 
-/** The operations of `naru.version` 14. */
+/** The operations for pages and rate limits. */
 function registerQueueOperations(
   channel: LeaderChannel,
   route: (request: { groupId: string }) => ReturnType<CoordinatorTopic['findLeader']>,

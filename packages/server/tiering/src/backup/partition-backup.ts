@@ -170,7 +170,7 @@ export class PartitionBackup {
   /** The runs then decide when an update is due. */
   get #isSharing(): boolean {
     const { shared, replica } = this.#options
-    return shared?.isEnabled === true && this.#hasWritten && replica.topic !== schemasTopic
+    return shared !== undefined && this.#hasWritten && replica.topic !== schemasTopic
   }
 
   #isBehind(manifest: Manifest): boolean {

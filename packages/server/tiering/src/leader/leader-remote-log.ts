@@ -269,11 +269,9 @@ export class LeaderRemoteLog implements RemoteLog {
       TieringError | 'outage' | undefined
     >()
     let isAbandoned = false
-    const { clock, startOffsets } = this.#options
-    const timer = clock.setTimer(deletionTimeoutMs, () => {
-      // Without another place for the offset, a store that is merely busy must be awaited.
-      isAbandoned = startOffsets.isEnabled
-      if (isAbandoned) resolve('outage')
+    const timer = this.#options.clock.setTimer(deletionTimeoutMs, () => {
+      isAbandoned = true
+      resolve('outage')
     })
     this.#attempt(async () => {
       if (!isAbandoned) await this.#advanceStart(await this.#reconcile(), offset)

@@ -75,7 +75,7 @@ class TestBroker {
       fetchQuota: this.fetchQuota,
       idOf: () => undefined,
       leadership: currentLeadership,
-      startOffsets: { isEnabled: true, get: () => 0n, update: async () => undefined },
+      startOffsets: { get: () => 0n, update: async () => undefined },
       manifests: { has: () => false, add: async () => {} },
       onFatal: (error) => expect.unreachable(String(error)),
     })

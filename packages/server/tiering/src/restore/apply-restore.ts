@@ -6,7 +6,6 @@ import {
   addSettings,
   backUpMetadata,
   type Command,
-  hasQueueFormats,
   type MetadataBackup,
   replaceSettings,
   wasEmpty,
@@ -83,9 +82,7 @@ function topicCommands({ historyId, report, backup }: Restore): Command[] {
 }
 
 /** Must precede `finishRestore`, after which leaders apply the retention. */
-function retentionHoldCommands({ metadata, clock }: RestorePorts, { backup }: Restore): Command[] {
-  // The disks may predate the upgrade after which the store got its holds.
-  if (!hasQueueFormats(metadata.image)) return []
+function retentionHoldCommands({ clock }: RestorePorts, { backup }: Restore): Command[] {
   const holds = activeRetentionHolds(backup.retentionHolds, clock.now())
   return holds.map((hold) => ({ type: 'holdRetention', ...hold }))
 }

@@ -45,6 +45,19 @@ it('reaches the same state after an outage from any request on, and a rerun', as
   }
 })
 
+it('refuses a backup from before the baseline, and leaves the store unchanged', async () => {
+  const { store, old, backUp, newCluster } = await setUp()
+  old.cluster.image.features.set('naru.version', 13)
+  old.createTopic('last', {})
+  await backUp()
+  const contents = () => store.keys().map((key) => [key, store.read(key)])
+  const before = contents()
+  const { image, restore } = newCluster('new')
+  const message = expect.stringMatching(/at naru.version 13, but this version requires 14.*commit/)
+  expect([await restore(true), await restore()]).toMatchObject([{ message }, { message }])
+  expect([contents(), image.restore]).toEqual([before, undefined])
+})
+
 it('takes over a store in which every write changes the version, as with SSE-KMS', async () => {
   const { store, newCluster } = await setUp()
   store.hasUniqueVersions = true

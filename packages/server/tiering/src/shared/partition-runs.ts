@@ -148,7 +148,7 @@ export class PartitionRuns implements RunSource {
     const isPending = replica.lastStableOffset > offset
     const isSmall = async () =>
       ((await bytesFrom(replica.log, offset)) ?? 0) < maxRunShare * settings.segmentBytes
-    if (!isPending || !shared?.isEnabled || !(await isSmall())) {
+    if (!isPending || shared === undefined || !(await isSmall())) {
       this.withdraw()
       return !isPending || this.remainingMs > 0
     }

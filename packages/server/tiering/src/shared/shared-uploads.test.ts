@@ -59,7 +59,7 @@ async function setUp(count: number, uploadsPerSegment = 40_000) {
     shared,
     idOf: () => undefined,
     leadership: currentLeadership,
-    startOffsets: { isEnabled: true, get: () => 0n, update: async () => undefined },
+    startOffsets: { get: () => 0n, update: async () => undefined },
     manifests: {
       has: ({ remoteLogId }) => cluster.image.remoteManifests.has(remoteLogId),
       add: async () => {},
@@ -312,12 +312,10 @@ it('a leader folds the runs of an earlier owner that a rollback has brought back
   expect([manifestOf(0).ownerEpoch, valuesOf(0)]).toEqual([1, upTo(3)])
 })
 
-it('partitions get segments while no controller responds, or below naru.version 13', async () => {
-  const { broker, ports, write, objects, valuesOf } = await setUp(2)
+it('partitions get segments while no controller responds', async () => {
+  const { ports, write, objects, valuesOf } = await setUp(2)
   Object.assign(ports.metadata, { isCurrent: async () => false })
   await write(1)
-  Object.assign(ports.metadata, { isCurrent: async () => true })
-  broker.cluster.image.features.set('naru.version', 12)
   await write(1)
   expect([objects(), valuesOf(0), valuesOf(1)]).toEqual([[], upTo(2), upTo(2)])
 })

@@ -1,6 +1,5 @@
 /** A broker's shared objects. See "Shared objects" in docs/internals/TIERED-STORAGE.md. */
 import { sleep } from '@naru/base'
-import { hasSharedObjects } from '@naru/metadata'
 import {
   buildSharedObject,
   type LoadedRun,
@@ -59,10 +58,6 @@ export class SharedUploads {
     this.#ports = ports
   }
 
-  get isEnabled(): boolean {
-    return hasSharedObjects(this.#ports.metadata.image)
-  }
-
   /** How often a partition with that upload interval gets a segment of its own. */
   periodOf(uploadIntervalMs: number): number {
     const { uploadsPerSegment = defaultUploadsPerSegment } = this.#ports.settings
@@ -96,7 +91,6 @@ export class SharedUploads {
    * only a remote log, whose leader would assign its offsets again. A backup delays no leader.
    */
   async fold(partition: PartitionObjects, ownerEpoch: number): Promise<void> {
-    if (!this.isEnabled) return
     // A fold reads every index, so the partitions of one failover share it.
     if (this.#nextFold === undefined) {
       const ownerEpochs = new Map<string, number>()

@@ -48,7 +48,6 @@ export class TestPartition {
   recordedOffset = 0n
   retentionHold: RetentionHold | undefined
   readonly #startOffsets: StartOffsetRegistry = {
-    isEnabled: true,
     get: () => this.recordedOffset,
     update: async ({ startOffset, isInManifest }) => {
       if (this.isControllerDown) return kafkaErrors.REQUEST_TIMED_OUT

@@ -1,11 +1,11 @@
 /** Faults and operator actions injected into a simulated cluster. */
 
 import type { SeededRandom } from '@naru/fakes'
-import { recoveryLevel } from '@naru/metadata'
+import { baselineLevel } from '@naru/metadata'
 import { upgradeTypes } from '@naru/model'
 import type { ClusterNode } from './cluster-node.ts'
 import type { SimulatedCluster } from './simulated-cluster.ts'
-import { newerVersion, olderVersion } from './software-versions.ts'
+import { newerVersion, nextLevel, olderVersion } from './software-versions.ts'
 
 export type Fault = (cluster: SimulatedCluster, random: SeededRandom) => void
 
@@ -108,8 +108,8 @@ function replaceEmptyDisk(cluster: SimulatedCluster, random: SeededRandom): void
   cluster.start(node)
 }
 
-/** Replaces voters by hand, which is required below `recoveryLevel` and redundant above. */
-export function replaceLostVoters(cluster: SimulatedCluster, random: SeededRandom): void {
+/** Replaces voters by hand, which races with their automatic replacement. */
+function replaceLostVoters(cluster: SimulatedCluster, random: SeededRandom): void {
   const voters = cluster.leader?.view?.last?.voters ?? []
   for (const [lostReplica, { disk }] of cluster.replaced) {
     if (voters.includes(lostReplica)) cluster.changeQuorum('remove', lostReplica, random)
@@ -157,9 +157,8 @@ function changeFeatureLevel(cluster: SimulatedCluster, random: SeededRandom): vo
     ['metadata.version', 30, upgrade],
     ['metadata.version', 31, upgrade],
     ['metadata.version', 28, safeDowngrade],
-    ['naru.version', 2, upgrade],
-    ['naru.version', recoveryLevel, upgrade],
-    ['naru.version', 1, safeDowngrade],
+    ['naru.version', nextLevel, upgrade],
+    ['naru.version', baselineLevel, safeDowngrade],
   ] as const)
   const updates = [{ name, level, upgradeType }]
   cluster.submit({ type: 'updateFeatures', updates, validateOnly: false }, random)

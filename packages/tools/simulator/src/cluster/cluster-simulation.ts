@@ -7,21 +7,13 @@ import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import {
   isActive,
   type MetadataImage,
-  naruVersion,
   type PartitionImage,
-  recoveryLevel,
   uncleanElectionCandidates,
 } from '@naru/metadata'
 import { checkInvariant } from '../raft/raft-history.ts'
 import { BrokerWorkload } from './broker-workload.ts'
 import { ClusterClients } from './cluster-clients.ts'
-import {
-  dataLossFaults,
-  type Fault,
-  faults,
-  replaceLostVoters,
-  voterChanges,
-} from './cluster-faults.ts'
+import { dataLossFaults, type Fault, faults, voterChanges } from './cluster-faults.ts'
 import { healthyDisk } from './cluster-options.ts'
 import { controllerSettings } from './metadata-only-broker.ts'
 import { SimulatedCluster } from './simulated-cluster.ts'
@@ -113,8 +105,6 @@ class ClusterSimulation {
     const deadlineMs = cluster.clock.monotonic() + recoveryTimeoutMs
     while (!this.#hasConverged() && cluster.clock.monotonic() < deadlineMs) {
       this.#restart(1)
-      const level = cluster.committedMetadata.image.features.get(naruVersion) ?? recoveryLevel
-      if (level < recoveryLevel) replaceLostVoters(cluster, this.#random)
       clients.step()
       await cluster.runUntil(cluster.clock.monotonic() + 100)
     }

@@ -83,7 +83,7 @@ export class AttemptHistory {
     job: Job,
     { isRejected, error }: { isRejected: boolean; error?: string | undefined },
   ) {
-    const { deliveryCountLimit, upgrades } = this.#options
+    const { deliveryCountLimit } = this.#options
     if (!isRejected) this.#checkFailures(job, deliveryCountLimit)
     const isLast = ({ hold, outcome }: Attempt) =>
       isRejected
@@ -93,8 +93,7 @@ export class AttemptHistory {
     const candidates = this.#attemptsOf(job).filter(isLast)
     const certain = candidates.find((it) => it.isConfirmed && !it.outcome?.isRepeated)
     const errors = (certain ? [certain] : candidates).map(({ outcome }) => outcome?.error)
-    // The state of an earlier `naru.version` has no errors.
-    const isAbandonment = error === undefined ? upgrades : abandonment.test(error)
+    const isAbandonment = error !== undefined && abandonment.test(error)
     checkInvariant(
       errors.includes(error) || (!isRejected && certain === undefined && isAbandonment),
       'a dead letter has the error of the last failure',

@@ -70,8 +70,8 @@ export class DelayHistory {
   onRefused(job: Job, deliveryCount: number): void {
     const requestedMs = this.#requestedMs(job)
     const expiryMs = this.#expiryMs(job)
-    // From the `naru.version` of queues on, a hold extends the retention of an unexpired record.
-    const mayLackHold = this.#options.upgrades || this.#timestampMs + this.#toleranceMs > expiryMs
+    // A hold extends the retention of an unexpired record.
+    const mayLackHold = this.#timestampMs + this.#toleranceMs > expiryMs
     const isHeaderRefusable =
       Number.isNaN(requestedMs) ||
       this.#mayExceedLimit(requestedMs - Number(job.record.timestamp)) ||
@@ -109,14 +109,14 @@ export class DelayHistory {
 
   /** The delivery of a record shows that the group has read the earlier ones. */
   #pass(firstOffset: bigint, endOffset: bigint): void {
-    const { upgrades, hasDeadLetterQueue } = this.#options
+    const { hasDeadLetterQueue } = this.#options
     const { jobs } = this.#log
     for (this.#passedOffset ??= firstOffset; this.#passedOffset < endOffset; this.#passedOffset++) {
       const job = jobs.get(this.#passedOffset)
       if (job === undefined || this.#timestampMs + this.#toleranceMs >= this.#expiryMs(job))
         continue
       const dueMs = this.#requestedMs(job)
-      const mayLackHold = upgrades || this.#mayExceedLimit(dueMs - Number(job.record.timestamp))
+      const mayLackHold = this.#mayExceedLimit(dueMs - Number(job.record.timestamp))
       if (dueMs > 0 && (hasDeadLetterQueue || !mayLackHold)) this.#keptUntilMs.set(job, dueMs)
     }
   }

@@ -207,15 +207,13 @@ export class DeliveryHistory {
   }
 
   onDeadLetter(letter: StoredRecord): void {
-    const { deliveryCountLimit, copiesRecord, upgrades } = this.#options
+    const { deliveryCountLimit, copiesRecord } = this.#options
     const offset = BigInt(headerOf(letter, '__dlq.errors.offset') ?? -1)
     const deliveryCount = Number(headerOf(letter, '__dlq.errors.delivery.count'))
     const message = headerOf(letter, '__dlq.errors.message') ?? ''
     const error = headerOf(letter, deadLetterErrorHeader)
     const isRejected = message.includes('rejected')
-    // The state of an earlier `naru.version` stores a refused header as a rejection.
-    const isDelayRefused =
-      message.includes('cannot be delayed') || (upgrades && isRejected && deliveryCount === 0)
+    const isDelayRefused = message.includes('cannot be delayed')
     const jobs = this.log.allAt(offset)
     const job = jobs[0] as Job
     const detail = () => `${job?.name ?? offset} after ${deliveryCount} attempts: ${message}`
@@ -283,8 +281,8 @@ export class DeliveryHistory {
   }
 
   #createHold(job: Job, deliveryCount: number, fetch: Exchange): Hold {
-    const { sentMs: lockedMs, worker, hasQueueFormats = false } = fetch
-    const isDurable = worker !== undefined && hasQueueFormats
+    const { sentMs: lockedMs, worker } = fetch
+    const isDurable = worker !== undefined
     const endMs = lockedMs + this.#options.lockDurationMs
     return { job, deliveryCount, fetch, receivedMs: this.#nowMs, isDurable, lockedMs, endMs }
   }

@@ -22,8 +22,6 @@ export interface Exchange {
   readonly leaderEpoch: number | undefined
   /** Set if the member uses Naru's extensions. */
   readonly worker?: WorkerLocks | undefined
-  /** Whether the broker knew of the `naru.version` of queues before the request. */
-  readonly hasQueueFormats?: boolean
 }
 
 /**

@@ -3,7 +3,7 @@
  * faults, and again after an offset reset.
  */
 import type { SeededRandom } from '@naru/fakes'
-import { configKey, hasQueueFormats } from '@naru/metadata'
+import { configKey } from '@naru/metadata'
 import { resourceTypes } from '@naru/model'
 import { CoordinatorClient } from '../groups/coordinator-client.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
@@ -167,8 +167,7 @@ export class ShareGroup implements ShareContext {
     if (this.#members.size > 0 && random.chance(0.02)) this.#remove(random.pick([...this.#members]))
     if (random.chance(0.03)) acknowledgeForeignRecord(this, random)
     if (random.chance(0.007)) this.#configure(randomWindowConfig(random, options))
-    const mayPause = options.pauses && hasQueueFormats(this.cluster.committedMetadata.image)
-    if (mayPause && random.chance(0.04)) this.#configure({ [pausedKey]: !this.#isPaused })
+    if (options.pauses && random.chance(0.04)) this.#configure({ [pausedKey]: !this.#isPaused })
   }
 
   #join(): void {

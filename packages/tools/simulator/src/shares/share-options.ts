@@ -27,8 +27,6 @@ export function randomTopicOptions(random: SeededRandom, scenario: Scenario) {
     partitionCount: random.pick([1, 1, 2]),
     cleanup: isClean ? random.pick(cleanups) : 'none',
     hasTransactions: isClean && random.chance(0.3),
-    /** Whether the cluster begins at the `naru.version` before queues. */
-    upgrades: random.chance(0.1),
   }
 }
 
@@ -38,7 +36,7 @@ export function randomShareOptions(random: SeededRandom, topic: TopicOptions, in
   const groupId = `group-${index}`
   const workerChance = [random.pick([1, 1, 1, 0.5]), 0][index] ?? random.pick([0, 0.5, 1])
   /** A queue gets the configs in `queueConfigs` from its first worker. */
-  const isQueue = workerChance === 1 && !topic.upgrades && random.chance(0.7)
+  const isQueue = workerChance === 1 && random.chance(0.7)
   const hasOwnTopic = isQueue && random.chance(0.7)
   const hasDeadLetterQueue = isQueue || random.chance(0.85)
   const deadLetterTopic = hasOwnTopic ? `dlq.${groupId}` : sharedDeadLetters.name
@@ -68,7 +66,7 @@ export function randomShareOptions(random: SeededRandom, topic: TopicOptions, in
     widensWindow: random.chance(0.75),
     pauses: random.chance(0.25),
     /** 0 for no limit. */
-    recordsPerSecond: !topic.upgrades && random.chance(0.15) ? (topic.hasBursts ? 300 : 50) : 0,
+    recordsPerSecond: random.chance(0.15) ? (topic.hasBursts ? 300 : 50) : 0,
     /** The probability that a member releases, rejects, renews or forgets a healthy record. */
     failureChance: random.pick([0.05, 0.3]),
   }

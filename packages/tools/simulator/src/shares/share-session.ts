@@ -1,6 +1,6 @@
 /** One member's share session with one broker. It checks each response against the histories. */
 import type { SeededRandom } from '@naru/fakes'
-import { configKey, hasQueueFormats } from '@naru/metadata'
+import { configKey } from '@naru/metadata'
 import { kafkaErrorByCode, kafkaErrors, resourceTypes } from '@naru/model'
 import { apis } from '@naru/protocol'
 import { batchesOf, readBatchHeader, recordsOf, type StoredRecord } from '@naru/records'
@@ -47,7 +47,6 @@ interface PartitionResponse {
 interface BrokerView {
   readonly leaderEpochs: readonly (number | undefined)[]
   readonly groupConfig: ReadonlyMap<string, string> | undefined
-  readonly hasQueueFormats: boolean
 }
 
 interface Request {
@@ -277,7 +276,6 @@ export class ShareSession {
         sentMs,
         leaderEpoch: epoch === broker.leaderEpochs[partition] ? epoch : undefined,
         worker: this.#worker?.locks,
-        hasQueueFormats: broker.hasQueueFormats,
       }
       const sent = request.sent.filter(({ task }) => task.history === history)
       this.#checkErrors(request, response)
@@ -407,7 +405,6 @@ export class ShareSession {
         ({ name }) => partitions?.leaderReplica(name.topicId, name.partition)?.core.leaderEpoch,
       ),
       groupConfig: image?.configs.get(configKey(resourceTypes.group, options.groupId)),
-      hasQueueFormats: image !== undefined && hasQueueFormats(image),
     }
   }
 }

@@ -1,7 +1,6 @@
 /** Creates the groups' topic, writes to it, deletes its records and moves its partitions. */
 import type { SeededRandom } from '@naru/fakes'
-import { hasQueueFormats, naruVersion, queuesLevel } from '@naru/metadata'
-import { shareGroupStateTopic, upgradeTypes } from '@naru/model'
+import { shareGroupStateTopic } from '@naru/model'
 import { AlternatingOutages } from '../replication/alternating-outages.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import { LeaderCache } from '../replication/leader-cache.ts'
@@ -63,9 +62,7 @@ export class ShareTopic {
       }
       cluster.submit({ type: 'createTopic', topic, topicId, validateOnly: false }, this.#random)
     }
-    if (options.upgrades && hasQueueFormats(image))
-      this.#setVersion(queuesLevel - 1, upgradeTypes['safe-downgrade'])
-    else if (!image.topics.has(sharedDeadLetters.name))
+    if (!image.topics.has(sharedDeadLetters.name))
       create(sharedDeadLetters, 1, { 'errors.deadletterqueue.group.enable': true })
     else if (configureGroups())
       create(fixedTopic, options.partitionCount, topicConfigOf(options), this.#outages?.replicas)
@@ -81,12 +78,6 @@ export class ShareTopic {
       produce(producer, randomJobs(options, random, cluster.clock.now()), random)
     if (isWarmingUp) return
     if (this.#bursts > 0 && random.chance(0.08)) this.#burst(producer)
-    if (
-      options.upgrades &&
-      !hasQueueFormats(cluster.committedMetadata.image) &&
-      random.chance(0.03)
-    )
-      this.#setVersion(queuesLevel, upgradeTypes.upgrade)
     if (options.hasTransactions && this.#transactionalProducer?.isClosed !== false)
       this.#startTransactions()
     if (random.chance(0.005)) this.#transactionalProducer?.close()
@@ -148,11 +139,6 @@ export class ShareTopic {
         ),
       )
     }
-  }
-
-  #setVersion(level: number, upgradeType: number): void {
-    const updates = [{ name: naruVersion, level, upgradeType }]
-    this.#cluster.submit({ type: 'updateFeatures', updates, validateOnly: false }, this.#random)
   }
 
   #startTransactions(): void {

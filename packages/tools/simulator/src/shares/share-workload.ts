@@ -1,6 +1,5 @@
 /** Several share groups on one topic with transactions, compaction and retention. */
 import { healthyNetwork } from '@naru/fakes'
-import { hasQueueFormats } from '@naru/metadata'
 import { healthyDisk } from '../cluster/cluster-options.ts'
 import { checkInvariant } from '../raft/raft-history.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
@@ -120,7 +119,6 @@ export class ShareWorkload implements GroupEnvironment {
     for (const { options } of this.#groups.filter(({ hasPosition }) => hasPosition)) {
       if (options.isQueue) cases.add('group: queue created by a worker')
       if (options.recordsPerSecond > 0) cases.add('group: rate limited')
-      if (options.upgrades && hasQueueFormats(image)) cases.add('cluster: upgraded')
     }
     if (image.retentionHolds.size > 0) cases.add('retention: held')
     return [...cases]
