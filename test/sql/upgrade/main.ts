@@ -1,6 +1,6 @@
 /**
- * `node test/sql/upgrade/main.ts COMMIT CHECKOUT` records the scenarios for `upgrade.test.ts`.
- * CHECKOUT is a directory with that commit and its installed dependencies.
+ * `node test/sql/upgrade/main.ts CHECKOUT` records the scenarios for `upgrade.test.ts`. CHECKOUT
+ * has the baseline commit (`test/upgrades/installed-commit.ts`) and its installed dependencies.
  */
 import assert from 'node:assert/strict'
 import { resolve } from 'node:path'
@@ -14,8 +14,8 @@ import type {
 import { type Recording, simulate, type Version, writeRecordings } from './recording.ts'
 import { applications, declarations, generateInput, partitions, scripts } from './scenarios.ts'
 
-const [commit, checkout] = process.argv.slice(2)
-assert(commit && checkout, 'usage: node test/sql/upgrade/main.ts COMMIT CHECKOUT')
+const [checkout] = process.argv.slice(2)
+assert(checkout, 'usage: node test/sql/upgrade/main.ts CHECKOUT')
 const load = (path: string) => import(pathToFileURL(resolve(checkout, 'packages', path)).href)
 const version: Version = {
   sql: await load('apps/sql/src/index.ts'),
@@ -25,7 +25,7 @@ const version: Version = {
 const { queryKeys } = await load('apps/sql/src/server/config.ts')
 const input = generateInput()
 
-/** The simulator of an earlier commit does not expose its topics and offsets. */
+/** The simulator does not expose its topics and offsets. */
 const observed = {
   topics: undefined as unknown as SimulatedTopics,
   names: new Set<string>(),
@@ -144,4 +144,4 @@ const recordings: Recording[] = []
 for (const [title, script] of Object.entries(scripts))
   recordings.push(await record(title, await commandsOf(script)))
 for (const title of Object.keys(applications)) recordings.push(await record(title, []))
-writeRecordings(commit, recordings)
+writeRecordings(recordings)

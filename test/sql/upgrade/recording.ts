@@ -1,4 +1,4 @@
-/** What an earlier version left in the cluster, and how a test runs to the end from there. */
+/** What the baseline commit left in the cluster, and how a test runs to the end from there. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { deserialize, serialize } from 'node:v8'
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib'
@@ -17,7 +17,7 @@ export interface Recording extends ClusterState {
   readonly commands: readonly string[]
   /** The kind and window size of each changelog's store, which the manifest checks. */
   readonly stores: Readonly<Record<string, string>>
-  /** The result of the earlier version without an interruption. */
+  /** The result of the baseline without an interruption. */
   readonly expected: readonly string[]
 }
 
@@ -28,13 +28,13 @@ export interface Version {
   readonly TaskSimulator: typeof TaskSimulator
 }
 
-const pathOf = (commit: string) => new URL(`${commit}.v8.br`, import.meta.url)
+const path = new URL('baseline.v8.br', import.meta.url)
 
-export const readRecordings = (commit: string): Recording[] =>
-  deserialize(brotliDecompressSync(readFileSync(pathOf(commit))))
+export const readRecordings = (): Recording[] =>
+  deserialize(brotliDecompressSync(readFileSync(path)))
 
-export const writeRecordings = (commit: string, recordings: readonly Recording[]) =>
-  writeFileSync(pathOf(commit), brotliCompressSync(serialize(recordings)))
+export const writeRecordings = (recordings: readonly Recording[]) =>
+  writeFileSync(path, brotliCompressSync(serialize(recordings)))
 
 /** Starts the queries of `commands`, or else the application. */
 export function simulate(
@@ -50,7 +50,9 @@ export function simulate(
     sql.emptyCatalog,
   )
   const now = startTime + 60_000
-  const runtime = { functions: sql.builtInFunctions, now: () => now, log: fail }
+  // A lookup that precedes the first version of its row logs a warning.
+  const log = (entry: { stage: string }) => entry.stage === 'warning' || fail(entry)
+  const runtime = { functions: sql.builtInFunctions, now: () => now, log }
   const topologies = [...catalog.queries.values()].map(
     (query) => sql.compilePersistentQuery(query, runtime).topology,
   )

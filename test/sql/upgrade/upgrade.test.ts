@@ -1,4 +1,4 @@
-// Continues what an earlier commit has left in its topics. `main.ts` makes the recordings.
+// Continues what the baseline commit has left in its topics. `main.ts` makes the recordings.
 import * as sql from '@naru/sql'
 import * as streams from '@naru/streams'
 import { describe, expect, it } from 'vitest'
@@ -6,10 +6,10 @@ import { TaskSimulator } from '../../../packages/sdk/streams/src/testing/task-si
 import { readRecordings, simulate } from './recording.ts'
 import { generateInput } from './scenarios.ts'
 
-describe.each(['00769d0a'])('after an upgrade from commit %s', (commit) => {
+describe('after an upgrade from the baseline', () => {
   const rest = generateInput().at(-1)!
 
-  it.each(readRecordings(commit))('$title continues to the same result', async (recording) => {
+  it.each(readRecordings())('$title continues to the same result', async (recording) => {
     for (const seed of [1, 2]) {
       const run = simulate({ sql, streams, TaskSimulator }, recording, { seed })
       using simulator = run.simulator

@@ -1,4 +1,3 @@
-import { predatesVersion3 } from '../catalog/catalog.ts'
 import { didYouMean, locate, SqlError } from '../errors.ts'
 import type { FunctionRegistry, Signature } from '../functions/definition.ts'
 import type { ColumnReference, Expression, FunctionCall, LambdaExpression } from '../parser/ast.ts'
@@ -26,8 +25,6 @@ export interface CheckerOptions extends Definitions {
   readonly isWindowed?: boolean
   /** Whether the statement has syntax that ksqlDB lacks. */
   readonly isStrict?: boolean
-  /** The state version of a stored query. Default: the latest. */
-  readonly stateVersion?: number | undefined
 }
 
 /** Resolves the names in an expression and infers its type. */
@@ -47,10 +44,8 @@ class Checker {
 
   check(syntax: Expression): Typed {
     return locate(syntax.at, () => {
-      // A running query keeps the meaning with which it was created.
-      const isNew = !predatesVersion3(this.#options)
-      const typed = this.#infer(isNew && syntax.kind === 'call' ? withPatternFirst(syntax) : syntax)
-      if (isNew) checkDialect(typed, this.#options.isStrict ?? false)
+      const typed = this.#infer(syntax.kind === 'call' ? withPatternFirst(syntax) : syntax)
+      checkDialect(typed, this.#options.isStrict ?? false)
       types.checkTypeSize(typed.type)
       return typed
     })

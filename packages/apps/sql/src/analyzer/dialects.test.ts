@@ -1,6 +1,4 @@
 import { beforeEach, expect, it } from 'vitest'
-import { replan } from '../engine/compile-query.ts'
-import { explain } from '../plan/explain.ts'
 import { type Input, TestEngine } from '../testing/test-engine.ts'
 
 let engine: TestEngine
@@ -36,11 +34,4 @@ it.each([
   [`${create('n')} MATCH_RECOGNIZE (PATTERN (a b))`, 'LAG'],
 ])('a likely mistake is rejected with a hint: %s', async (statement, hint) => {
   expect((await engine.rejection(statement)).hint).toContain(hint)
-})
-
-it('a query of state version 2 keeps the order of its arguments', async () => {
-  await engine.execute(create("REGEXP_EXTRACT(url, 'a')"))
-  const [query] = engine.catalog.queries.values()
-  const root = replan({ ...query!, stateVersion: 2 }, engine.runtime.functions)
-  expect(explain(root)).toContain("REGEXP_EXTRACT(URL, 'a')")
 })

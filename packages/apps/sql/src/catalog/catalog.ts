@@ -13,24 +13,13 @@ export const defaultStateTtlMs = (properties: Properties) =>
   Number(properties[stateTtlKey] ?? 0) || undefined
 
 /**
- * The version of new queries. In version 1, the aggregates of tables have the state of streams.
- * Version 3 changes what `predatesVersion3` guards.
+ * Identifies how a statement is translated to internal topics, stores and results. A stored query
+ * is planned again at each start, so one of another version would misread its own state.
  */
-export const latestStateVersion = 3
+export const currentStateVersion = 3
 
-export const stateVersionOf = (query: PersistentQuery) => query.stateVersion ?? 1
-
-/**
- * Whether a query must keep the topics, stores and results of version 2. Takes the context in which
- * it is planned or built. A context without a version is that of a new or transient query.
- */
-export function predatesVersion3(context: {
-  readonly stateVersion?: number | undefined
-  /** A `PersistentQuery` without a version is of version 1. Pass it through `stateVersionOf`. */
-  readonly isDefining?: never
-}): boolean {
-  return (context.stateVersion ?? latestStateVersion) < 3
-}
+export const hasSupportedState = (query: PersistentQuery) =>
+  query.stateVersion === currentStateVersion
 
 /** Has all that is needed to build the query's topology, whatever happens to the catalog later. */
 export interface PersistentQuery {
@@ -42,7 +31,7 @@ export interface PersistentQuery {
   readonly types: readonly (readonly [string, SqlType])[]
   /** `STATE_TTL`, in milliseconds of event time. */
   readonly stateTtlMs?: number | undefined
-  /** The format of the query's state, which a replacement inherits. Default: 1. */
+  /** The `currentStateVersion` of the server that created the query. Default: 1. */
   readonly stateVersion?: number | undefined
   /** `START_FROM`. A replacement that repeats it continues from the query's offsets. */
   readonly startFrom?: string | undefined

@@ -1,12 +1,14 @@
 /** Prepares queries for running. Nothing here has side effects. */
 import {
   type Catalog,
+  currentStateVersion,
   defaultStateTtlMs,
+  hasSupportedState,
   type PersistentQuery,
-  stateVersionOf,
   withWriters,
 } from '../catalog/catalog.ts'
 import type { Column, Source } from '../catalog/source.ts'
+import { SqlError } from '../errors.ts'
 import type { FunctionRegistry } from '../functions/definition.ts'
 import type { Query, StatementOf } from '../parser/ast.ts'
 import { parseStatement } from '../parser/parse.ts'
@@ -31,8 +33,19 @@ export interface CompiledQuery extends QueryTopology {
   readonly root: ProjectStep
 }
 
+function checkStateVersion(query: PersistentQuery): void {
+  if (hasSupportedState(query)) return
+  const { id, stateVersion = 1, isDefining, sink, sources } = query
+  const remedy = isDefining ? `Drop ${(sink ?? sources[0])?.name}` : 'Terminate the query'
+  throw new SqlError(
+    'INCOMPATIBLE_UPGRADE',
+    `Query ${id} has state version ${stateVersion}, but this server supports only version ${currentStateVersion}. ${remedy} and create it again, or use the version of Naru that created it`,
+  )
+}
+
 /** The logical plan depends only on what the query has stored, so every server gets the same. */
 export function replan(query: PersistentQuery, functions: FunctionRegistry): ProjectStep {
+  checkStateVersion(query)
   if (query.sink === undefined) return sourceTablePlan(query.sources[0] as Source)
   const statement = parseStatement(query.statement) as StatementOf<
     'createAsSelect' | 'insertSelect'
@@ -43,7 +56,6 @@ export function replan(query: PersistentQuery, functions: FunctionRegistry): Pro
     sources,
     types: new Map(query.types),
     stateTtlMs: query.stateTtlMs,
-    stateVersion: stateVersionOf(query),
   }
   return planQuery(statement.query, context, true, query.isDefining ? undefined : query.sink).root
 }
@@ -70,7 +82,6 @@ export function compilePersistentQuery(
       ...runtime,
       properties,
       isStored: true,
-      stateVersion: stateVersionOf(query),
     }),
     root,
   }

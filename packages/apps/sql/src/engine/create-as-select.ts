@@ -1,9 +1,8 @@
 import {
   type Catalog,
   definingQuery,
-  latestStateVersion,
+  currentStateVersion,
   type PersistentQuery,
-  stateVersionOf,
 } from '../catalog/catalog.ts'
 import { type Format, isComputed, type Source } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
@@ -38,8 +37,7 @@ export async function planCreateAsSelect(
   // A script that is run again must not discard the state of its queries.
   const running = startFrom === undefined || startFrom === current?.startFrom ? current : undefined
   const terminated = current === undefined || running ? [] : [[current.id, null] as const]
-  const stateVersion = running === undefined ? latestStateVersion : stateVersionOf(running)
-  const plan = analyze(statement.query, clause, catalog, environment, stateVersion)
+  const plan = analyze(statement.query, clause, catalog, environment)
   const existing = catalog.sources.get(statement.source.name)
   const sink = sinkOf(statement, plan, clause, existing, environment)
   rules.checkFormats(sink)
@@ -75,7 +73,7 @@ export async function planCreateAsSelect(
     sources: plan.sources,
     types: plan.types,
     stateTtlMs: plan.stateTtlMs,
-    stateVersion,
+    stateVersion: currentStateVersion,
     startFrom: startFrom ?? running?.startFrom,
     sink,
     ordering: running

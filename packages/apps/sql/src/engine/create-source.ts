@@ -4,7 +4,7 @@ import {
   type Catalog,
   definingQuery,
   findSource,
-  latestStateVersion,
+  currentStateVersion,
   type PersistentQuery,
 } from '../catalog/catalog.ts'
 import {
@@ -133,7 +133,7 @@ function sourceTableQuery(
     properties,
     sources: [table],
     types: [],
-    stateVersion: latestStateVersion,
+    stateVersion: currentStateVersion,
     isDefining: true,
     isPaused: false,
   }

@@ -1,7 +1,7 @@
 import {
   type Catalog,
   findSource,
-  latestStateVersion,
+  currentStateVersion,
   type PersistentQuery,
 } from '../catalog/catalog.ts'
 import { writersOf } from '../catalog/lineage.ts'
@@ -42,7 +42,7 @@ export async function planInsertSelect(
       { at },
     )
   }
-  const plan = analyze(statement.query, clause, catalog, environment, latestStateVersion, target)
+  const plan = analyze(statement.query, clause, catalog, environment, target)
   const [writer] = target.kind === 'TABLE' ? writersOf(catalog, target.topic) : []
   if (writer !== undefined) {
     const hint = 'Two queries would overwrite and delete the rows of each other.'
@@ -75,7 +75,7 @@ export async function planInsertSelect(
     sources: plan.sources,
     types: plan.types,
     stateTtlMs: plan.stateTtlMs,
-    stateVersion: latestStateVersion,
+    stateVersion: currentStateVersion,
     sink,
     ordering: await chooseOrdering(plan, sink, partitions, clause, catalog, environment),
     versionedTopics: versionedTopicsOf(plan.root),

@@ -20,7 +20,6 @@ export interface AnalyzedQuery extends QueryPlan {
   /** The custom types that it uses. */
   readonly types: PersistentQuery['types']
   readonly stateTtlMs: number | undefined
-  readonly stateVersion: number
 }
 
 /** @param target The stream or table that the query inserts into, if any. */
@@ -29,7 +28,6 @@ export function analyze(
   clause: WithClause,
   catalog: Catalog,
   { functions, properties }: Environment,
-  stateVersion: number,
   target?: Source,
 ): AnalyzedQuery {
   const used = new Map<string, PersistentQuery['types'][number][1]>()
@@ -45,7 +43,7 @@ export function analyze(
   const stateTtlMs = writtenTtlMs ?? defaultStateTtlMs(properties)
   const plan = planQuery(
     query,
-    { sources: withWriters(catalog), functions, types, stateTtlMs, stateVersion },
+    { sources: withWriters(catalog), functions, types, stateTtlMs },
     true,
     target,
   )
@@ -60,7 +58,7 @@ export function analyze(
   const columnsOf = (selected: QueryPlan['keyColumns'], role: Column['role']) =>
     selected.map(({ name, expression }) => ({ name, type: expression.type, role }))
   const columns = [...columnsOf(plan.keyColumns, 'key'), ...columnsOf(plan.valueColumns, 'value')]
-  return { ...plan, columns, types: [...used], stateTtlMs, stateVersion }
+  return { ...plan, columns, types: [...used], stateTtlMs }
 }
 
 /**
@@ -68,12 +66,12 @@ export function analyze(
  * `delayMs` of the sink.
  */
 export async function validate(
-  { root, sources, stateVersion }: AnalyzedQuery,
+  { root, sources }: AnalyzedQuery,
   sink: Source,
   environment: Environment,
 ): Promise<{ sourceTopic: TopicInfo; delayMs: number }> {
   const sourceTopic = await checkTopics(root, sources, environment)
-  const runtime = { ...environment, stateVersion, now: () => 0, log: () => {} }
+  const runtime = { ...environment, now: () => 0, log: () => {} }
   const { topology } = persistentTopology(root, sink, {}, runtime)
   return { sourceTopic, delayMs: topology.outputDelayMs(sink.topic) }
 }

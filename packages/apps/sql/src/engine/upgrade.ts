@@ -1,6 +1,6 @@
 /** Whether `CREATE OR REPLACE` can continue from the offsets and the state of a running query. */
 import { identityOf, isSame, type Typed, textOf } from '../analyzer/typed.ts'
-import { type PersistentQuery, stateVersionOf } from '../catalog/catalog.ts'
+import type { PersistentQuery } from '../catalog/catalog.ts'
 import { SqlError } from '../errors.ts'
 import { hasStandardNot, isComparison, standardNotKey } from '../expressions/comparisons.ts'
 import type { Query } from '../parser/ast.ts'
@@ -25,9 +25,7 @@ export function checkUpgrade(
       hint: 'Sources, keys, joins, windows and aggregates must stay the same. To start without state, add START_FROM.',
     })
   }
-  const [before, after] = [running.properties, properties].map((each) =>
-    hasStandardNot(each, stateVersionOf(running)),
-  )
+  const [before, after] = [running.properties, properties].map(hasStandardNot)
   if (
     before !== after &&
     allSteps(root).some(({ isTable }) => isTable) &&

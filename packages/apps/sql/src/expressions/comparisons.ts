@@ -10,10 +10,8 @@ import type { SqlValue } from '../types/value.ts'
 
 export const standardNotKey = 'naru.query.standard.not.enable'
 
-/** A query from before the property has ksqlDB's rule, whatever the server's default. */
-export function hasStandardNot(properties: Properties, stateVersion: number | undefined): boolean {
-  return Boolean(properties[standardNotKey] ?? stateVersion !== 1)
-}
+export const hasStandardNot = (properties: Properties) =>
+  Boolean(properties[standardNotKey] ?? true)
 
 export const isComparison = ({ kind }: { readonly kind: string }) =>
   kind === 'comparison' || kind === 'between' || kind === 'in'

@@ -15,8 +15,6 @@ import { likeMatcher } from './like.ts'
 export type Evaluator<T = SqlValue> = (row: Row) => T
 
 export interface EvaluationContext extends Pick<BoundCall, 'properties' | 'now' | 'isStored'> {
-  /** The state version of a stored query. Default: the latest. */
-  readonly stateVersion?: number | undefined
   /** Receives what an expression threw. Unless this throws, the result is then NULL. */
   onError(error: unknown, expression: string): void
 }
@@ -106,7 +104,7 @@ function evaluatorOf(node: Typed, context: EvaluationContext, cells: readonly Ce
         context,
       )
     case 'not':
-      return hasStandardNot(context.properties, context.stateVersion)
+      return hasStandardNot(context.properties)
         ? threeValued(node, context, cells)
         : operator(node, [evaluatorOf(node.operands[0] as Typed, context, cells)])
     default: {

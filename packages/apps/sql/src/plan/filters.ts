@@ -28,7 +28,7 @@ export function filter(input: Step, predicate: Typed): Step {
 
 /** Filters before a window function or a join of streams, as far as that gives the same rows. */
 function pushDown(input: Step, predicate: Typed): Step | undefined {
-  const isJoin = (step: Step) => step.kind === 'join' && step.filtersSides
+  const isJoin = (step: Step) => step.kind === 'join' && step.within !== undefined
   if (input.kind === 'filter' && (isJoin(input.input) || input.input.kind === 'window'))
     return filterStep(filter(input.input, predicate), input.predicate)
   if (input.kind === 'retime' || (input.kind === 'convertKey' && isJoin(unfiltered(input.input))))

@@ -1,6 +1,5 @@
 import { Scope, type ScopeColumn } from '../analyzer/scope.ts'
 import { describe, identityOf, isSame, type Typed, textOf, unwidened } from '../analyzer/typed.ts'
-import { predatesVersion3 } from '../catalog/catalog.ts'
 import type { KeyWindow } from '../catalog/source.ts'
 import type { Span } from '../errors.ts'
 import type { Join } from '../parser/ast.ts'
@@ -51,7 +50,6 @@ export function planJoin(left: Side, right: Side, written: Join, context: JoinCo
     name,
     type: join.type,
     within: join.within,
-    filtersSides: join.within !== undefined && !predatesVersion3(context),
     lookup,
     isTable: left.step.isTable,
     condition: join.type === 'INNER' ? undefined : residual,

@@ -14,8 +14,6 @@ import type { Step } from './steps.ts'
 export interface PlannerContext extends Definitions, Pick<Catalog, 'sources'> {
   /** `STATE_TTL`, in milliseconds of event time. */
   readonly stateTtlMs?: number | undefined
-  /** The state version of a stored query. Default: the latest. */
-  readonly stateVersion?: number | undefined
 }
 
 export interface Planning extends PlannerContext {

@@ -187,7 +187,6 @@ function joinInterval(operands: Operands, interval: Interval, ttlMs?: number): S
     condition: isInner ? undefined : residual,
     hasNullKeys: join.type === 'OUTER',
     isStandard: true,
-    filtersSides: true,
     ttlMs,
     isTable: false,
     key: inputs.left.key,

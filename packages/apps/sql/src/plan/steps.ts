@@ -85,9 +85,9 @@ export interface RepartitionStep extends Output {
   readonly keepsNullKeys: boolean
 }
 
-/** Which version of a table's row a row of a stream joins. Only older queries have `streamTime`. */
+/** Which version of a table's row a row of a stream joins. */
 export type TableLookup =
-  | { readonly asOf: 'processingTime' | 'streamTime' }
+  | { readonly asOf: 'processingTime' }
   | { readonly asOf: 'eventTime'; readonly historyRetentionMs: number; readonly graceMs: number }
 
 /** The row is the left row, the right row and the key columns that were compared. */
@@ -109,8 +109,6 @@ export interface JoinStep extends Output {
   readonly hasNullKeys: boolean
   /** Whether `within` comes from the condition or from `ttlMs`, rather than from WITHIN. */
   readonly isStandard?: boolean
-  /** For two streams, whether a condition on one of them runs before the join. */
-  readonly filtersSides?: boolean
   readonly ttlMs?: number | undefined
 }
 

@@ -1,7 +1,6 @@
 /** Which version of a table's row a stream joins: `FOR SYSTEM_TIME AS OF` and its default. */
 import { type CheckerOptions, check } from '../analyzer/checker.ts'
 import { type Typed, textOf } from '../analyzer/typed.ts'
-import { predatesVersion3 } from '../catalog/catalog.ts'
 import { systemColumns } from '../catalog/source.ts'
 import type { Join } from '../parser/ast.ts'
 import { millisPerDay } from '../types/value.ts'
@@ -23,7 +22,6 @@ export function lookupOf(
     if (!clause) return undefined
     throw invalidJoin(`${clause} applies only to a join of a stream with a table`, at)
   }
-  if (!clause && predatesVersion3(options)) return { lookup: { asOf: 'streamTime' }, stream: left }
   const time = asOf && check(asOf, options)
   if (isProcessingTime(time, left)) {
     if (historyRetentionMs !== undefined)

@@ -355,10 +355,10 @@ export function defaultProperties(config: SqlConfig): QueryProperties {
 
 /**
  * Completes the properties of a stored query with the server's values for the keys that did not
- * exist when it was created. A query without a failure policy has always skipped, and still does.
+ * exist when it was created.
  */
 export function storedProperties(config: SqlConfig, stored: Properties): QueryProperties {
-  return { ...defaultProperties(config), [failurePolicyKey]: 'skip', ...stored }
+  return { ...defaultProperties(config), ...stored }
 }
 
 /** Validates an override, and returns it under its canonical name. */

@@ -2,7 +2,6 @@ import type { Serde } from '@naru/client'
 import type { KStream, KTable, ProcessorSupplier, WindowOptions } from '@naru/streams'
 import { sortedByTime } from '@naru/streams/internal'
 import { type TypedCall, textOf } from '../analyzer/typed.ts'
-import { predatesVersion3 } from '../catalog/catalog.ts'
 import { locate, SqlError } from '../errors.ts'
 import { bindCall, compileRow, type EvaluationContext } from '../expressions/compile.ts'
 import { internalSerde } from '../formats/internal.ts'
@@ -26,8 +25,7 @@ export function foldOf(
   let width = 0
   const parts = step.calls.map((call) => {
     const overload = call.definition.overloads[call.overload] as AggregateOverload
-    const isOfTable = step.input.isTable && context.stateVersion !== 1
-    const create = (isOfTable && overload.createForTable) || overload.create
+    const create = (step.input.isTable && overload.createForTable) || overload.create
     const aggregator = locate(call.syntax.at, () => create(bindCall(call, context)))
     if (step.input.isTable && aggregator.undo === undefined) {
       const message = `${textOf(call)} cannot aggregate a table or a bounded frame, because it cannot retract a row`
@@ -179,14 +177,13 @@ function windowsOf(step: AggregateStep, context: BuildContext): WindowOptions | 
     : Math.max(0, Math.min(millisPerDay, retentionMs ?? Infinity) - sizeMs)
   const { graceMs = watermarkLagOf(input) ?? defaultGraceMs } = window
   // Pull queries see only final results, which must therefore outlast their windows.
-  const hidesOpenWindows =
-    emitsFinal && context.queriedStore === step.name && !predatesVersion3(context)
+  const hidesOpenWindows = emitsFinal && context.queriedStore === step.name
   const defaultRetentionMs = hidesOpenWindows ? sizeMs + graceMs + millisPerDay : 0
   const options = {
     graceMs,
     hidesOpenWindows,
     resultTimeMs,
-    dropsLateRecords: !predatesVersion3(context),
+    dropsLateRecords: true,
     retentionMs: Math.max(
       retentionMs ?? defaultRetentionMs,
       sizeMs + graceMs + (emitsFinal ? 1 : 0),

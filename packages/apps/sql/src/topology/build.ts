@@ -1,5 +1,4 @@
 /** Translates each step of a plan to operators of the Streams DSL. */
-import { predatesVersion3 } from '../catalog/catalog.ts'
 import { isComputed } from '../catalog/source.ts'
 import { type Key, sourceSerdes } from '../formats/row-serde.ts'
 import { isFold, type SourceStep, type Step } from '../plan/steps.ts'
@@ -7,7 +6,7 @@ import type { Row } from '../types/value.ts'
 import { buildAggregate } from './aggregate.ts'
 import { buildClockWindows } from './clock-windows.ts'
 import { filteredEarly } from './early-filters.ts'
-import { failurePolicyOf, isLegacyQuery } from './failure-policy.ts'
+import { failurePolicyOf } from './failure-policy.ts'
 import { buildGroupAggregate } from './group-aggregates.ts'
 import { buildJoin } from './join.ts'
 import { buildConvertKey, buildRekey, buildRepartition, buildUnion } from './keys.ts'
@@ -16,7 +15,7 @@ import { buildRank } from './rank.ts'
 import { explosionOf, predicateOf, projectionOf } from './row-steps.ts'
 import { type BuildContext, mapRecords, type Stream, stateSerdes, type Table } from './runtime.ts'
 import { buildSessions } from './sessions.ts'
-import { type Origin, rowBuilder, timestampReader } from './source-rows.ts'
+import { rowBuilder, timestampReader } from './source-rows.ts'
 import { buildUpdatingJoin } from './updating-join.ts'
 import { buildRetime, buildWindowResults, buildWindows } from './windows.ts'
 
@@ -81,34 +80,14 @@ export function buildStep(step: Step, context: BuildContext, store?: string): St
 export const toStream = (step: Step, built: Stream | Table) =>
   (step.isTable ? (built as Table).toStream() : built) as Stream
 
-const predatesVersions =
-  'This query predates joins by version, so its join with a table can miss rows. Create it again'
-
-/** Warns once for each task whose partition of the source is not sorted by time. */
-function orderCheck({ name }: SourceStep['source'], { warn }: BuildContext) {
-  const times = new WeakMap<Origin, number | 'unsorted'>()
-  return (timestamp: number, task: Origin) => {
-    const latest = times.get(task) ?? timestamp
-    if (latest === 'unsorted') return
-    times.set(task, timestamp < latest ? 'unsorted' : timestamp)
-    if (timestamp >= latest) return
-    warn(
-      `${name} is not sorted by time: ROWTIME ${timestamp} follows ${latest}. ${predatesVersions}`,
-    )
-  }
-}
-
 function buildSource(step: SourceStep, context: BuildContext): Stream | Table {
   const { name, source, isTable } = step
   const { columns, timestamp, topic } = source
   const rowOf = rowBuilder(source, context.now, step.isUsed)
-  const checkOrder = context.sortedSources.has(step) ? orderCheck(source, context) : undefined
   const toRow = mapRecords(context, (record, origin) => {
     const { key, value, timestamp, headers } = record
-    checkOrder?.(timestamp, origin)
     return { key, value: value && rowOf(record, origin), timestamp, headers }
   })
-  const isMixed = source.partitioner === 'MIXED'
   const rows = context.builder
     .stream<Key | null, Row | null>(topic, {
       ...sourceSerdes(source, context.registry),
@@ -118,19 +97,14 @@ function buildSource(step: SourceStep, context: BuildContext): Stream | Table {
       hasPriority: isTable,
       isComputed: isTable && isComputed(source),
       estimatesDeletions: isTable && source.estimatesDeletions,
-      // The source of a legacy query had no way to declare its partitioner.
-      hasCustomPartitioner: source.partitioner === 'CUSTOM' || isLegacyQuery(context),
-      hasMixedPartitioners: isMixed && !predatesVersion3(context),
+      hasCustomPartitioner: source.partitioner === 'CUSTOM',
+      hasMixedPartitioners: source.partitioner === 'MIXED',
     })
     .processValues<Row | null>(toRow, { isPure: true })
   if (!isTable) return rows
   const store = step.isStored ? name : undefined
   const serdes = stateSerdes(step)
-  const gathered =
-    isMixed && predatesVersion3(context)
-      ? rows.repartition({ ...serdes, name: `${name}-input`, hasPriority: true })
-      : rows
   // A cached row would fail apart from its record, which could then not be the dead letter.
   const caching = failurePolicyOf(context) !== 'dead-letter'
-  return gathered.toTable({ ...serdes, name, store, caching, immutableValues: true })
+  return rows.toTable({ ...serdes, name, store, caching, immutableValues: true })
 }

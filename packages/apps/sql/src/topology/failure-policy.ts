@@ -8,11 +8,7 @@ export type FailurePolicy = (typeof failurePolicies)[number]
 
 export const failurePolicyKey = 'naru.query.failure.policy'
 
-/** Whether a stored query is from before the failure policy, which all later ones have stored. */
-export const isLegacyQuery = ({ properties }: { readonly properties: Properties }) =>
-  properties[failurePolicyKey] === undefined
-
-/** Only a stored query writes dead letters. One from before the property existed skips. */
+/** Only a stored query writes dead letters. */
 export function failurePolicyOf(query: {
   readonly properties: Properties
   readonly isStored?: boolean | undefined

@@ -30,7 +30,6 @@ export function buildJoin(
   const joinSides: Joiner = isFlipped ? (right, left, key) => join(left, right, key) : join
   const matches = condition && compile(condition, context)
   const joiner = matches ? onlyIf(matches, joinSides) : joinSides
-  requireOrder(step, context)
   const isVersioned = step.lookup?.asOf === 'eventTime'
   const other = isVersioned ? (withEveryRow(second) ?? unstored(second)) : second
   const sides: Sides = [build(first), build(other)]
@@ -80,11 +79,6 @@ export function buildJoin(
     foreignKey: keyOf,
     store: resultStore(step),
   })
-}
-
-function requireOrder(step: JoinStep, { sortedSources }: BuildContext): void {
-  if (step.lookup?.asOf !== 'streamTime') return
-  for (const input of allSteps(step)) sortedSources.add(input)
 }
 
 const beforeFirstVersion = (time: number) =>

@@ -69,7 +69,6 @@ function contextOf(root: ProjectStep, runtime: Runtime, isOrdered = false): Buil
     ...evaluationContext(runtime, tasks),
     registry,
     tasks,
-    sortedSources: new Set(),
     sortedSteps: sortedStepsOf(root, root.isTable && isOrdered),
     versionedSteps: new Set(versionedStepsOf(root)),
     warn,

@@ -47,8 +47,6 @@ export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry
   readonly builder: StreamsBuilder
   /** Running processors. The one with a current record tells where an expression failed. */
   readonly tasks: Set<TaskContext>
-  /** The sources that must be sorted by time for a join to be exact. */
-  readonly sortedSources: Set<Step>
   /** The steps that sort their input, because a stream before them is unordered. */
   readonly sortedSteps: ReadonlySet<Step>
   /** The steps that compute a table that the query itself joins by event time. */
@@ -96,7 +94,6 @@ export function evaluationContext(
     properties: runtime.properties,
     now: runtime.now,
     isStored: runtime.isStored,
-    stateVersion: runtime.stateVersion,
     onError(error, expression) {
       if (error instanceof RecordError) throw error
       const reason = error instanceof Error ? error.message : String(error)

@@ -1,6 +1,5 @@
 import { serdes } from '@naru/client'
 import { describe, expect, it } from 'vitest'
-import { applyCommand } from '../catalog/catalog.ts'
 import { compilePushQuery } from '../engine/compile-query.ts'
 import { skippedVersionWarnings } from '../engine/input-order.ts'
 import { insertedRecords } from '../engine/insert-values.ts'
@@ -200,22 +199,6 @@ describe('the processing log has', () => {
     const { log } = await ratesOf(converted('rates r'), [rate(99, 1), payment(1), payment(2)])
     expect(log).toEqual([entry('warning', 'AS OF PROCTIME()', 'payments')])
   })
-})
-
-it('a query of state version 2 keeps its join, and cannot be replaced with another', async () => {
-  const engine = await TestEngine.of(`${sources} ${converted('rates r')};`)
-  const [query] = engine.catalog.queries.values()
-  engine.catalog = applyCommand(engine.catalog, {
-    queries: [[query!.id, { ...query!, stateVersion: 2 }]],
-  })
-  const replaced = (join: string) => converted(join).replace('CREATE', 'CREATE OR REPLACE')
-  const rows = await engine.run(replaced('rates r'), [rate(99, 1), payment(1)])
-  expect(rows).toEqual(['EUR {TS:1,RATE:1}'])
-  expect(engine.log).toEqual([])
-  await engine.run(replaced('rates r'), [rate(99, 1), rate(5, 2), rate(4, 2)])
-  expect(engine.log).toMatchObject([{ stage: 'warning', position: { topic: 'rates', offset: 1n } }])
-  const { code } = await engine.rejection(replaced('rates FOR SYSTEM_TIME AS OF s.ts r'))
-  expect(code).toBe('INCOMPATIBLE_UPGRADE')
 })
 
 it('a query that joins a backlog warns of a table whose writer has skipped versions', async () => {

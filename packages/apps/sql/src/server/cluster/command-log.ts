@@ -3,16 +3,7 @@ import { sleep } from '@naru/base'
 import { NaruError } from '@naru/client'
 import { isError, kafkaErrors } from '@naru/model'
 import { CompactedTopic, FencedWriter, HttpError, type StoreRecord } from '@naru/service-kit'
-import {
-  applyCommand,
-  type Catalog,
-  type Command,
-  emptyCatalog,
-  stateVersionOf,
-} from '../../catalog/catalog.ts'
-import type { Source } from '../../catalog/source.ts'
-import { standardNotKey } from '../../expressions/comparisons.ts'
-import { isLegacyQuery } from '../../topology/failure-policy.ts'
+import { applyCommand, type Catalog, type Command, emptyCatalog } from '../../catalog/catalog.ts'
 import { namePrefix, type SqlContext } from '../config.ts'
 import { Ownership } from './ownership.ts'
 
@@ -22,13 +13,15 @@ export interface LogEntry {
   readonly id: string
   readonly message: string
   readonly command: Command
-  /** The caller, who owns what the command creates. Commands of older versions have none. */
+  /** The caller, who owns what the command creates. Without one, only ACLs apply. */
   readonly principal?: string
   /** The Streams application of each new query. Unlike a query's id, it is never reused. */
   readonly applications: readonly (readonly [queryId: string, applicationId: string])[]
 }
 
-const formatVersions = [1, 2, 3, 4]
+const formatVersion = 4
+/** The topic is never rewritten. A command of a lower format only lacks optional fields. */
+const readableFormats = [1, 2, 3, formatVersion]
 const barrier = { key: 'barrier', value: '' }
 const maxStatuses = 10_000
 const maxMessageLength = 1000
@@ -106,7 +99,6 @@ export class CommandLog {
   /** Returns false, and writes nothing, if `basis` is no longer the latest catalog. */
   async append(basis: Catalog, entry: LogEntry): Promise<boolean> {
     const secret = this.secret ? undefined : this.#context.random.bytes(32).toString('base64url')
-    const formatVersion = formatVersionOf(entry.command)
     const value = JSON.stringify({ formatVersion, secret, ...entry })
     try {
       return await this.#writer.write(() =>
@@ -124,7 +116,7 @@ export class CommandLog {
     if (key === barrier.key || this.corruption !== undefined) return
     try {
       const entry: LogEntry & { formatVersion: number; secret?: string } = JSON.parse(value ?? '')
-      if (!formatVersions.includes(entry.formatVersion) || key !== String(this.catalog.version)) {
+      if (!readableFormats.includes(entry.formatVersion) || key !== String(this.catalog.version)) {
         throw new Error(`got command ${key} of format ${entry.formatVersion}`)
       }
       this.catalog = applyCommand(this.catalog, entry.command)
@@ -143,27 +135,6 @@ export class CommandLog {
     }
     this.onChange()
   }
-}
-
-const isOfFormat4 = ({ watermarkLagMs, isSink, columns }: Source) =>
-  watermarkLagMs !== undefined || isSink || columns.some(({ role }) => role === 'proctime')
-
-/**
- * The lowest format whose servers run `command` as this one does. Those of format 1 would ignore a
- * source's partitioner and a query's TTL, failure policy and watermarks, so they must reject it.
- * Those of format 2 would ignore a query's `stateVersion`, and its rule for NOT. Those of format 3
- * would run a query of state version 3 as one of version 2, and misread some sources.
- */
-export function formatVersionOf({ sources = [], queries = [] }: Command): number {
-  const needsFormat4 =
-    queries.some(([, query]) => query !== null && stateVersionOf(query) >= 3) ||
-    sources.some(([, source]) => source !== null && isOfFormat4(source))
-  if (needsFormat4) return 4
-  if (queries.some(([, query]) => query?.properties[standardNotKey] !== undefined)) return 3
-  const isNewer =
-    sources.some(([, source]) => source?.partitioner !== undefined) ||
-    queries.some(([, query]) => query !== null && !isLegacyQuery(query))
-  return isNewer ? 2 : 1
 }
 
 /** Another server has begun to write. */

@@ -37,7 +37,7 @@ it('only the creator of an object or an administrator changes it', async () => {
   expect([ownership.ownerOf('types', 'T'), ownership.bytesOf('alice')]).toEqual(['bob', 0])
 })
 
-it('an object of an older command has no owner, and can be dropped from a full catalog', async () => {
+it('an object without an owner can be dropped from a full catalog', async () => {
   const { ownership, set } = setUp()
   for (const name of 'AB') ownership.apply({ types: [[name, named(5000)]] }, undefined)
   await set('bob', 'A', null)

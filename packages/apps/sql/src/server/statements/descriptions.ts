@@ -1,5 +1,5 @@
 /** `DESCRIBE` and `EXPLAIN`, in the shapes of ksqlDB's entities. */
-import { findQuery, type PersistentQuery } from '../../catalog/catalog.ts'
+import { findQuery, hasSupportedState, type PersistentQuery } from '../../catalog/catalog.ts'
 import type { Column, Source } from '../../catalog/source.ts'
 import { compilePersistentQuery } from '../../engine/compile-query.ts'
 import { lateTopicOf } from '../../engine/side-topics.ts'
@@ -117,7 +117,10 @@ async function offsetsOf({ context, log }: Backend, queryId: string) {
 
 export function describeQuery(backend: Backend, query: PersistentQuery) {
   const { id, statement, sources, sink, properties } = query
-  const { root, topology } = compilePersistentQuery(query, backend.runtime(id, properties))
+  // A query of another state version has no plan, but must still be listed with its error.
+  const compiled = hasSupportedState(query)
+    ? compilePersistentQuery(query, backend.runtime(id, properties))
+    : undefined
   const runner = backend.persistent.runners.get(id)
   const defaults: Session['properties'] & Record<string, unknown> = backend.defaults
   return {
@@ -128,8 +131,8 @@ export function describeQuery(backend: Backend, query: PersistentQuery) {
     fields: (sink ?? sources[0])?.columns.map(fieldOf),
     sources: sources.map(({ name }) => name),
     sinks: sink ? [sink.name] : [],
-    executionPlan: explain(root),
-    topology: topology.describe(),
+    executionPlan: compiled ? explain(compiled.root) : '',
+    topology: compiled?.topology.describe() ?? '',
     overriddenProperties: Object.fromEntries(
       Object.entries(properties).filter(([name, value]) => defaults[name] !== value),
     ),
