@@ -105,7 +105,7 @@ it('stores no absolute path in any mode, and a copy leaves the original as it wa
   expect(readdirSync(root.path).sort()).toEqual([basename(copy), basename(original)])
 })
 
-it('keeps the data of an earlier version that was moved before the upgrade', async () => {
+it('refuses a moved directory with an absolute log directory until that is made relative', async () => {
   using root = mkdtempDisposableSync(join(tmpdir(), 'naru-relocation-'))
   using lease = await leasePorts(1)
   const [original, moved] = [join(root.path, 'original'), join(root.path, awkward('moved'))]
@@ -120,6 +120,12 @@ it('keeps the data of an earlier version that was moved before the upgrade', asy
   await broker.exited
 
   renameSync(original, moved)
+  const before = snapshotTree(root.path)
+  const rejection = await naru(['dev', '--no-console'], { env: { INIT_CWD: moved } })
+  expect(rejection).toMatchObject({ code: 2, stderr: expect.stringContaining('naru.base.dir=.') })
+  expect(snapshotTree(root.path)).toEqual(before)
+
+  editConfig(moved, (text) => `${text.replace(`${home}/data`, 'data')}naru.base.dir=.\n`)
   const dev = await startDev(moved, '--no-console')
   expect(await dev.run('consume orders -o start --exit')).toContain('kept')
   expect(await dev.stop()).toBe(0)

@@ -14,9 +14,8 @@ import {
   installServices,
   LocalCluster,
   LocalServices,
-  makePathsRelative,
   nameOf,
-  pathsOutside,
+  checkStoragePaths,
   pinPeerAddresses,
   planBrokers,
   planControllers,
@@ -172,8 +171,7 @@ command.action(async (options) => {
 /** Writes the config files, such that a copy of `directory` is an independent cluster. */
 function prepareNodes(directory: string, nodes: readonly BrokerSpec[]) {
   writeFiles(nodes)
-  makePathsRelative(directory, nodes)
-  const shared = pathsOutside(directory, nodes)
+  const shared = checkStoragePaths(directory, nodes)
   if (shared.length > 0) warn(`a copy of ${directory} shares the data in ${shared.join(', ')}`)
   return pinPeerAddresses(nodes)
 }

@@ -135,7 +135,7 @@ function quorumConfig(plan: Plan): Properties {
   return { [voters]: votersText(ids, basePort) }
 }
 
-/** Returns the overrides: changed ports, and listeners missing from files of earlier versions. */
+/** Returns the overrides: changed ports, and listeners that a file does not configure. */
 function overridesFor(nodeId: number, current: ExistingBroker | undefined, plan: Plan): Properties {
   const { count, controllers, basePort, hasPortOverride } = plan
   const keys = listenerConfig(nodeId, plan)

@@ -2,7 +2,7 @@
 
 import { dirname, join } from 'node:path'
 import { brokerExitFailure } from '../brokers/broker-exit.ts'
-import { linesOf, planBrokers, storageConfig, writeFiles } from '../brokers/broker-specs.ts'
+import { planBrokers, writeFiles } from '../brokers/broker-specs.ts'
 import { logFileName } from '../brokers/local-broker.ts'
 import { LocalCluster } from '../brokers/local-cluster.ts'
 import { portsOf } from '../ports/port-layout.ts'
@@ -67,13 +67,7 @@ export async function launchTemporaryCluster({
   const specs = planBrokers(directory, [], { count, port: basePort, securitySettings }).map(
     (spec) => ({
       ...spec,
-      // `executable` may predate `naru.base.dir`. Unlike `log.dirs`, `log.dir` may contain a comma.
-      lines: spec.lines?.filter((line) => !linesOf(storageConfig).includes(line)),
-      settings: [
-        `log.dir=${join(dirname(spec.file), 'data')}`,
-        ...spec.settings,
-        ...settingsOf(spec.nodeId),
-      ],
+      settings: [...spec.settings, ...settingsOf(spec.nodeId)],
     }),
   )
   writeFiles(specs)
