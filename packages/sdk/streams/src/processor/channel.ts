@@ -4,7 +4,7 @@ import type { InputRecord } from './ports.ts'
 import { removedTimeOf, type StampedRecord } from './progress.ts'
 import type { Step } from './step-runner.ts'
 
-/** A record without a stamp was written by an older version, or with watermarks disabled. */
+/** A record without a stamp was written with watermarks disabled. */
 export type ChannelRecord = InputRecord & Partial<StampedRecord>
 
 /** The records of one upstream task in one partition of a repartition topic. */

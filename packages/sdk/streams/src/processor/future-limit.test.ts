@@ -129,7 +129,7 @@ describe('a record from the future', () => {
     expect(task.metrics.lateRecords).toBe(0)
   })
 
-  it('that an earlier version has taken no longer makes the others late', async () => {
+  it('that a run without the limit has taken no longer makes the others late', async () => {
     const committed = await start(count, { maxFutureMs: Infinity }).pipe(1e13)
     const events: string[] = []
     const logger = { warn: (event: string) => void events.push(event) }

@@ -43,7 +43,7 @@ export class Origins {
     return { key: headerKey, value }
   }
 
-  /** Undefined for a record of a punctuator, of an older version, or of a former input topic. */
+  /** Undefined for a record of a punctuator or of a former input topic. */
   read(headers: readonly RecordHeader[]): RecordPosition | undefined {
     const value = headers.findLast(isOrigin)?.value
     if (value?.length !== layout.size) return undefined

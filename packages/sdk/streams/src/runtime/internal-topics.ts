@@ -144,7 +144,7 @@ async function checkOrphans(
   logger.warn('streams-orphaned-state', { topics })
 }
 
-/** A topic of an earlier version, or one that was created by hand, may expire live records. */
+/** A topic that was created by hand may expire live records. */
 async function ensureRetention(
   { admin }: Client,
   { logger }: StreamsConfig,

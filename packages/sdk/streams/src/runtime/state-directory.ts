@@ -100,10 +100,8 @@ export class StateDirectory implements AsyncDisposable {
 
   private constructor(database: Database, { clock, random }: StreamsConfig) {
     const catalog = JSON.parse(database.getSync(catalogKey)?.toString() ?? '{}')
-    const location = `${hostname()}:${database.location}`
-    this.#location = hash('sha256', location)
-    // Earlier versions store the location itself.
-    const isOriginal = [this.#location, location].includes(catalog.location)
+    this.#location = hash('sha256', `${hostname()}:${database.location}`)
+    const isOriginal = catalog.location === this.#location
     // Instances that start from copies of one directory would otherwise fence each other forever.
     this.processId = isOriginal ? catalog.processId : randomId(random)
     this.#database = database
