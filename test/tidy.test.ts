@@ -259,8 +259,6 @@ describe('hygiene', () => {
       'packages/connectors/hdfs/src/web-hdfs.ts',
       // Each request has the pre-shared TLS key of its endpoint.
       'packages/sdk/streams/src/queries/query-server.ts',
-      // The benchmark measures the REST proxy, and must cost less than the proxy does.
-      'packages/tools/bench/src/commands/rest.ts',
       'packages/common/platform/src/http/create-fetch.ts',
     ]
     const clients = /import (https?|\{[^}]*\b(request|get)\b[^}]*\}) from 'node:https?'|'undici'/

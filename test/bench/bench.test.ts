@@ -184,31 +184,10 @@ it(
 
 it.each([
   [['micro'], { benchmark: 'append', ns: aNumber, bytes: aNumber }],
-  // A busy leader defers timestamp lookups to the next scrape, so the number of series varies.
-  [['metrics', '--topics', '3', '--rounds', '1'], { lagSeries: aNumber, scrapeMs: aNumber }],
-  [
-    [
-      'schema-validation',
-      '--batch',
-      '150',
-      '--rounds',
-      '1',
-      '--warm-up',
-      '100ms',
-      '--duration',
-      '1s',
-    ],
-    { onPerS: aNumber },
-  ],
-  [
-    ['partition-failover', '--topics', '3', '--rounds', '2'],
-    { wasController: true, maxMs: aNumber },
-  ],
   [
     'tiering --megabytes 4 --background 1 --rounds 1 --warm-up 100ms --duration 500ms'.split(' '),
     { measurement: 'cold-read', ratio: aNumber },
   ],
-  [['transaction-failover', '--rounds', '2'], { wasController: true, stallMs: aNumber }],
   [
     ['queue', '--records', '2000', '--backlog', '1000', '--rounds', '1'],
     { measurement: 'resume', value: aNumber },

@@ -14,8 +14,6 @@ export interface Kill {
   readonly sample: readonly Sample[]
   /** Whether the victim is the active controller. */
   readonly isController: boolean
-  /** The time without writes before the kill. Default: 0. */
-  readonly idleMs?: number
   /** Called as soon as the signal has been sent. */
   readonly onKill?: () => void
 }
@@ -92,7 +90,7 @@ export async function restoreLeaders({ admin }: Client): Promise<void> {
 export async function killBroker(
   client: Client,
   control: LocalCluster,
-  { sample, isController, idleMs = 0, onKill }: Kill,
+  { sample, isController, onKill }: Kill,
 ): Promise<number[]> {
   const { leader } = await client.admin.cluster.quorum()
   const victim = isController ? leader : (leader % control.nodeIds.length) + 1
@@ -105,7 +103,6 @@ export async function killBroker(
       }),
     )
   for (let count = 0; count < warmUpWrites; count++) await writeAll()
-  await sleep(idleMs)
   const [killedAtMs, acknowledgedAtMs] = await Promise.all([
     control.kill(victim),
     writeAll(),

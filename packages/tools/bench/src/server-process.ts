@@ -1,5 +1,4 @@
 import { ForkedServer, serviceExitFailure } from '@naru/launcher'
-import { residentMb } from './process-usage.ts'
 
 /** Starts an HTTP server that reports its URL over IPC. */
 export async function startServer(
@@ -12,10 +11,8 @@ export async function startServer(
   const description = `${server} server`
   const { url, pid } = await child.started((exit) => serviceExitFailure({ description }, exit))
   return {
-    server,
     pid,
     url,
-    idleMb: await residentMb(pid),
     async [Symbol.asyncDispose]() {
       child.stop()
       await child.exited

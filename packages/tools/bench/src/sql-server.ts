@@ -5,17 +5,17 @@ import { executable } from './executable.ts'
 import { startServer } from './server-process.ts'
 
 /** Starts a SQL server whose queries read their sources from the beginning. */
-export function startSqlServer(
-  cluster: { readonly bootstrap: string; readonly directory: string },
-  ...settings: string[]
-) {
-  const common = [
+export function startSqlServer(cluster: {
+  readonly bootstrap: string
+  readonly directory: string
+}) {
+  const settings = [
     `state.dir=${join(cluster.directory, 'sql')}`,
     'auto.offset.reset=earliest',
     'log.level=warn',
   ]
   const args = ['sql', 'start', '--port=0', `--bootstrap=${cluster.bootstrap}`]
-  args.push(...[...common, ...settings].map((setting) => `--set=${setting}`))
+  args.push(...settings.map((setting) => `--set=${setting}`))
   return startServer('sql', executable, args, serviceFlags)
 }
 

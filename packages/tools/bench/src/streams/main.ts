@@ -1,5 +1,5 @@
 /**
- * Runs one workload with `@naru/streams`. `StreamsBench.java` has all but `regrouped-count`.
+ * Runs one workload with `@naru/streams`. `StreamsBench.java` has the same ones.
  * Prints a line after the warm-up and one after the last commit, then waits for its input to close.
  */
 import { serdes } from '@naru/client'
@@ -8,17 +8,12 @@ import { KafkaStreams, StreamsBuilder } from '@naru/streams'
 const [workload, bootstrap = '', applicationId = '', stateDir = '', guarantee, ...rest] =
   process.argv.slice(2)
 const [input = '', table = '', output = ''] = rest
-const [warmUpRecords, totalRecords] = rest.slice(3, 5).map(Number)
-const watermarks = rest[5] !== 'no-watermarks'
+const [warmUpRecords, totalRecords] = rest.slice(3).map(Number)
 
 const finished = Promise.withResolvers<void>()
 let seen = 0
 const builder = new StreamsBuilder({ defaultValueSerde: serdes.string })
-const source = builder.stream<string, string>(input)
-// Records are counted after the repartitioning, so that the run includes both of its sides.
-const keyed =
-  workload === 'regrouped-count' ? source.selectKey((key) => `${key}!`).repartition() : source
-const stream = keyed.peek(() => {
+const stream = builder.stream<string, string>(input).peek(() => {
   if (++seen === warmUpRecords) process.stdout.write('warm\n')
   if (seen === totalRecords) finished.resolve()
 })
@@ -37,15 +32,6 @@ switch (workload) {
       .toStream()
       .to(output)
     break
-  case 'regrouped-count':
-    stream
-      .groupByKey()
-      // Without watermarks, a shorter grace period would save work by dropping records as late.
-      .windowedBy({ type: 'tumbling', sizeMs: 60_000, graceMs: 86_400_000 })
-      .count()
-      .toStream()
-      .to(output)
-    break
   case 'join':
     stream.join(builder.table<string, string>(table), (left, right) => left + right).to(output)
 }
@@ -54,7 +40,6 @@ const streams = new KafkaStreams(builder.build(), {
   applicationId,
   bootstrap,
   stateDir,
-  watermarks,
   processingGuarantee: guarantee === 'exactly_once' ? guarantee : 'at_least_once',
 })
 // A recovery would count records twice.
