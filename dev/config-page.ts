@@ -12,6 +12,8 @@ import {
 } from '../packages/server/broker/src/config/kafka-only-keys.ts'
 import { codeList, keyTable } from './key-table.ts'
 
+const isInternal = (key: ConfigKey) => 'isInternal' in key
+
 /** Generates the configuration reference. */
 export function configPage(): string {
   return [
@@ -26,10 +28,11 @@ export function configPage(): string {
     '`variables-ignored`). Kubernetes service-link variables are ignored.',
     '',
     'The [services](../guides/SERVICES.md#configuration), [connectors](../guides/CONNECT.md#connectors) and [transforms](CONNECT-TRANSFORMS.md) list their keys on their own pages.',
+    'The keys for tests, container images and the journal are [internal](../internals/INTERNAL-CONFIG.md).',
     '',
     '## Broker',
     '',
-    table(brokerConfigKeys),
+    table(brokerConfigKeys.filter((key) => !isInternal(key))),
     '',
     '## Dynamic broker configs',
     '',
@@ -69,6 +72,20 @@ export function configPage(): string {
       ({ names, off, reason }) =>
         `- ${codeList(names)}${off === undefined ? '' : ` (except \`${off}\`)`}: ${reason}`,
     ),
+    '',
+  ].join('\n')
+}
+
+export function internalConfigPage(): string {
+  return [
+    '# Internal configuration',
+    '',
+    'Generated from `packages/common/model/src/broker-keys` by `npm run docs`.',
+    '',
+    'These broker keys exist for tests, the [container images](../reference/IMAGES.md) and the [journal](JOURNAL.md).',
+    'They are set like [any other key](../reference/CONFIG.md), but an operator should not need them.',
+    '',
+    table(brokerConfigKeys.filter(isInternal)),
     '',
   ].join('\n')
 }

@@ -8,8 +8,8 @@ import { generatedPages } from './generated-pages.ts'
 import { protoTypes } from './proto-types.ts'
 
 for (const [name, content] of Object.entries(generatedPages())) {
-  writeFileSync(new URL(`../docs/reference/${name}`, import.meta.url), content)
-  console.log(`docs/reference/${name}`)
+  writeFileSync(new URL(`../docs/${name}`, import.meta.url), content)
+  console.log(`docs/${name}`)
 }
 
 writeFileSync(new URL('../proto/descriptors.binpb', import.meta.url), descriptors())

@@ -318,9 +318,7 @@ describe('documents', () => {
   })
 
   it.each(Object.entries(generatedPages()))('%s is up to date', (name, content) => {
-    expect(readFileSync(join(root, 'docs/reference', name), 'utf8'), 'run npm run docs').toBe(
-      content,
-    )
+    expect(readFileSync(join(root, 'docs', name), 'utf8'), 'run npm run docs').toBe(content)
   })
 
   it.each(Object.entries(pagesWithTables()))(
@@ -343,9 +341,10 @@ describe('documents', () => {
   })
 
   it('has no hand-written table of config keys', () => {
+    const generated = Object.keys(generatedPages()).map((name) => `docs/${name}`)
     const pages = markdownPages().filter((page) => {
       const text = readFileSync(join(root, page), 'utf8').replace(tableBlock, '')
-      return page !== 'docs/reference/CONFIG.md' && /^\| Key\b.*\| Default \|/m.test(text)
+      return !generated.includes(page) && /^\| Key\b.*\| Default \|/m.test(text)
     })
     expect(pages).toEqual([])
   })

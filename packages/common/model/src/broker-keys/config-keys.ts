@@ -6,6 +6,7 @@ import { authenticationKeys } from './authentication-keys.ts'
 import { authorizationKeys } from './authorization-keys.ts'
 import { cleanerKeys } from './cleaner-keys.ts'
 import { groupKeys } from './group-keys.ts'
+import { internalKeys } from './internal-keys.ts'
 import { networkKeys } from './network-keys.ts'
 import { quorumKeys } from './quorum-keys.ts'
 import { remoteStorageKeys } from './remote-storage-keys.ts'
@@ -78,13 +79,6 @@ const keys = [
       'Listeners to bind, as NAME://host:port. An empty host or 0.0.0.0 binds every IPv4 and IPv6 address.',
   },
   {
-    name: 'naru.default.listeners',
-    ...list,
-    default: '',
-    documentation:
-      'For container images. Replaces the default of `listeners`. The variable `KAFKA_ADVERTISED_LISTENERS` sets it to the advertised ports on 0.0.0.0.',
-  },
-  {
     name: 'advertised.listeners',
     ...list,
     default: '',
@@ -136,13 +130,6 @@ const keys = [
     },
     documentation:
       'Entries of `log.dirs` that receive no new replicas, or `*` for all (KIP-1066). A dynamic value is per broker only, and is removed when the broker is unregistered.',
-  },
-  {
-    name: 'naru.log.dir.candidates',
-    ...list,
-    default: '',
-    documentation:
-      'For container images. If `log.dirs` is empty, it becomes the last of these directories that holds data, else `log.dir` if that is set, else the first on a mounted volume, else the last.',
   },
   {
     name: 'metadata.log.dir',
@@ -432,28 +419,6 @@ const keys = [
     documentation:
       'Free disk space below which a log directory rejects records. -1 means 5% of the disk, between 4 and 256 MiB.',
   },
-  {
-    name: 'naru.journal.file.bytes',
-    ...int,
-    default: '16777216',
-    min: 1048576,
-    documentation: 'Size of the journal files that a log directory starts with.',
-  },
-  {
-    name: 'naru.journal.file.max.bytes',
-    ...int,
-    default: '67108864',
-    min: 1048576,
-    documentation: 'Size of the journal files that are added under load.',
-  },
-  {
-    name: 'naru.journal.files.max',
-    ...int,
-    default: '64',
-    min: 3,
-    documentation:
-      'Maximum journal files per log directory. More than a few are needed only with thousands of active partitions.',
-  },
   ...networkKeys,
   {
     name: 'producer.id.expiration.ms',
@@ -476,6 +441,7 @@ const keys = [
   ...authorizationKeys,
   ...schemaRegistryKeys,
   ...remoteStorageKeys,
+  ...internalKeys,
   {
     name: 'naru.log.level',
     ...string,

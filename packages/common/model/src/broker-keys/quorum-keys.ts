@@ -72,13 +72,6 @@ export const quorumKeys = [
       "The host:port advertised to other brokers. Defaults to this broker's voter address, then to the internal listener.",
   },
   {
-    name: 'naru.peer.addresses',
-    ...list,
-    default: '',
-    documentation:
-      'Overrides the advertised addresses of other brokers, as id@host:port. Intended for tests with proxies and for unusual network topologies.',
-  },
-  {
     name: 'naru.grpc.listeners',
     ...list,
     default: '',
