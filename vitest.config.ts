@@ -82,7 +82,6 @@ export default defineConfig({
         { canMockModules: true },
       ),
       project({ name: 'simulation', ...simulationTests, testTimeout: 300_000 }),
-      // Run by `npm run check`.
       project({ name: 'tidy', include: ['test/*.test.ts', mutationTests], testTimeout: 120_000 }),
       // Run alone, because it uses the default ports. One step is `npm test` in a fresh clone.
       project({

@@ -4,6 +4,7 @@ import { join, relative } from 'node:path'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { divide, planShards, shardCount } from '../dev/ci/shards.ts'
+import { stepsOf } from './readme/steps.ts'
 import { run } from './support/run.ts'
 import { root, sourceFiles } from './support/sources.ts'
 
@@ -21,6 +22,13 @@ describe('the plan of this checkout', () => {
     )
     const { fixed, shards } = planShards()
     expect([...fixed, ...shards.flat()].sort()).toEqual(pathsOf(slow))
+  })
+
+  it('starts with the unit tests and the static checks, as steps of the README', () => {
+    expect(stepsOf(readFileSync(join(root, 'README.md'), 'utf8')).slice(1, 3)).toMatchObject([
+      { command: expect.stringMatching(/^npm test +#/) },
+      { command: expect.stringMatching(/^npm run check +#/) },
+    ])
   })
 
   it.each(['ci.yml', 'nightly.yml'])('has the shards that the workflow %s runs', (name) => {

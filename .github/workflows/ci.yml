@@ -28,4 +28,5 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
       # Every shard has the same unit tests, so only one measures their coverage.
-      - run: .ci/run --shard ${{ matrix.shard }} ${{ matrix.shard == 1 && '--coverage' || '' }}
+      - name: npm test, npm run check and the slow tests
+        run: .ci/run --shard ${{ matrix.shard }} ${{ matrix.shard == 1 && '--coverage' || '' }}

@@ -23,7 +23,8 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: .ci/run --shard ${{ matrix.shard }}
+      - name: npm test, npm run check and the extended tests
+        run: .ci/run --shard ${{ matrix.shard }}
         env:
           NARU_EXTENDED: 1
 

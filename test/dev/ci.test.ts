@@ -45,6 +45,7 @@ beforeEach(() => {
   const vitest = 'exec vitest run --globals --no-isolate --maxWorkers 1'
   const scripts = {
     test: `${vitest} packages/unit $VITEST_FLAGS`,
+    check: 'node check.js',
     'test:readme': `${vitest} test/readme --testTimeout 0`,
     'test:slow': vitest,
   }
@@ -52,8 +53,9 @@ beforeEach(() => {
   write(
     'test/readme/readme.test.ts',
     `it('npm test', () => void process.getBuiltinModule('child_process').execSync('npm test'))
-     it('a later step', () => {})`,
+     it('npm run check', () => void process.getBuiltinModule('child_process').execSync('npm run check'))`,
   )
+  write('check.js', '')
   for (const file of ['packages/unit.test.ts', simulation, ...coreFiles, ...shardedFiles])
     write(file, passing)
   const durations = [...shardedFiles.map((file) => [file, 1000]), ['test/cli/deleted.test.ts', 1]]
@@ -109,6 +111,14 @@ it('ends at a failed unit test, and does not wait for downloads', () => {
   expect(stdout).toContain('failed: packages/unit.test.ts > fails\n  Error: broken on purpose')
   expect(stdout).toContain('the slow tests did not run\n0 passed')
   expect(read('.ci/shard')).toBe(`${shardCount}\n`)
+})
+
+it('ends at a failed static check', () => {
+  write('check.js', 'process.exit(1)')
+  const { status, stdout } = ci()
+  expect(status).toBe(1)
+  expect(stdout).toContain('failed: test/readme/readme.test.ts > npm run check')
+  expect(stdout).toContain('the slow tests did not run')
 })
 
 it('--all --record runs and records every slow file, new ones included, and keeps the shard', () => {
