@@ -1,4 +1,4 @@
-// Single interleavings of upstream tasks, which the simulations in watermarks.test.ts cannot force.
+// Single interleavings of upstream tasks, which watermarks.slow.test.ts cannot force.
 
 import { describe, expect, it } from 'vitest'
 import { type KStream, type LateRecord, StreamsBuilder, TopologyTestDriver } from '../index.ts'
