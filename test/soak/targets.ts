@@ -37,6 +37,7 @@ export function soakTargets(random: SeededRandom): SoakTarget[] {
     ),
     faultInjection,
     unitTests,
+    slowUnitTests,
     ...shuffled(seededTestFiles(), random).map(seededTest),
   ]
 }
@@ -101,6 +102,11 @@ const faultInjection: SoakTarget = {
 const unitTests: SoakTarget = {
   name: 'test unit',
   command: ({ seed }) => vitest(seed, '--project=unit'),
+}
+
+const slowUnitTests: SoakTarget = {
+  name: 'test slow-unit',
+  command: ({ seed }) => vitest(seed, '.slow.test.ts'),
 }
 
 function seededTest(path: string): SoakTarget {

@@ -2,7 +2,7 @@
 import type { Mutation } from './mutation.ts'
 
 const reads = 'packages/server/tiering/src/reads'
-const readAheadTests = `${reads}/read-ahead.test.ts`
+const readAheadTests = `${reads}/read-ahead.slow.test.ts`
 const budgetTests = `${reads}/read-budget.test.ts`
 
 export const remoteReadMutations: readonly Mutation[] = [
