@@ -1,7 +1,7 @@
 import {
   type Catalog,
-  definingQuery,
   currentStateVersion,
+  definingQuery,
   type PersistentQuery,
 } from '../catalog/catalog.ts'
 import { type Format, isComputed, type Source } from '../catalog/source.ts'

@@ -2,9 +2,9 @@
 import { checkUnique, resolveType } from '../analyzer/type-syntax.ts'
 import {
   type Catalog,
+  currentStateVersion,
   definingQuery,
   findSource,
-  currentStateVersion,
   type PersistentQuery,
 } from '../catalog/catalog.ts'
 import {

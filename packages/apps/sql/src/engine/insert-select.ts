@@ -1,7 +1,7 @@
 import {
   type Catalog,
-  findSource,
   currentStateVersion,
+  findSource,
   type PersistentQuery,
 } from '../catalog/catalog.ts'
 import { writersOf } from '../catalog/lineage.ts'
