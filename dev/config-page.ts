@@ -48,7 +48,7 @@ export function configPage(): string {
     '',
     '## Group',
     '',
-    'Configs of one consumer group (KIP-848) or share group (KIP-932), set with `kafka-configs --entity-type groups`. Where the brokers have a corresponding `group.*` config, it supplies the default and the bounds. Those of share groups require `naru.version` 9.',
+    'Configs of one consumer group (KIP-848) or share group (KIP-932), set with `kafka-configs --entity-type groups`. Where the brokers have a corresponding `group.*` config, it supplies the default and the bounds.',
     '',
     table(groupConfigKeys),
     '',
