@@ -7,6 +7,11 @@ lint:
     - COMMENTS
   ignore:
     - proto/google
+  # Produce and ProduceStream share their messages, so that a request can be retried with either.
+  ignore_only:
+    RPC_REQUEST_RESPONSE_UNIQUE: [proto/naru/v1/producer.proto]
+    RPC_REQUEST_STANDARD_NAME: [proto/naru/v1/producer.proto]
+    RPC_RESPONSE_STANDARD_NAME: [proto/naru/v1/producer.proto]
 breaking:
   use:
     - FILE

@@ -82,9 +82,8 @@ export interface Services {
     WatchMetadata: { kind: 'ServerStreaming'; request: v1.WatchMetadataRequest; response: v1.WatchMetadataResponse }
   }
   'naru.v1.ProducerService': {
-    InitProducer: { kind: 'Unary'; request: v1.InitProducerRequest; response: v1.InitProducerResponse }
     Produce: { kind: 'Unary'; request: v1.ProduceRequest; response: v1.ProduceResponse }
-    ProduceStream: { kind: 'BidiStreaming'; request: v1.ProduceStreamRequest; response: v1.ProduceStreamResponse }
+    ProduceStream: { kind: 'BidiStreaming'; request: v1.ProduceRequest; response: v1.ProduceResponse }
     Transact: { kind: 'BidiStreaming'; request: v1.TransactRequest; response: v1.TransactResponse }
   }
   'naru.v1.QueueService': {

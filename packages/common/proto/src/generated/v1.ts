@@ -96,7 +96,7 @@ export interface ConsumeStart {
   readonly group: string
   readonly topics: readonly string[]
   readonly autoOffsetReset?: Position | null | undefined
-  readonly creditBytes: string
+  readonly creditRecords: number
   readonly instanceId: string
   readonly rack: string
   readonly isolationLevel: IsolationLevel
@@ -109,7 +109,6 @@ export interface ConsumedBatch {
   readonly topic: string
   readonly partition: number
   readonly records: readonly Record[]
-  readonly creditBytes: string
   readonly member?: MemberEpoch | null | undefined
 }
 
@@ -243,14 +242,6 @@ export interface Header {
 export interface Idle {
 }
 
-export interface InitProducerRequest {
-}
-
-export interface InitProducerResponse {
-  readonly producerId: string
-  readonly producerEpoch: number
-}
-
 export type IsolationLevel =
   | 'ISOLATION_LEVEL_UNSPECIFIED'
   | 'ISOLATION_LEVEL_READ_UNCOMMITTED'
@@ -317,6 +308,11 @@ export interface OffsetReset {
   readonly offsetAfter: string
 }
 
+export interface PartialWrite {
+  readonly written: Buffer
+  readonly unknown: Buffer
+}
+
 export interface Partition {
   readonly partition: number
   readonly leaderId?: number | undefined
@@ -361,20 +357,13 @@ export interface Processed {
   readonly offsets: readonly PartitionOffset[]
 }
 
-export interface ProduceBatch {
-  readonly id: string
-  readonly topic: string
-  readonly partition: number
-  readonly records: readonly Record[]
-  readonly baseSequence: number
-}
-
 export interface ProduceError {
   readonly reason: string
   readonly message: string
   readonly isRetriable: boolean
   readonly isOutcomeUnknown: boolean
   readonly recordErrors: readonly RecordError[]
+  readonly partition: number
 }
 
 export interface ProduceRequest {
@@ -388,33 +377,7 @@ export interface ProduceRequest {
 
 export interface ProduceResponse {
   readonly records: readonly RecordMetadata[]
-}
-
-export interface ProduceStart {
-  readonly acks: Acks
-  readonly compression: Compression
-  readonly producerId?: string | undefined
-  readonly producerEpoch: number
-}
-
-export interface ProduceStarted {
-  readonly windowBytes: string
-}
-
-export interface ProduceStreamRequest {
-  readonly start?: ProduceStart | undefined
-  readonly batch?: ProduceBatch | undefined
-}
-
-export interface ProduceStreamResponse {
-  readonly started?: ProduceStarted | undefined
-  readonly produced?: ProducedBatch | undefined
-}
-
-export interface ProducedBatch {
-  readonly id: string
-  readonly baseOffset: string
-  readonly error?: ProduceError | null | undefined
+  readonly errors: readonly ProduceError[]
 }
 
 export interface ReceiveRequest {
@@ -471,7 +434,6 @@ export interface Resume {
 
 export interface Revoked {
   readonly partitions: readonly TopicPartition[]
-  readonly isLost: boolean
 }
 
 export interface Revoking {
@@ -502,12 +464,12 @@ export interface TailRequest {
   readonly untilEnd: boolean
   readonly limit: string
   readonly isolationLevel: IsolationLevel
-  readonly nextOffsets: {[key: number]: string}
+  readonly cursor: string
 }
 
 export interface TailResponse {
   readonly batch?: PartitionRecords | null | undefined
-  readonly nextOffsets: {[key: number]: string}
+  readonly cursor: string
 }
 
 export interface Topic {
