@@ -138,9 +138,9 @@ it('local metadata reads, server streams and single stream messages can be denie
     permissionDenied,
   )
   const stream = stub('alice', 'ProducerService').bidiStream('ProduceStream')
-  stream.send({ batch: { topic: 't', records } })
-  await stream.waitFor('produced')
-  stream.send({ batch: { topic: 'secret', records } })
+  stream.send({ topic: 't', records })
+  await stream.waitFor('records')
+  stream.send({ topic: 'secret', records })
   expect(await stream.ended).toMatchObject(permissionDenied)
   expect(requestsTo('/naru.v1.ProducerService/ProduceStream').map((entry) => entry.status)).toEqual(
     ['failed', 'completed', 'denied'],

@@ -156,10 +156,8 @@ it('reports the index over gRPC', async () => {
     ).rejects.toMatchObject({ reason: 'INVALID_RECORD', field: 'records[2]' })
   }
   const stream = stub.bidiStream('ProduceStream')
-  stream.send({ start: {} }, { batch: { id: 1, topic: 'orders', partition: 0, records } })
-  const produced = await stream.until('the response', () => stream.all('produced')[0])
-  stream.call.cancel()
-  expect(produced).toMatchObject({ error: { recordErrors: [{ index: 2 }] } })
+  stream.send({ topic: 'orders', records })
+  expect(await stream.waitFor('errors')).toMatchObject([{ recordErrors: [{ index: 2 }] }])
 })
 
 it('reports each invalid record through the REST proxy', async () => {

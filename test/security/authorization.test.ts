@@ -70,8 +70,6 @@ function call(user: string | undefined, name: string | protobuf.Method, request:
 async function statusOf(...args: Parameters<typeof call>): Promise<string> {
   const { first, ended, stream } = call(...args)
   stream.end()
-  // ProduceStream sends its first message before it has read a request.
-  if ((args[1] as protobuf.Method).name === 'ProduceStream') return ended
   return Promise.race([ended, first.then(() => 'OK')]).finally(() => stream.cancel())
 }
 
@@ -89,15 +87,11 @@ describe('every handler has a rule', () => {
   const unrestricted = /^\.grpc\.|\.(GetCluster|ListTopics|ListGroups|Connect)$/
   const name = 'missing'
   const named = { name, topic: name, topics: [name], group: name, transactionalId: name }
-  const requestFor = (method: protobuf.Method) =>
-    method.name === 'ProduceStream'
-      ? { batch: named }
-      : { ...named, start: named, nodeId: 999, validateOnly: true }
+  const request = { ...named, start: named, nodeId: 999, validateOnly: true }
 
   it.for(methods.map((method) => [method.fullName, method] as const))(
     'gRPC %s requires credentials and its ACLs',
     async ([, method]) => {
-      const request = requestFor(method)
       expect(await statusOf(undefined, method, request)).toBe('UNAUTHENTICATED')
       const isDenied = (await statusOf('guest', method, request)) === 'PERMISSION_DENIED'
       expect(isDenied).toBe(!unrestricted.test(method.fullName))

@@ -1,7 +1,7 @@
 /** gRPC stubs built from the proto files alone, as a client in another language would use. */
 import { dirname, join } from 'node:path'
 import * as grpc from '@grpc/grpc-js'
-import { loadSync, type PackageDefinition } from '@grpc/proto-loader'
+import { loadSync, type MessageTypeDefinition, type PackageDefinition } from '@grpc/proto-loader'
 import { eventually } from './eventually.ts'
 import { root } from './sources.ts'
 
@@ -43,6 +43,8 @@ export interface CallStatus {
   readonly reason: string
   /** The invalid field in google.rpc.BadRequest, or empty. */
   readonly field: string
+  /** The indexes in the `written` bitmap of naru.v1.PartialWrite, if the status has one. */
+  readonly written?: readonly number[]
 }
 
 export class GrpcStub implements Disposable {
@@ -157,7 +159,23 @@ export class StubStream {
 function toCallStatus({ code, details, metadata }: grpc.StatusObject): CallStatus {
   const [status] = metadata.get('grpc-status-details-bin')
   const reason = /google\.rpc\.ErrorInfo.*?([A-Z][A-Z_]{3,})/s.exec(String(status))?.[1] ?? ''
-  return { code, details, reason, field: violatedField(Buffer.from(status ?? '')) }
+  const bytes = Buffer.from(status ?? '')
+  const result = { code, details, reason, field: violatedField(bytes) }
+  return bytes.includes(partialWrite) ? { ...result, written: writtenIndexes(bytes) } : result
+}
+
+const partialWrite = 'naru.v1.PartialWrite'
+
+function writtenIndexes(status: Buffer): number[] {
+  const types = loadSync([files.ProducerService, 'google/rpc/status.proto'], options)
+  const decode = (type: string, bytes: unknown) =>
+    (types[type] as MessageTypeDefinition<Message, Message>).deserialize(bytes as Buffer)
+  const details = decode('google.rpc.Status', status)['details'] as Message[]
+  const detail = details.find((each) => each['type_url'] === `type.googleapis.com/${partialWrite}`)
+  const bitmap = decode(partialWrite, detail?.['value'])['written'] as Buffer
+  return [...Array(8 * bitmap.length).keys()].filter(
+    (n) => bitmap.readUInt8(n >> 3) & (1 << (n % 8)),
+  )
 }
 
 /**

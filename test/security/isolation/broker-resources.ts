@@ -140,7 +140,9 @@ export const brokerResources: Readonly<Record<string, Resource>> = {
       () => ({ start: { group: uniqueName(), topics: [topic] } }),
       { limit: streams },
     ),
-    call('/naru.v1.ProducerService/ProduceStream', () => ({ start: {} }), { limit: streams }),
+    call('/naru.v1.ProducerService/ProduceStream', () => ({ topic, records: [{}] }), {
+      limit: streams,
+    }),
     call(
       '/naru.v1.ProducerService/Transact',
       () => ({ start: { transactionalId: uniqueName() } }),

@@ -8,6 +8,8 @@ export interface ErrorDetails {
   readonly retryAfterMs?: number
   /** Per-record errors of a well-formed batch (KIP-467). */
   readonly records?: readonly RecordError[]
+  /** Bitmaps of the records that a failed write has stored, and may have stored. */
+  readonly partialWrite?: { readonly written: Buffer; readonly unknown: Buffer }
 }
 
 export interface RecordError {

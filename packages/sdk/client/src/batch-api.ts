@@ -10,12 +10,7 @@ import type { Acks } from './encoded-batch.ts'
 import { HistoryGuard } from './history/history-guard.ts'
 import { logsOf } from './history/logs.ts'
 import type { TopicPartition } from './partition-views.ts'
-import {
-  initProducerId,
-  type ProducerIdentity,
-  writeBatch,
-  writeMirrored,
-} from './producer/index.ts'
+import { writeBatch, writeMirrored } from './producer/index.ts'
 import type { TopicView } from './topic-view.ts'
 import { checkOptions, is } from './validation.ts'
 
@@ -55,11 +50,6 @@ export class BatchApi {
   /** Creates the guard for one run of a service. `views` are the topics as it has seen them. */
   historyGuard(views?: Iterable<TopicView>): HistoryGuard {
     return new HistoryGuard(logsOf(this.#cluster), views)
-  }
-
-  /** Allocates a producer id for callers that assign sequence numbers themselves (KIP-98). */
-  initProducerId(): Promise<ProducerIdentity> {
-    return initProducerId(this.#cluster)
   }
 
   /**

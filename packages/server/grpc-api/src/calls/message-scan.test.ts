@@ -62,7 +62,7 @@ it.each<[string, object, string]>([
   ['Consume', { processed: { offsets: [{ topic: 'text' }] } }, 'processed.offsets.topic'],
   ['Produce', { idempotencyKey: 'text' }, 'idempotency_key'],
   ['Produce', { topic: 't', records: [{ headers: [{ name: 'text' }] }] }, 'records.headers.name'],
-  ['ProduceStream', { batch: { topic: 'text' } }, 'batch.topic'],
+  ['ProduceStream', { topic: 'text' }, 'topic'],
 ])('rejects invalid UTF-8 in a %s request and names the field: %j', (name, request, field) => {
   const codecs: Record<string, MethodCodecs> = { ...consumerCodecs, ...producerCodecs }
   const customCodec = codecs[name]?.request

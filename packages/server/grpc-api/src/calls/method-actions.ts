@@ -43,8 +43,7 @@ const onConfigScope =
 const naruServices: ActionTable = {
   'naru.v1.ProducerService': {
     Produce: ({ topic }) => [onTopic('WRITE', topic)],
-    ProduceStream: ({ batch }) => (batch ? [onTopic('WRITE', batch.topic)] : []),
-    InitProducer: () => [idempotentWrite],
+    ProduceStream: ({ topic }) => [onTopic('WRITE', topic)],
     Transact: ({ start, step }) => [
       ...(start ? [onTransactionalId('WRITE', start.transactionalId)] : []),
       ...(start?.group ? [onGroup('READ', start.group)] : []),

@@ -1,5 +1,7 @@
 /** Encodes `google.rpc.Status` and its details. */
 import { loadStatusCodec } from '@naru/proto'
+import type { PartialWrite } from '@naru/proto/v1'
+import { bytes, encoder } from '@naru/rpc'
 import { durationOf } from './proto-time.ts'
 
 export type StatusDetail =
@@ -19,6 +21,7 @@ export type StatusDetail =
       readonly links: readonly { readonly description: string; readonly url: string }[]
     }
   | { readonly type: 'RequestInfo'; readonly requestId: string }
+  | ({ readonly type: 'PartialWrite' } & PartialWrite)
 
 // Loaded up front, so that reporting an error needs no file descriptor.
 const status = loadStatusCodec('Status')
@@ -27,6 +30,10 @@ const errorInfo = loadStatusCodec('ErrorInfo')
 const help = loadStatusCodec('Help')
 const requestInfo = loadStatusCodec('RequestInfo')
 const retryInfo = loadStatusCodec('RetryInfo')
+const partialWrite = encoder<Record<keyof PartialWrite, readonly Buffer[]>>({
+  written: bytes(1),
+  unknown: bytes(2),
+})
 
 export function encodeStatus(
   code: number,
@@ -34,7 +41,7 @@ export function encodeStatus(
   details: readonly StatusDetail[],
 ): Buffer {
   const packed = details.map((detail) => ({
-    type_url: `type.googleapis.com/google.rpc.${detail.type}`,
+    type_url: `type.googleapis.com/${detail.type === 'PartialWrite' ? 'naru.v1' : 'google.rpc'}.${detail.type}`,
     value: encodeDetail(detail),
   }))
   return status.serialize({ code, message, details: packed })
@@ -50,6 +57,11 @@ function encodeDetail(detail: StatusDetail): Buffer {
       return badRequest.serialize({ fieldViolations: detail.violations })
     case 'Help':
       return help.serialize(detail)
+    case 'PartialWrite':
+      return partialWrite.encode(
+        { written: [detail.written], unknown: [detail.unknown] },
+        Buffer.alloc,
+      )
     case 'RequestInfo':
       return requestInfo.serialize(detail)
   }

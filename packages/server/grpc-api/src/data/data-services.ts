@@ -23,7 +23,7 @@ export interface DataPorts extends StreamLimits {
 export function dataServices(ports: DataPorts): AnyService[] {
   const { localMetadata, clock, maxMessageBytes } = ports
   return [
-    producerService(clock, ports.memory, ports),
+    producerService(localMetadata.image, clock, ports.memory, ports),
     consumerService(localMetadata.image, clock, ports),
     queueService(clock, ports.memory, ports),
     metadataService(localMetadata, clock, maxMessageBytes),

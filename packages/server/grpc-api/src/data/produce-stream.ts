@@ -1,108 +1,88 @@
-/** `ProduceStream`: pipelined batches, each acknowledged once it is written. */
+/** `ProduceStream`: pipelined requests, with responses in the same order. */
 
-import { Semaphore } from '@naru/async'
-import type { Clock, MemoryPool } from '@naru/base'
-import { type Client, NaruError } from '@naru/client'
-import { isError, type KafkaError, type Result } from '@naru/model'
-import type { ProducedBatch, ProduceStreamResponse } from '@naru/proto/v1'
-import { toKafkaError } from '../calls/client-error.ts'
-import type { BidiStream, DuplexHandler } from '../calls/duplex-call.ts'
-import { invalidField } from '../calls/rejection.ts'
-import type { ProduceBatch, ProduceStreamRequest } from './codec-types.ts'
-import { validateRecords } from './record-message.ts'
-import { createWriter, type Write, type WriterPorts } from './stream-writer.ts'
+import { Semaphore, SerialQueue } from '@naru/async'
+import type { MemoryPool } from '@naru/base'
+import { formatPartition } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
+import type { BidiStream } from '../calls/duplex-call.ts'
+import type { ProduceRequest, ProduceResponse } from './codec-types.ts'
+import { failureOf, responseOf } from './produce-response.ts'
+import { type BatchResult, prepareWrite, type Sequencer, type WritePorts } from './topic-write.ts'
 import { reserveWrite, writeBytesOf } from './write-memory.ts'
 
-/** `windowBytes` limits the unacknowledged bytes. */
-export function produceStream(
-  client: Client,
-  clock: Clock,
-  memory: MemoryPool,
-  windowBytes: number,
-): DuplexHandler<ProduceStreamRequest, ProduceStreamResponse> {
-  return (stream) => {
-    const failure = Promise.withResolvers<never>()
-    const ports = { client, clock, memory, windowBytes, fail: failure.reject }
-    return Promise.race([writeAll(stream, ports), failure.promise])
-  }
-}
-
-interface WritePorts extends WriterPorts {
+interface StreamPorts extends WritePorts {
   readonly memory: MemoryPool
+  /** Limits the size of the requests that have no response yet. */
   readonly windowBytes: number
-  /** Fails the stream with an unexpected error. */
-  readonly fail: (error: unknown) => void
 }
 
-async function writeAll(
-  { frames, send, caller, signal }: BidiStream<ProduceStreamRequest, ProduceStreamResponse>,
-  { client, clock, memory, windowBytes, fail }: WritePorts,
+/** Counted for each request in the window besides its records. */
+const requestOverheadBytes = 2_048
+
+/** Starts no request after a failure, and responds to those that it has started before it ends. */
+export async function produceStream(
+  stream: BidiStream<ProduceRequest, ProduceResponse>,
+  ports: StreamPorts,
 ): Promise<KafkaError | undefined> {
-  const window = new Semaphore(windowBytes, signal)
-  const acknowledge = async (writing: Promise<bigint>, { id }: ProduceBatch, bytes: number) => {
-    await send({ produced: { id: String(id), ...(await outcomeOf(writing)) } })
+  const window = new Semaphore(ports.windowBytes, stream.signal)
+  const responses = new SerialQueue()
+  const inOrder = createSequencer()
+  const failed = Promise.withResolvers<never>()
+  let hasFailed = false
+  const fail = (error: unknown) => {
+    hasFailed = true
+    failed.reject(error)
+  }
+
+  const respond = async (writing: Promise<BatchResult[]>, bytes: number) => {
+    const results = await writing
+    const failure = failureOf(results)
+    if (failure !== undefined) fail(failure)
+    await stream.send(responseOf(results))
     window.release(bytes)
   }
-  let write: Write | undefined
-  await send({ started: { windowBytes: String(windowBytes) } })
-  for await (const { start, batch } of frames) {
-    const isLate = start !== undefined && write !== undefined
-    const writer = write ?? createWriter({ client: client.withSignal(signal), clock }, start)
-    const invalid = isLate
-      ? invalidField('start', 'start is allowed only as the first message of the stream')
-      : validateFrame(writer, batch)
-    if (invalid !== undefined) {
-      // Acknowledge the preceding batches first.
-      await window.idle()
-      return invalid
+
+  const startAll = async () => {
+    let path: unknown
+    for await (const request of stream.frames) {
+      const write = await prepareWrite(request, ports)
+      if (isError(write)) return write
+      if (write.path !== path) await responses.drain()
+      path = write.path
+      const bytes = requestOverheadBytes + writeBytesOf(request.records)
+      await window.acquire(bytes)
+      const lease = await reserveWrite(ports.memory, bytes, stream)
+      if (hasFailed) return void lease.release()
+      const writing = write.run(inOrder).finally(() => lease.release())
+      writing.catch(fail)
+      responses.run(() => respond(writing, bytes)).catch(fail)
     }
-    write = writer as Write
-    if (batch === undefined) continue
-    const bytes = writeBytesOf(batch.records)
-    await window.acquire(bytes)
-    const lease = await reserveWrite(memory, bytes, { caller, signal })
-    const writing = Promise.try(write, batch).finally(() => lease.release())
-    acknowledge(writing, batch, bytes).catch(fail)
+    return undefined
   }
-  await window.idle()
-  return undefined
-}
 
-function validateFrame(
-  writer: Result<Write>,
-  batch: ProduceBatch | undefined,
-): KafkaError | undefined {
-  if (isError(writer)) return writer
-  return batch && validateBatch(batch)
-}
-
-function validateBatch({ topic, records, baseSequence }: ProduceBatch): KafkaError | undefined {
-  if (topic === '') return invalidField('batch.topic', 'batch.topic is required')
-  if (baseSequence < 0)
-    return invalidField(
-      'batch.base_sequence',
-      `batch.base_sequence must be >= 0, got ${baseSequence}`,
-    )
-  const invalid = validateRecords(records)
-  return invalid === undefined ? undefined : invalidField('batch.records', invalid)
-}
-
-async function outcomeOf(writing: Promise<bigint>): Promise<Omit<ProducedBatch, 'id'>> {
   try {
-    return { baseOffset: String(await writing) }
-  } catch (error) {
-    if (!NaruError.is(error)) throw error
-    const { name: reason, message } = toKafkaError(error)
-    const isOutcomeUnknown = error.outcome === 'unknown'
-    return {
-      baseOffset: '0',
-      error: {
-        reason,
-        message,
-        isRetriable: error.isRetriable,
-        isOutcomeUnknown,
-        recordErrors: [...error.recordErrors],
-      },
+    return await Promise.race([failed.promise, startAll().finally(() => responses.drain())])
+  } finally {
+    await responses.drain()
+  }
+}
+
+/**
+ * Each idempotency key is a producer of its own, so a leader cannot check the order of two keyed
+ * batches. A batch is therefore sent only when the partition's previous one is acknowledged. If B
+ * were written although A had failed, the retry of both would store A after B.
+ */
+function createSequencer(): Sequencer {
+  const lastWrites = new Map<string, Promise<bigint>>()
+  return (target, write) => {
+    const name = formatPartition(target)
+    const skip = () => {
+      const message = 'an earlier request of the stream has failed'
+      throw brokerError(kafkaErrors.OPERATION_NOT_ATTEMPTED, `write to ${name}`, { message })
     }
+    const writing = lastWrites.get(name)?.then(write, skip) ?? write()
+    lastWrites.set(name, writing)
+    return writing
   }
 }

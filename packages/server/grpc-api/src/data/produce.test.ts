@@ -3,6 +3,7 @@
 import { type Client, NaruError, type TopicPartition } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
 import { SimulatedClock } from '@naru/fakes'
+import { emptyImage } from '@naru/metadata'
 import { isError, kafkaErrors } from '@naru/model'
 import { readBatchHeader } from '@naru/records'
 import { beforeEach, expect, it } from 'vitest'
@@ -54,11 +55,18 @@ function send(keys: readonly (string | undefined)[], overrides: object = {}) {
     timestamp: undefined,
   }))
   const options = { partition: undefined, acks: 1, compression: 1, idempotencyKey: '' }
-  const producers = new SharedProducers(client)
+  const producers = new SharedProducers(client, {})
   const clock = new SimulatedClock()
   return produce(
     { topic: 't', records, ...options, ...overrides },
-    { client, producers, clock, principal: 'User:a', recentKeys: new RecentKeys(clock) },
+    {
+      client,
+      producers,
+      clock,
+      image: emptyImage(),
+      principal: 'User:a',
+      recentKeys: new RecentKeys(clock),
+    },
   )
 }
 
@@ -84,9 +92,9 @@ it('reports an unknown outcome after a partial write', async () => {
   const kafka = kafkaErrors.NOT_ENOUGH_REPLICAS
   const rejection = new NaruError('NARU_BROKER', 'not enough replicas', { kafka })
   failures.set(partitions[0] as number, rejection)
-  await expect(send(['a', 'b', 'c', 'd', 'e', 'f'])).rejects.toMatchObject({ outcome: 'unknown' })
+  expect(await send(['a', 'b', 'c', 'd', 'e', 'f'])).toMatchObject({ name: 'REQUEST_TIMED_OUT' })
   for (const partition of partitions) failures.set(partition, rejection)
-  await expect(send(['a', 'b', 'c'])).rejects.toBe(rejection)
+  expect(await send(['a', 'b', 'c'])).toMatchObject({ name: 'NOT_ENOUGH_REPLICAS' })
 })
 
 it('derives the same producer id from the same idempotency key', async () => {

@@ -1,102 +1,28 @@
-/** `Produce`: partitions the records and writes one batch per partition. */
+/** `Produce`: one request, which fails unless all of its records are written. */
 
-import type { Clock } from '@naru/base'
-import { type Client, NaruError, partitionForKey } from '@naru/client'
-import { mapRecordErrors } from '@naru/client/internal'
-import { isError, type KafkaError, type Result } from '@naru/model'
-import type { Principal } from '@naru/pipeline'
+import { isError, type Result } from '@naru/model'
 import { invalidField } from '../calls/rejection.ts'
-import type { ProduceRequest, ProduceResponse, RecordMetadata } from './codec-types.ts'
-import { KeyedWrite, type RecentKeys } from './idempotency.ts'
-import type { ProducerRecord } from './record-kind.ts'
-import { validateRecords, withTimestamps } from './record-message.ts'
-import type { SharedProducers } from './shared-producers.ts'
-import { parseWriteOptions } from './write-options.ts'
+import type { ProduceRequest, ProduceResponse } from './codec-types.ts'
+import { failureOf, partialFailureOf, responseOf } from './produce-response.ts'
+import { prepareWrite, type WritePorts } from './topic-write.ts'
 
-export interface ProducePorts {
-  readonly client: Client
-  readonly producers: SharedProducers
-  readonly principal: Principal
-  readonly recentKeys: RecentKeys
-  readonly clock: Clock
-}
-
-const maxKeyBytes = 128
+/** The bitmaps of a partial write then take 3.3 KiB of the 8 KiB that clients allow for trailers. */
+const maxPartitionedRecords = 10_000
 
 export async function produce(
   request: ProduceRequest,
-  { client, producers, principal, recentKeys, clock }: ProducePorts,
+  ports: WritePorts,
 ): Promise<Result<ProduceResponse>> {
-  const invalid = validateRequest(request)
-  if (invalid !== undefined) return invalid
-  const options = parseWriteOptions(request)
-  if (isError(options)) return options
-  const { topic, idempotencyKey } = request
-  const { records } = request
-  const { partitions } = await client.topic(topic)
-  const partitionFor = createPartitioner(request, partitions.length, producers)
-  const keyed = idempotencyKey === '' ? undefined : new KeyedWrite(request, principal, recentKeys)
-  const write = (partition: number, batch: readonly ProducerRecord[]) => {
-    const topicPartition = { topic, partition }
-    if (keyed === undefined) return producers.with(options).sendBatch(topicPartition, batch)
-    return keyed.write(client, topicPartition, withTimestamps(batch, clock.now()), options)
+  const { records, partition, idempotencyKey } = request
+  const isPartitioned = partition === undefined && records.some(({ key }) => key !== null)
+  if (isPartitioned && records.length > maxPartitionedRecords) {
+    const message = `A call that partitions by key must have at most ${maxPartitionedRecords} records, got ${records.length}`
+    return invalidField('records', message)
   }
-  const written = new Array<RecordMetadata>(records.length)
-  const batches = Map.groupBy(records.keys(), (index) =>
-    partitionFor(records[index] as ProducerRecord),
-  )
-  const outcomes = await Promise.allSettled(
-    [...batches].map(async ([partition, indexes]) => {
-      const batch = indexes.map((index) => records[index] as ProducerRecord)
-      const baseOffset = await write(partition, batch).catch((error: unknown) => {
-        throw mapRecordErrors(error, (index) => indexes[index])
-      })
-      indexes.forEach((index, offsetDelta) => {
-        written[index] = { partition, offset: baseOffset + BigInt(offsetDelta) }
-      })
-    }),
-  )
-  const failed = outcomes.find((outcome) => outcome.status === 'rejected')
-  if (failed === undefined) return { records: written }
-  const isPartial = idempotencyKey === '' && outcomes.some(({ status }) => status === 'fulfilled')
-  throw isPartial ? asPartialFailure(failed.reason) : failed.reason
-}
-
-/**
- * Clients automatically retry retriable errors, which after a partial write would duplicate
- * records.
- */
-function asPartialFailure(error: unknown): unknown {
-  return NaruError.is(error) && error.isRetriable ? error.withUnknownOutcome() : error
-}
-
-function validateRequest({
-  topic,
-  records,
-  idempotencyKey,
-}: ProduceRequest): KafkaError | undefined {
-  if (topic === '') return invalidField('topic', 'topic is required')
-  const invalid = validateRecords(records)
-  if (invalid !== undefined) return invalidField('records', invalid)
-  if (Buffer.byteLength(idempotencyKey) <= maxKeyBytes) return undefined
-  return invalidField(
-    'idempotency_key',
-    `idempotency_key must be at most ${maxKeyBytes} bytes, got ${Buffer.byteLength(idempotencyKey)}`,
-  )
-}
-
-/**
- * Partitioning is deterministic for requests with an idempotency key, so retries are deduplicated.
- */
-function createPartitioner(
-  { partition, idempotencyKey }: ProduceRequest,
-  count: number,
-  producers: SharedProducers,
-): (record: ProducerRecord) => number {
-  if (partition !== undefined) return () => partition
-  const keyless =
-    idempotencyKey === ''
-      ? producers.nextRoundRobin() % count
-      : partitionForKey(Buffer.from(idempotencyKey), count)
-  return ({ key }) => (key === null ? keyless : partitionForKey(key, count))
+  const write = await prepareWrite(request, ports)
+  if (isError(write)) return write
+  const results = await write.run()
+  const failure = failureOf(results)
+  if (failure === undefined) return responseOf(results)
+  return partialFailureOf(results, failure, { isIdempotent: idempotencyKey !== '' })
 }

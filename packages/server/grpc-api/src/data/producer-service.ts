@@ -1,7 +1,8 @@
 import type { Clock, MemoryPool } from '@naru/base'
-import { batchApi } from '@naru/client/internal'
+import type { MetadataImage } from '@naru/metadata'
 import type { Caller } from '../calls/callers.ts'
 import type { Service } from '../calls/service.ts'
+import type { CallContext } from '../calls/unary-call.ts'
 import { RecentKeys } from './idempotency.ts'
 import { produce } from './produce.ts'
 import { produceStream } from './produce-stream.ts'
@@ -9,12 +10,18 @@ import { producerCodecs } from './record-codecs.ts'
 import { SharedProducers } from './shared-producers.ts'
 import { type StreamLimits, StreamQuota } from './stream-quota.ts'
 import { transact } from './transact.ts'
+import type { WritePorts } from './topic-write.ts'
 import { reserveWrite, writeBytesOf } from './write-memory.ts'
 
 /** Bounds the unacknowledged bytes of produce streams. */
 const writerBytes = { totalBytes: 256 << 20, maxBytes: 8 << 20 }
+/** Blocked writes to a stalled partition would hold the memory that other calls need. */
+const unarySettings = { maxBlockMs: 0 }
+/** Batches stay below the default `max.message.bytes`. The stream's window bounds the buffer. */
+const streamSettings = { batchSize: 1_000_000, bufferMemory: Number.POSITIVE_INFINITY }
 
 export function producerService(
+  image: MetadataImage,
   clock: Clock,
   memory: MemoryPool,
   limits: StreamLimits,
@@ -22,34 +29,34 @@ export function producerService(
   const writers = new StreamQuota(limits, writerBytes)
   const recentKeys = new RecentKeys(clock)
   const producersByCaller = new WeakMap<Caller, SharedProducers>()
+  const producersOf = (caller: Caller) => {
+    const producers =
+      producersByCaller.get(caller) ?? new SharedProducers(caller.writer, unarySettings)
+    producersByCaller.set(caller, producers)
+    return producers
+  }
+  const portsOf = ({ caller, signal }: CallContext): Omit<WritePorts, 'producers'> => {
+    const client = caller.writer.withSignal(signal)
+    return { client, principal: caller.context.principal, recentKeys, image, clock }
+  }
   return {
     name: 'naru.v1.ProducerService',
     unary: {
-      Produce: async (request, { caller, signal }) => {
-        using _lease = await reserveWrite(memory, writeBytesOf(request.records), { caller, signal })
-        const producers = producersByCaller.get(caller) ?? new SharedProducers(caller.writer)
-        producersByCaller.set(caller, producers)
-        const { principal } = caller.context
+      Produce: async (request, context) => {
+        using _lease = await reserveWrite(memory, writeBytesOf(request.records), context)
         return await produce(request, {
-          client: caller.writer.withSignal(signal),
-          producers,
-          principal,
-          recentKeys,
-          clock,
+          ...portsOf(context),
+          producers: producersOf(context.caller),
         })
-      },
-      InitProducer: async (_, { caller, signal }) => {
-        const { producerId, producerEpoch } = await caller.writer
-          .withSignal(signal)
-          [batchApi].initProducerId()
-        return { producerId: String(producerId), producerEpoch }
       },
     },
     duplex: {
       ProduceStream: (stream) =>
-        writers.run(stream.caller, (windowBytes) =>
-          produceStream(stream.caller.writer, clock, memory, windowBytes)(stream),
-        ),
+        writers.run(stream.caller, (windowBytes) => {
+          const ports = portsOf(stream)
+          const producers = new SharedProducers(ports.client, streamSettings)
+          return produceStream(stream, { ...ports, producers, memory, windowBytes })
+        }),
       Transact: async (stream) => {
         // The first message carries what the pipeline authorizes.
         const start = (await stream.frames.next()).value?.start

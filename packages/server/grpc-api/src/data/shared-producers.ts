@@ -1,13 +1,15 @@
-import type { Client, Producer } from '@naru/client'
+import type { Client, Producer, ProducerOptions } from '@naru/client'
 import type { WriteOptions } from './write-options.ts'
 
-/** The producers of one caller, which batch the records of its concurrent calls together. */
+/** The producers of a caller or a stream, which batch its concurrent requests together. */
 export class SharedProducers {
   readonly #client: Client
+  readonly #settings: ProducerOptions
   readonly #producers = new Map<string, Producer>()
   #counter = 0
 
-  constructor(client: Client) {
+  constructor(client: Client, settings: ProducerOptions) {
+    this.#settings = settings
     this.#client = client
   }
 
@@ -15,8 +17,7 @@ export class SharedProducers {
     const key = `${options.acks} ${options.compression}`
     let producer = this.#producers.get(key)
     if (producer === undefined) {
-      // Blocked writes to a stalled partition would hold the memory that other calls need.
-      producer = this.#client.producer({ ...options, maxBlockMs: 0 })
+      producer = this.#client.producer({ ...options, ...this.#settings })
       this.#producers.set(key, producer)
     }
     return producer

@@ -2,6 +2,7 @@
 import { DecodeError } from '@naru/base'
 import { maxElements } from '../limits.ts'
 import {
+  boolKind,
   bytesKind,
   int32Kind,
   int64Kind,
@@ -29,6 +30,10 @@ export interface Field<In, Out> {
 
 export function int32(number: number): Field<number, number> {
   return scalar(number, int32Kind, 0, (value) => value === 0)
+}
+
+export function bool(number: number): Field<boolean, boolean> {
+  return scalar(number, boolKind, false, (value) => !value)
 }
 
 export function int64(number: number): Field<bigint, bigint> {

@@ -9,6 +9,13 @@ export interface Kind<In, Out> {
   read(reader: WireReader): Out
 }
 
+export const boolKind: Kind<boolean, boolean> = {
+  wireType: wireTypes.varint,
+  size: () => 1,
+  write: (writer, value) => writer.varint(Number(value)),
+  read: (reader) => reader.int64() !== 0n,
+}
+
 export const int32Kind: Kind<number, number> = {
   wireType: wireTypes.varint,
   size: int32Size,
