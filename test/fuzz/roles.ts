@@ -34,7 +34,7 @@ const rules: readonly (readonly [RegExp, string])[] = [
   [/irectoryId$/, 'directoryId'],
   [/\.nextPageToken$/, 'pageToken'],
   [/^Create.*\.assignments$|\.(replicaState|forgottenTopicsData|nextOffsets)$/, 'usuallyEmpty'],
-  [/^Consume\.start\.(processingTimeout|memberId|creditBytes)$/, 'usuallyEmpty'],
+  [/^Consume\.start\.(processingTimeout|memberId|creditRecords)$/, 'usuallyEmpty'],
   [/^Receive\.start\.(processingTimeout|creditRecords)$/, 'usuallyEmpty'],
   [/^ConsumerGroupHeartbeat.*\.topicPartitions$/, 'memberAssignment'],
 ]

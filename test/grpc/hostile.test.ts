@@ -96,23 +96,9 @@ function send(stub: GrpcStub, method: Method, messages: readonly Buffer[], deadl
 }
 
 const start = { group: 'g', topics: ['known'] }
-const invalidProducer = { producerId: '5', producerEpoch: 32_768 }
 
 it.each<[string, ServiceName, string, readonly object[], number]>([
-  [
-    'a second ProduceStream start frame',
-    'ProducerService',
-    'ProduceStream',
-    [{ start: {} }, { start: {} }],
-    3,
-  ],
-  [
-    'an out-of-range producer epoch',
-    'ProducerService',
-    'ProduceStream',
-    [{ start: invalidProducer }],
-    3,
-  ],
+  ['a request without a topic', 'ProducerService', 'ProduceStream', [{}], 3],
   ['a missing start frame', 'ConsumerService', 'Consume', [{ commit: {} }], 3],
   ['a second Consume start frame', 'ConsumerService', 'Consume', [{ start }, { start }], 3],
   [
@@ -130,10 +116,9 @@ it.each<[string, ServiceName, string, readonly object[], number]>([
 
 it('rejects a message with millions of records before it exhausts memory', async () => {
   const { ProduceStream } = methodsOf('ProducerService')
-  const records = Buffer.alloc(8 << 20).fill(Buffer.from([0x22, 0]))
-  const head = Buffer.from([0x12, 0x80, 0x80, 0x80, 0x04])
+  const records = Buffer.alloc(8 << 20).fill(Buffer.from([0x1a, 0]))
   const before = (await memory(broker.pid)).peakMb
-  const messages = [Buffer.concat([head, records])]
+  const messages = [records]
   const status = await send(stubOf('ProducerService'), ProduceStream as Method, messages, 20_000)
   expect(status).toMatchObject({ code: grpc.status.INVALID_ARGUMENT })
   expect((await memory(broker.pid)).peakMb - before).toBeLessThan(200)
@@ -193,7 +178,7 @@ it(`admits only ${maxStreams} of ${streams} unread streams`, async () => {
 
 it('a slow consumer with a large backlog uses bounded broker memory', async () => {
   const before = await residentMb(broker.pid)
-  const slow = { group: 'slow', topics: ['backlog'], creditBytes: 10_000 }
+  const slow = { group: 'slow', topics: ['backlog'], creditRecords: 1 }
   using member = new GrpcMember(broker.grpcAddress, slow, { autoProcess: false })
   let processed = 0
   const timer = setInterval(() => {

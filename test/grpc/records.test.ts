@@ -184,37 +184,104 @@ describe('retries are deduplicated', () => {
     })
   })
 
-  it('by producer sequence number, across streams', async () => {
-    await client.admin.createTopic('numbered', { partitions: 2 })
-    const identity = await stubFor(1, 'ProducerService').call('InitProducer', {})
-    const batches = [0, 1, 2, 3].map((id) => ({
-      batch: {
-        id,
-        topic: 'numbered',
-        partition: id % 2,
-        baseSequence: id < 2 ? 0 : 3,
-        records: [1, 2, 3].map((n) => ({ value: Buffer.from(`${id}.${n}`) })),
-      },
+  it('across streams, in order, also while the former stream is still writing', async () => {
+    await client.admin.createTopic('streamed', { partitions: 3 })
+    const requests = numbers(0, 30).map((n) => ({
+      topic: 'streamed',
+      idempotencyKey: n,
+      records: ['a', 'b', 'c'].map((key) => ({
+        key: Buffer.from(key),
+        value: Buffer.from(key + n),
+      })),
     }))
-    const produceVia = async (broker: number) => {
-      const stream = stubFor(broker, 'ProducerService').bidiStream('ProduceStream')
-      stream.send({ start: identity }, ...batches)
-      const produced = await stream.until('a response for every batch', () => {
-        const all = stream.all('produced')
-        return all.length === batches.length ? all : undefined
-      })
-      stream.call.cancel()
-      return produced.map(({ id, baseOffset, error }) => [id, baseOffset, error]).sort()
-    }
-    const first = await produceVia(1)
-    expect(first).toEqual([
-      ['0', '0', null],
-      ['1', '0', null],
-      ['2', '3', null],
-      ['3', '3', null],
+    const [first, ...others] = await Promise.all([1, 2, 3].map((id) => streamAll(id, requests)))
+    expect(others).toEqual([first, first])
+    const values = await valuesOf('streamed')
+    for (const key of ['a', 'b', 'c'])
+      expect(values.filter((value) => value.startsWith(key))).toEqual(
+        numbers(0, 30).map((n) => key + n),
+      )
+  })
+})
+
+async function streamAll(broker: number, requests: readonly object[]) {
+  const stream = stubFor(broker, 'ProducerService').bidiStream('ProduceStream')
+  stream.send(...requests)
+  stream.call.end()
+  const { code } = await stream.ended
+  return { code, responses: stream.frames }
+}
+
+describe('a write', () => {
+  const keyed = numbers(0, 60).map((n) => ({ key: Buffer.from(n), value: Buffer.from(n) }))
+  const configs = { 'max.message.bytes': '2000' }
+  const tooLarge = { key: Buffer.from('0'), value: Buffer.alloc(3_000) }
+
+  it('partitions alike in a unary call, a stream, a transaction and a Kafka producer', async () => {
+    const topic = 'alike'
+    await client.admin.createTopic(topic, { partitions: 5 })
+    const request = { topic, records: [...keyed, { key: Buffer.alloc(0) }] }
+    await stubFor(1, 'ProducerService').call('Produce', request)
+    await streamAll(2, [request])
+    const transaction = stubFor(3, 'ProducerService').bidiStream('Transact')
+    const step = { writes: [request], end: 'TRANSACTION_END_COMMIT' }
+    transaction.send({ start: { transactionalId: topic } }, { step })
+    await transaction.waitFor('lastOffsets', 1)
+    await using producer = client.producer()
+    await producer.sendAll(request.records.map(({ key }) => ({ topic, key, value: null })))
+    const stored = await Array.fromAsync(
+      client.consume(topic, { from: 'earliest', untilEnd: true }),
+    )
+    const copies = Map.groupBy(stored, ({ key, partition }) => `${key} ${partition}`)
+    expect([...copies.values()].map(({ length }) => length)).toEqual(Array(61).fill(4))
+  })
+
+  it.each(['', 'key'])(
+    'that fails in part says which records it wrote (key "%s")',
+    async (idempotencyKey) => {
+      const topic = `partial-${idempotencyKey}`
+      await client.admin.createTopic(topic, { partitions: 3, configs })
+      const request = { topic, idempotencyKey, records: [...keyed, tooLarge] }
+      const status = await stubFor(1, 'ProducerService')
+        .call('Produce', request)
+        .catch((error) => error)
+      const written = (await valuesOf(topic)).map(Number).sort((a, b) => a - b)
+      expect(status).toMatchObject({ code: 3, reason: 'MESSAGE_TOO_LARGE', written })
+      expect(status.details).toContain(`Wrote ${written.length} of 61 records`)
+    },
+  )
+
+  it('with a key never overtakes one that has failed on its stream', async () => {
+    const topic = 'stopped'
+    await client.admin.createTopic(topic, { partitions: 1, configs })
+    const { code, responses } = await streamAll(
+      1,
+      [keyed[1], tooLarge, keyed[2], keyed[3]].map((record, n) => ({
+        topic,
+        idempotencyKey: `${n}`,
+        records: [record],
+      })),
+    )
+    expect([code, await valuesOf(topic)]).toEqual([3, ['1']])
+    expect(responses.slice(0, 2)).toMatchObject([
+      { records: [{ offset: '0' }], errors: [] },
+      {
+        records: [{ offset: '-1' }],
+        errors: [{ reason: 'MESSAGE_TOO_LARGE', isRetriable: false }],
+      },
     ])
-    expect(await produceVia(2)).toEqual(first)
-    expect((await valuesOf('numbered')).length).toBe(12)
+  })
+
+  it('keeps the order of a stream whose requests differ in keys and options', async () => {
+    await client.admin.createTopic('mixed', { partitions: 1 })
+    const requests = keyed.map((record, n) => ({
+      topic: 'mixed',
+      records: [record],
+      idempotencyKey: n % 10 < 4 ? `${n}` : '',
+      compression: n % 10 < 7 ? 'COMPRESSION_GZIP' : 'COMPRESSION_NONE',
+    }))
+    await streamAll(1, requests)
+    expect(await valuesOf('mixed')).toEqual(numbers(0, 60))
   })
 })
 
@@ -247,7 +314,12 @@ describe('a group member', () => {
 
   it('shares partitions with a Kafka consumer and releases revoked partitions', async () => {
     await client.admin.createTopic('shared', { partitions: 4 })
-    const start = { group: 'shared', topics: ['shared'], processingTimeout: { seconds: 60 } }
+    const start = {
+      group: 'shared',
+      topics: ['shared'],
+      creditRecords: 10,
+      processingTimeout: { seconds: 60 },
+    }
     using member = new GrpcMember(addressOf(2), start, { autoProcess: false })
     await member.until('all partitions', () => member.partitions.length === 4)
     await write('shared', numbers(0, 40), 4)
@@ -284,21 +356,18 @@ describe('a group member', () => {
     await member.leave()
   })
 
-  it('loses its partitions on a processing timeout and rejoins on its next message', async () => {
+  it('is removed when it sends frames but makes no progress', async () => {
     await client.admin.createTopic('slow', { partitions: 1 })
     await write('slow', numbers(0, 3))
     const start = { group: 'slow', topics: ['slow'], processingTimeout: { seconds: 1 } }
-    using member = new GrpcMember(addressOf(1), start, { autoProcess: false })
-    await member.until('all records', () => member.values.length === 3)
-    const keepAlive = setInterval(() => member.stream.send({ resume: {} }), 100)
-    const lost = await member.stream.waitFor('revoked')
-    expect(lost).toMatchObject({ isLost: true })
-    await member.until('redelivery of all records', () => member.values.length === 6)
-    clearInterval(keepAlive)
-    expect(await member.stream.ended).toMatchObject({ code: 10, reason: 'UNKNOWN_MEMBER_ID' })
+    using member = new GrpcMember(addressOf(1), { ...start, memberId: 'a' }, { autoProcess: false })
+    using _chatter = setInterval(() => member.stream.send({ resume: {} }), 100)
+    const details = expect.stringContaining('no progress for 1000 ms')
+    expect(await member.stream.ended).toMatchObject({ code: 10, details })
+    expect((await client.admin.groups.describe('slow')).members).toEqual([])
   })
 
-  it('keeps its assignment when it reconnects with its member id after a broker failure', async () => {
+  it('keeps its assignment, and fences its former stream, when it reopens on another broker', async () => {
     await client.admin.createTopic('moved', { partitions: 2 })
     const offsets = [0, 1].map((partition) => ({ topic: 'moved', partition, offset: 0 }))
     await stubFor(1, 'ConsumerService').call('CommitOffsets', { group: 'moved', offsets })
@@ -319,10 +388,10 @@ describe('a group member', () => {
     await first?.start()
 
     const assignmentCount = otherMember.stream.all('assigned').length
-    moved.stream.call.cancel()
     using retried = new GrpcMember(addressOf(first?.id ?? 0), start)
     await retried.until('an assignment', () => retried.partitions.length > 0)
     expect(retried.partitions).toEqual(member.partitions)
+    expect(await moved.stream.ended).toMatchObject({ code: 10, reason: 'FENCED_INSTANCE_ID' })
     await write('moved', numbers(0, 10), 2)
     const read = () => [retried.values.length, otherMember.values.length]
     await retried.until('five records per member', () => read().every((count) => count === 5))

@@ -19,6 +19,12 @@ export interface ConsumerHeartbeat {
   /** 0 to join, -1 to leave, -2 to leave for a restart. */
   readonly memberEpoch: number
   readonly instanceId: string | null
+  /**
+   * Whether a join replaces the member that has its instance id, as in the classic protocol
+   * (KIP-345). Set for the members that brokers run for gRPC streams: a client reopens its stream
+   * because the former broker has failed, so the former member cannot release the id itself.
+   */
+  readonly fencesInstance?: boolean
   readonly rackId: string | null
   readonly clientId: string
   readonly clientHost: string

@@ -105,7 +105,7 @@ function resolveMember(
     const { assignment, subscription } = staticMember
     // Classic static members do not send a leave request before restarting.
     const isReleased = assignment.memberEpoch === staticLeaveEpoch || subscription.classic !== null
-    return isReleased
+    return isReleased || request.fencesInstance
       ? replaceMember(group, staticMember, memberId, context)
       : kafkaErrors.UNRELEASED_INSTANCE_ID
   }

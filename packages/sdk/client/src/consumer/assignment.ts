@@ -78,6 +78,10 @@ export class Assignment {
     this.#onRemoved = onRemoved
   }
 
+  get size(): number {
+    return this.#cursors.size
+  }
+
   get cursors(): Cursor[] {
     return [...this.#cursors.values()]
   }

@@ -12,7 +12,13 @@ import { brokerError, checkErrorCode, NaruError } from '../errors.ts'
 import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import { byTopic, flattenPartitions, type TopicPartition } from '../partition-views.ts'
 import type { CoordinatorClient } from './coordinator-client.ts'
-import { type AssignmentHandler, difference, groupDefaults, type Membership } from './membership.ts'
+import {
+  type AssignmentHandler,
+  difference,
+  groupDefaults,
+  type MemberHost,
+  type Membership,
+} from './membership.ts'
 import { type Subscription, TopicWatch } from './topic-watch.ts'
 
 export interface ConsumerMemberOptions {
@@ -25,8 +31,7 @@ export interface ConsumerMemberOptions {
   readonly assignor: string | null
   readonly rebalanceTimeoutMs: number
   readonly rack: string | null
-  /** Called on close. If true, the member skips leaving the group and keeps its assignment. */
-  readonly willRejoin: () => Promise<boolean>
+  readonly host?: MemberHost | undefined
 }
 
 type HeartbeatRequest = RequestOf<typeof apis.consumerGroupHeartbeat>
@@ -97,9 +102,7 @@ export class ConsumerMember implements Membership {
       await this.#handler.lose()
       throw error
     } finally {
-      // A static member always leaves, since its leave epoch preserves the assignment.
-      if (this.#options.instanceId !== null || !(await this.#options.willRejoin()))
-        await this.#leave()
+      await this.#leave()
     }
   }
 
@@ -138,7 +141,7 @@ export class ConsumerMember implements Membership {
   async #loseIfExpired(): Promise<void> {
     if (this.#cluster.clock.monotonic() - this.#confirmedMs < groupDefaults.sessionTimeoutMs) return
     this.#isExpired ||= this.#epoch > joinEpoch
-    await this.#lose()
+    await this.#lose('its session has expired')
   }
 
   /**
@@ -158,8 +161,13 @@ export class ConsumerMember implements Membership {
   }
 
   /** Also cancels the reconciliation in progress, which would add the lost partitions again. */
-  #lose(): Promise<void> {
+  async #lose(reason: string): Promise<void> {
     this.#target = undefined
+    const { host, groupId } = this.#options
+    if (host !== undefined && this.#epoch > joinEpoch)
+      throw brokerError(UNKNOWN_MEMBER_ID, `keep the member in group ${groupId}`, {
+        message: reason,
+      })
     return this.#handler.lose()
   }
 
@@ -176,7 +184,7 @@ export class ConsumerMember implements Membership {
     )
     const error = kafkaErrorByCode(response.errorCode)
     if (this.#epoch !== joinEpoch && removalErrors.some((entry) => isError(error, entry))) {
-      await this.#lose()
+      await this.#lose('the coordinator has removed it')
       await this.#reconciliations.drain()
       this.#resetEpoch()
       return 0
@@ -232,14 +240,16 @@ export class ConsumerMember implements Membership {
 
   /** Leaves the group until the slow record is processed. */
   async #leaveWhileStalled(): Promise<void> {
-    await this.#lose()
+    await this.#lose(`it has made no progress for ${this.#options.rebalanceTimeoutMs} ms`)
     await this.#leave()
     this.#resetEpoch()
     await this.#handler.idle()
   }
 
   async #leave(): Promise<void> {
-    const epoch = this.#options.instanceId === null ? leaveEpoch : staticLeaveEpoch
+    const { instanceId, host } = this.#options
+    const isTemporary = instanceId !== null && (host?.expectsSuccessor() ?? true)
+    const epoch = isTemporary ? staticLeaveEpoch : leaveEpoch
     if (this.#epoch > joinEpoch || this.#hasLostJoin) {
       await this.#coordinator
         .connection()

@@ -16,7 +16,6 @@ import {
 import {
   type GroupConsumerOptions,
   type GroupSettings,
-  type RejoinHook,
   resolveGroupSettings,
 } from './group-member.ts'
 import {
@@ -72,14 +71,12 @@ const drainShares = {
 export class GroupConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
   readonly #cluster: Cluster
   readonly #options: GroupConsumerOptions<K, V>
-  readonly #hook: RejoinHook
   readonly #closing = new AbortController()
   #session: GroupSession<K, V> | undefined
   #drainShare = drainShares.loop
 
   /** @internal */
-  constructor(cluster: Cluster, options: GroupConsumerOptions<K, V>, hook: RejoinHook = {}) {
-    this.#hook = hook
+  constructor(cluster: Cluster, options: GroupConsumerOptions<K, V>) {
     this.#cluster = cluster
     this.#options = checkConsumer(options)
   }
@@ -211,7 +208,7 @@ export class GroupConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
   /**
    * Processes records exactly once. Calls `transform` for the available batches in turn, then
    * commits the output and the input offsets in one transaction. Reads with `read_committed` by
-   * default, and never auto-commits.
+   * default. Outside of transactions, it commits only the start position of a new group.
    *
    * A transaction takes input for at most a second. Batches start at one record and grow to at most
    * 500, as far as a call stays within a fifth of the producer's `transactionTimeoutMs`.
@@ -251,7 +248,7 @@ export class GroupConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
     const task = { task: 'transform', groupId, signal } as const
     await unlessAborted(this.#cluster.persist(initialize, task), signal)
     if (signal.aborted) return
-    const overrides = { ...checked, isolationLevel, commit: 'manual' } as const
+    const overrides = { ...checked, isolationLevel, commit: 'manual', commitsStart: true } as const
     const session = this.#join(topics, overrides, drainShares.handlers)
     try {
       const traced = session.tracing?.wrap(transform) ?? transform
@@ -309,13 +306,13 @@ export class GroupConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
   /** Suspends fetching from the partitions until `resume` or until they are reassigned. */
   pause(partitions: readonly TopicPartition[]): void {
     checkArguments('pause', arguments, { partitions: isPartitionList })
-    this.#subscribed.owned.assignment.setPaused(partitions, true)
+    this.#subscribed.owned.setPaused(partitions, true)
   }
 
   /** Undoes `pause`. Each partition continues at its position. */
   resume(partitions: readonly TopicPartition[]): void {
     checkArguments('resume', arguments, { partitions: isPartitionList })
-    this.#subscribed.owned.assignment.setPaused(partitions, false)
+    this.#subscribed.owned.setPaused(partitions, false)
   }
 
   /**
@@ -375,7 +372,7 @@ export class GroupConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
     if (this.#session !== undefined) throw this.#stateError('is already subscribed')
     const settings = resolveGroupSettings(topics, { ...this.#options, ...overrides })
     this.#drainShare = drainShare
-    this.#session = new GroupSession(this.#cluster, settings, this.#hook)
+    this.#session = new GroupSession(this.#cluster, settings)
     return this.#session
   }
 

@@ -7,7 +7,12 @@ import { ClassicMember } from './classic-member.ts'
 import { ConsumerMember } from './consumer-member.ts'
 import type { CoordinatorClient } from './coordinator-client.ts'
 import { resolveTopics, type SubscribeOptions, type Topics } from './group-record.ts'
-import { type AssignmentHandler, groupDefaults, type Membership } from './membership.ts'
+import {
+  type AssignmentHandler,
+  groupDefaults,
+  type MemberHost,
+  type Membership,
+} from './membership.ts'
 import type { PartitionAssignor } from './partition-assignor.ts'
 
 /** A partition that a member has just received. */
@@ -38,7 +43,10 @@ export interface GroupConsumerOptions<K = Buffer, V = Buffer>
   readonly memberId?: string
   /** `group.instance.id`. A static member keeps its assignment across restarts (KIP-345). */
   readonly instanceId?: string
-  /** `processed` (default) auto-commits periodically and on revocation; `manual` disables that. */
+  /**
+   * `processed` (default) auto-commits periodically and on revocation. It also commits the position
+   * that `autoOffsetReset` has chosen before the first delivery. `manual` disables all of that.
+   */
   readonly commit?: 'processed' | 'manual'
   /** `auto.commit.interval.ms`. Default: 5 s. */
   readonly autoCommitIntervalMs?: number
@@ -50,7 +58,8 @@ export interface GroupConsumerOptions<K = Buffer, V = Buffer>
   readonly topicRefreshIntervalMs?: number
   /**
    * `max.poll.interval.ms`: how long processing a record may take before the member leaves the
-   * group. The wait in the queue of `process` does not count. Default: 5 minutes.
+   * group. The wait in the queue of `process` does not count. With `batches`, it limits the time
+   * without progress on the oldest batch whose partition is not paused. Default: 5 minutes.
    */
   readonly maxPollIntervalMs?: number
   /** Called with newly assigned partitions, and awaited before their first record is delivered. */
@@ -63,20 +72,14 @@ export interface GroupConsumerOptions<K = Buffer, V = Buffer>
   readonly onLost?: (partitions: readonly TopicPartition[]) => void | Promise<void>
 }
 
-/** Lets the members that a broker runs for gRPC clients outlive their streams. */
-export interface RejoinHook {
-  /**
-   * Called when the iteration ends. Return true if the member will rejoin with the same `memberId`;
-   * it then keeps its assignment until the session expires.
-   */
-  readonly willRejoin?: () => Promise<boolean>
-}
-
 /** The options of a consumer and of one subscription, with the defaults applied. */
 export type GroupSettings<K, V> = GroupConsumerOptions<K, V> &
   SubscribeOptions &
   Required<Pick<GroupConsumerOptions, keyof typeof groupDefaults>> & {
     readonly topics: readonly string[] | RegExp
+    /** Whether start positions are committed before the first delivery. Default: unless manual. */
+    readonly commitsStart?: boolean
+    readonly host?: MemberHost
   }
 
 /** Applies the defaults to options that were checked. */
@@ -91,7 +94,7 @@ export function resolveGroupSettings<K, V>(
 export function createMember(
   cluster: Cluster,
   settings: GroupSettings<unknown, unknown>,
-  deps: RejoinHook & {
+  deps: {
     readonly coordinator: CoordinatorClient
     readonly handler: AssignmentHandler
   },
@@ -100,6 +103,5 @@ export function createMember(
   const options = { ...settings, instanceId, rack, rebalanceTimeoutMs }
   if (settings.protocol !== 'consumer') return new ClassicMember(cluster, options, deps)
   const { memberId = randomId(cluster.random), serverAssignor: assignor = null } = settings
-  const { willRejoin = async () => false } = deps
-  return new ConsumerMember(cluster, { ...options, memberId, assignor, willRejoin }, deps)
+  return new ConsumerMember(cluster, { ...options, memberId, assignor }, deps)
 }

@@ -1,5 +1,6 @@
 import { unlessAborted } from '@naru/async'
 import type { Cluster } from '../cluster.ts'
+import { isReadable } from '../consumer/assignment.ts'
 import type { BatchRecord, ConsumedBatch } from '../consumer/consumed.ts'
 import {
   advance,
@@ -12,10 +13,19 @@ import { closedError } from '../errors.ts'
 import { closeTimeoutError, resolvesWithin } from '../resources.ts'
 import { checkValue, is } from '../validation.ts'
 import { CoordinatorClient, isTransient } from './coordinator-client.ts'
-import { createMember, type GroupSettings, type RejoinHook } from './group-member.ts'
+import { createMember, type GroupSettings } from './group-member.ts'
 import type { GroupBatch, GroupRecord } from './group-record.ts'
 import { Handlers } from './handlers.ts'
 import { type Delivery, OwnedPartitions } from './owned-partitions.ts'
+
+/**
+ * Records that were taken from the reader and are handed to the application later, in parts. Until
+ * then they hold back the committed offset, but neither time out nor delay a revocation.
+ */
+export interface Reservation {
+  /** Starts the delivery of the records before `nextOffset`. Returns their acknowledgement. */
+  deliver(nextOffset: bigint): GroupBatch['processed']
+}
 
 /** One subscription of a group consumer, from joining the group to leaving it. */
 export class GroupSession<K, V> {
@@ -41,7 +51,7 @@ export class GroupSession<K, V> {
   readonly #drained = Promise.withResolvers<void>()
   #leaving: Promise<void> | undefined
 
-  constructor(cluster: Cluster, settings: GroupSettings<K, V>, hook: RejoinHook) {
+  constructor(cluster: Cluster, settings: GroupSettings<K, V>) {
     this.tracing = cluster.tracing?.forConsumer(settings)
     const { groupId, signal } = settings
     this.#cluster = cluster
@@ -56,7 +66,7 @@ export class GroupSession<K, V> {
       runCallback: (callback) => this.handlers.run(callback),
     })
     this.reader = new Reader(cluster, this.owned.assignment, { ...settings, outlives: isTransient })
-    this.member = createMember(cluster, settings, { ...hook, coordinator, handler: this.owned })
+    this.member = createMember(cluster, settings, { coordinator, handler: this.owned })
     const stops = [this.#stopping.signal, this.owned.failed, cluster.closed]
     this.signal = AbortSignal.any(signal ? [...stops, signal] : stops)
     this.isStopping = this.signal.aborted
@@ -89,14 +99,25 @@ export class GroupSession<K, V> {
   }
 
   deliverBatch(pending: PendingRecords<K, V>): GroupBatch<K, V> | undefined {
-    const delivery = this.owned.begin(pending.cursor, { isBatch: true })
-    if (delivery === undefined) return undefined
-    advance(pending)
+    if (!isReadable(pending.cursor)) return undefined
+    const reservation = this.reserve(pending)
     const batch = batchOf(pending.cursor, pending.records)
     this.tracing?.tracer?.receive(batch)
+    return { ...batch, processed: reservation.deliver(batch.nextOffset) }
+  }
+
+  /** Advances a readable cursor past the records, which the result does not retain. */
+  reserve(pending: PendingRecords<K, V>): Reservation {
+    const queued = this.owned.enqueue(pending.cursor)
+    advance(pending)
+    const { offset: endOffset, leaderEpoch } = pending.cursor
     return {
-      ...batch,
-      processed: this.#acknowledger(delivery, batch.nextOffset, batch.leaderEpoch),
+      deliver: (nextOffset) => {
+        const delivery = this.owned.beginBatch(queued)
+        if (nextOffset < endOffset) this.owned.advance(queued, nextOffset, leaderEpoch)
+        else this.owned.end(queued)
+        return this.#acknowledger(delivery, nextOffset, leaderEpoch)
+      },
     }
   }
 
@@ -157,7 +178,7 @@ export class GroupSession<K, V> {
     return (offset = nextOffset) => {
       checkValue('offset', offset, is.offset)
       if (offset >= nextOffset) this.owned.end(delivery)
-      else if (offset > delivery.offset) Object.assign(delivery, { offset, leaderEpoch })
+      else if (offset > delivery.offset) this.owned.advance(delivery, offset, leaderEpoch)
     }
   }
 }

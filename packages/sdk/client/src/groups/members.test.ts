@@ -9,7 +9,12 @@ import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import { ClassicMember } from './classic-member.ts'
 import { ConsumerMember } from './consumer-member.ts'
 import type { CoordinatorClient } from './coordinator-client.ts'
-import { type AssignmentHandler, difference, type Membership } from './membership.ts'
+import {
+  type AssignmentHandler,
+  difference,
+  type MemberHost,
+  type Membership,
+} from './membership.ts'
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAAEA'
 const { REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ID, MEMBER_ID_REQUIRED } = kafkaErrors
@@ -239,13 +244,13 @@ describe('classic', () => {
 describe('consumer (KIP-848)', () => {
   const id = '"AQEBAQEBAQEBAQEBAQEBAQ"'
 
-  function member(instanceId: string | null = null, willRejoin = async () => false) {
+  function member(instanceId: string | null = null, host?: MemberHost) {
     const options = { groupId: 'g', topics: ['t'], instanceId, assignor: null, rack: null }
     const memberOptions = {
       memberId: JSON.parse(id),
       rebalanceTimeoutMs: 60_000,
       topicRefreshIntervalMs: 30_000,
-      willRejoin,
+      host,
     }
     return new ConsumerMember(cluster(), { ...options, ...memberOptions }, { coordinator, handler })
   }
@@ -348,16 +353,28 @@ describe('consumer (KIP-848)', () => {
     await expect(clock.drive(member('i').run())).rejects.toThrow('UNRELEASED_INSTANCE_ID')
   })
 
-  it('does not leave the group when it will rejoin', async () => {
+  const hostThat = (expectsSuccessor: boolean): MemberHost => ({
+    expectsSuccessor: () => expectsSuccessor,
+    isNewPartition: () => false,
+  })
+
+  it.each([
+    [-2, true],
+    [-1, false],
+  ])('leaves with epoch %i if its host expects a successor: %s', async (epoch, isExpected) => {
     script.set('ConsumerGroupHeartbeat', [heartbeatResponse(1)])
-    expect(
-      (
-        await runFor(
-          member(null, async () => true),
-          50,
-        )
-      ).at(-1),
-    ).not.toContain('-1')
+    const requests = await runFor(member('i', hostThat(isExpected)), 50)
+    expect(requests.at(-1)).toBe(`ConsumerGroupHeartbeat ${id} ${epoch} []`)
+  })
+
+  it.each(removals)('does not rejoin for a stream after $name', async ({ code }) => {
+    script.set('ConsumerGroupHeartbeat', [
+      heartbeatResponse(1),
+      { errorCode: code },
+      heartbeatResponse(2),
+    ])
+    const running = member('i', hostThat(false)).run()
+    await expect(clock.drive(running)).rejects.toThrow('the coordinator has removed it')
   })
 
   it('keeps heartbeating while revocation waits for in-flight records', async () => {

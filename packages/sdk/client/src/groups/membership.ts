@@ -21,6 +21,18 @@ export interface Membership {
   stop(): void
 }
 
+/**
+ * The broker that runs a member on behalf of a gRPC stream. Such a member joins only once, because
+ * its join fences the holder of its instance id. If the member of a frozen broker rejoined after
+ * the thaw, it would take the partitions from the stream that has replaced it.
+ */
+export interface MemberHost {
+  /** Whether a static member that stops now keeps its assignment for a successor. */
+  expectsSuccessor(): boolean
+  /** Whether a partition was added after the stream began, so that all of its records are new. */
+  isNewPartition(partition: TopicPartition): boolean
+}
+
 /** Applies assignment changes to the partitions that a member consumes. */
 export interface AssignmentHandler {
   /** Includes the partitions whose start offsets are still being looked up. */

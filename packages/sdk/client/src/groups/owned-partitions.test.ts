@@ -82,6 +82,14 @@ function beginRecord(offset: bigint): Delivery {
   return delivery
 }
 
+function beginBatch(size: bigint): Delivery {
+  const queued = owned.enqueue(currentCursor())
+  queued.cursor.offset += size
+  const batch = owned.beginBatch(queued)
+  owned.end(queued)
+  return batch
+}
+
 const advance = (ms: number) => clock.drive(clock.sleep(ms))
 
 it('starts at the committed offset and commits each processed offset once', async () => {
@@ -145,15 +153,48 @@ it('loses a partition without committing when processing times out', async () =>
 })
 
 it('abandons an in-flight batch after a seek or partition loss', async () => {
-  owned.begin(currentCursor(), { isBatch: true })
+  beginBatch(10n)
   expect(await owned.assignment.seek(target, 2n)).toBe(2n)
   await owned.idle()
-  owned.begin(currentCursor(), { isBatch: true })
+  beginBatch(10n)
   await advance(maxPollIntervalMs)
   expect(owned.isStalled).toBe(true)
   await owned.lose()
   expect(owned.isStalled).toBe(false)
   await owned.idle()
+})
+
+it('does not time out while the application works through queued batches', async () => {
+  for (const batch of [beginBatch(2n), beginBatch(2n), beginBatch(2n)]) {
+    for (const step of [
+      () => owned.advance(batch, batch.offset + 1n, -1),
+      () => owned.end(batch),
+    ]) {
+      await advance(maxPollIntervalMs - 1)
+      expect(owned.isStalled).toBe(false)
+      step()
+    }
+  }
+})
+
+it('times out on a forgotten batch although later ones are processed', async () => {
+  beginBatch(1n)
+  await advance(maxPollIntervalMs)
+  owned.end(beginBatch(1n))
+  expect(owned.isStalled).toBe(true)
+})
+
+it('times the batch of a paused partition from its resumption', async () => {
+  beginBatch(1n)
+  owned.setPaused([target], true)
+  await advance(2 * maxPollIntervalMs)
+  expect(owned.isStalled).toBe(false)
+  owned.setPaused([target], false)
+  await advance(maxPollIntervalMs - 1)
+  owned.setPaused([target], false)
+  expect(owned.isStalled).toBe(false)
+  await advance(1)
+  expect(owned.isStalled).toBe(true)
 })
 
 it('reports ILLEGAL_GENERATION from an auto-commit, and carries on', async () => {

@@ -29,8 +29,6 @@ export interface Delivery {
   leaderEpoch: number
   /** When processing began. Undefined while the record is queued. */
   startMs: number | undefined
-  /** A batch does not block the iteration, so it is dropped on partition loss or seek. */
-  readonly isBatch: boolean
   /** An abandoned delivery is not awaited, but still holds back the committed offset. */
   isAbandoned: boolean
 }
@@ -52,8 +50,15 @@ export class OwnedPartitions {
   readonly #starts: StartPositions
   /** The cursor that a seek creates has no entry, so its first commit may move backward. */
   readonly #committed = new WeakMap<Cursor, bigint>()
-  /** In delivery order. */
   readonly #inFlight = new Set<Delivery>()
+  /**
+   * The deliveries that do not block the iteration, oldest first. An application can queue any
+   * number of them, so only the oldest is timed, and from its last progress. Otherwise one that
+   * holds 6,000 records and steadily needs 100 ms for each would be taken for stalled.
+   */
+  readonly #batches = new Set<Delivery>()
+  /** When the oldest batch last advanced, or became the oldest. */
+  #batchProgressMs = Number.NEGATIVE_INFINITY
   readonly #deliveryEnded = new Condition()
   readonly #failing = new AbortController()
   readonly #finished = new AbortController()
@@ -66,7 +71,7 @@ export class OwnedPartitions {
     this.#groupMetadata = deps.groupMetadata
     this.assignment = new Assignment(cluster, options, (cursor) => {
       for (const delivery of this.#inFlightOf([cursor]))
-        if (delivery.isBatch || delivery.startMs === undefined) this.end(delivery)
+        if (this.#batches.has(delivery) || delivery.startMs === undefined) this.end(delivery)
     })
     this.#runCallback = deps.runCallback
     this.#starts = new StartPositions(cluster, {
@@ -74,6 +79,9 @@ export class OwnedPartitions {
       coordinator: deps.coordinator,
       assignment: this.assignment,
       signal: this.#finished.signal,
+      host: options.host,
+      committer:
+        (options.commitsStart ?? options.commit !== 'manual') ? deps.groupMetadata : undefined,
       onFound: (starts, committed) => this.#startAt(starts, committed),
       onError: (error) => this.fail(error),
     })
@@ -86,6 +94,8 @@ export class OwnedPartitions {
   }
 
   get isStalled(): boolean {
+    const sinceMs = Math.max(this.#oldestBatch?.startMs ?? Infinity, this.#batchProgressMs)
+    if (this.#cluster.clock.monotonic() - sinceMs >= this.#options.maxPollIntervalMs) return true
     return this.#inFlight.values().some((next) => !next.isAbandoned && this.#remainingMs(next) <= 0)
   }
 
@@ -103,9 +113,9 @@ export class OwnedPartitions {
   }
 
   /** Marks the records from the cursor on as in flight. Undefined if they must not be delivered. */
-  begin(cursor: Cursor, { isBatch = false } = {}): Delivery | undefined {
+  begin(cursor: Cursor): Delivery | undefined {
     if (!isReadable(cursor)) return undefined
-    const delivery = this.enqueue(cursor, isBatch)
+    const delivery = this.enqueue(cursor)
     this.start(delivery)
     return delivery
   }
@@ -114,19 +124,40 @@ export class OwnedPartitions {
    * Like `begin` for a readable cursor, but the record only holds back the committed offset. Until
    * `start`, it cannot stall the member, and it is dropped with its partition.
    */
-  enqueue(cursor: Cursor, isBatch = false): Delivery {
+  enqueue(cursor: Cursor): Delivery {
     const { offset, leaderEpoch } = cursor
     const delivery = {
       cursor,
       offset,
       leaderEpoch,
       startMs: undefined,
-      isBatch,
       isAbandoned: false,
     }
     this.#inFlight.add(delivery)
     this.#metadataBeforeLoss = undefined
     return delivery
+  }
+
+  /** Starts a batch at the position of a queued delivery. A loss or a seek drops the batch. */
+  beginBatch(queued: Delivery): Delivery {
+    const batch = { ...queued, startMs: this.#cluster.clock.monotonic() }
+    this.#inFlight.add(batch)
+    this.#batches.add(batch)
+    return batch
+  }
+
+  /** Removes the records before `offset` from a delivery. */
+  advance(delivery: Delivery, offset: bigint, leaderEpoch: number): void {
+    delivery.offset = offset
+    delivery.leaderEpoch = leaderEpoch
+    if (delivery === this.#oldestBatch) this.#restartBatchTimeout()
+  }
+
+  /** The batches of a paused partition do not time out. */
+  setPaused(partitions: readonly TopicPartition[], isPaused: boolean): void {
+    const oldest = this.#oldestBatch
+    this.assignment.setPaused(partitions, isPaused)
+    if (oldest !== this.#oldestBatch) this.#restartBatchTimeout()
   }
 
   start(delivery: Delivery): void {
@@ -152,6 +183,8 @@ export class OwnedPartitions {
 
   /** Marks a delivery as fully processed. */
   end(delivery: Delivery): void {
+    if (delivery === this.#oldestBatch) this.#restartBatchTimeout()
+    this.#batches.delete(delivery)
     this.#inFlight.delete(delivery)
     this.#deliveryEnded.notify()
   }
@@ -213,8 +246,10 @@ export class OwnedPartitions {
       const points = new Map<Cursor, CommitPoint>(
         this.assignment.select(partitions).map((cursor) => [cursor, cursor]),
       )
-      for (const delivery of [...this.#inFlight].reverse())
-        if (points.has(delivery.cursor)) points.set(delivery.cursor, delivery)
+      for (const delivery of this.#inFlight) {
+        const point = points.get(delivery.cursor)
+        if (point && delivery.offset < point.offset) points.set(delivery.cursor, delivery)
+      }
       return [...points].filter((point) => this.#isAdvance(point))
     })
   }
@@ -251,7 +286,7 @@ export class OwnedPartitions {
 
   async #startAt(
     starts: readonly PartitionPosition[],
-    committed: readonly CommittedOffset[],
+    committed: readonly TopicPartition[],
   ): Promise<void> {
     const sorted = starts.toSorted(byPartition)
     const partitions = sorted.map(partitionOf)
@@ -267,8 +302,21 @@ export class OwnedPartitions {
     this.assignment.setSuspended(partitions, false)
   }
 
-  #remainingMs({ startMs = Infinity }: Delivery): number {
-    return startMs + this.#options.maxPollIntervalMs - this.#cluster.clock.monotonic()
+  get #oldestBatch(): Delivery | undefined {
+    for (const batch of this.#batches)
+      if (!batch.cursor.isPaused && !batch.isAbandoned) return batch
+    return undefined
+  }
+
+  #restartBatchTimeout(): void {
+    this.#batchProgressMs = this.#cluster.clock.monotonic()
+  }
+
+  /** How long a revocation may wait. A batch gets the coordinator's whole rebalance timeout. */
+  #remainingMs(delivery: Delivery): number {
+    const { maxPollIntervalMs } = this.#options
+    if (this.#batches.has(delivery)) return maxPollIntervalMs
+    return (delivery.startMs ?? Infinity) + maxPollIntervalMs - this.#cluster.clock.monotonic()
   }
 
   /** Waits for in-flight records. Returns false on timeout. */
@@ -299,7 +347,9 @@ export class OwnedPartitions {
   }
 
   #abandon(deliveries: Iterable<Delivery>): void {
+    const oldest = this.#oldestBatch
     for (const delivery of deliveries) delivery.isAbandoned = true
+    if (oldest?.isAbandoned) this.#restartBatchTimeout()
     this.#deliveryEnded.notify()
   }
 

@@ -2,20 +2,21 @@ import { SerialQueue, unlessAborted } from '@naru/async'
 import type { Cluster } from '../cluster.ts'
 import type { Assignment, PartitionPosition } from '../consumer/assignment.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
-import type { CommittedOffset } from './committed-offsets.ts'
+import { type ConsumerGroupMetadata, isFencedError } from './committed-offsets.ts'
 import { type CoordinatorClient, isTransient } from './coordinator-client.ts'
+import type { MemberHost } from './membership.ts'
 
 interface Options {
   readonly groupId: string
   readonly coordinator: CoordinatorClient
   readonly assignment: Assignment
+  readonly host: MemberHost | undefined
+  /** The member that commits the positions that `autoOffsetReset` chooses. Undefined: none does. */
+  readonly committer: (() => ConsumerGroupMetadata) | undefined
   /** Ends all lookups. */
   readonly signal: AbortSignal
   /** Starts to consume partitions. Calls do not overlap. */
-  onFound(
-    starts: readonly PartitionPosition[],
-    committed: readonly CommittedOffset[],
-  ): Promise<void>
+  onFound(starts: readonly PartitionPosition[], committed: readonly TopicPartition[]): Promise<void>
   /** Receives a fatal error of a background lookup. */
   onError(error: unknown): void
 }
@@ -68,7 +69,7 @@ export class StartPositions {
 
   /** With `isIsolated`, a partition without a committed offset waits for no other. */
   async #lookUp(partitions: readonly TopicPartition[], { isIsolated }: { isIsolated: boolean }) {
-    const { coordinator, assignment } = this.#options
+    const { coordinator, committer } = this.#options
     if (partitions.length === 0) return
     const committed = await this.#unlessUnavailable(coordinator.committed(partitions))
     if (committed === undefined) return
@@ -77,17 +78,44 @@ export class StartPositions {
       isIsolated && !names.has(formatPartition(entry)) ? entry : undefined,
     )
     const lookups = [...groups.values()].map(async (group) => {
-      const starts = await this.#unlessUnavailable(assignment.startPositions(group, committed))
-      if (starts !== undefined)
-        await this.#callbacks.run(() => this.#start(group, starts, committed))
+      const missing = group.filter((entry) => !names.has(formatPartition(entry)))
+      const chosen = await this.#unlessUnavailable(this.#reset(missing))
+      if (chosen === undefined) return
+      const starts = [...committed, ...chosen]
+      await this.#callbacks.run(() => this.#start(group, starts, committer ? starts : committed))
     })
     await Promise.all(lookups)
+  }
+
+  /**
+   * Chooses where to start in partitions without a committed offset, and commits the choice. If a
+   * member started at `latest` and failed before its first commit, its successor would resolve
+   * `latest` again, and skip everything that was written in between.
+   */
+  async #reset(partitions: readonly TopicPartition[]): Promise<PartitionPosition[]> {
+    const { assignment, coordinator, committer, host } = this.#options
+    if (partitions.length === 0) return []
+    const { added = [], existing = [] } = Object.groupBy(partitions, (entry) =>
+      host?.isNewPartition(entry) ? 'added' : 'existing',
+    )
+    const starts = [
+      ...(await assignment.resolve(added, 'earliest')),
+      ...(await assignment.startPositions(existing, [])),
+    ]
+    if (committer === undefined) return starts
+    await coordinator.inOrder(async () => {
+      const connection = await coordinator.connection()
+      const owned = new Set(this.#stillPending(partitions).map(formatPartition))
+      const offsets = starts.filter((start) => owned.has(formatPartition(start)))
+      await coordinator.commit(connection, offsets, committer())
+    })
+    return starts
   }
 
   async #start(
     partitions: readonly TopicPartition[],
     starts: readonly PartitionPosition[],
-    committed: readonly CommittedOffset[],
+    committed: readonly TopicPartition[],
   ): Promise<void> {
     const names = new Set(this.#stillPending(partitions).map(formatPartition))
     for (const name of names) this.#pending.delete(name)
@@ -100,7 +128,8 @@ export class StartPositions {
     try {
       return await unlessAborted(lookup, signal)
     } catch (error) {
-      if (!isTransient(error) || this.#cluster.isAborted) throw error
+      // A fenced member cancels its pending partitions at its next heartbeat.
+      if (!(isTransient(error) || isFencedError(error)) || this.#cluster.isAborted) throw error
       this.#cluster.report('fetch', error, groupId)
       return undefined
     }

@@ -6,10 +6,13 @@ import { Client } from '../client.ts'
 import { Cluster } from '../cluster.ts'
 import { type ConnectOptions, resolveOptions } from '../connect.ts'
 import type { LocalAppend } from '../encoded-batch.ts'
-import { GroupConsumer } from '../groups/group-consumer.ts'
-import type { GroupConsumerOptions, RejoinHook } from '../groups/group-member.ts'
+import { type GroupConsumerOptions, resolveGroupSettings } from '../groups/group-member.ts'
+import type { SubscribeOptions } from '../groups/group-record.ts'
+import { GroupSession } from '../groups/group-session.ts'
+import type { MemberHost } from '../groups/membership.ts'
 import { ShareConsumer, type ShareConsumerOptions } from '../queues/share-consumer.ts'
 import type { Security } from '../security/security.ts'
+import type { TopicView } from '../topic-view.ts'
 
 export interface ForwardingOptions extends ConnectOptions {
   readonly forwardedFor: ForwardedIdentity
@@ -36,11 +39,19 @@ export class ForwardingClient extends Client {
     this.#cluster = cluster
   }
 
-  override consumer<K = Buffer, V = Buffer>({
-    willRejoin,
-    ...options
-  }: GroupConsumerOptions<K, V> & RejoinHook): GroupConsumer<K, V> {
-    return new GroupConsumer(this.#cluster, options, willRejoin && { willRejoin })
+  /** Like `topic`, but neither creates the topic nor uses cached metadata. */
+  currentTopic(name: string, signal: AbortSignal): Promise<TopicView> {
+    return this.#cluster.withSignal(signal).topic(name, { forceRefresh: true })
+  }
+
+  /** Joins a consumer group. The caller must call `leave` on the result. */
+  joinGroup(
+    topics: readonly string[],
+    options: GroupConsumerOptions & SubscribeOptions,
+    host: MemberHost,
+  ): GroupSession<Buffer, Buffer> {
+    const settings = resolveGroupSettings(topics, { ...options, protocol: 'consumer' })
+    return new GroupSession(this.#cluster, { ...settings, commitsStart: true, host })
   }
 
   /** The groups of all brokers, unsorted. They can be iterated once, which decodes them. */

@@ -16,14 +16,9 @@ type WithStoredRecords = { records: readonly StoredRecord[] }
 
 export type ProduceRequest = With<v1.ProduceRequest, WithProducerRecords & WriteMessage>
 export type RecordMetadata = With<v1.RecordMetadata, { offset: bigint }>
+export type ProduceError = v1.ProduceError
+export type RecordError = v1.RecordError
 export type ProduceResponse = With<v1.ProduceResponse, { records: readonly RecordMetadata[] }>
-
-export type ProduceStart = With<v1.ProduceStart, WriteMessage & { producerId: bigint | undefined }>
-export type ProduceBatch = With<v1.ProduceBatch, WithProducerRecords & { id: bigint }>
-export type ProduceStreamRequest = With<
-  v1.ProduceStreamRequest,
-  { start: ProduceStart; batch: ProduceBatch }
->
 
 export type FetchResponse = With<
   v1.FetchResponse,
@@ -41,9 +36,10 @@ export type TailResponse = With<
 export type ProcessedOffset = With<v1.PartitionOffset, { offset: bigint }>
 export type Processed = With<v1.Processed, { offsets: readonly ProcessedOffset[] }>
 export type ConsumeRequest = With<v1.ConsumeRequest, { processed: Processed }>
+/** `records` is a slice of `EncodedRecords`. */
 export type ConsumedBatch = With<
   v1.ConsumedBatch,
-  WithStoredRecords & { creditBytes: bigint; member: MemberEpoch | undefined }
+  { records: Buffer; member: MemberEpoch | undefined }
 >
 export type ConsumeResponse = With<v1.ConsumeResponse, { batch: ConsumedBatch }>
 

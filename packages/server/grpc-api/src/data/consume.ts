@@ -4,21 +4,23 @@
  */
 
 import type { Clock } from '@naru/base'
+import type { GroupConsumerOptions } from '@naru/client'
 import { isError, type KafkaError } from '@naru/model'
 import type { ConsumeStart } from '@naru/proto/v1'
 import type { BidiStream } from '../calls/duplex-call.ts'
-import { millisecondsOf } from '../calls/proto-time.ts'
+import { KeepaliveSender } from '../calls/keepalive-sender.ts'
 import { invalidField } from '../calls/rejection.ts'
+import { shutdownError } from '../calls/stream-call.ts'
 import type { ConsumeRequest, ConsumeResponse } from './codec-types.ts'
 import { parseIsolation, parsePosition } from './position.ts'
-import { StreamMember, type StreamMemberOptions } from './stream-member.ts'
+import { StreamMember } from './stream-member.ts'
+import { processingTimeoutMsOf, requireTopics, validateSubscription } from './subscription.ts'
 
-const defaultCreditBytes = 1 << 20
-const maxCreditBytes = 64 << 20
-const defaultProcessingTimeoutMs = 300_000
-const maxProcessingTimeoutMs = 24 * 60 * 60_000
+const maxCreditRecords = 1_000_000
+/** After a broker failure, the records of up to this interval are delivered again. */
+const autoCommitIntervalMs = 1_000
 
-/** In addition to its credit, the member buffers about `fetchMaxBytes` per broker. */
+/** The member buffers about `fetchMaxBytes` per broker, and half as much in its send windows. */
 export async function consume(
   stream: BidiStream<ConsumeRequest, ConsumeResponse>,
   start: ConsumeStart | undefined,
@@ -28,64 +30,43 @@ export async function consume(
     return invalidField('start', 'The first message of the stream must be start')
   const autoOffsetReset = parsePosition(start.autoOffsetReset, 'start.auto_offset_reset')
   const isolationLevel = parseIsolation(start.isolationLevel, 'start.isolation_level')
-  const invalid = validateStart(start)
+  const invalid = validateSubscription(start, maxCreditRecords)
   if (invalid !== undefined) return invalid
   if (isError(autoOffsetReset)) return autoOffsetReset
   if (isError(isolationLevel)) return isolationLevel
-  const creditBytes = Number(start.creditBytes) || defaultCreditBytes
-  const options = {
-    ...optionsFrom(start),
-    isolationLevel,
-    fetchMaxBytes,
-    budget: stream.budget,
-  }
-  const member = new StreamMember(stream.caller.client, clock, { stream, options, creditBytes })
-  return member.run(start.topics, autoOffsetReset)
+  const { caller, signal, budget } = stream
+  using sender = new KeepaliveSender(stream, clock, { idle: {} }).start()
+  await sender.send({ idle: {} })
+  const partitionCounts = await requireTopics(caller.client, start.topics, signal)
+  if (signal.aborted) return undefined
+  const member = new StreamMember(caller.client, {
+    clock,
+    stream: { ...stream, send: (frame) => sender.send(frame) },
+    topics: start.topics,
+    creditRecords: start.creditRecords || undefined,
+    queueBytes: fetchMaxBytes / 2,
+    consumer: { ...optionsFrom(start), autoOffsetReset, isolationLevel, fetchMaxBytes, budget },
+    host: {
+      expectsSuccessor: () => start.instanceId !== '' || signal.reason === shutdownError,
+      isNewPartition: ({ topic, partition }) => partition >= (partitionCounts.get(topic) ?? 0),
+    },
+  })
+  return await member.run()
 }
 
-function validateStart(start: ConsumeStart): KafkaError | undefined {
-  const credit = BigInt(start.creditBytes)
-  const message = `start.credit_bytes must be between 0 and ${maxCreditBytes}, got ${credit}`
-  const isValid = credit >= 0n && credit <= maxCreditBytes
-  return (
-    validateSubscription(start) ??
-    (isValid ? undefined : invalidField('start.credit_bytes', message))
-  )
-}
-
-/** Validates the fields that `Consume` and `Receive` have in common. */
-export function validateSubscription({
-  group,
-  topics,
-  processingTimeout,
-}: Pick<ConsumeStart, 'group' | 'topics' | 'processingTimeout'>): KafkaError | undefined {
-  if (group === '') return invalidField('start.group', 'start.group is required')
-  if (topics.length === 0 || topics.includes('')) {
-    return invalidField(
-      'start.topics',
-      'start.topics must list at least one topic, and no empty names',
-    )
-  }
-  const timeoutMs = processingTimeoutMsOf(processingTimeout)
-  if (timeoutMs > 0 && timeoutMs <= maxProcessingTimeoutMs) return undefined
-  return invalidField(
-    'start.processing_timeout',
-    `start.processing_timeout must be > 0 and <= 24 hours, got ${timeoutMs} ms`,
-  )
-}
-
-export function processingTimeoutMsOf(timeout: ConsumeStart['processingTimeout']): number {
-  return timeout == null ? defaultProcessingTimeoutMs : millisecondsOf(timeout)
-}
-
-function optionsFrom(start: ConsumeStart): StreamMemberOptions {
-  const { group, memberId, instanceId, rack, processingTimeout, manualCommit } = start
+/**
+ * The client's id becomes the instance id of a static member (KIP-345), and each stream gets a
+ * member id of its own. The coordinator can then hand the assignment from one stream to the next,
+ * and reject the heartbeats and commits of the former.
+ */
+function optionsFrom(start: ConsumeStart): GroupConsumerOptions {
+  const { group, rack, processingTimeout, manualCommit } = start
+  const instanceId = start.instanceId || start.memberId
   return {
     groupId: group,
-    protocol: 'consumer',
     commit: manualCommit ? 'manual' : 'processed',
+    autoCommitIntervalMs,
     maxPollIntervalMs: processingTimeoutMsOf(processingTimeout),
-    ...(memberId && { memberId }),
     ...(instanceId && { instanceId }),
     ...(rack && { rack }),
   }

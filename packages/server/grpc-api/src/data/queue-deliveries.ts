@@ -18,7 +18,10 @@ export interface QueueDeliveriesOptions {
 export class QueueDeliveries {
   readonly #options: QueueDeliveriesOptions
   /** By id, oldest first. */
-  readonly #held = new Map<string, { readonly record: HeldRecord; readonly deadlineMs: number }>()
+  readonly #held = new Map<
+    string,
+    { readonly id: number; readonly record: HeldRecord; deadlineMs: number }
+  >()
   /** Deliveries that were released after the processing timeout, and are not acknowledged yet. */
   readonly #timedOut = new Set<string>()
   #outcomes: { confirmedIds: string[]; failures: AcknowledgeFailure[] } | undefined
@@ -33,7 +36,7 @@ export class QueueDeliveries {
   add(record: HeldRecord): number {
     const { clock, processingTimeoutMs } = this.#options
     const id = ++this.#lastId
-    this.#held.set(`${id}`, { record, deadlineMs: clock.monotonic() + processingTimeoutMs })
+    this.#held.set(`${id}`, { id, record, deadlineMs: clock.monotonic() + processingTimeoutMs })
     this.#timer ??= clock.setTimer(processingTimeoutMs, () => this.#expire())
     return id
   }
@@ -59,6 +62,18 @@ export class QueueDeliveries {
         }),
     )
     return delivery !== undefined
+  }
+
+  /**
+   * Restarts the timeout of the deliveries after an acknowledged one. A worker with more credit
+   * than threads queues its records, and their wait is not processing time. A record that hangs
+   * still times out, because only a bounded number of deliveries precede it.
+   */
+  restartTimeoutsAfter(acknowledgedId: number): void {
+    const { clock, processingTimeoutMs } = this.#options
+    const deadlineMs = clock.monotonic() + processingTimeoutMs
+    for (const delivery of this.#held.values())
+      if (delivery.id > acknowledgedId) delivery.deadlineMs = deadlineMs
   }
 
   /** Fails the attempts of the deliveries that are not acknowledged. */

@@ -133,6 +133,7 @@ export class QueueMember {
       const message = `Delivery ${id} is already acknowledged, or was not sent on this stream`
       return invalidField('acknowledge.delivery_ids', message)
     }
+    this.#deliveries.restartTimeoutsAfter(Math.min(...deliveryIds.map(Number)))
     this.#consumer.request(deliveryIds.length)
     return undefined
   }

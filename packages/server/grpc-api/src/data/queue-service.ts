@@ -1,12 +1,10 @@
 import type { Clock, MemoryPool } from '@naru/base'
-import type { KafkaError } from '@naru/model'
-import type { ReceiveStart } from '@naru/proto/v1'
 import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
-import { processingTimeoutMsOf, validateSubscription } from './consume.ts'
 import { QueueMember } from './queue-member.ts'
 import { queueCodecs } from './record-codecs.ts'
 import { type StreamLimits, StreamQuota } from './stream-quota.ts'
+import { processingTimeoutMsOf, requireTopics, validateSubscription } from './subscription.ts'
 
 /** Bounds the fetched bytes that stalled members can buffer, per source broker. */
 const memberBytes = { totalBytes: 64 << 20, maxBytes: 1 << 20 }
@@ -28,7 +26,8 @@ export function queueService(
         const start = (await stream.frames.next()).value?.start
         if (start === undefined)
           return invalidField('start', 'The first message of the stream must be start')
-        const join = (fetchMaxBytes: number) => {
+        const join = async (fetchMaxBytes: number) => {
+          await requireTopics(stream.caller.client, start.topics, stream.signal)
           const affordable = Math.max(1, Math.floor(fetchMaxBytes / deliveryBytes))
           const member = new QueueMember(stream, {
             clock,
@@ -41,18 +40,10 @@ export function queueService(
           })
           return member.run()
         }
-        return (
-          validateSubscription(start) ?? validateCredit(start) ?? members.run(stream.caller, join)
-        )
+        return validateSubscription(start, maxCreditRecords) ?? members.run(stream.caller, join)
       },
     },
     codecs: queueCodecs,
     allowsSlowClients: true,
   }
-}
-
-function validateCredit({ creditRecords }: ReceiveStart): KafkaError | undefined {
-  if (creditRecords >= 0 && creditRecords <= maxCreditRecords) return undefined
-  const message = `start.credit_records must be between 0 and ${maxCreditRecords}, got ${creditRecords}`
-  return invalidField('start.credit_records', message)
 }

@@ -4,7 +4,7 @@ import { sizeOf } from './record-message.ts'
 /**
  * Target size of the records in one message. Small, so that a slow consumer makes steady progress.
  */
-const chunkBytes = 128 << 10
+export const chunkBytes = 128 << 10
 /** The bytes charged per record in addition to its payload. */
 const recordOverheadBytes = 64
 

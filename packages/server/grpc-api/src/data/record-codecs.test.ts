@@ -2,6 +2,7 @@ import { Client, credentials, Server, ServerCredentials } from '@grpc/grpc-js'
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
 import { protoDirectory } from '@naru/proto'
 import { afterAll, expect, it } from 'vitest'
+import { encodeRecords } from './encoded-records.ts'
 import { consumerCodecs } from './record-codecs.ts'
 
 const definitions = loadSync('naru/v1/consumer.proto', {
@@ -29,12 +30,13 @@ it('decodes processed frames and leaves other frames to the default codec', () =
 })
 
 it('delivers messages intact although they are encoded into a reused buffer', async () => {
+  const limits = { maxRecords: 1, maxBytes: 0, allowsOversized: true }
   const batches = ['a', 'b', 'c'].map((letter, partition) => {
     const value = Buffer.alloc(100_000, letter)
     const record = { offset: 7n, timestamp: 1n, key: null, value, headers: [] }
-    return { batch: { topic: 't', partition, records: [record], creditBytes: 1n } }
+    return { batch: { topic: 't', partition, records: encodeRecords([record], 0, limits)!.bytes } }
   })
-  const expected = batches.map(({ batch }) => String(batch.records[0]?.value))
+  const expected = ['a', 'b', 'c'].map((letter) => letter.repeat(100_000))
   const server = new Server()
   cleanups.defer(() => server.forceShutdown())
   const send = (call: { write(message: object): unknown; end(): void }) => {

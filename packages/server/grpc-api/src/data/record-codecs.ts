@@ -5,16 +5,18 @@
  */
 import { BufferPool } from '@naru/base'
 import {
+  bool,
   decoder,
   encoder,
   int32,
   int32Kind,
   int64,
-  int64Kind,
   type Message,
   optional,
   repeated,
   text,
+  varintSize,
+  WireWriter,
 } from '@naru/rpc'
 import type * as types from './codec-types.ts'
 import { recordKind } from './record-kind.ts'
@@ -29,28 +31,18 @@ const produceRequest = decoder<types.ProduceRequest>({
   compression: int32(6),
 })
 
+const produceError = encoder<types.ProduceError>({
+  reason: text(1),
+  message: text(2),
+  isRetriable: bool(3),
+  isOutcomeUnknown: bool(4),
+  recordErrors: repeated(5, encoder<types.RecordError>({ index: int32(1), message: text(2) })),
+  partition: int32(6),
+})
+
 const produceResponse = encoder<types.ProduceResponse>({
   records: repeated(1, encoder<types.RecordMetadata>({ partition: int32(1), offset: int64(2) })),
-})
-
-const produceStart = decoder<types.ProduceStart>({
-  acks: int32(1),
-  compression: int32(2),
-  producerId: optional(3, int64Kind),
-  producerEpoch: int32(4),
-})
-
-const produceBatch = decoder<types.ProduceBatch>({
-  id: int64(1),
-  topic: text(2),
-  partition: int32(3),
-  records: repeated(4, recordKind),
-  baseSequence: int32(5),
-})
-
-const produceStreamRequest = decoder<types.ProduceStreamRequest>({
-  start: optional(1, produceStart),
-  batch: optional(2, produceBatch),
+  errors: repeated(2, produceError),
 })
 
 const fetchResponse = encoder<types.FetchResponse>({
@@ -76,18 +68,24 @@ const tailResponse = encoder<types.TailResponse>({
 
 const memberEpoch = { memberId: text(1), epoch: int32(2) }
 
-const consumedBatch = encoder<types.ConsumedBatch>({
+const consumedHeader = encoder<Omit<types.ConsumedBatch, 'records'>>({
   topic: text(1),
   partition: int32(2),
-  records: repeated(3, recordKind),
-  creditBytes: int64(4),
-  member: optional(5, encoder<types.MemberEpoch>(memberEpoch)),
+  member: optional(4, encoder<types.MemberEpoch>(memberEpoch)),
 })
 
-/** The `ConsumeResponse` variant that carries records. */
-const consumedFrame = encoder<Pick<types.ConsumeResponse, 'batch'>>({
-  batch: optional(2, consumedBatch),
-})
+/** The `ConsumeResponse` variant that carries records, which are encoded already. */
+function encodeConsumedFrame(batch: types.ConsumedBatch): Buffer {
+  const header = consumedHeader.encode(batch, Buffer.allocUnsafe)
+  const size = header.length + batch.records.length
+  const writer = new WireWriter(bufferPool.allocate(1 + varintSize(size) + size))
+  writer.bytes(batch.records)
+  writer.bytes(header)
+  writer.varint(size)
+  writer.tag(2, consumedHeader.wireType)
+  bufferPool.release(writer.buffer)
+  return writer.buffer
+}
 
 const partitionOffset = decoder<types.ProcessedOffset>({
   topic: text(1),
@@ -140,12 +138,14 @@ const transactRequest = decoder<types.TransactRequest>({
   step: optional(2, transactStep),
 })
 
+const produceCodec = {
+  request: produceRequest.decode,
+  response: (response: types.ProduceResponse) => encodePooled(produceResponse, response),
+}
+
 export const producerCodecs = {
-  Produce: {
-    request: produceRequest.decode,
-    response: (response: types.ProduceResponse) => encodePooled(produceResponse, response),
-  },
-  ProduceStream: { request: produceStreamRequest.decode },
+  Produce: produceCodec,
+  ProduceStream: produceCodec,
   Transact: { request: transactRequest.decode },
 }
 
@@ -159,9 +159,7 @@ export const consumerCodecs = {
       const frame = processedFrame.decode(bytes)
       return frame.processed && frame
     },
-    response: releasingRecords(
-      (frame: types.ConsumeResponse) => frame.batch && encodePooled(consumedFrame, frame),
-    ),
+    response: ({ batch }: types.ConsumeResponse) => batch && encodeConsumedFrame(batch),
   },
 }
 

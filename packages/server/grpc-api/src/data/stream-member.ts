@@ -3,143 +3,163 @@
  * handles control frames.
  */
 
-import { type Clock, sleep } from '@naru/base'
+import type { Clock } from '@naru/base'
+import type { GroupConsumerOptions, SubscribeOptions, TopicPartition } from '@naru/client'
 import {
-  type AssignedPartition,
-  formatPartition,
-  type GroupBatch,
-  type GroupConsumer,
-  type GroupConsumerOptions,
-  type Position,
-  type TopicPartition,
-} from '@naru/client'
-import type { ForwardingClient } from '@naru/client/internal'
+  type Cursor,
+  type ForwardingClient,
+  type GroupSession,
+  isReadable,
+  type MemberHost,
+} from '@naru/client/internal'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import type { BidiStream } from '../calls/duplex-call.ts'
-import { KeepaliveSender } from '../calls/keepalive-sender.ts'
 import { timestampOf } from '../calls/proto-time.ts'
 import { invalidField } from '../calls/rejection.ts'
-import type {
-  ConsumeRequest,
-  ConsumeResponse,
-  MemberEpoch,
-  ProcessedOffset,
-} from './codec-types.ts'
-import { Deliveries } from './deliveries.ts'
+import type { ConsumeRequest, ConsumeResponse, MemberEpoch, Processed } from './codec-types.ts'
+import { encodeRecords } from './encoded-records.ts'
 import { parsePosition } from './position.ts'
-import { chunkRecords } from './record-chunks.ts'
+import { SendWindow, type WindowLimits } from './send-window.ts'
 
 /**
- * How long to wait to distinguish a broken stream from a clean half-close. Both emit `end` first;
- * the cancellation followed 0.2 s later when both sides were busy.
+ * How long a partition with a full queue may hold up the others. After that, the rest of its fetch
+ * is dropped, and fetched again when the queue is empty. A fast client empties the queue in time.
  */
-const disconnectGraceMs = 500
-const processingTimedOut = kafkaErrors.UNKNOWN_MEMBER_ID.withMessage(
-  'The member sent nothing within processing_timeout; its partitions were reassigned',
+const maxQueueWaitMs = 100
+
+const partitionsLost = kafkaErrors.UNKNOWN_MEMBER_ID.withMessage(
+  'The member has not completed a revocation within processing_timeout, and has left the group',
 )
 
-export interface StreamMemberOptions extends GroupConsumerOptions {
-  readonly maxPollIntervalMs: number
+export interface StreamMemberOptions extends Omit<WindowLimits, 'partitionCount'> {
+  readonly clock: Clock
+  readonly stream: Pick<BidiStream<ConsumeRequest, ConsumeResponse>, 'frames' | 'send' | 'signal'>
+  readonly topics: readonly string[]
+  readonly consumer: GroupConsumerOptions & SubscribeOptions
+  readonly host: MemberHost
 }
 
 export class StreamMember {
-  readonly #clock: Clock
-  readonly #stream: BidiStream<ConsumeRequest, ConsumeResponse>
-  readonly #sender: KeepaliveSender<ConsumeResponse>
-  readonly #consumer: GroupConsumer
-  readonly #deliveries: Deliveries
-  readonly #maxPollIntervalMs: number
-  readonly #isManualCommit: boolean
+  readonly #options: StreamMemberOptions
+  readonly #session: GroupSession<Buffer, Buffer>
   /**
-   * A token per assigned partition, replaced on every assignment and seek to fence stale batches.
+   * The cursors whose start the client knows. An assignment, a seek and an offset reset each create
+   * a new cursor, so the records that are queued for the former position are never sent.
    */
-  readonly #fetchTokens = new Map<string, object>()
+  readonly #windows = new WeakMap<Cursor, SendWindow>()
   readonly #leaving = new AbortController()
-  readonly #timedOut = Promise.withResolvers<KafkaError>()
-  #lastReceivedMs: number
+  readonly #lost = Promise.withResolvers<KafkaError>()
+  /** Resolves when the transport can take another batch. */
+  #sending: Promise<void> | undefined
+  /** Set while the delivery loop waits for the queue of a partition. */
+  #waiting: { readonly cursor: Cursor; readonly wake: () => void } | undefined
 
-  constructor(
-    client: ForwardingClient,
-    clock: Clock,
-    config: {
-      readonly stream: BidiStream<ConsumeRequest, ConsumeResponse>
-      readonly options: StreamMemberOptions
-      readonly creditBytes: number
-    },
-  ) {
-    this.#clock = clock
-    this.#lastReceivedMs = clock.monotonic()
-    const { stream, options } = config
-    this.#stream = stream
-    this.#sender = new KeepaliveSender(stream, clock, { idle: {} })
-    this.#maxPollIntervalMs = options.maxPollIntervalMs
-    this.#isManualCommit = options.commit === 'manual'
-    this.#deliveries = new Deliveries(config.creditBytes, this.#leaving.signal)
-    this.#consumer = client.consumer({
-      ...options,
-      // A member that supplied a member id can resume on a new stream after a disconnect.
-      willRejoin: async () => {
-        if (options.memberId === undefined) return false
-        await sleep(clock, disconnectGraceMs, stream.signal)
-        return stream.signal.aborted
-      },
-      onAssigned: (partitions) => this.#handleAssigned(partitions),
+  /** Joins the group. The caller must call `run`. */
+  constructor(client: ForwardingClient, options: StreamMemberOptions) {
+    this.#options = options
+    const { clock, stream, topics, consumer, host } = options
+    // If the callbacks awaited their frames, a client that stops reading would block the group.
+    const settings: typeof consumer = {
+      ...consumer,
+      signal: AbortSignal.any([stream.signal, this.#leaving.signal]),
+      onAssigned: (partitions) => void this.#announce(this.#cursorsOf(partitions)),
       onRevoking: (partitions, withinMs) => {
         const deadline = timestampOf(clock.now() + withinMs)
-        void this.#sender.send({ revoking: { partitions, deadline } })
+        void stream.send({ revoking: { partitions, deadline } })
       },
-      onRevoked: (partitions) => this.#handleRevoked(partitions, false),
-      onLost: (partitions) => this.#handleLost(partitions),
-    })
+      onRevoked: (partitions) => void stream.send({ revoked: { partitions } }),
+      onLost: () => this.#lost.resolve(partitionsLost),
+    }
+    this.#session = client.joinGroup(topics, settings, host)
   }
 
-  /** Stays in the group until the client half-closes. Resolves with the rejection, if any. */
-  async run(topics: readonly string[], autoOffsetReset: Position): Promise<KafkaError | undefined> {
-    const leave = () => this.#leaving.abort()
-    this.#stream.signal.addEventListener('abort', leave)
-    using _keepalive = this.#sender.start()
-    const [rejection] = await Promise.all([
-      Promise.race([this.#receiveFrames(), this.#timedOut.promise]).finally(leave),
-      this.#deliverBatches(topics, autoOffsetReset).finally(leave),
-    ])
-    return rejection
-  }
-
-  async #deliverBatches(topics: readonly string[], autoOffsetReset: Position): Promise<void> {
-    const { signal } = this.#leaving
-    for await (const batch of this.#consumer.batches(topics, { autoOffsetReset, signal })) {
-      await this.#deliver(batch)
+  /**
+   * Stays in the group until the client ends the stream. Resolves with the rejection, if any, and
+   * rejects with the error that has ended the membership.
+   */
+  async run(): Promise<KafkaError | undefined> {
+    try {
+      return await Promise.race([this.#receiveFrames(), this.#deliverAll(), this.#lost.promise])
+    } finally {
+      this.#leaving.abort()
+      await this.#session.leave()
     }
   }
 
-  /** Delivers a batch as credit allows. Stops if a seek or a revocation makes the batch stale. */
-  async #deliver({ topic, partition, records, processed }: GroupBatch): Promise<void> {
-    const key = formatPartition({ topic, partition })
-    const token = this.#fetchTokens.get(key)
-    const { signal } = this.#leaving
-    for (const { records: chunk, bytes } of chunkRecords(records)) {
-      const isStillNeeded = () =>
-        token !== undefined && this.#fetchTokens.get(key) === token && !signal.aborted
-      if (!(await this.#deliveries.acquireCredit(bytes, isStillNeeded))) return
-      const nextOffset = (chunk.at(-1) as (typeof chunk)[number]).offset + 1n
-      this.#deliveries.add({ topic, partition }, { nextOffset, bytes, processed })
-      const creditBytes = BigInt(bytes)
-      await this.#sender.send({
-        batch: { topic, partition, records: chunk, creditBytes, member: this.#member },
-      })
+  async #deliverAll(): Promise<undefined> {
+    while (!this.#session.isStopping) await this.#deliverNext()
+    this.#session.owned.failed.throwIfAborted()
+  }
+
+  /** A function of its own, so that the records are unreachable while the next ones are awaited. */
+  async #deliverNext(): Promise<void> {
+    const session = this.#session
+    const pending = await session.next()
+    if (pending === undefined || !isReadable(pending.cursor)) return
+    const { cursor, records } = pending
+    await this.#announce([cursor])
+    const window = this.#windows.get(cursor) as SendWindow
+    let from = 0
+    while (from < records.length && isReadable(cursor) && !session.isStopping) {
+      const { isStarved, room } = window
+      const encoded = encodeRecords(records, from, room)
+      if (encoded === undefined) {
+        await this.#awaitStarved(cursor)
+        if (!window.isStarved) session.owned.assignment.setSaturated(cursor, true)
+        continue
+      }
+      const taken = records.slice(from, from + encoded.offsets.length)
+      from += taken.length
+      window.add(encoded, session.reserve({ ...pending, records: taken }))
+      await (isStarved ? this.#sendQueued(cursor, window) : this.#sending)
     }
+  }
+
+  async #awaitStarved(cursor: Cursor): Promise<void> {
+    const { promise, resolve: wake } = Promise.withResolvers<void>()
+    const timer = this.#options.clock.setTimer(maxQueueWaitMs, wake)
+    this.#waiting = { cursor, wake }
+    await promise
+    this.#waiting = undefined
+    timer.cancel()
+  }
+
+  /** Fills the window from its queue, and resumes reading the partition if that is not enough. */
+  async #sendQueued(cursor: Cursor, window: SendWindow): Promise<void> {
+    const { clock, stream } = this.#options
+    const { topic, partition, isPaused, isSuspended } = cursor
+    if (isPaused || isSuspended || this.#session.isStopping) return
+    const nowMs = clock.monotonic()
+    for (let records = window.next(nowMs); records; records = window.next(nowMs))
+      this.#sending = stream.send({ batch: { topic, partition, records, member: this.#member } })
+    await this.#sending
+    if (!window.isStarved) return
+    if (cursor.isSaturated) this.#session.owned.assignment.setSaturated(cursor, false)
+    if (this.#waiting?.cursor === cursor) this.#waiting.wake()
   }
 
   /** Lets the client commit offsets in a transaction, which rules out auto-commit. */
   get #member(): MemberEpoch | undefined {
-    if (!this.#isManualCommit) return undefined
-    const { memberId, generationId: epoch } = this.#consumer.groupMetadata
+    if (this.#options.consumer.commit !== 'manual') return undefined
+    const { memberId, generationId: epoch } = this.#session.owned.groupMetadata
     return { memberId, epoch }
   }
 
+  /** Sends the start offsets of the cursors that are new to the client. */
+  async #announce(cursors: readonly Cursor[]): Promise<void> {
+    const added = cursors.filter((cursor) => !this.#windows.has(cursor))
+    if (added.length === 0) return
+    const { assignment } = this.#session.owned
+    const limits = { ...this.#options, partitionCount: () => assignment.size }
+    for (const cursor of added) this.#windows.set(cursor, new SendWindow(limits))
+    const partitions = added.map(({ topic, partition, offset }) => {
+      return { topic, partition, offset: String(offset) }
+    })
+    await this.#options.stream.send({ assigned: { partitions } })
+  }
+
   async #receiveFrames(): Promise<KafkaError | undefined> {
-    for await (const frame of this.#stream.frames) {
-      this.#lastReceivedMs = this.#clock.monotonic()
+    for await (const frame of this.#options.stream.frames) {
       const rejection = await this.#handleFrame(frame)
       if (rejection !== undefined) return rejection
     }
@@ -148,13 +168,14 @@ export class StreamMember {
 
   async #handleFrame(frame: ConsumeRequest): Promise<KafkaError | undefined> {
     const { processed, commit, pause, resume, seek, released } = frame
-    if (processed !== undefined) this.#markProcessed(processed.offsets)
+    const { owned } = this.#session
+    if (processed !== undefined) this.#markProcessed(processed)
     else if (commit !== undefined) {
-      await this.#consumer.commit()
-      await this.#sender.send({ committed: {} })
-    } else if (pause !== undefined) this.#consumer.pause(this.#filterAssigned(pause.partitions))
-    else if (resume !== undefined) this.#consumer.resume(this.#filterAssigned(resume.partitions))
-    else if (released !== undefined) this.#consumer.release(released.partitions)
+      await owned.commit()
+      await this.#options.stream.send({ committed: {} })
+    } else if (pause !== undefined) owned.setPaused(this.#cursorsOf(pause.partitions), true)
+    else if (resume !== undefined) this.#resume(this.#cursorsOf(resume.partitions))
+    else if (released !== undefined) owned.release(released.partitions)
     else if (seek !== undefined) return this.#seek(seek)
     else
       return invalidField(
@@ -164,8 +185,22 @@ export class StreamMember {
     return undefined
   }
 
-  #markProcessed(offsets: readonly ProcessedOffset[]): void {
-    for (const entry of offsets) this.#deliveries.markProcessed(entry, entry.offset)
+  #markProcessed({ offsets }: Processed): void {
+    const nowMs = this.#options.clock.monotonic()
+    for (const entry of offsets) {
+      const [cursor] = this.#cursorsOf([entry])
+      const window = cursor && this.#windows.get(cursor)
+      window?.markProcessed(entry.offset, nowMs)
+      if (cursor && window?.isHalfEmpty) void this.#sendQueued(cursor, window)
+    }
+  }
+
+  #resume(cursors: readonly Cursor[]): void {
+    this.#session.owned.setPaused(cursors, false)
+    for (const cursor of cursors) {
+      const window = this.#windows.get(cursor)
+      if (window !== undefined) void this.#sendQueued(cursor, window)
+    }
   }
 
   async #seek({
@@ -175,46 +210,17 @@ export class StreamMember {
     const position = parsePosition(to, 'seek.to')
     if (isError(position)) return position
     if (partition == null) return invalidField('seek.partition', 'seek.partition is required')
-    for (const owned of this.#filterAssigned([partition])) {
-      try {
-        await this.#handleAssigned([
-          { ...owned, offset: await this.#consumer.seek(owned, position) },
-        ])
-      } catch (error) {
-        // Ignore the error if the partition was revoked in the meantime.
-        if (this.#filterAssigned([owned]).length > 0) throw error
-      }
+    try {
+      await this.#session.owned.assignment.seek(partition, position)
+    } catch (error) {
+      if (this.#cursorsOf([partition]).length > 0) throw error
     }
+    await this.#announce(this.#cursorsOf([partition]))
     return undefined
   }
 
-  /** Filters out partitions whose revocation the client has not seen yet. */
-  #filterAssigned(partitions: readonly TopicPartition[]): TopicPartition[] {
-    return partitions.filter((entry) => this.#fetchTokens.has(formatPartition(entry)))
-  }
-
-  /** Announces the start offsets of partitions after an assignment or a seek. */
-  async #handleAssigned(partitions: readonly AssignedPartition[]): Promise<void> {
-    for (const entry of partitions) this.#fetchTokens.set(formatPartition(entry), {})
-    this.#deliveries.discard(partitions)
-    const offsets = partitions.map((entry) => ({ ...entry, offset: String(entry.offset) }))
-    await this.#sender.send({ assigned: { partitions: offsets } })
-  }
-
-  async #handleRevoked(partitions: readonly TopicPartition[], isLost: boolean): Promise<void> {
-    for (const entry of partitions) this.#fetchTokens.delete(formatPartition(entry))
-    this.#deliveries.discard(partitions)
-    await this.#sender.send({ revoked: { partitions, isLost } })
-  }
-
-  /**
-   * A member that was silent for the whole poll interval may be stalled. End its stream: if it
-   * rejoined, it would keep its partitions from healthy members.
-   */
-  async #handleLost(partitions: readonly TopicPartition[]): Promise<void> {
-    const notified = this.#handleRevoked(partitions, true)
-    const isUnresponsive = this.#clock.monotonic() - this.#lastReceivedMs >= this.#maxPollIntervalMs
-    if (isUnresponsive) this.#timedOut.resolve(processingTimedOut)
-    else await notified
+  /** Omits partitions that are not assigned: the client may not have seen their revocation yet. */
+  #cursorsOf(partitions: readonly TopicPartition[]): Cursor[] {
+    return this.#session.owned.assignment.select(partitions)
   }
 }

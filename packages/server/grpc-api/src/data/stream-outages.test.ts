@@ -47,12 +47,16 @@ it('Tail ends when its broker cannot reach the leaders', async () => {
 it('Consume ends when its broker cannot reach the coordinator', async () => {
   const { clock, client, endOf, signal } = isolatedBroker()
   const frames = { [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => {}) }) }
-  const member = new StreamMember(client, clock, {
+  const member = new StreamMember(client, {
+    clock,
     stream: { frames, signal, send: async () => {} } as never,
-    options: { groupId: 'g', protocol: 'consumer', maxPollIntervalMs: 300_000 },
-    creditBytes: 1 << 20,
+    topics: ['t'],
+    consumer: { groupId: 'g' },
+    host: { expectsSuccessor: () => false, isNewPartition: () => false },
+    creditRecords: undefined,
+    queueBytes: 1 << 20,
   })
-  await expect(endOf(member.run(['t'], 'earliest'))).rejects.toMatchObject({
+  await expect(endOf(member.run())).rejects.toMatchObject({
     kafka: { name: 'COORDINATOR_NOT_AVAILABLE' },
   })
 })

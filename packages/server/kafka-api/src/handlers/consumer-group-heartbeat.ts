@@ -17,6 +17,7 @@ export function consumerGroupHeartbeat({ groups, access }: Pick<Ports, 'groups' 
       memberId: needsMemberId ? groups.newMemberId(clientId) : memberId,
       memberEpoch: request.memberEpoch,
       instanceId: request.instanceId,
+      fencesInstance: context.isForwarded,
       rackId: request.rackId,
       clientId,
       clientHost: memberHost(clientAddress),

@@ -1,0 +1,51 @@
+/** What the `start` frames of `Consume` and `Receive` have in common. */
+import type { ForwardingClient } from '@naru/client/internal'
+import { type KafkaError, validateTopicName } from '@naru/model'
+import type { ReceiveStart } from '@naru/proto/v1'
+import { millisecondsOf } from '../calls/proto-time.ts'
+import { invalidField } from '../calls/rejection.ts'
+
+const defaultProcessingTimeoutMs = 300_000
+const maxProcessingTimeoutMs = 24 * 60 * 60_000
+
+export function validateSubscription(
+  { group, topics, creditRecords, processingTimeout }: ReceiveStart,
+  maxCreditRecords: number,
+): KafkaError | undefined {
+  const invalid = (name: string, problem: string) =>
+    invalidField(`start.${name}`, `start.${name} ${problem}`)
+  if (group === '') return invalid('group', 'is required')
+  if (topics.length === 0) return invalid('topics', 'must list at least one topic')
+  for (const topic of topics) {
+    const problem = validateTopicName(topic)
+    if (problem !== undefined) return invalidField('start.topics', problem)
+  }
+  if (creditRecords < 0 || creditRecords > maxCreditRecords)
+    return invalid(
+      'credit_records',
+      `must be between 0 and ${maxCreditRecords}, got ${creditRecords}`,
+    )
+  const timeoutMs = processingTimeoutMsOf(processingTimeout)
+  if (timeoutMs >= 1 && timeoutMs <= maxProcessingTimeoutMs) return undefined
+  return invalid('processing_timeout', `must be between 1 ms and 24 hours, got ${timeoutMs} ms`)
+}
+
+export function processingTimeoutMsOf(timeout: ReceiveStart['processingTimeout']): number {
+  return timeout == null ? defaultProcessingTimeoutMs : Math.floor(millisecondsOf(timeout))
+}
+
+/**
+ * Returns the partition count of each topic. Rejects if one does not exist, because a member with a
+ * misspelled topic would look merely idle. The lookup waits a moment for a topic that was just
+ * created through another broker.
+ */
+export async function requireTopics(
+  client: ForwardingClient,
+  topics: readonly string[],
+  signal: AbortSignal,
+): Promise<Map<string, number>> {
+  const counts = new Map<string, number>()
+  for (const topic of new Set(topics))
+    counts.set(topic, (await client.currentTopic(topic, signal)).partitions.length)
+  return counts
+}

@@ -1,0 +1,196 @@
+// Start positions, flow control and leaving of Consume streams. Failovers are in records.test.ts.
+import { type Client, connect } from '@naru/client'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { BrokerProcess } from '../support/broker-process.ts'
+import { eventually } from '../support/eventually.ts'
+import { GrpcMember } from '../support/grpc-member.ts'
+import { GrpcStub } from '../support/grpc-stub.ts'
+
+let broker: BrokerProcess
+let client: Client
+let topicCount = 0
+
+beforeAll(async () => {
+  broker = await BrokerProcess.start([
+    'naru.grpc.listeners=127.0.0.1:0',
+    'offsets.topic.num.partitions=1',
+    'group.initial.rebalance.delay.ms=0',
+    'group.consumer.min.heartbeat.interval.ms=200',
+    'group.consumer.heartbeat.interval.ms=200',
+    // No session expires during a test.
+    'group.consumer.max.session.timeout.ms=600000',
+    'group.consumer.session.timeout.ms=600000',
+  ])
+  client = await connect(broker.bootstrap)
+})
+
+afterAll(async () => {
+  await client?.[Symbol.asyncDispose]()
+  await broker?.[Symbol.asyncDispose]()
+})
+
+/** Creates a topic with this many 1 KB records in each partition. Its group has the same name. */
+async function topicWith(...counts: number[]): Promise<string> {
+  const topic = `topic-${topicCount++}`
+  await client.admin.createTopic(topic, { partitions: counts.length })
+  for (const [partition, count] of counts.entries()) await append(topic, partition, count)
+  return topic
+}
+
+async function append(topic: string, partition: number, count: number): Promise<void> {
+  await using producer = client.producer()
+  if (count > 0)
+    await producer.sendAll(Array(count).fill({ topic, partition, value: 'x'.repeat(1_000) }))
+}
+
+function join(topic: string, start: object = {}, options = { autoProcess: false }): GrpcMember {
+  return new GrpcMember(broker.grpcAddress, { group: topic, topics: [topic], ...start }, options)
+}
+
+function offsetsOf(member: GrpcMember, partition: number): number[] {
+  const batches = member.batches.filter((batch) => batch.partition === partition)
+  return batches.flatMap(({ records }) => records.map(({ offset }) => Number(offset)))
+}
+
+/** Acknowledges one record per interval, in arrival order, and ignores all other frames. */
+function processSlowly(member: GrpcMember, intervalMs: number): Disposable {
+  let [index, count] = [0, 0]
+  return setInterval(() => {
+    const batch = member.batches[index]
+    if (batch === undefined) return
+    member.process(batch, ++count)
+    if (count === batch.records.length) [index, count] = [index + 1, 0]
+  }, intervalMs)
+}
+
+const committed = async (group: string) =>
+  (await client.admin.groups.offsets(group)).map(({ offset }) => offset)
+const upTo = (count: number) => [...Array(count).keys()]
+const latest = { autoOffsetReset: { latest: {} } }
+
+it.each([false, true])(
+  'commits the start of a new group before it is assigned (manual: %s)',
+  async (manualCommit) => {
+    const topic = await topicWith(3)
+    using member = join(topic, { ...latest, manualCommit })
+    await member.stream.waitFor('assigned')
+    expect(await committed(topic)).toEqual([3n])
+  },
+)
+
+it.each(['classic', 'consumer'] as const)(
+  'the TypeScript client commits its start too, with protocol %s',
+  async (protocol) => {
+    const topic = await topicWith(3)
+    const assigned = Promise.withResolvers<bigint[]>()
+    const onAssigned = async () => assigned.resolve(await committed(topic))
+    await using consumer = client.consumer({
+      groupId: topic,
+      protocol,
+      autoCommitIntervalMs: 600_000,
+      onAssigned,
+    })
+    consumer.process(topic, () => {}).catch(assigned.reject)
+    expect(await assigned.promise).toEqual([3n])
+  },
+)
+
+it('reads a partition that is added later from its first record', async () => {
+  const topic = await topicWith(1)
+  using member = join(topic, latest)
+  await member.stream.waitFor('assigned')
+  await client.admin.createPartitions(topic, 2)
+  await append(topic, 1, 2)
+  await member.until('the records of the new partition', () => member.values.length === 2)
+})
+
+it('keeps a member that needs longer for its window than processing_timeout', async () => {
+  const topic = await topicWith(200)
+  using member = join(topic, { creditRecords: 200, processingTimeout: { seconds: 5 } })
+  using _ = processSlowly(member, 35)
+  await eventually(
+    'all are committed',
+    async () => (await committed(topic))[0] === 200n || undefined,
+  )
+  expect(offsetsOf(member, 0)).toEqual(upTo(200))
+})
+
+it.each([false, true])(
+  'delivers other partitions past a full window (paused: %s)',
+  async (isPaused) => {
+    const topic = await topicWith(3_000, 0)
+    const partitions = isPaused ? [{ topic, partition: 0 }] : []
+    using member = join(topic)
+    await member.stream.waitFor('batch')
+    member.stream.send({ pause: { partitions } })
+    member.stream.call.on('data', ({ batch }) => batch?.partition === 1 && member.process(batch))
+    await append(topic, 1, 3_000)
+    await member.until('the other partition', () => offsetsOf(member, 1).length === 3_000)
+    expect(offsetsOf(member, 0).length).toBeLessThanOrEqual(16)
+    member.stream.send({ commit: {} })
+    await member.stream.waitFor('committed')
+    expect(await committed(topic)).toEqual([0n, 3_000n])
+
+    member.autoProcess = true
+    for (const batch of member.batches) member.process(batch)
+    member.stream.send({ resume: { partitions } })
+    await member.until('the first partition', () => offsetsOf(member, 0).length >= 3_000)
+    expect(offsetsOf(member, 0)).toEqual(upTo(3_000))
+  },
+)
+
+it('hands a partition of a slow member with a backlog over, without a gap or an overlap', async () => {
+  const topic = await topicWith(2_000, 2_000)
+  using slow = join(topic)
+  using _ = processSlowly(slow, 100)
+  await slow.until('progress', () => slow.values.length > 20)
+  using other = join(topic, {}, { autoProcess: true })
+  await other.until('an assignment', () => other.partitions.length === 1)
+  const [moved = -1] = other.partitions
+  await other.until('the backlog', () => offsetsOf(other, moved).includes(1_999))
+  expect([...offsetsOf(slow, moved), ...offsetsOf(other, moved)]).toEqual(upTo(2_000))
+})
+
+it.each(['end', 'cancel'] as const)('leaves the group when the client calls %s', async (method) => {
+  const topic = await topicWith(5)
+  using member = join(topic, { memberId: 'first' })
+  await member.until('the records', () => member.values.length === 5)
+  member.stream.call[method]()
+  using successor = join(topic, { memberId: 'second' })
+  await successor.until('the unprocessed records', () => successor.values.length === 5)
+})
+
+it('keeps the assignment of a static member whose client has ended the stream', async () => {
+  const topic = await topicWith(5)
+  using member = join(topic, { instanceId: 'a' }, { autoProcess: true })
+  await member.until('the records', () => member.values.length === 5)
+  await member.leave()
+  expect(await committed(topic)).toEqual([5n])
+  expect((await client.admin.groups.describe(topic)).members).toHaveLength(1)
+})
+
+it('rejects the commit of a stream that was replaced', async () => {
+  const topic = await topicWith(5)
+  const start = { memberId: 'a', manualCommit: true }
+  using former = join(topic, start, { autoProcess: true })
+  await former.until('the records', () => former.values.length === 5)
+  using current = join(topic, start)
+  await current.stream.waitFor('assigned')
+  former.stream.send({ commit: {} })
+  expect(await former.stream.ended).toMatchObject({ reason: 'FENCED_INSTANCE_ID' })
+  expect(await committed(topic)).toEqual([0n])
+  expect((await client.admin.groups.describe(topic)).members).toHaveLength(1)
+})
+
+it.each([
+  ['Consume', 'ConsumerService'],
+  ['Receive', 'QueueService'],
+] as const)('%s reports a topic that does not exist', async (method, service) => {
+  using stub = new GrpcStub(broker.grpcAddress, service)
+  const stream = stub.bidiStream(method)
+  stream.send({ start: { group: method, topics: [await topicWith(0), 'misspelled'] } })
+  expect(await stream.ended).toMatchObject({
+    code: 5,
+    details: expect.stringContaining('misspelled'),
+  })
+})
