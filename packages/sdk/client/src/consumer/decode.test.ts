@@ -1,7 +1,7 @@
 import { crc32c } from '@naru/base'
 import { encodeBatch } from '@naru/records'
 import { expect, it } from 'vitest'
-import { decodeChunks } from './decode.ts'
+import { decodeChunks, decodeMergedChunks } from './decode.ts'
 
 const start = { topic: 't', partition: 0, offset: 0n }
 
@@ -18,7 +18,9 @@ function marker(baseOffset: bigint, producerId: bigint): Buffer {
   return batch
 }
 
-it('skips aborted transactions and markers, and advances past them', () => {
+const decoders = [{ decode: decodeChunks }, { decode: decodeMergedChunks }]
+
+it.each(decoders)('$decode.name advances past aborted transactions and markers', ({ decode }) => {
   const log = [
     data(0n, 1n),
     data(1n, 2n),
@@ -34,17 +36,28 @@ it('skips aborted transactions and markers, and advances past them', () => {
     { producerId: 1n, firstOffset: 0n },
   ]
   const cursor = { ...start }
-  const records = [...decodeChunks(cursor, Buffer.concat(log), aborted)].flatMap(
-    (chunk) => chunk.records,
-  )
+  const records = [...decode(cursor, Buffer.concat(log), aborted)].flatMap((chunk) => chunk.records)
   expect(records.map(({ offset }) => offset)).toEqual([1n, 3n])
   expect(cursor.offset).toBe(8n)
 })
 
-it('delivers the batches before a corrupt one, then fails', () => {
+it.each(decoders)('$decode.name delivers the batches before a corrupt one', ({ decode }) => {
   const bytes = Buffer.concat([data(0n, 1n), data(1n, 1n)])
   bytes.write('w', bytes.lastIndexOf('v'))
-  const batches = decodeChunks({ ...start }, bytes, [])
+  const batches = decode({ ...start }, bytes, [])
   expect(batches.next().value?.records).toHaveLength(1)
   expect(() => batches.next()).toThrow(/at offset 1: .*CORRUPT_MESSAGE/)
+})
+
+it('merges the batches of one leader epoch, and keeps the position before them', () => {
+  const record = { key: null, value: null, headers: [], timestamp: 0n }
+  const log = [1, 1, 1, 2, 2].map((leaderEpoch, index) =>
+    encodeBatch([record], { baseOffset: BigInt(index), leaderEpoch }),
+  )
+  const cursor = { ...start }
+  const chunks = decodeMergedChunks(cursor, Buffer.concat(log), [])
+  expect(chunks.next().value).toMatchObject({ leaderEpoch: 1, records: [{}, {}, {}] })
+  expect(cursor.offset).toBe(0n)
+  expect([...chunks]).toMatchObject([{ leaderEpoch: 2, records: [{}, {}] }])
+  expect(cursor).toMatchObject({ offset: 5n, leaderEpoch: 2 })
 })

@@ -18,7 +18,10 @@ import type { Deserializers } from './read-options.ts'
 /** A batch with more records is delivered in parts, which bounds the time to decode each. */
 const maxDecodedRecords = 16_384
 
-/** At least one record of one record batch. */
+/** A merged chunk is complete at either limit. Each compressed batch keeps a buffer alive. */
+const mergeLimits = { bytes: 96 << 10, batches: 64 }
+
+/** At least one record, all of one leader epoch. */
 export interface Chunk<K = Buffer, V = Buffer> {
   readonly records: readonly BatchRecord<K, V>[]
   readonly leaderEpoch: number
@@ -53,6 +56,54 @@ export function* decodeChunks(
     position.offset = header.lastOffset + 1n
     position.leaderEpoch = header.leaderEpoch
   }
+}
+
+/**
+ * Like `decodeChunks`, but merges small batches. For readers that pay much more for a chunk than
+ * for a record, such as a broker that reserves memory and sends a gRPC message for each.
+ */
+export function* decodeMergedChunks(
+  position: DecodePosition,
+  bytes: Buffer,
+  aborted: readonly AbortedTransaction[],
+  maxBatchBytes?: number,
+): Generator<Chunk, undefined> {
+  // The caller's position must not pass the records that are held back for merging.
+  const ahead = { ...position }
+  let held: Chunk[] = []
+  let heldBytes = 0
+  function* flush(): Generator<Chunk> {
+    const [first, ...rest] = held
+    held = []
+    heldBytes = 0
+    if (first)
+      yield { ...first, records: first.records.concat(...rest.map(({ records }) => records)) }
+  }
+  try {
+    for (const chunk of decodeChunks(ahead, bytes, aborted, maxBatchBytes)) {
+      if (chunk.leaderEpoch !== held[0]?.leaderEpoch) yield* flush()
+      held.push(chunk)
+      heldBytes += approximateBytes(chunk.records)
+      if (heldBytes >= mergeLimits.bytes || held.length >= mergeLimits.batches) yield* flush()
+    }
+  } catch (error) {
+    yield* flush()
+    throw error
+  }
+  yield* flush()
+  position.offset = ahead.offset
+  position.leaderEpoch = ahead.leaderEpoch ?? -1
+}
+
+function approximateBytes(records: Chunk['records']): number {
+  const framingBytes = 16
+  let bytes = 0
+  for (const { key, value, headers } of records) {
+    bytes += framingBytes + (key?.length ?? 0) + (value?.length ?? 0)
+    for (const header of headers)
+      bytes += framingBytes + header.key.length + (header.value?.length ?? 0)
+  }
+  return bytes
 }
 
 /** Describes a read in an error message. */

@@ -26,7 +26,7 @@ export interface FetchOptions {
   /** Whether deliveries get spans while an OpenTelemetry SDK is registered. Default: true. */
   readonly tracing?: boolean | undefined
   /**
-   * Bounds memory across readers. A poll then returns records of one batch. Default: unlimited.
+   * Bounds memory across readers. A poll then returns records of one chunk. Default: unlimited.
    * @internal
    */
   readonly budget?: ReadBudget | undefined

@@ -8,7 +8,7 @@ import type { Cluster } from '../cluster.ts'
 import { is, type Rules } from '../validation.ts'
 import type { Assignment, Cursor } from './assignment.ts'
 import type { BatchRecord, ConsumedBatch } from './consumed.ts'
-import { type Chunk, decodeChunks, deserializeChunks } from './decode.ts'
+import { type Chunk, decodeChunks, decodeMergedChunks, deserializeChunks } from './decode.ts'
 import type { CompletedFetch } from './fetch-buffer.ts'
 import { Fetcher, type FetcherOptions } from './fetcher.ts'
 import { retainedBytes } from './read-budget.ts'
@@ -168,7 +168,9 @@ export class Reader<K, V> implements AsyncDisposable {
     let decoding = this.#decodings.get(fetch)
     if (decoding === undefined) {
       const { cursor, bytes, aborted } = fetch
-      const stored = decodeChunks(cursor, bytes, aborted, this.#options.budget?.maxBatchBytes)
+      const { budget } = this.#options
+      const decode = budget === undefined ? decodeChunks : decodeMergedChunks
+      const stored = decode(cursor, bytes, aborted, budget?.maxBatchBytes)
       decoding = { chunks: deserializeChunks(cursor, stored, this.#options), current: undefined }
       this.#decodings.set(fetch, decoding)
     }
