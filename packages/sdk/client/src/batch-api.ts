@@ -6,6 +6,7 @@ import {
   type FetchOptions,
   fetchBatches,
 } from './consumer/index.ts'
+import { TopicReader, type TopicReaderOptions } from './consumer/topic-reader.ts'
 import type { Acks } from './encoded-batch.ts'
 import { HistoryGuard } from './history/history-guard.ts'
 import { logsOf } from './history/logs.ts'
@@ -45,6 +46,11 @@ export class BatchApi {
    */
   batchConsumer(options: FetchOptions = {}): BatchConsumer {
     return new BatchConsumer(this.#cluster, options)
+  }
+
+  /** Opens a reader with a resumable cursor, which the caller must dispose of. */
+  topicReader(options: TopicReaderOptions): Promise<TopicReader> {
+    return TopicReader.open(this.#cluster, options)
   }
 
   /** Creates the guard for one run of a service. `views` are the topics as it has seen them. */

@@ -243,8 +243,13 @@ export class Cluster {
       .sort(byName)
   }
 
-  /** Fetches current topic metadata. Returns undefined if the topic does not exist. */
-  async find(name: string): Promise<TopicView | undefined> {
+  /**
+   * Fetches topic metadata, unless the cached one is younger than `maxAgeMs`. Returns undefined if
+   * the topic does not exist.
+   */
+  async find(name: string, { maxAgeMs = 0 } = {}): Promise<TopicView | undefined> {
+    const cached = this.#state.topics.get(name)
+    if (cached && this.clock.monotonic() - cached.fetchedAtMs < maxAgeMs) return cached.view
     const [result] = (await this.metadata([name])).topics
     const unknown = kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.code
     if (result === undefined || result.errorCode === unknown) return undefined

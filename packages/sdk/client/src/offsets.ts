@@ -118,7 +118,9 @@ async function fetchKnownOffsets(
   const ignoredError = acceptsUnknown ? kafkaErrors.KAFKA_STORAGE_ERROR : undefined
   const starts = await sendListOffsets({ ...target, ignoredError }, leaders, earliestTimestamp)
   const ends = await sendListOffsets(target, leaders, latestTimestamp)
-  return new Map([...ends].map(([key, end]) => [key, { start: starts.get(key), end }]))
+  return new Map(
+    [...ends].map(([key, end]) => [key, { start: starts.get(key)?.offset, end: end.offset }]),
+  )
 }
 
 /**
@@ -185,6 +187,29 @@ async function listOffsets(
   target: TopicPartitions,
   timestamp: bigint,
 ): Promise<Map<number, bigint>> {
+  const listed = await listEpochOffsets(cluster, target, timestamp)
+  return new Map([...listed].map(([partition, { offset }]) => [partition, offset]))
+}
+
+export interface EpochOffset {
+  readonly offset: bigint
+  readonly leaderEpoch: number
+}
+
+/** Returns the high watermark and the current leader epoch of each partition. */
+export function logEnds(
+  cluster: Cluster,
+  topic: string,
+  partitions: readonly number[],
+): Promise<Map<number, EpochOffset>> {
+  return listEpochOffsets(cluster, { topic, partitions }, latestTimestamp)
+}
+
+function listEpochOffsets(
+  cluster: Cluster,
+  target: TopicPartitions,
+  timestamp: bigint,
+): Promise<Map<number, EpochOffset>> {
   const call = cluster.startCall()
   return call.retry(async (retries) => {
     const leaders = await call.leaders(target, { forceRefresh: retries > 0 })
@@ -207,7 +232,7 @@ async function sendListOffsets(
   { topic, isolationLevel, ignoredError }: Lookup,
   leaders: readonly Leader[],
   timestamp: bigint,
-): Promise<Map<number, bigint>> {
+): Promise<Map<number, EpochOffset>> {
   const responses = await Promise.all(
     leaders.map(async ({ connection, partitions }) => {
       const targets = partitions.map((partitionIndex) => {
@@ -220,16 +245,20 @@ async function sendListOffsets(
         timeoutMs: 30_000,
       })
       const result = new Map(response.topics[0]?.partitions.map((p) => [p.partitionIndex, p]))
-      return partitions.flatMap((partition): [number, bigint][] => {
-        const { errorCode, offset } = result.get(partition) ?? missingPartition
+      return partitions.flatMap((partition): [number, EpochOffset][] => {
+        const { errorCode, offset, leaderEpoch } = result.get(partition) ?? missingPartition
         if (errorCode === ignoredError?.code) return []
         const operation = `find an offset of ${topic}:${partition}`
         checkErrorCode(errorCode, operation, { address: connection.address })
-        return [[partition, offset]]
+        return [[partition, { offset, leaderEpoch }]]
       })
     }),
   )
   return new Map(responses.flat())
 }
 
-const missingPartition = { errorCode: kafkaErrors.UNKNOWN_SERVER_ERROR.code, offset: -1n }
+const missingPartition = {
+  errorCode: kafkaErrors.UNKNOWN_SERVER_ERROR.code,
+  offset: -1n,
+  leaderEpoch: -1,
+}

@@ -17,14 +17,12 @@ import { Assignment } from './assignment.ts'
 import type { ConsumedBatch, ConsumedRecord } from './consumed.ts'
 import {
   type Deserializers,
+  defaultMaxIdleWaitMs,
   deserializerRules,
   type FetchOptions,
   fetchRules,
 } from './read-options.ts'
 import { advance, batchOf, Reader } from './reader.ts'
-
-/** Maximum fetch wait on an idle topic. Detection of a hung broker is delayed by this much. */
-const defaultMaxIdleWaitMs = 4_000
 
 /** The options of `Client.consume` and `Client.consumeBatches`. */
 export interface ConsumeOptions<K = Buffer, V = Buffer> extends FetchOptions, Deserializers<K, V> {

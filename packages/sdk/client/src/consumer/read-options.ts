@@ -73,6 +73,9 @@ export const fetchDefaults = {
   fetchMaxWaitMs: 500,
 } as const
 
+/** Maximum fetch wait on an idle topic. Detection of a hung broker is delayed by this much. */
+export const defaultMaxIdleWaitMs = 4_000
+
 export const fetchRules: Rules<FetchOptions> = {
   isolationLevel: isIsolationLevel,
   fetchMaxBytes: is.number(0),

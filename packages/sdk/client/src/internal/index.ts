@@ -10,6 +10,11 @@ export type { SaslMechanism } from '../connection/sasl-session.ts'
 export { type Cursor, isReadable } from '../consumer/assignment.ts'
 export type { BatchConsumer, BatchPoll, FetchedBatches } from '../consumer/batch-consumer.ts'
 export { type Budgeted, type ReadBudget, unlimitedBudget } from '../consumer/read-budget.ts'
+export {
+  isReadOutage,
+  type TopicReader,
+  type TopicReaderOptions,
+} from '../consumer/topic-reader.ts'
 export type { LocalAppend } from '../encoded-batch.ts'
 export { logErrors, stderrLog, textErrorLog } from '../error-log.ts'
 export { brokerError, checkErrorCode } from '../errors.ts'

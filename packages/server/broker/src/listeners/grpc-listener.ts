@@ -35,7 +35,14 @@ export async function startGrpcListener(
   const { named = [] } = config.grpc
   const { cluster: admin, watches, metadata, dispatcher } = services
   const { access } = options.policy
-  const localMetadata = { nodeId: config.nodeId, image: metadata.image, admin, watches, access }
+  const localMetadata = {
+    nodeId: config.nodeId,
+    image: metadata.image,
+    isCurrent: () => metadata.isCurrent(),
+    admin,
+    watches,
+    access,
+  }
   const quota = options.connectionQuotas.addListener('grpc', 'client')
   const cluster = await connectToCluster(options, { ...services, quota }, disposables)
   const { tls, authenticator } = options.security.of(grpcListenerName)

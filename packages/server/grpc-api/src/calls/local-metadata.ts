@@ -13,6 +13,8 @@ export interface LocalMetadata {
   /** The local broker. */
   readonly nodeId: NodeId
   readonly image: MetadataImage
+  /** Waits until `image` has all committed changes. False if no controller confirms it in time. */
+  readonly isCurrent: () => Promise<boolean>
   readonly admin: Pick<ClusterAdmin, 'controllerId'>
   readonly watches: MetadataWatcher
   /** Undefined without an authorizer. */

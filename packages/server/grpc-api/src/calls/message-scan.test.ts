@@ -34,10 +34,6 @@ it('rejects elements that a wrong wire type would hide from the count', () => {
   })
 })
 
-it('scans maps with numeric keys and values', () => {
-  expect(elementsIn(Tail, { nextOffsets: { 1: 5, 2: 6 } })).toBe(2)
-})
-
 it('decodes or rejects arbitrary bytes', () => {
   const { requestDeserialize } = withValidatingDecoder(Consume!, definitions)
   fc.assert(

@@ -26,12 +26,7 @@ export type FetchResponse = With<
 >
 
 export type PartitionRecords = With<v1.PartitionRecords, WithStoredRecords>
-/** An entry of the `next_offsets` map. */
-export type NextOffset = { readonly key: number; readonly value: bigint }
-export type TailResponse = With<
-  v1.TailResponse,
-  { batch: PartitionRecords; nextOffsets: readonly NextOffset[] }
->
+export type TailResponse = With<v1.TailResponse, { batch: PartitionRecords }>
 
 export type ProcessedOffset = With<v1.PartitionOffset, { offset: bigint }>
 export type Processed = With<v1.Processed, { offsets: readonly ProcessedOffset[] }>

@@ -1,5 +1,5 @@
 import type { Clock } from '@naru/base'
-import type { MetadataImage } from '@naru/metadata'
+import type { LocalMetadata } from '../calls/local-metadata.ts'
 import type { Service } from '../calls/service.ts'
 import { commitOffsets } from './commit-offsets.ts'
 import { consume } from './consume.ts'
@@ -12,7 +12,7 @@ import { tail } from './tail.ts'
 const readerBytes = { totalBytes: 64 << 20, maxBytes: 2 << 20 }
 
 export function consumerService(
-  image: MetadataImage,
+  { image, isCurrent }: LocalMetadata,
   clock: Clock,
   limits: StreamLimits,
 ): Service<'naru.v1.ConsumerService', typeof consumerCodecs> {
@@ -28,10 +28,11 @@ export function consumerService(
     streams: {
       Tail: (request, { caller, signal, budget }) =>
         readers.runStream(caller, (fetchMaxBytes) =>
-          tail({ client: caller.client.withSignal(signal), image }, request, {
+          tail({ client: caller.client, clock }, request, {
             signal,
             fetchMaxBytes,
             budget,
+            syncMetadata: isCurrent,
           }),
         ),
     },

@@ -24,7 +24,7 @@ export function dataServices(ports: DataPorts): AnyService[] {
   const { localMetadata, clock, maxMessageBytes } = ports
   return [
     producerService(localMetadata.image, clock, ports.memory, ports),
-    consumerService(localMetadata.image, clock, ports),
+    consumerService(localMetadata, clock, ports),
     queueService(clock, ports.memory, ports),
     metadataService(localMetadata, clock, maxMessageBytes),
     groupService(localMetadata.image, clock, ports),

@@ -58,12 +58,9 @@ const partitionRecords = encoder<types.PartitionRecords>({
   records: repeated(3, recordKind),
 })
 
-/** A map entry. */
-const nextOffset = encoder<types.NextOffset>({ key: int32(1), value: int64(2) })
-
 const tailResponse = encoder<types.TailResponse>({
   batch: optional(1, partitionRecords),
-  nextOffsets: repeated(2, nextOffset),
+  cursor: text(2),
 })
 
 const memberEpoch = { memberId: text(1), epoch: int32(2) }

@@ -1,7 +1,6 @@
 // A stream must end when its broker is cut off, so that the caller can turn to another broker.
 import { ForwardingClient } from '@naru/client/internal'
 import { SimulatedClock } from '@naru/fakes'
-import type { MetadataImage } from '@naru/metadata'
 import type { TailRequest } from '@naru/proto/v1'
 import { expect, it, onTestFinished } from 'vitest'
 import { StreamMember } from './stream-member.ts'
@@ -24,24 +23,28 @@ function isolatedBroker() {
   return { clock, client, endOf, signal: new AbortController().signal }
 }
 
-it('Tail ends when its broker cannot reach the leaders', async () => {
-  const { client, endOf, signal } = isolatedBroker()
-  client.offsets = async () => new Map([[0, 0n]])
-  const image = { topics: new Map([['t', { name: 't', partitions: [{}] }]]) }
-  const request = {
+it('Tail repeats its cursor while a lookup is stuck, and then ends as unavailable', async () => {
+  const { clock, client, endOf, signal } = isolatedBroker()
+  const request: TailRequest = {
     topic: 't',
     partitions: [],
-    nextOffsets: {},
+    cursor: 'id:1:0.0',
     limit: '0',
     untilEnd: false,
     isolationLevel: 'ISOLATION_LEVEL_UNSPECIFIED',
   }
-  const frames = tail(
-    { client, image: image as unknown as MetadataImage },
-    request as unknown as TailRequest,
-    { signal, fetchMaxBytes: 1 << 20, budget: undefined as never },
+  const messages: unknown[] = []
+  let dueMs = clock.monotonic() + 1_000
+  await endOf(
+    Array.fromAsync(tail({ client, clock }, request, { signal }), (message) => {
+      expect(clock.monotonic()).toBeLessThanOrEqual(dueMs)
+      dueMs = clock.monotonic() + 3_000
+      messages.push(message)
+    }),
   )
-  await expect(endOf(Array.fromAsync(frames))).rejects.toMatchObject({ code: 'NARU_UNREACHABLE' })
+  expect(messages.pop()).toMatchObject({ name: 'BROKER_NOT_AVAILABLE' })
+  expect(messages.length).toBeGreaterThan(1)
+  for (const message of messages) expect(message).toEqual({ cursor: request.cursor })
 })
 
 it('Consume ends when its broker cannot reach the coordinator', async () => {

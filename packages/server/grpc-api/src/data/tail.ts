@@ -1,71 +1,106 @@
 /** `Tail`: streams the records of a topic without a consumer group. */
 
+import type { Clock } from '@naru/base'
 import type { Client } from '@naru/client'
-import type { ReadBudget } from '@naru/client/internal'
-import type { MetadataImage } from '@naru/metadata'
-import { isError, type Result } from '@naru/model'
+import {
+  batchApi,
+  isReadOutage,
+  type TopicReader,
+  type TopicReaderOptions,
+} from '@naru/client/internal'
+import { isError, kafkaErrors, type Result } from '@naru/model'
 import type { TailRequest } from '@naru/proto/v1'
-import type { StoredRecord } from '@naru/records'
-import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { TailResponse } from './codec-types.ts'
 import { parseIsolation, parsePosition } from './position.ts'
 import { chunkRecords } from './record-chunks.ts'
 
+type Messages = AsyncGenerator<Result<TailResponse>, void>
+type TailOptions = Pick<TopicReaderOptions, 'signal' | 'fetchMaxBytes' | 'budget' | 'syncMetadata'>
+
+const firstKeepaliveMs = 1_000
+/** Leaves a margin within the three seconds that the API promises. */
+const keepaliveMs = 2_500
+
+/** Repeats the last cursor whenever reading is silent, be it for a lookup, memory or records. */
 export async function* tail(
-  { client, image }: { readonly client: Client; readonly image: MetadataImage },
+  { client, clock }: { readonly client: Client; readonly clock: Clock },
   request: TailRequest,
-  {
-    signal,
-    fetchMaxBytes,
-    budget,
-  }: { readonly signal: AbortSignal; readonly fetchMaxBytes: number; readonly budget: ReadBudget },
-): AsyncGenerator<Result<TailResponse>> {
-  const { topic, untilEnd, nextOffsets } = request
+  options: TailOptions,
+): Messages {
+  const messages = read(client, request, options)
+  let { cursor } = request
+  let wake = () => {}
+  let isSettled = false
+  // One listener per message: racing a promise again and again would leak on an idle stream.
+  const onSettled = () => {
+    isSettled = true
+    wake()
+  }
+  try {
+    for (let delayMs = firstKeepaliveMs; ; delayMs = keepaliveMs) {
+      isSettled = false
+      const pending = messages.next()
+      pending.then(onSettled, onSettled)
+      for (; !isSettled; delayMs = keepaliveMs) {
+        const timer = clock.setTimer(delayMs, () => wake())
+        await new Promise<void>((resolve) => {
+          wake = resolve
+        })
+        timer.cancel()
+        if (!isSettled) yield { cursor }
+      }
+      const next = await pending
+      if (next.done) return
+      if (!isError(next.value)) cursor = next.value.cursor
+      yield next.value
+    }
+  } finally {
+    await messages.return()
+  }
+}
+
+async function* read(client: Client, request: TailRequest, options: TailOptions): Messages {
+  const { topic, cursor, untilEnd } = request
+  if (topic === '') return yield invalidField('topic', 'A topic name is required in field "topic"')
+  if (Number(request.limit) < 0)
+    return yield invalidField('limit', `limit must be >= 0, got ${request.limit}`)
   const from = parsePosition(request.position, 'position')
-  let remaining = BigInt(request.limit)
-  const topicImage = lookupTopic(image, topic, 'topic')
-  const rejection = isError(topicImage)
-    ? topicImage
-    : validatePartitions(topicImage, request.partitions)
-  if (rejection !== undefined) return yield rejection
-  if (remaining < 0n) return yield invalidField('limit', `limit must be >= 0, got ${remaining}`)
   if (isError(from)) return yield from
   const isolationLevel = parseIsolation(request.isolationLevel)
   if (isError(isolationLevel)) return yield isolationLevel
-  const negative = Object.values(nextOffsets).find((offset) => offset.startsWith('-'))
-  if (negative !== undefined) {
-    return yield invalidField('next_offsets', `next_offsets must be >= 0, got ${negative}`)
-  }
-  if (remaining === 0n) remaining = BigInt(Number.MAX_SAFE_INTEGER)
   const partitions = request.partitions.length > 0 ? request.partitions : undefined
-  const startOffsets = await client.offsets(topic, from, partitions, isolationLevel)
-  for (const partition of startOffsets.keys()) {
-    const next = nextOffsets[partition]
-    if (next !== undefined) startOffsets.set(partition, BigInt(next))
-  }
-  yield { nextOffsets: [...startOffsets].map(([key, value]) => ({ key, value })) }
-  const batches = client.consumeBatches(topic, {
-    from: startOffsets,
-    partitions: [...startOffsets.keys()],
-    untilEnd,
+  const selection = { topic, partitions, cursor, from, untilEnd, isolationLevel }
+  try {
+    using reader = await client[batchApi].topicReader({ ...options, ...selection })
+    yield* messagesOf(reader, Number(request.limit) || Infinity, options.signal)
+  } catch (error) {
+    if (!isReadOutage(error)) throw error
     // If this broker is cut off from the leaders, the caller must resume at another one.
-    retriesForever: false,
-    signal,
-    fetchMaxBytes,
-    isolationLevel,
-    budget,
-  })
-  for await (const { partition, records } of batches) {
-    for (const chunk of chunkRecords(records)) {
-      const selected = chunk.records.slice(0, Number(remaining))
-      const next = (selected.at(-1) as StoredRecord).offset + 1n
-      yield {
-        batch: { topic, partition, records: selected },
-        nextOffsets: [{ key: partition, value: next }],
-      }
-      remaining -= BigInt(selected.length)
-      if (remaining === 0n) return
+    yield kafkaErrors.BROKER_NOT_AVAILABLE.withMessage(error.message)
+  }
+}
+
+async function* messagesOf(reader: TopicReader, limit: number, signal: AbortSignal): Messages {
+  let remaining = limit
+  let { cursor } = reader
+  yield { cursor }
+  while (!signal.aborted && !reader.isAtEnd) {
+    const pending = await reader.peek()
+    if (pending === undefined) {
+      const previous = cursor
+      cursor = reader.cursor
+      if (cursor !== previous) yield { cursor }
+      continue
+    }
+    const { topic, partition } = pending.cursor
+    for (const chunk of chunkRecords(pending.records)) {
+      const records = chunk.records.slice(0, remaining)
+      reader.advance(pending, records)
+      cursor = reader.cursor
+      yield { batch: { topic, partition, records }, cursor }
+      remaining -= records.length
+      if (remaining === 0) return
     }
   }
 }

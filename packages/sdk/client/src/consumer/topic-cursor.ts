@@ -1,0 +1,139 @@
+/**
+ * The position of a reader in a whole topic, as a string that its client can store:
+ * `TOPIC_ID:PARTITION_COUNT:ENTRY,ENTRY`. An entry is `[PARTITION=]OFFSET.EPOCH`. Every message of
+ * a stream carries the cursor, and it must fit in an HTTP header, so numbers are in base 36, and
+ * the partition is omitted if it follows the previous one.
+ */
+import { type KafkaError, kafkaErrors } from '@naru/model'
+import { NaruError } from '../errors.ts'
+import type { PartitionPosition } from './assignment.ts'
+
+export interface TopicIdentity {
+  readonly name: string
+  readonly topicId: string
+  readonly partitionCount: number
+}
+
+export interface TopicCursor {
+  /** The partition count tells a partition that is added later from one that was not selected. */
+  readonly topic: TopicIdentity
+  /** In partition order. */
+  readonly positions: readonly PartitionPosition[]
+}
+
+const radix = 36
+const headerPattern = /^([\w-]{1,36}):([\da-z]{1,6}):/
+const entryPattern = /^(?:([\da-z]{1,6})=)?([\da-z]{1,13})\.(-1|[\da-z]{1,6})$/
+
+/** Formats the successive cursors of one reader, and reuses the entries that have not changed. */
+export class CursorFormatter {
+  readonly #formatted: Pick<PartitionPosition, 'offset' | 'leaderEpoch'>[] = []
+  readonly #entries: string[] = []
+
+  format({ topic, positions }: TopicCursor): string {
+    positions.forEach(({ partition, offset, leaderEpoch }, index) => {
+      const formatted = this.#formatted[index]
+      if (formatted?.offset === offset && formatted.leaderEpoch === leaderEpoch) return
+      const isImplied = partition === (positions[index - 1]?.partition ?? -1) + 1
+      const prefix = isImplied ? '' : `${partition.toString(radix)}=`
+      this.#entries[index] = `${prefix}${offset.toString(radix)}.${leaderEpoch.toString(radix)}`
+      this.#formatted[index] = { offset, leaderEpoch }
+    })
+    return `${topic.topicId}:${topic.partitionCount.toString(radix)}:${this.#entries.join()}`
+  }
+}
+
+/** Parses an untrusted cursor of `topic`, whose partition count bounds the work. */
+export function parseCursor(text: string, topic: TopicIdentity): TopicCursor {
+  const malformed = () =>
+    invalid('cursor', `The cursor must be one that a stream has sent, got ${text.slice(0, 80)}`)
+  const [header, topicId = '', count = ''] = headerPattern.exec(text) ?? []
+  if (header === undefined) throw malformed()
+  requireSameTopic(topic, topicId)
+  const partitionCount = Number.parseInt(count, radix)
+  if (partitionCount > topic.partitionCount) throw unknownPartition(topic, partitionCount - 1)
+  const positions: PartitionPosition[] = []
+  for (const entry of text.slice(header.length).split(',', partitionCount + 1)) {
+    const [, index, digits, epoch = ''] = entryPattern.exec(entry) ?? []
+    if (digits === undefined) throw malformed()
+    const next = (positions.at(-1)?.partition ?? -1) + 1
+    const partition = index === undefined ? next : Number.parseInt(index, radix)
+    const offset = parseBigInt(digits)
+    const leaderEpoch = Number.parseInt(epoch, radix)
+    if (partition < next || partition >= partitionCount) throw malformed()
+    if (offset >= 2n ** 63n || leaderEpoch >= 2 ** 31) throw malformed()
+    positions.push({ topic: topic.name, partition, offset, leaderEpoch })
+  }
+  return { topic: { ...topic, partitionCount }, positions }
+}
+
+export interface PartitionSelection {
+  /** Default: all, including those that are added later. */
+  readonly partitions?: readonly number[] | undefined
+  /** Bounds the length of the cursor. */
+  readonly maxPartitions?: number
+}
+
+/** The selected partitions, in order and without duplicates. */
+export function selectPartitions(
+  topic: TopicIdentity,
+  { partitions, maxPartitions = Infinity }: PartitionSelection,
+): number[] {
+  const unknown = partitions?.find((index) => index < 0 || index >= topic.partitionCount)
+  if (unknown !== undefined) throw unknownPartition(topic, unknown)
+  const selected = [...new Set(partitions ?? Array(topic.partitionCount).keys())]
+  if (selected.length <= maxPartitions) return selected.sort((a, b) => a - b)
+  const message = `A stream must select at most ${maxPartitions} partitions, got ${selected.length}`
+  throw invalid('partitions', message)
+}
+
+/**
+ * Where a cursor continues in each of `partitions`. A partition that was added since starts at
+ * offset 0, not at its log start offset, so that reading fails if records were deleted unread.
+ */
+export function continueAt(
+  { topic, positions }: TopicCursor,
+  partitions: readonly number[],
+): PartitionPosition[] {
+  const known = new Map(positions.map((position) => [position.partition, position]))
+  return partitions.map((partition) => {
+    if (partition >= topic.partitionCount)
+      return { topic: topic.name, partition, offset: 0n, leaderEpoch: -1 }
+    const position = known.get(partition)
+    if (position !== undefined) return position
+    const message = `The cursor has no position in partition ${partition}; select only partitions of the stream that sent it`
+    throw invalid('cursor', message)
+  })
+}
+
+export function requireSameTopic(topic: TopicIdentity, topicId: string): void {
+  if (topicId === topic.topicId) return
+  const message = `The cursor belongs to another topic, or ${topic.name} was recreated`
+  throw rejection(kafkaErrors.INCONSISTENT_TOPIC_ID, message)
+}
+
+export function unknownTopic(topic: string): NaruError {
+  const kafka = kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withDetails({ metadata: { topic } })
+  return rejection(kafka, `Topic ${topic} does not exist`)
+}
+
+function unknownPartition({ name, partitionCount }: TopicIdentity, partition: number): NaruError {
+  const metadata = { topic: name, partition: String(partition) }
+  const message = `Topic ${name} has no partition ${partition} (partition count: ${partitionCount})`
+  return rejection(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withDetails({ metadata }), message)
+}
+
+function invalid(field: string, message: string): NaruError {
+  const kafka = kafkaErrors.INVALID_REQUEST.withDetails({ field })
+  return new NaruError('NARU_INVALID', message, { kafka })
+}
+
+function rejection(kafka: KafkaError, message: string): NaruError {
+  return new NaruError('NARU_BROKER', message, { kafka })
+}
+
+function parseBigInt(digits: string): bigint {
+  let value = 0n
+  for (const digit of digits) value = value * BigInt(radix) + BigInt(Number.parseInt(digit, radix))
+  return value
+}
