@@ -52,7 +52,10 @@ export async function encodeWithSchema(
   return bytes
 }
 
-/** Returns one line of JSON; a promise only in the schema formats. */
+/**
+ * Returns one line of JSON; a promise only in the schema formats. Topics with structured values
+ * often have plain strings as keys, so a key that is not in the format is returned as a string.
+ */
 export function decode(
   data: Buffer | null,
   format: Format,
@@ -62,10 +65,9 @@ export function decode(
   if (data === null) return 'null'
   if (format === 'binary') return `"${data.toString('base64')}"`
   if (format === 'string') return JSON.stringify(textOf(data))
-  if (format === 'json') return jsonLineOf(textOf(data))
+  if (format === 'json') return jsonLineOf(textOf(data), context)
   const schema = writerSchemaOf(data, context)
   if (schema === undefined) {
-    // Topics with a value schema often have plain strings as keys.
     if (context.isKey) return JSON.stringify(textOf(data))
     throw new SerializationError('the data has no schema id')
   }
@@ -80,10 +82,11 @@ function textOf(data: Buffer): string {
 }
 
 /** Keeps the stored text, and so every digit. In valid JSON, a line break is only whitespace. */
-function jsonLineOf(text: string): string {
+function jsonLineOf(text: string, { isKey }: SerdeContext): string {
   try {
     JSON.parse(text)
   } catch {
+    if (isKey) return JSON.stringify(text)
     throw new SerializationError('the data is not JSON')
   }
   return text.replace(/[\r\n]/g, '')

@@ -16,9 +16,11 @@ export async function renderRecord(
     name: key,
     value: value?.toString('base64') ?? null,
   }))
+  let part = 'key'
   try {
     const context = { topic: source.topic, headers: record.headers }
     const key = await decode(record.key, format, schemas, { ...context, isKey: true })
+    part = 'value'
     const value = await decode(record.value, format, schemas, { ...context, isKey: false })
     return (
       `{"topic":${JSON.stringify(source.topic)},"key":${key},"value":${value},` +
@@ -28,7 +30,7 @@ export async function renderRecord(
   } catch (error) {
     const { statusCode, message } = toProxyError(error)
     if (statusCode >= 500 || statusCode === 429) throw error
-    const subject = `${formatPartition(source)} at offset ${offset}`
+    const subject = `the ${part} of ${formatPartition(source)} at offset ${offset}`
     throw new HttpError(
       codes.serializationFailed,
       `Cannot read ${subject} as ${format}: ${message}`,
