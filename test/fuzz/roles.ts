@@ -33,7 +33,7 @@ const rules: readonly (readonly [RegExp, string])[] = [
   [/[mM]axBytes$/, 'maxBytes'],
   [/irectoryId$/, 'directoryId'],
   [/\.nextPageToken$/, 'pageToken'],
-  [/^Create.*\.assignments$|\.(replicaState|forgottenTopicsData)$/, 'usuallyEmpty'],
+  [/^Create.*\.assignments$|\.(replicaState|forgottenTopicsData)$|^Tail\.cursor$/, 'usuallyEmpty'],
   [/^Consume\.start\.(processingTimeout|memberId|creditRecords)$/, 'usuallyEmpty'],
   [/^Receive\.start\.(processingTimeout|creditRecords)$/, 'usuallyEmpty'],
   [/^ConsumerGroupHeartbeat.*\.topicPartitions$/, 'memberAssignment'],

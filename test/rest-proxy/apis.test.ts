@@ -282,7 +282,7 @@ describeOnNaruAndKafka((broker) => {
     await produce(0, 1)
     await broker.client.admin.deleteRecords(topic, new Map([[0, 1n]]))
     const results = await Promise.all(
-      [id, 'other:0=0', '7'].map((last) => proxy.events(topic, 'limit=0', last)),
+      [id, 'other:1:0.0', '7'].map((last) => proxy.events(topic, 'limit=0', last)),
     )
     expect(results.map(({ status }) => status)).toEqual([416, 409, 400])
   })

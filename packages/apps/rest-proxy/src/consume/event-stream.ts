@@ -1,16 +1,24 @@
 /** A topic as Server-Sent Events. The proxy keeps no state between connections. */
-import { NaruError, type Position, type TopicView } from '@naru/client'
-import { addGauge, CallerLimit, HttpError, type Static, Type } from '@naru/service-kit'
-import { type CallerContext, forCaller, type ProxyContext } from '../context.ts'
+import { type MemoryHolder, type MemoryKind, sleep } from '@naru/base'
+import { NaruError } from '@naru/client'
+import { batchApi, isReadOutage, type TopicReader } from '@naru/client/internal'
+import { addGauge, CallerLimit, HttpError, Type } from '@naru/service-kit'
+import { type CallerContext, forCaller, type ProxyContext, stages } from '../context.ts'
 import { codes, errorBody, toProxyError } from '../errors.ts'
-import { formats } from '../formats.ts'
+import { type Format, formats, schemaTypes } from '../formats.ts'
 import { MeteredResponse } from '../http/metered-response.ts'
 import { acts, int32, listOf, name, oneOf, toTimestamp } from '../http/shapes.ts'
-import { requirePartition, requireTopic } from '../topics.ts'
-import { formatEventId, maxStreamPartitions, parseEventId } from './event-id.ts'
-import { RecordReader } from './record-reader.ts'
+import { fetchMaxBytes, memoryBackoffMs } from './record-reader.ts'
+import { renderRecord } from './render.ts'
+import { SheddingBudget } from './shedding-budget.ts'
 
-const maxEventBytes = 64 << 10
+/** An event ends with the record that reaches this size. */
+const targetEventBytes = 64 << 10
+/** Keeps an event id within Node's limit of 16 KiB for request headers. */
+const maxPartitions = 512
+/** How long an unavailable partition can delay the resumption of the others. */
+const previewTimeoutMs = 5_000
+const positionFields = 'event: position\ndata: {}'
 
 const schema = {
   summary: 'Stream records as Server-Sent Events',
@@ -28,8 +36,6 @@ const schema = {
   ),
 }
 
-type Query = Static<typeof schema.querystring>
-
 export function addEventStream(context: ProxyContext): void {
   const { app, config } = context
   const streams = new CallerLimit(config, 'max.streams', 'event streams')
@@ -37,143 +43,174 @@ export function addEventStream(context: ProxyContext): void {
   const route = { config: { ...acts('read', 'topic', 'topic'), isLongLived: true }, schema }
   app.get('/topics/:topic/events', route, async (request, reply) => {
     const { params, query, headers, caller } = request
+    const { format = 'binary', from = 'latest', limit = Infinity } = query
+    const cursor = headers['last-event-id'] || query.last_event_id || ''
     using response = new MeteredResponse(context, reply)
     try {
       await caller.requireTopics('READ', [params.topic])
       using _slot = streams.acquire(caller)
-      const topic = await requireTopic(caller.client, params.topic)
-      using stream = new EventStream(forCaller(context, request), topic, query)
-      const lastEventId = headers['last-event-id'] || query.last_event_id
-      await (lastEventId ? stream.resume(lastEventId) : stream.start())
-      await stream.sendTo(response)
+      if (schemaTypes[format] !== undefined) context.schemas.requireRegistry()
+      using budget = new SheddingBudget(context.memory)
+      const isNamed = from === 'earliest' || from === 'latest'
+      using reader = await caller.client[batchApi].topicReader({
+        topic: params.topic,
+        partitions: query.partition,
+        maxPartitions,
+        cursor,
+        from: isNamed ? from : { timestamp: toTimestamp('from', from) },
+        isolationLevel: config['consumer.isolation.level'],
+        signal: response.signal,
+        fetchMaxBytes,
+        budget,
+      })
+      using stream = new EventStream(forCaller(context, request), { reader, budget, format })
+      if (cursor !== '') await stream.requireResumable()
+      await stream.sendTo(response, limit)
     } catch (cause) {
-      const error = toProxyError(cause)
+      const error = toStreamError(cause)
       const isReconnecting = headers['last-event-id'] !== undefined
-      if (!isReconnecting || !isOutage(cause) || response.hasBegun) throw error
+      if (!response.hasBegun && !(isReconnecting && isReadOutage(cause))) throw error
+      if (response.hasBegun && error.statusCode >= 500)
+        context.logger.error('stream-failed', { topic: params.topic, err: error })
       // An EventSource gives up at an error status, but reconnects when a stream ends.
       response.begin('text/event-stream')
-      await response.write(`${failureFields(error)}\n\n`)
+      await response.write(`event: failure\ndata: ${JSON.stringify(errorBody(error))}\n\n`)
     }
   })
 }
 
-class EventStream implements Disposable {
+interface Source {
+  readonly reader: TopicReader
+  readonly budget: SheddingBudget
+  readonly format: Format
+}
+
+class EventStream implements MemoryHolder<MemoryKind>, Disposable {
+  transferredBytes = 0
   readonly #context: CallerContext
-  readonly #query: Query
-  readonly #reader: RecordReader
-  #topic: TopicView
+  readonly #source: Source
+  readonly #unwatch: () => void
+  #isWriting = false
 
-  constructor(context: CallerContext, topic: TopicView, query: Query) {
+  constructor(context: CallerContext, source: Source) {
     this.#context = context
-    this.#topic = topic
-    this.#query = query
-    const { format = 'binary' } = query
-    this.#reader = new RecordReader(context, { format, autoOffsetReset: 'none' })
+    this.#source = source
+    this.#unwatch = context.memory.watch(this)
   }
 
-  async start(): Promise<void> {
-    const { from = 'latest' } = this.#query
-    const isNamed = from === 'earliest' || from === 'latest'
-    await this.#addPartitions(isNamed ? from : { timestamp: toTimestamp('from', from) })
-  }
-
-  /** Rejects rather than skip records. An error status also stops an EventSource's retries. */
-  async resume(eventId: string): Promise<void> {
-    const { topicId, offsets } = parseEventId(eventId)
-    this.#requireSameTopic(topicId)
-    const topic = this.#topic.name
-    const bounds = await this.#context.client.admin.availableOffsets(this.#topic)
-    for (const partition of this.#selectedPartitions()) {
-      const offset = offsets.get(partition)
-      if (offset === undefined) continue
-      const { start = offset, end = offset } = bounds.get(partition) ?? {}
-      if (offset < start || offset > end) {
-        const message = `The offset of ${topic}:${partition} must be in [${start}, ${end}], got ${offset}`
-        throw new HttpError(codes.offsetOutOfRange, message)
-      }
-      this.#reader.seek([{ topic, partition, offset }])
+  /**
+   * Rejects if the next record of any partition is lost or unreadable. Only an error status stops
+   * an EventSource: after status 200 it would reconnect and fail at the same record forever.
+   */
+  async requireResumable(): Promise<void> {
+    const { reader, format } = this.#source
+    try {
+      for await (const {
+        cursor,
+        records: [first],
+      } of reader.preview(previewTimeoutMs))
+        if (first) await renderRecord(cursor, first, format, this.#context.schemas)
+    } catch (error) {
+      // The error of a schema registry that is busy or down says nothing about the record.
+      const isRegistryBusy =
+        !NaruError.is(error) && [429, 503].includes(toProxyError(error).statusCode)
+      if (!isTemporary(error) && !isRegistryBusy) throw error
     }
-    await this.#addPartitions('earliest')
   }
 
-  async sendTo(response: MeteredResponse): Promise<void> {
-    const { clock, config, logger } = this.#context
-    const { signal } = response
-    const send = (fields: string) =>
-      response.write(
-        `id: ${formatEventId(this.#topic.topicId, this.#reader.positions)}\n${fields}\n\n`,
-      )
-    let maxRecords = this.#query.limit ?? Infinity
-    let heartbeatMs = clock.monotonic() + config['stream.heartbeat.ms']
+  async sendTo(response: MeteredResponse, limit: number): Promise<void> {
+    const { clock, config } = this.#context
+    const { reader } = this.#source
+    let sentId = ''
+    let heartbeatMs = 0
+    const send = async (fields: string) => {
+      sentId = reader.cursor
+      this.#isWriting = true
+      await response.write(`id: ${sentId}\n${fields}\n\n`)
+      this.#isWriting = false
+      this.transferredBytes += fields.length
+      heartbeatMs = clock.monotonic() + config['stream.heartbeat.ms']
+    }
     response.begin('text/event-stream')
     // Without this id, a client that reconnects before the first record would skip ahead.
-    await send('event: position\ndata: {}')
-    try {
-      while (maxRecords > 0 && !signal.aborted) {
-        const timeoutMs = heartbeatMs - clock.monotonic()
-        const limits = { timeoutMs, maxBytes: maxEventBytes, maxRecords, signal }
-        const records = (await this.#reader.read(limits).catch(ignoreOutage)) ?? []
-        maxRecords -= records.length
-        await send(records.length > 0 ? `data: [${records}]` : 'event: position\ndata: {}')
-        if (clock.monotonic() < heartbeatMs) continue
-        await this.#refreshTopic().catch(ignoreOutage)
-        heartbeatMs = clock.monotonic() + config['stream.heartbeat.ms']
-      }
-    } catch (cause) {
-      const err = toProxyError(cause)
-      if (err.statusCode >= 500) logger.error('stream-failed', { topic: this.#topic.name, err })
-      await send(failureFields(err))
+    await send(positionFields)
+    for (let remaining = limit; remaining > 0 && !response.signal.aborted; ) {
+      const { records, error } = await this.#read(remaining, heartbeatMs - clock.monotonic())
+      remaining -= records.length
+      if (error !== undefined) this.#dropReadAhead()
+      if (records.length > 0) await send(`data: [${records}]`)
+      else if (clock.monotonic() >= heartbeatMs || reader.cursor !== sentId)
+        await send(positionFields)
+      if (error === undefined) continue
+      if (!isTemporary(error)) throw error
+      await sleep(clock, memoryBackoffMs, response.signal)
     }
+  }
+
+  heldBytes(kind: MemoryKind): number {
+    return this.#isWriting ? this.#source.budget.heldBytes(kind) : 0
+  }
+
+  /** The stream stays open, and may be evicted again. */
+  evict(): void {
+    if (this.#isWriting) this.#dropReadAhead()
+    this.#context.memory.watch(this)
   }
 
   [Symbol.dispose](): void {
-    this.#reader[Symbol.dispose]()
+    this.#unwatch()
   }
 
-  async #refreshTopic(): Promise<void> {
-    const current = await requireTopic(this.#context.client, this.#topic.name)
-    this.#requireSameTopic(current.topicId)
-    this.#topic = current
-    await this.#addPartitions('earliest')
+  /** Renders the records of one event. Those that precede an error are returned with it. */
+  async #read(
+    maxRecords: number,
+    timeoutMs: number,
+  ): Promise<{ records: string[]; error?: unknown }> {
+    const { memory, schemas, slicer } = this.#context
+    const { reader, format } = this.#source
+    const records: string[] = []
+    using rendered = memory.charge(stages.sending, 0)
+    const isFull = () => records.length >= maxRecords || rendered.bytes >= targetEventBytes
+    try {
+      while (!isFull()) {
+        const before = records.length
+        const pending = await reader.peek(before > 0 ? 0 : timeoutMs)
+        if (pending === undefined) break
+        try {
+          for (const record of pending.records) {
+            if (slicer.shouldYield()) await slicer.yield()
+            const json = await renderRecord(pending.cursor, record, format, schemas)
+            rendered.resize(rendered.bytes + Buffer.byteLength(json))
+            records.push(json)
+            if (isFull()) break
+          }
+        } finally {
+          reader.advance(pending, pending.records.slice(0, records.length - before))
+        }
+      }
+      return { records }
+    } catch (error) {
+      return { records, error }
+    }
   }
 
-  /** Starts the selected partitions that have no position yet. */
-  async #addPartitions(from: Position): Promise<void> {
-    const { client, config } = this.#context
-    const topic = this.#topic.name
-    const missing = this.#selectedPartitions().filter(
-      (partition) => !this.#reader.has({ topic, partition }),
-    )
-    if (missing.length === 0) return
-    const offsets = await client.offsets(topic, from, missing, config['consumer.isolation.level'])
-    this.#reader.seek([...offsets].map(([partition, offset]) => ({ topic, partition, offset })))
-  }
-
-  #selectedPartitions(): number[] {
-    const partitions = [...new Set(this.#query.partition ?? this.#topic.partitions.keys())]
-    for (const partition of partitions) requirePartition(this.#topic, partition)
-    if (partitions.length <= maxStreamPartitions) return partitions
-    const message = `A stream must have at most ${maxStreamPartitions} partitions, got ${partitions.length}; select some with ?partition=`
-    throw new HttpError(400, message)
-  }
-
-  #requireSameTopic(topicId: string): void {
-    if (topicId === this.#topic.topicId) return
-    const message = `The position belongs to another topic, or ${this.#topic.name} was recreated`
-    throw new HttpError(codes.topicRecreated, message)
+  #dropReadAhead(): void {
+    this.#source.reader.dropReadAhead()
+    this.#source.budget.releaseDecoded()
   }
 }
 
-/** Whether the brokers are unavailable for now. A missing topic is retriable too, but final. */
-function isOutage(error: unknown): boolean {
-  return NaruError.is(error) && error.isRetriable && toProxyError(error).statusCode === 503
+/** An open stream outlives these errors: it keeps its position, and goes on sending heartbeats. */
+function isTemporary(error: unknown): boolean {
+  return isReadOutage(error) || NaruError.is(error, 'NARU_OVERLOADED')
 }
 
-/** An open stream outlives an outage: it keeps its position, and goes on sending heartbeats. */
-function ignoreOutage(error: unknown): undefined {
-  if (!isOutage(error)) throw error
-}
-
-function failureFields(error: HttpError): string {
-  return `event: failure\ndata: ${JSON.stringify(errorBody(error))}`
+function toStreamError(cause: unknown): HttpError {
+  const error = toProxyError(cause)
+  const kafka = NaruError.is(cause) ? cause.kafka : undefined
+  if (kafka?.name === 'INCONSISTENT_TOPIC_ID')
+    return new HttpError(codes.topicRecreated, error.message)
+  if (error.errorCode === codes.topicNotFound && kafka?.details.metadata?.['partition'])
+    return new HttpError(codes.partitionNotFound, error.message)
+  return error
 }

@@ -27,7 +27,6 @@ export interface ReadLimits {
   readonly timeoutMs: number
   /** Limits the JSON text, except for the first record. */
   readonly maxBytes: number
-  readonly maxRecords?: number
   readonly signal: AbortSignal
 }
 
@@ -40,8 +39,8 @@ interface ReadAhead {
   taken: number
 }
 
-const fetchMaxBytes = 1 << 20
-const memoryBackoffMs = 250
+export const fetchMaxBytes = 1 << 20
+export const memoryBackoffMs = 250
 
 /**
  * Reads records as JSON. Its positions pass only the records that `read` has returned, so that the
@@ -117,12 +116,7 @@ export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
     this.remove()
   }
 
-  async #readOnce({
-    timeoutMs,
-    maxBytes,
-    maxRecords = Infinity,
-    signal,
-  }: ReadLimits): Promise<string[]> {
+  async #readOnce({ timeoutMs, maxBytes, signal }: ReadLimits): Promise<string[]> {
     const { memory, schemas, slicer } = this.#context
     const ahead = this.#ahead ?? (await this.#startReadAhead())
     const records: string[] = []
@@ -130,7 +124,7 @@ export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
     using rendered = memory.charge(stages.sending, 0)
     let failure: unknown
     try {
-      while (records.length < maxRecords) {
+      for (;;) {
         const { batch } = ahead
         const record = batch?.records[ahead.taken]
         if (batch === undefined || record === undefined) {

@@ -33,13 +33,17 @@ export class SheddingBudget implements ReadBudget, Disposable {
   }
 
   async decode<T>(run: () => T, sizeOf: (value: T) => number): Promise<T> {
-    this.#decoded.resize(0)
+    this.releaseDecoded()
     // Not `available`, which this consumer's own fetch may have used up. That shortage would end
     // with each rejection, so that stalled clients would never be evicted.
     if (this.#pool.isOverdrawn(stages.sending)) throw outOfMemory()
     const value = run()
     this.#decoded.resize(sizeOf(value))
     return value
+  }
+
+  releaseDecoded(): void {
+    this.#decoded.resize(0)
   }
 
   [Symbol.dispose](): void {
