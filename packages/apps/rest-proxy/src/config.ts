@@ -19,6 +19,28 @@ export const proxyKeys = {
     format: { pattern: /^(https?:\/\/[^,]*[^,/])?$/, description: 'one URL without a final slash' },
     documentation: 'The base of URLs in responses. Defaults to `host.name` or the Host header.',
   },
+  'access.control.allow.origin': {
+    type: 'string',
+    default: '',
+    format: {
+      pattern: /^(\*|(https?:\/\/([\w.-]+|\[[\da-f:]+\])(:\d+)?( *, *|$))*)$/i,
+      description: '* or comma-separated origins without a path, such as https://app.example.com',
+    },
+    documentation:
+      'Comma-separated origins whose pages may call the proxy (CORS), or `*` for any, without credentials.',
+  },
+  'access.control.allow.methods': {
+    type: 'string',
+    default: 'GET,POST',
+    format: { pattern: /^[a-z]+( *, *[a-z]+)*$/i, description: 'comma-separated HTTP methods' },
+    documentation: 'The methods that those pages may use.',
+  },
+  'access.control.allow.headers': {
+    type: 'string',
+    default: 'Authorization,Content-Type,Idempotency-Key,Last-Event-ID',
+    format: { pattern: /^[\w-]+( *, *[\w-]+)*$/, description: 'comma-separated header names' },
+    documentation: 'The request headers that those pages may set.',
+  },
   'consumer.instance.timeout.ms': {
     type: 'int',
     default: '5m',
@@ -59,7 +81,7 @@ export const proxyKeys = {
     type: 'int',
     default: '15s',
     min: 1,
-    documentation: 'How often an event stream sends a heartbeat and looks for new partitions.',
+    documentation: 'How often an idle event stream sends a heartbeat.',
   },
   'max.in.flight.bytes': {
     type: 'long',

@@ -28,6 +28,11 @@ export const restProxy = defineService({
   },
   // Long enough for a topic to be created automatically, and short enough for a 404.
   clientOptions: { unknownTopicTimeoutMs: 3000 },
+  cors: (config) => ({
+    origins: config['access.control.allow.origin'],
+    methods: config['access.control.allow.methods'],
+    headers: config['access.control.allow.headers'],
+  }),
   async start(service) {
     const { config, client, clock } = service
     let advertisedUrl = config['advertised.listeners']

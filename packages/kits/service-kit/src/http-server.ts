@@ -19,6 +19,8 @@ import {
   type AccessOptions,
   authenticates,
   browserGuard,
+  Cors,
+  type CorsPolicy,
   challenge,
   enforceAccess,
   RequestAudit,
@@ -31,6 +33,7 @@ export interface HttpServerOptions {
   readonly logger: Logger
   readonly isReady: () => boolean
   readonly access: AccessOptions
+  readonly cors?: CorsPolicy | undefined
   readonly beforeAuthentication?: (request: HttpRequest) => void | Promise<void>
   /** The PEM key and certificate chain. Undefined for plain HTTP. */
   readonly tls?: { readonly key?: string; readonly cert?: string } | undefined
@@ -44,6 +47,7 @@ export async function createHttpServer(
 ): Promise<{ app: HttpApp; metrics: Registry; audit: RequestAudit }> {
   const { title, config, clock, logger, isReady } = options
   const audit = new RequestAudit(logger, clock)
+  const cors = options.cors && new Cors(options.cors)
   const sendError = (error: Error, request: HttpRequest, reply: HttpReply) => {
     const { method, url } = request
     const { statusCode, errorCode, message } = toHttpError(error)
@@ -61,7 +65,11 @@ export async function createHttpServer(
     keepAliveTimeout: config['idle.timeout.ms'],
     ...serverOptions(options),
     exposeHeadRoutes: false,
-    frameworkErrors: sendError,
+    // These errors precede all hooks.
+    frameworkErrors: (error: Error, request: HttpRequest, reply: HttpReply) => {
+      cors?.admit(request, reply)
+      sendError(error, request, reply)
+    },
     routerOptions: {
       ignoreTrailingSlash: true,
       ignoreDuplicateSlashes: true,
@@ -84,8 +92,10 @@ export async function createHttpServer(
   })
   audit.watch(app)
   const guard = browserGuard([advertisedHostOf(config), ...config['allowed.hosts'].split(',')])
-  app.addHook('onRequest', (request, _, done) => {
-    guard(request)
+  app.addHook('onRequest', (request, reply, done) => {
+    const mayCrossOrigins = cors?.admit(request, reply)
+    guard(request, mayCrossOrigins)
+    if (mayCrossOrigins && cors?.handlePreflight(request, reply)) return
     const pending = options.beforeAuthentication?.(request)
     if (pending instanceof Promise) pending.then(() => done(), done)
     else done()

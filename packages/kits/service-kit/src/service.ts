@@ -23,6 +23,7 @@ import {
   authenticate,
   authenticates,
   type Caller,
+  type CorsPolicy,
   clientKeysOf,
   clusterSecurity,
   ListenerTls,
@@ -49,6 +50,8 @@ export interface ServiceDefinition<Keys extends ServiceKeys = ServiceKeys>
    * change in `config`, and the results must follow them.
    */
   otherClusters?(config: ServiceConfig<Keys>): ReadonlyMap<string, ServiceConfig>
+  /** The web pages of other origins that may call the service. Default: none. */
+  cors?(config: ServiceConfig<Keys>): CorsPolicy
   /** Loads state and adds routes. The port stays closed until this resolves. */
   start(context: ServiceContext<Keys>): Promise<ServiceHooks>
 }
@@ -157,6 +160,7 @@ export async function startService<Keys extends ServiceKeys>(
   const server = { title, config, clock, logger, isReady, access, tls: tls.identity }
   const { app, metrics, audit } = await createHttpServer({
     ...server,
+    cors: definition.cors?.(config),
     beforeAuthentication: (request) => hooks.beforeAuthentication?.(request),
   })
   const keys = [tls.keys, clientKeysOf(config, { listener: 'client', clock, logger })]

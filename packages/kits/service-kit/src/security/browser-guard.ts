@@ -20,12 +20,14 @@ const privateName = /^[^.]+$|\.(localhost|local|internal|svc)$/
  * Returns a check that throws status 403.
  * @param hostNames The other names of the service. `*` stands for any.
  */
-export function browserGuard(hostNames: readonly string[]): (request: GuardedRequest) => void {
+export function browserGuard(
+  hostNames: readonly string[],
+): (request: GuardedRequest, mayCrossOrigins?: boolean) => void {
   const allowed = new Set(hostNames.map((name) => name.trim().toLowerCase()).filter(Boolean))
   // DNS rebinding needs a public name, so an address is always safe.
   const isAllowed = (name: string) =>
     allowed.has(name) || privateName.test(name) || isIP(name.replace(/^\[|\]$/g, '')) !== 0
-  return ({ method, headers, routeOptions: { url, config } }) => {
+  return ({ method, headers, routeOptions: { url, config } }, mayCrossOrigins = false) => {
     // Probes and scrapers use whatever name their platform assigns.
     if (url === '/metrics' || url?.startsWith('/healthz/')) return
     if (!allowed.has('*')) {
@@ -33,7 +35,7 @@ export function browserGuard(hostNames: readonly string[]): (request: GuardedReq
       if (!isAllowed(name)) throw new HttpError(40302, `Host "${name}" is not in allowed.hosts`)
     }
     const isPage = method === 'GET' && (config.access ?? 'public') === 'public'
-    if (!isPage && isCrossOrigin(headers))
+    if (!isPage && !mayCrossOrigins && isCrossOrigin(headers))
       throw new HttpError(40303, 'Cross-origin requests are not allowed')
   }
 }
