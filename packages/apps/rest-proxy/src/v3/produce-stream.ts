@@ -1,9 +1,9 @@
 /** Streaming produce: concatenated records in, one status per record out, in the same order. */
 import { PassThrough } from 'node:stream'
 import { SerialQueue } from '@naru/async'
-import type { MemoryHolder, MemoryKind, MemoryLease } from '@naru/base'
+import type { MemoryHolder, MemoryKind, MemoryLease, Timer } from '@naru/base'
 import { stringifyJson } from '@naru/serdes'
-import { type HttpRequest, Type } from '@naru/service-kit'
+import { HttpError, type HttpRequest, Type } from '@naru/service-kit'
 import { type ProxyContext, stages } from '../context.ts'
 import { type JsonDocument, JsonSplitter, parseDocument } from '../http/json-splitter.ts'
 import { MeteredResponse } from '../http/metered-response.ts'
@@ -26,6 +26,8 @@ const parseRecord = bodyParser(recordShape, 400)
 const maxInFlightBytes = 4 << 20
 /** An incomplete record beyond this size reserves memory for the largest possible one. */
 const smallRecordBytes = 64 << 10
+/** The statuses of about 40,000 records. */
+const maxWithheldBytes = 8 << 20
 
 export function addStreamingRoute(context: ProxyContext, writers: RecordWriters): void {
   const { app } = context
@@ -59,9 +61,21 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
   #recordCount = 0
   #reservation: MemoryLease | undefined
   #isAwaitingInput = false
+  #stallTimer: Timer | undefined
+  /**
+   * Statuses that wait for the end of the request; undefined once they are sent as they come. nginx
+   * stops forwarding a request body when the response begins. A sender that has declared the length
+   * of its body, as nginx does, needs no status to finish it.
+   */
+  #withheld: string[] | undefined
+  readonly #withheldMemory: MemoryLease
+  readonly #hasDeclaredLength: boolean
 
   constructor(ports: StreamPorts) {
     this.#ports = ports
+    this.#hasDeclaredLength = ports.request.headers['content-length'] !== undefined
+    this.#withheld = this.#hasDeclaredLength ? [] : undefined
+    this.#withheldMemory = ports.context.memory.charge(stages.sending, 0)
   }
 
   async run(): Promise<void> {
@@ -76,11 +90,14 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
       request.raw.unpipe(body).resume()
     }
     this.#releaseReservation()
+    this.#stallTimer?.cancel()
     await this.#reports.drain()
+    await this.#sendWithheld()
     unwatch()
   }
 
   heldBytes(kind: MemoryKind): number {
+    if (kind === stages.sending) return this.#withheldMemory.bytes
     const isWriting = this.#ports.response.unsentBytes > 0
     if (kind === stages.writing) return isWriting ? this.#inFlightBytes : 0
     const isHeld = kind === stages.receiving && (isWriting || this.#isAwaitingInput)
@@ -91,7 +108,7 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
     this.#ports.response.evict()
   }
 
-  async #read(body: AsyncIterable<Buffer>): Promise<void> {
+  async #read(body: PassThrough): Promise<void> {
     const { memory, config } = this.#ports.context
     const { signal } = this.#ports.response
     const { principal } = this.#ports.request.caller
@@ -99,6 +116,7 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
     const splitter = new JsonSplitter(maxBytes)
     for await (const chunk of body) {
       this.#isAwaitingInput = false
+      this.#stallTimer?.cancel()
       this.transferredBytes += chunk.length
       for (const document of splitter.push(chunk)) {
         const lease = await memory.acquire(stages.writing, document.footprint, signal, principal)
@@ -111,8 +129,18 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
       if (splitter.bufferedBytes > smallRecordBytes)
         this.#reservation ??= await memory.acquire(stages.receiving, maxBytes, signal, principal)
       this.#isAwaitingInput = true
+      if (this.#hasDeclaredLength) this.#failIfStalled(body)
     }
     splitter.end()
+  }
+
+  /** Precedes the idle timeout: a reverse proxy may take a closed connection for a clean end. */
+  #failIfStalled(body: PassThrough): void {
+    const { clock, config } = this.#ports.context
+    this.#stallTimer = clock.setTimer(config['idle.timeout.ms'] / 2, () => {
+      const message = `The request body stopped arriving after ${this.#recordCount} records; send the others in a new request`
+      body.destroy(new HttpError(408, message))
+    })
   }
 
   async #submit(document: JsonDocument, lease: MemoryLease): Promise<void> {
@@ -139,11 +167,28 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
     const bytes = lease?.bytes ?? 0
     this.#inFlightBytes += bytes
     void this.#reports.run(async () => {
-      await this.#ports.response.write(`${stringifyJson(await status)}\r\n`)
+      await this.#send(`${stringifyJson(await status)}\r\n`)
       this.#inFlightBytes -= bytes
       this.transferredBytes += bytes
       lease?.release()
     })
+  }
+
+  async #send(line: string): Promise<void> {
+    const { context, request, response } = this.#ports
+    if (this.#withheld === undefined) return response.write(line)
+    this.#withheld.push(line)
+    const bytes = this.#withheldMemory.bytes + line.length
+    this.#withheldMemory.resize(bytes)
+    const isFull = bytes >= maxWithheldBytes || context.memory.available(stages.sending) === 0
+    if (isFull || request.raw.complete) await this.#sendWithheld()
+  }
+
+  async #sendWithheld(): Promise<void> {
+    const text = this.#withheld?.join('')
+    this.#withheld = undefined
+    this.#withheldMemory.release()
+    if (text) await this.#ports.response.write(text)
   }
 
   #releaseReservation(): void {
