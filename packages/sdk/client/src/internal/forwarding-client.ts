@@ -12,7 +12,6 @@ import { GroupSession } from '../groups/group-session.ts'
 import type { MemberHost } from '../groups/membership.ts'
 import { ShareConsumer, type ShareConsumerOptions } from '../queues/share-consumer.ts'
 import type { Security } from '../security/security.ts'
-import type { TopicView } from '../topic-view.ts'
 
 export interface ForwardingOptions extends ConnectOptions {
   readonly forwardedFor: ForwardedIdentity
@@ -37,11 +36,6 @@ export class ForwardingClient extends Client {
     })
     super(cluster)
     this.#cluster = cluster
-  }
-
-  /** Like `topic`, but neither creates the topic nor uses cached metadata. */
-  currentTopic(name: string, signal: AbortSignal): Promise<TopicView> {
-    return this.#cluster.withSignal(signal).topic(name, { forceRefresh: true })
   }
 
   /** Joins a consumer group. The caller must call `leave` on the result. */

@@ -9,22 +9,33 @@ import { isError, type KafkaError } from '@naru/model'
 import type { ConsumeStart } from '@naru/proto/v1'
 import type { BidiStream } from '../calls/duplex-call.ts'
 import { KeepaliveSender } from '../calls/keepalive-sender.ts'
+import type { LocalMetadata } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
 import { shutdownError } from '../calls/stream-call.ts'
 import type { ConsumeRequest, ConsumeResponse } from './codec-types.ts'
 import { parseIsolation, parsePosition } from './position.ts'
 import { StreamMember } from './stream-member.ts'
-import { processingTimeoutMsOf, requireTopics, validateSubscription } from './subscription.ts'
+import {
+  lookupPartitionCounts,
+  processingTimeoutMsOf,
+  validateSubscription,
+} from './subscription.ts'
 
 const maxCreditRecords = 1_000_000
 /** After a broker failure, the records of up to this interval are delivered again. */
 const autoCommitIntervalMs = 1_000
 
-/** The member buffers about `fetchMaxBytes` per broker, and half as much in its send windows. */
+interface ConsumePorts {
+  readonly clock: Clock
+  readonly metadata: LocalMetadata
+  /** The member buffers about this much per broker, and half as much behind its send windows. */
+  readonly fetchMaxBytes: number
+}
+
 export async function consume(
   stream: BidiStream<ConsumeRequest, ConsumeResponse>,
   start: ConsumeStart | undefined,
-  { clock, fetchMaxBytes }: { readonly clock: Clock; readonly fetchMaxBytes: number },
+  { clock, metadata, fetchMaxBytes }: ConsumePorts,
 ): Promise<KafkaError | undefined> {
   if (start === undefined)
     return invalidField('start', 'The first message of the stream must be start')
@@ -37,7 +48,8 @@ export async function consume(
   const { caller, signal, budget } = stream
   using sender = new KeepaliveSender(stream, clock, { idle: {} }).start()
   await sender.send({ idle: {} })
-  const partitionCounts = await requireTopics(caller.client, start.topics, signal)
+  const partitionCounts = await lookupPartitionCounts(metadata, start.topics)
+  if (isError(partitionCounts)) return partitionCounts
   if (signal.aborted) return undefined
   const member = new StreamMember(caller.client, {
     clock,

@@ -12,10 +12,11 @@ import { tail } from './tail.ts'
 const readerBytes = { totalBytes: 64 << 20, maxBytes: 2 << 20 }
 
 export function consumerService(
-  { image, isCurrent }: LocalMetadata,
+  metadata: LocalMetadata,
   clock: Clock,
   limits: StreamLimits,
 ): Service<'naru.v1.ConsumerService', typeof consumerCodecs> {
+  const { image, isCurrent } = metadata
   const readers = new StreamQuota(limits, readerBytes)
   return {
     name: 'naru.v1.ConsumerService',
@@ -41,7 +42,7 @@ export function consumerService(
         // The first message carries what the pipeline authorizes.
         const start = (await stream.frames.next()).value?.start
         return readers.run(stream.caller, (fetchMaxBytes) =>
-          consume(stream, start, { clock, fetchMaxBytes }),
+          consume(stream, start, { clock, metadata, fetchMaxBytes }),
         )
       },
     },

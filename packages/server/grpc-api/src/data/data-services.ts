@@ -25,7 +25,7 @@ export function dataServices(ports: DataPorts): AnyService[] {
   return [
     producerService(localMetadata.image, clock, ports.memory, ports),
     consumerService(localMetadata, clock, ports),
-    queueService(clock, ports.memory, ports),
+    queueService(localMetadata, clock, ports.memory, ports),
     metadataService(localMetadata, clock, maxMessageBytes),
     groupService(localMetadata.image, clock, ports),
     kafkaService(ports.acceptKafka),

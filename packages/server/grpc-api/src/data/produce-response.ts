@@ -20,7 +20,7 @@ export function responseOf(results: readonly BatchResult[]): ProduceResponse {
   return { records, errors }
 }
 
-/** The error with which the call ends, if any: the first that a retry could cure, or else the first. */
+/** The error that ends the call, if any: the first that a retry could cure, or else the first. */
 export function failureOf(results: readonly BatchResult[]): NaruError | undefined {
   const errors = results.map(({ outcome }) => outcome).filter((outcome) => NaruError.is(outcome))
   return errors.find(isTransient) ?? errors[0]

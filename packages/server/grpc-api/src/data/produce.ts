@@ -6,7 +6,7 @@ import type { ProduceRequest, ProduceResponse } from './codec-types.ts'
 import { failureOf, partialFailureOf, responseOf } from './produce-response.ts'
 import { prepareWrite, type WritePorts } from './topic-write.ts'
 
-/** The bitmaps of a partial write then take 3.3 KiB of the 8 KiB that clients allow for trailers. */
+/** The bitmaps of a PartialWrite take 3.3 KiB of the 8 KiB that clients allow for trailers. */
 const maxPartitionedRecords = 10_000
 
 export async function produce(

@@ -1,10 +1,16 @@
 import type { Clock, MemoryPool } from '@naru/base'
+import { isError } from '@naru/model'
+import type { LocalMetadata } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import { QueueMember } from './queue-member.ts'
 import { queueCodecs } from './record-codecs.ts'
 import { type StreamLimits, StreamQuota } from './stream-quota.ts'
-import { processingTimeoutMsOf, requireTopics, validateSubscription } from './subscription.ts'
+import {
+  lookupPartitionCounts,
+  processingTimeoutMsOf,
+  validateSubscription,
+} from './subscription.ts'
 
 /** Bounds the fetched bytes that stalled members can buffer, per source broker. */
 const memberBytes = { totalBytes: 64 << 20, maxBytes: 1 << 20 }
@@ -13,6 +19,7 @@ const maxCreditRecords = 1_000
 const deliveryBytes = 1 << 10
 
 export function queueService(
+  metadata: LocalMetadata,
   clock: Clock,
   memory: MemoryPool,
   limits: StreamLimits,
@@ -27,7 +34,8 @@ export function queueService(
         if (start === undefined)
           return invalidField('start', 'The first message of the stream must be start')
         const join = async (fetchMaxBytes: number) => {
-          await requireTopics(stream.caller.client, start.topics, stream.signal)
+          const found = await lookupPartitionCounts(metadata, start.topics)
+          if (isError(found)) return found
           const affordable = Math.max(1, Math.floor(fetchMaxBytes / deliveryBytes))
           const member = new QueueMember(stream, {
             clock,

@@ -90,7 +90,7 @@ export class SendWindow {
     this.#queuedBytes += costOf(records.bytes, records.offsets)
   }
 
-  /** Returns the records of the next message, which the caller must send, if the window has room. */
+  /** If the window has room, returns the next records, which the caller must send. */
   next(nowMs: number): Buffer | undefined {
     const [head] = this.#queue
     if (head === undefined || this.#freeRecords <= 0 || this.#freeBytes <= 0) return undefined

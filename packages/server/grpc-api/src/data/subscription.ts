@@ -1,7 +1,7 @@
 /** What the `start` frames of `Consume` and `Receive` have in common. */
-import type { ForwardingClient } from '@naru/client/internal'
-import { type KafkaError, validateTopicName } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result, validateTopicName } from '@naru/model'
 import type { ReceiveStart } from '@naru/proto/v1'
+import { type LocalMetadata, lookupTopics } from '../calls/local-metadata.ts'
 import { millisecondsOf } from '../calls/proto-time.ts'
 import { invalidField } from '../calls/rejection.ts'
 
@@ -35,17 +35,19 @@ export function processingTimeoutMsOf(timeout: ReceiveStart['processingTimeout']
 }
 
 /**
- * Returns the partition count of each topic. Rejects if one does not exist, because a member with a
- * misspelled topic would look merely idle. The lookup waits a moment for a topic that was just
- * created through another broker.
+ * Returns the partition count of each topic. A topic that does not exist is an error, because a
+ * member with a misspelled topic would look merely idle.
  */
-export async function requireTopics(
-  client: ForwardingClient,
-  topics: readonly string[],
-  signal: AbortSignal,
-): Promise<Map<string, number>> {
-  const counts = new Map<string, number>()
-  for (const topic of new Set(topics))
-    counts.set(topic, (await client.currentTopic(topic, signal)).partitions.length)
-  return counts
+export async function lookupPartitionCounts(
+  { image, isCurrent }: LocalMetadata,
+  names: readonly string[],
+): Promise<Result<Map<string, number>>> {
+  // The topic may just have been created through another broker.
+  if (names.some((name) => !image.topics.has(name)) && !(await isCurrent()))
+    return kafkaErrors.BROKER_NOT_AVAILABLE.withMessage(
+      'Cannot look up the topics: no controller responds',
+    )
+  const topics = lookupTopics(image, names, 'start.topics')
+  if (isError(topics)) return topics
+  return new Map(topics.map(({ name, partitions }) => [name, partitions.length]))
 }

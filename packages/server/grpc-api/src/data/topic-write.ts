@@ -26,7 +26,7 @@ export interface WritePorts {
 /** The records of a request that go to one partition. */
 interface PartitionBatch {
   readonly partition: number
-  /** Their positions in the request, in ascending order. */
+  /** The positions of the records in the request, in ascending order. */
   readonly indexes: readonly number[]
 }
 
