@@ -184,6 +184,40 @@ describe('retries are deduplicated', () => {
     })
   })
 
+  it('after the topic has gained partitions, also if the first attempt wrote only a part', async () => {
+    const topic = 'expanded'
+    const limit = (bytes: number) => ({ 'max.message.bytes': `${bytes}` })
+    await client.admin.createTopic(topic, { partitions: 2, configs: limit(2_000) })
+    const requestOf = (id: string, padding = 0) => ({
+      topic,
+      idempotencyKey: id,
+      records: numbers(0, 20).map((n) => ({
+        ...(n !== '19' && { key: Buffer.from(n) }),
+        value: Buffer.from(`${id} ${n}`.padEnd(n === '0' ? padding : 0)),
+      })),
+    })
+    const producers = [1, 2, 3].map((id) => stubFor(id, 'ProducerService'))
+    // Retries while a change of the topic has not reached all brokers.
+    const send = (request: object, producer = producers[0]) =>
+      eventually('the write', () => producer?.call('Produce', request).catch(() => undefined))
+    const partial = requestOf('partial', 3_000)
+    await expect(producers[0]?.call('Produce', partial)).rejects.toHaveProperty('written')
+    await client.admin.alterTopicConfigs(topic, limit(100_000))
+    const responses = new Map<object, Message>()
+    for (const count of [3, 7, 8]) {
+      const [before, during] = [requestOf(`before ${count}`), requestOf(`during ${count}`)]
+      responses.set(before, await send(before))
+      const racing = producers.map((producer) => send(during, producer))
+      await Promise.all([client.admin.createPartitions(topic, count), ...racing])
+      responses.set(during, await racing[0]!)
+    }
+    responses.set(partial, await send(partial))
+    for (const [request, response] of responses)
+      for (const producer of producers) expect(await send(request, producer)).toEqual(response)
+    const values = await valuesOf(topic)
+    expect([values.length, new Set(values).size]).toEqual([140, 140])
+  })
+
   it('across streams, in order, also while the former stream is still writing', async () => {
     await client.admin.createTopic('streamed', { partitions: 3 })
     const requests = numbers(0, 30).map((n) => ({

@@ -41,6 +41,8 @@ export type RemoteStartOffset = Omit<RecordOf<'remoteStartOffset'>, 'type'>
 
 export type RetentionHold = Omit<RecordOf<'retentionHold'>, 'type'>
 
+export type TopicExpansions = Omit<RecordOf<'topicExpansions'>, 'type'>
+
 export type History = Omit<RecordOf<'history'>, 'type'>
 
 export type ClusterRestore = Omit<RecordOf<'clusterRestore'>, 'type'>
@@ -64,6 +66,7 @@ export interface MetadataImage {
   readonly configs: Map<string, Map<string, string>>
   /** The latest hold of each topic, which may have lapsed. */
   readonly retentionHolds: Map<TopicId, RetentionHold>
+  readonly topicExpansions: Map<TopicId, TopicExpansions>
   /**
    * Tombstones, kept until every replica has confirmed the deletion. A topic that is merely absent
    * from the image is never deleted from disk.
@@ -114,6 +117,7 @@ export function emptyImage(): MetadataImage {
     normalizedTopicNames: new Map(),
     configs: new Map(),
     retentionHolds: new Map(),
+    topicExpansions: new Map(),
     deletedTopics: new Map(),
     deletedIds: new Set(),
     nextProducerId: 0n,
@@ -172,6 +176,7 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     normalizedTopicNames: new Map(image.normalizedTopicNames),
     configs: new Map(image.configs),
     retentionHolds: new Map(image.retentionHolds),
+    topicExpansions: new Map(image.topicExpansions),
     deletedTopics: new Map(image.deletedTopics),
     deletedIds: new Set(image.deletedIds),
     nextProducerId: image.nextProducerId,

@@ -151,3 +151,4 @@ export {
 } from './topics/retention-holds.ts'
 export type { NewTopic } from './topics/topics.ts'
 export { maxPartitionsPerRequest, tooManyPartitions } from './topics/topics.ts'
+export { formerPartitionCounts, tracksExpansions } from './topics/expansions.ts'

@@ -116,6 +116,7 @@ export class ProducerState {
     const entry = this.#tableOf(header.producerId).get(header.producerId)
     // An unknown producer may begin with any sequence, as its older batches may have expired.
     if (entry === undefined) return appendFirst
+    if (isKeyed(header.producerId)) return checkKeyed(header, entry)
     if (header.producerEpoch < entry.epoch) return staleEpoch(header, entry.epoch)
     if (entry.transactionFirstOffset !== undefined && !isTransactional(header.attributes)) {
       return kafkaErrors.INVALID_TXN_STATE.withMessage(
@@ -270,6 +271,14 @@ function staleEpoch(
   return kafkaErrors.INVALID_PRODUCER_EPOCH.withMessage(
     `Producer ${producerId} has epoch ${producerEpoch}, expected >= ${minEpoch}`,
   )
+}
+
+/** A key has one batch per partition. The epoch is a partition count, which its leader checks. */
+function checkKeyed(header: BatchHeader, entry: Readonly<PackedEntry>): Result<SequenceCheck> {
+  const original = entry.findBatch(header.baseSequence, lastSequenceOf(header))
+  if (original !== undefined) return { kind: 'duplicate', original }
+  const message = `Producer ${entry.producerId} is an idempotency key that already has another batch`
+  return kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER.withMessage(message)
 }
 
 /** A new epoch begins with sequence 0. */

@@ -88,6 +88,7 @@ export async function startPartitions(
       producerLimit,
       remoteLogs: tiering.remoteLogs,
       isHeld: () => isHeld(metadata.image),
+      partitionCountOf: (topicId) => metadata.image.topicsById.get(topicId)?.partitions.length,
       retentionHoldOf: (topicId) => metadata.image.retentionHolds.get(topicId),
       loadBackup: (replica) => tiering.backupLoader.step(replica),
       savedPrefix: (topicId, partition) => highWatermarks.take(topicId, partition),

@@ -13,6 +13,7 @@ import {
 import type { ControllerSettings } from '../controller-settings.ts'
 import type { TopicImage } from '../image.ts'
 import { retentionHold } from '../records/records.ts'
+import { expansionRecords } from '../topics/expansions.ts'
 import { validateNotHeld } from '../restore/cluster-restore.ts'
 import { validateDeletion } from '../topics/coordinator-topics.ts'
 import { raiseRetentionHold } from '../topics/retention-holds.ts'
@@ -88,7 +89,8 @@ export const topicCommands = {
     decide(image, { validateOnly, ...request }, context) {
       const result = decideCreatePartitions(image, request, context)
       if (isError(result)) return rejectCommand(result)
-      return { records: validateOnly ? [] : result, response: {} }
+      const expansion = expansionRecords(image, request.name, context.nowMs)
+      return { records: validateOnly ? [] : [...expansion, ...result], response: {} }
     },
   }),
   /** Raises the retention hold of a topic to at least these values. Ignores a deleted topic. */

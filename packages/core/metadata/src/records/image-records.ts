@@ -23,6 +23,7 @@ export function captureImage(image: MetadataImage): Iterable<MetadataRecord> {
     topicRecords(topics),
     configRecords([...image.configs]),
     [...image.retentionHolds.values()].values().map((it) => ({ type: 'retentionHold', ...it })),
+    [...image.topicExpansions.values()].values().map((it) => ({ type: 'topicExpansions', ...it })),
     [...image.acls.values()].values().map((acl) => ({ type: 'acl', acl })),
     [...image.clientQuotas.values()].values().map(quotaRecord),
     [...image.scramCredentials.values()].values().map((it) => ({ type: 'scramCredential', ...it })),

@@ -26,7 +26,7 @@ import {
 import { scramCredential } from '../access/scram-credentials.ts'
 import { enumeration } from '../enumeration.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
-import { baselineLevel, latestLevel } from '../settings/feature-levels.ts'
+import { baselineLevel, firstReleaseLevel, latestLevel } from '../settings/feature-levels.ts'
 import { acl, quotaEntity } from './access-codecs.ts'
 import { demotion } from './demotion-codec.ts'
 import { compactPartition, partitionStates } from './partition-codecs.ts'
@@ -216,6 +216,11 @@ const schemas = {
     leaderEpoch: int32,
   }),
   retentionHold,
+  /** The recent additions of partitions to a topic, oldest first. Replaces the previous list. */
+  topicExpansions: struct({
+    topicId: uuid,
+    expansions: array(struct({ formerCount: int32, timestampMs: int64 })),
+  }),
 }
 
 type Schemas = typeof schemas
@@ -267,6 +272,7 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
   history: [baselineLevel],
   remoteStartOffset: [baselineLevel],
   retentionHold: [baselineLevel],
+  topicExpansions: [firstReleaseLevel],
 }
 
 export type MetadataRecord = {

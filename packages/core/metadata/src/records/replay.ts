@@ -12,7 +12,7 @@ import { parseQuotaEntity } from '@naru/protocol'
 import { copyCredential, scramCredentialKey } from '../access/scram-credentials.ts'
 import { configKey, type DeletedTopic, type MetadataImage, type TopicImage } from '../image.ts'
 import { partitionWith } from '../partition-image.ts'
-import { naruVersion } from '../settings/feature-levels.ts'
+import { firstReleaseLevel, naruVersion } from '../settings/feature-levels.ts'
 import type { MetadataRecord, RecordOf } from './records.ts'
 
 type ReplayHandlers = {
@@ -98,6 +98,7 @@ const handlers: ReplayHandlers = {
     image.normalizedTopicNames.delete(normalizeTopicName(topic.name))
     image.configs.delete(configKey(resourceTypes.topic, topic.name))
     image.retentionHolds.delete(topicId)
+    image.topicExpansions.delete(topicId)
     trackDeletedId(image, topicId)
     const remoteLogId = image.remoteLogIds.get(topicId)
     if (remoteLogId !== undefined)
@@ -128,12 +129,18 @@ const handlers: ReplayHandlers = {
     assert(image.topicsById.has(topicId), `retentionHold record for unknown topic ${topicId}`)
     image.retentionHolds.set(topicId, hold)
   },
+  topicExpansions(image, { topicId, expansions }) {
+    assert(image.topicsById.has(topicId), `topicExpansions record for unknown topic ${topicId}`)
+    image.topicExpansions.set(topicId, { topicId, expansions })
+  },
   producerIds(image, { nextProducerId }) {
     image.nextProducerId = nextProducerId
   },
   feature(image, { name, level }) {
     image.features.set(name, level)
     if (name !== naruVersion) return
+    // A snapshot at a lower level cannot hold them.
+    if (level < firstReleaseLevel) image.topicExpansions.clear()
     // The log may hold a downgrade below the baseline, and a later upgrade. Brokers of the baseline
     // commit drop what the lower level lacks, and every node must arrive at the same image.
     if (level < 14) image.retentionHolds.clear()

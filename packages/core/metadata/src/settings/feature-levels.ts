@@ -20,8 +20,10 @@ const transactionVersion = 'transaction.version'
 
 /** The oldest `naru.version` that this build runs at. */
 export const baselineLevel = 14
+/** The level of every format that is newer than the baseline. */
+export const firstReleaseLevel = 15
 /** The newest `naru.version`. See "Changing a format" in CONTRIBUTING.md. */
-export const latestLevel = 14
+export const latestLevel = firstReleaseLevel
 /** The oldest version that this build upgrades from. That one still runs at the lower levels. */
 export const baselineCommit = 'c88d74d8'
 

@@ -15,6 +15,11 @@ export interface KeyedBatch {
   readonly records: readonly Record[]
   /** A 31-bit checksum of the payload, which becomes the sequence number. */
   readonly fingerprint: number
+  /**
+   * If the topic has more partitions than this, the write fails with INVALID_PRODUCER_EPOCH unless
+   * it is a duplicate. At most 32,767. Default: 0, for no such check.
+   */
+  readonly expectedPartitions?: number
   readonly compression?: CompressionType
   readonly acks?: Acks
 }
@@ -42,7 +47,8 @@ export class IdempotencyKey {
     batch: KeyedBatch,
   ): Promise<bigint | undefined> {
     const { fingerprint: baseSequence, compression = 'none', acks = 'all' } = batch
-    const records = await buildBatch(batch.records, { compression, ...this.identity, baseSequence })
+    const producer = { ...this.identity, producerEpoch: batch.expectedPartitions ?? 0 }
+    const records = await buildBatch(batch.records, { compression, ...producer, baseSequence })
     try {
       return await client[batchApi].writeBatch(target, { records, acks })
     } catch (error) {

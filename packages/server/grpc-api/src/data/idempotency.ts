@@ -3,6 +3,7 @@ import { crc32 } from 'node:zlib'
 import type { Clock } from '@naru/base'
 import { type Client, NaruError, type TopicPartition } from '@naru/client'
 import { IdempotencyKey } from '@naru/client/internal'
+import { isError, kafkaErrors } from '@naru/model'
 import { keyRetentionMs } from '@naru/partition'
 import { anonymous, type Principal } from '@naru/pipeline'
 import type { Record } from '@naru/records'
@@ -10,6 +11,23 @@ import type { ProduceRequest } from './codec-types.ts'
 import type { WriteOptions } from './write-options.ts'
 
 const recentKeysPerTable = 25_000
+/** The expected partition count travels as the producer epoch, which is an int16. */
+const maxEpoch = 32_767
+
+export interface Partitioning {
+  /** The count by which the request was divided, or 0 if it names its partition. */
+  readonly partitionCount: number
+  /** Whether a leader that knows of more partitions must accept only a duplicate. */
+  readonly isConditional: boolean
+}
+
+/** The leader neither has a conditional batch, nor will it ever accept it. */
+export class OutdatedPartitioningError extends NaruError {
+  constructor(topic: string) {
+    const message = `Topic ${topic} has just gained partitions; retry with the same idempotency key`
+    super('NARU_BROKER', message, { kafka: kafkaErrors.LEADER_NOT_AVAILABLE })
+  }
+}
 
 /** The writes of one Produce call that has an idempotency key. */
 export class KeyedWrite {
@@ -38,10 +56,17 @@ export class KeyedWrite {
     client: Client,
     target: TopicPartition,
     records: readonly Record[],
-    { compression, acks }: WriteOptions,
+    { compression, acks, partitionCount, isConditional }: WriteOptions & Partitioning,
   ): Promise<bigint> {
-    const batch = { records, fingerprint: this.#fingerprint, compression, acks }
-    const baseOffset = await this.#producer.write(client, target, batch)
+    // With another count, the partition gets other records, which are no duplicate of these.
+    const fingerprint = this.#fingerprint ^ partitionCount
+    const expectedPartitions = isConditional && partitionCount <= maxEpoch ? partitionCount : 0
+    const batch = { records, fingerprint, expectedPartitions, compression, acks }
+    const baseOffset = await this.#producer.write(client, target, batch).catch((error: unknown) => {
+      const isOutdated =
+        NaruError.is(error) && isError(error.kafka, kafkaErrors.INVALID_PRODUCER_EPOCH)
+      throw isOutdated ? new OutdatedPartitioningError(target.topic) : error
+    })
     if (baseOffset === undefined) throw this.#reuseError()
     this.#recentKeys.set(this.#recentId, this.#fingerprint, this.#principal)
     return baseOffset

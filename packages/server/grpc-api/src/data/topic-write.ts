@@ -3,12 +3,17 @@
 import type { Clock } from '@naru/base'
 import { type Client, NaruError, partitionForKey, type TopicPartition } from '@naru/client'
 import { mapRecordErrors } from '@naru/client/internal'
-import type { MetadataImage } from '@naru/metadata'
+import { formerPartitionCounts, type MetadataImage, tracksExpansions } from '@naru/metadata'
 import { isError, type KafkaError, type Result } from '@naru/model'
 import type { Principal } from '@naru/pipeline'
 import { invalidField } from '../calls/rejection.ts'
 import type { ProduceRequest } from './codec-types.ts'
-import { KeyedWrite, type RecentKeys } from './idempotency.ts'
+import {
+  KeyedWrite,
+  OutdatedPartitioningError,
+  type Partitioning,
+  type RecentKeys,
+} from './idempotency.ts'
 import type { ProducerRecord } from './record-kind.ts'
 import { validateRecords, withTimestamps } from './record-message.ts'
 import type { SharedProducers } from './shared-producers.ts'
@@ -38,6 +43,8 @@ export interface BatchResult extends PartitionBatch {
 /** Runs the write of a keyed batch when its partition's earlier ones have succeeded. */
 export type Sequencer = (target: TopicPartition, write: () => Promise<bigint>) => Promise<bigint>
 
+type BatchWriter = (target: TopicPartition, records: ProducerRecord[]) => Promise<bigint>
+
 const maxKeyBytes = 128
 
 /** Validates a request, and creates its topic if need be. Nothing is written if this fails. */
@@ -58,7 +65,10 @@ export async function prepareWrite(
 export class TopicWrite {
   readonly #request: ProduceRequest
   readonly #options: WriteOptions
+  /** 0 if the request names its partition. */
   readonly #partitionCount: number
+  /** The counts by which an earlier attempt may have divided the request, in ascending order. */
+  readonly #formerCounts: readonly number[] = []
   readonly #ports: WritePorts
   readonly #keyed: KeyedWrite | undefined
 
@@ -70,27 +80,67 @@ export class TopicWrite {
   ) {
     this.#request = request
     this.#options = options
-    this.#partitionCount = partitionCount
+    this.#partitionCount = request.partition === undefined ? partitionCount : 0
     this.#ports = ports
-    if (request.idempotencyKey !== '')
-      this.#keyed = new KeyedWrite(request, ports.principal, ports.recentKeys)
+    if (request.idempotencyKey === '') return
+    this.#keyed = new KeyedWrite(request, ports.principal, ports.recentKeys)
+    if (request.partition === undefined)
+      this.#formerCounts = formerPartitionCounts(ports.image, request.topic, ports.clock.now())
   }
 
-  /** Concurrent writes reach each partition in the order of `run` only if they have the same path. */
+  /**
+   * Identifies how the batches reach their leaders. Concurrent writes keep the order of their `run`
+   * calls only if their paths are the same. A write that takes several rounds shares none.
+   */
   get path(): unknown {
-    return this.#keyed === undefined ? this.#ports.producers.with(this.#options) : 'keyed'
+    if (this.#keyed === undefined) return this.#ports.producers.with(this.#options)
+    return this.#formerCounts.length === 0 ? 'keyed' : this
   }
 
-  run(inOrder: Sequencer = (_, write) => write()): Promise<BatchResult[]> {
-    const { client, producers, clock } = this.#ports
-    const keyed = this.#keyed
-    return this.#writeAll(this.#partition(this.#partitionCount), (target, records) =>
-      keyed === undefined
-        ? producers.with(this.#options).sendBatch(target, records)
-        : inOrder(target, () =>
-            keyed.write(client, target, withTimestamps(records, clock.now()), this.#options),
-          ),
+  async run(inOrder: Sequencer = (_, write) => write()): Promise<BatchResult[]> {
+    const { producers, image } = this.#ports
+    const [keyed, partitionCount] = [this.#keyed, this.#partitionCount]
+    const batches = this.#partition(partitionCount)
+    if (keyed === undefined) {
+      const producer = producers.with(this.#options)
+      return this.#writeAll(batches, (target, records) => producer.sendBatch(target, records))
+    }
+    for (const formerCount of this.#formerCounts) {
+      const results = await this.#resume(keyed, formerCount)
+      if (results !== undefined) return results
+    }
+    const write = this.#writerOf(keyed, { partitionCount, isConditional: tracksExpansions(image) })
+    return this.#writeAll(batches, (target, records) =>
+      inOrder(target, () => write(target, records)),
     )
+  }
+
+  /**
+   * Completes an attempt from when the topic had `partitionCount` partitions. Resolves with
+   * undefined if there was none.
+   *
+   * A leader recognizes a retry only within its partition. If a record went to partition 1 of 2,
+   * and its retry to partition 3 of 4, it would be stored twice. So the request is first divided as
+   * before. If any leader has its batch, that division is final. If all reject theirs as outdated,
+   * they will also reject an earlier attempt that is still on its way.
+   */
+  async #resume(keyed: KeyedWrite, partitionCount: number): Promise<BatchResult[] | undefined> {
+    const writerOf = (isConditional: boolean) =>
+      this.#writerOf(keyed, { partitionCount, isConditional })
+    const results = await this.#writeAll(this.#partition(partitionCount), writerOf(true))
+    const { outdated = [], others = [] } = Object.groupBy(results, ({ outcome }) =>
+      outcome instanceof OutdatedPartitioningError ? 'outdated' : 'others',
+    )
+    if (others.some(({ outcome }) => typeof outcome === 'bigint'))
+      return [...others, ...(await this.#writeAll(outdated, writerOf(false)))]
+    return others.every(({ outcome }) => isInvalidBatch(outcome)) ? undefined : results
+  }
+
+  #writerOf(keyed: KeyedWrite, partitioning: Partitioning): BatchWriter {
+    const { client, clock } = this.#ports
+    const options = { ...this.#options, ...partitioning }
+    return (target, records) =>
+      keyed.write(client, target, withTimestamps(records, clock.now()), options)
   }
 
   /** Deterministic for a request with an idempotency key, so that its retries are recognized. */
@@ -108,10 +158,7 @@ export class TopicWrite {
     return [...groups].map(([partition, indexes]) => ({ partition, indexes }))
   }
 
-  #writeAll(
-    batches: readonly PartitionBatch[],
-    write: (target: TopicPartition, records: ProducerRecord[]) => Promise<bigint>,
-  ): Promise<BatchResult[]> {
+  #writeAll(batches: readonly PartitionBatch[], write: BatchWriter): Promise<BatchResult[]> {
     const { topic, records } = this.#request
     const results = batches.map(async ({ partition, indexes }) => {
       const batch = indexes.map((index) => records[index] as ProducerRecord)
@@ -125,6 +172,13 @@ export class TopicWrite {
     })
     return Promise.all(results)
   }
+}
+
+/** Whether a leader has rejected a batch for good, as it did in any earlier attempt. */
+function isInvalidBatch(outcome: BatchResult['outcome']): boolean {
+  return (
+    NaruError.is(outcome, 'NARU_BROKER') && !outcome.isRetriable && outcome.outcome !== 'unknown'
+  )
 }
 
 function validateRequest({

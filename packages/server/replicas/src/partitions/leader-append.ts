@@ -8,6 +8,7 @@ import {
   assignOffset,
   type BatchHeader,
   encodeMarker,
+  isKeyed,
   readBatchHeader,
   type TransactionMarker,
 } from '@naru/records'
@@ -43,8 +44,10 @@ export function appendFromClient(
     const heldBack = holdBack(replica, leaderReplica, prepared.header)
     if (heldBack !== undefined) return heldBack
   }
-  if (isError(sequenceCheck)) return sequenceCheck
+  const outdated = checkPartitionCount(replica, prepared.header)
+  if (isError(sequenceCheck)) return outdated ?? sequenceCheck
   if (sequenceCheck.kind !== 'duplicate') {
+    if (outdated !== undefined) return outdated
     const limited = sequenceCheck.isFirst && replica.deps.producerLimit?.checkNewProducer(replica)
     if (limited) return limited
     if (!replica.directory.admit(replica.log, prepared.batch.length)) return diskFull(replica)
@@ -54,6 +57,22 @@ export function appendFromClient(
   }
   const { baseOffset, lastOffset, timestamp } = sequenceCheck.original
   return { baseOffset, endOffset: lastOffset + 1n, logAppendTimeMs: timestamp }
+}
+
+/**
+ * The epoch of a batch with an idempotency key is the partition count by which its request was
+ * divided, or 0. Once the topic has more partitions, such a batch is accepted only as a duplicate:
+ * a retry may have divided the request differently. See "Idempotency keys" in REQUEST-PIPELINE.md.
+ */
+function checkPartitionCount(
+  { deps, topic, topicId }: LocalReplica,
+  { producerId, producerEpoch }: BatchHeader,
+): KafkaError | undefined {
+  if (producerEpoch <= 0 || !isKeyed(producerId)) return undefined
+  const count = deps.partitionCountOf?.(topicId) ?? 0
+  if (count <= producerEpoch) return undefined
+  const message = `Topic ${topic} has ${count} partitions, but the batch assumes ${producerEpoch}`
+  return kafkaErrors.INVALID_PRODUCER_EPOCH.withMessage(message)
 }
 
 /**

@@ -54,6 +54,7 @@ export interface RoleDependencies {
   onDiverged(follower: FollowerReplica): void
   /** From the latest metadata. */
   retentionHoldOf?(topicId: TopicId): RetentionHold | undefined
+  partitionCountOf?(topicId: TopicId): number | undefined
   /** Awaited before a follower discards records. */
   beforeTruncation?(truncation: Truncation): Promise<void> | undefined
   /** Resolves with undefined if the leader cannot provide the snapshot now. */
