@@ -22,7 +22,7 @@ function filesWith(extension: string): TextFile[] {
   const exclude = (path: string) => /(^|\/)(node_modules|dist|google)$/.test(path)
   const patterns = [
     `*.${extension}`,
-    `{deploy,docs,examples,packages,proto,test}/**/*.${extension}`,
+    `{clients,deploy,docs,examples,packages,proto,test}/**/*.${extension}`,
   ]
   return globSync(patterns, { cwd: root, exclude }).map((path) => ({
     path,

@@ -2,7 +2,7 @@
 
 import sys
 
-from channel import connect
+import naru
 from naru.admin.v1.topic_pb2 import CreateTopicRequest
 from naru.admin.v1.topic_pb2_grpc import TopicServiceStub
 from naru.v1.group_pb2 import GetGroupOffsetsRequest, GetGroupRequest
@@ -10,7 +10,7 @@ from naru.v1.group_pb2_grpc import GroupServiceStub
 from naru.v1.metadata_pb2 import ListTopicsRequest
 from naru.v1.metadata_pb2_grpc import MetadataServiceStub
 
-with connect() as channel:
+with naru.Client() as client, client.channel() as channel:
     match sys.argv[1:]:
         case ["create", name, partitions]:
             request = CreateTopicRequest(name=name, partitions=int(partitions))

@@ -9,11 +9,11 @@ import queue
 import sys
 import threading
 import time
-from contextlib import contextmanager
+from contextlib import suppress
 
 import grpc
 
-from channel import connect, is_retriable
+import naru
 from naru.v1.consumer_pb2 import ConsumeRequest, ConsumeStart, Processed
 from naru.v1.consumer_pb2_grpc import ConsumerServiceStub
 from naru.v1.producer_pb2 import (
@@ -29,37 +29,61 @@ from naru.v1.record_pb2 import ISOLATION_LEVEL_READ_COMMITTED, PartitionOffset, 
 group, instance, source, *targets = sys.argv[1:]
 name = f"{group}-{instance}"
 
+# A rebalance, a failed broker, or what a proxy makes of a broken stream.
+RESTART_CODES = {
+    grpc.StatusCode.ABORTED,
+    grpc.StatusCode.CANCELLED,
+    grpc.StatusCode.DEADLINE_EXCEEDED,
+    grpc.StatusCode.INTERNAL,
+    grpc.StatusCode.RESOURCE_EXHAUSTED,
+    grpc.StatusCode.UNAVAILABLE,
+    grpc.StatusCode.UNKNOWN,
+}
 
-@contextmanager
-def stream(method):
-    """Opens a bidi stream. Yields a function that sends a request, and the responses."""
-    requests = queue.SimpleQueue()
-    responses = method(iter(requests.get, None))
-    try:
-        yield requests.put, responses
-    finally:
-        responses.cancel()
-        requests.put(None)
+
+class Restart(Exception):
+    """A stream has failed, and new streams may succeed."""
 
 
-def polls(frames):
-    """Yields all batches that have arrived since the last time, to share one transaction."""
-    arrived = queue.SimpleQueue()
+class Stream:
+    """A bidi stream whose responses are read in the background."""
 
-    def receive():
+    def __init__(self, method):
+        requests = queue.SimpleQueue()
+        self.send = requests.put
+        self._call = method(iter(requests.get, None))
+        self._arrived = queue.SimpleQueue()
+        self._reader = threading.Thread(target=self._read, daemon=True)
+        self._reader.start()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, kind, error, traceback):
+        # Cancelling keeps the member's partitions for the next stream. A half-close gives them up.
+        if kind is Restart:
+            self._call.cancel()
+        self.send(None)
+        self._reader.join(timeout=3)
+
+    def receive(self, timeout):
+        """Returns all responses that have arrived, and waits if there is none."""
+        count = max(1, self._arrived.qsize())
         try:
-            for frame in frames:
-                if frame.HasField("batch"):
-                    arrived.put(frame.batch)
-        except grpc.RpcError as error:
-            arrived.put(error)
+            responses = [self._arrived.get(timeout=timeout) for _ in range(count)]
+        except queue.Empty:
+            raise Restart("the broker is silent") from None
+        if isinstance(responses[-1], Exception):
+            raise responses[-1]
+        return responses
 
-    threading.Thread(target=receive, daemon=True).start()
-    while True:
-        items = [arrived.get() for _ in range(max(1, arrived.qsize()))]
-        if isinstance(items[-1], grpc.RpcError):
-            raise items[-1]
-        yield items
+    def _read(self):
+        try:
+            for response in self._call:
+                self._arrived.put(response)
+            self._arrived.put(Restart("the stream has ended"))
+        except grpc.RpcError as error:
+            self._arrived.put(Restart(error.details()) if error.code() in RESTART_CODES else error)
 
 
 def transaction_for(batches) -> TransactStep:
@@ -78,12 +102,12 @@ def transaction_for(batches) -> TransactStep:
 
 def run(channel: grpc.Channel) -> None:
     with (
-        stream(ProducerServiceStub(channel).Transact) as (transact, confirmations),
-        stream(ConsumerServiceStub(channel).Consume) as (consume, frames),
+        Stream(ProducerServiceStub(channel).Transact) as producer,
+        Stream(ConsumerServiceStub(channel).Consume) as consumer,
     ):
         # Fence the previous run first, so that the committed offsets are final.
-        transact(TransactRequest(start=TransactStart(transactional_id=name, group=group)))
-        next(confirmations)
+        producer.send(TransactRequest(start=TransactStart(transactional_id=name, group=group)))
+        producer.receive(timeout=15)
         start = ConsumeStart(
             group=group,
             member_id=name,
@@ -91,26 +115,27 @@ def run(channel: grpc.Channel) -> None:
             auto_offset_reset=Position(earliest={}),
             isolation_level=ISOLATION_LEVEL_READ_COMMITTED,
             manual_commit=True,
-            credit_bytes=64 * 1024,  # Bounds the size of a transaction.
+            credit_records=500,  # Per partition. Bounds the size of a transaction.
         )
-        consume(ConsumeRequest(start=start))
-        for batches in polls(frames):
-            step = transaction_for(batches)
-            transact(TransactRequest(step=step))
-            next(confirmations)
-            consume(ConsumeRequest(processed=Processed(offsets=step.offsets)))
-            print(f"committed {len(step.writes[0].records)} records", flush=True)
+        consumer.send(ConsumeRequest(start=start))
+        while True:
+            # An idle stream has a frame every three seconds. A revocation needs no code: it
+            # completes when the batches before it are processed.
+            frames = consumer.receive(timeout=8)
+            if batches := [frame.batch for frame in frames if frame.HasField("batch")]:
+                step = transaction_for(batches)
+                producer.send(TransactRequest(step=step))
+                producer.receive(timeout=15)
+                consumer.send(ConsumeRequest(processed=Processed(offsets=step.offsets)))
+                print(f"committed {len(step.writes[0].records)} records", flush=True)
 
 
-with connect() as channel:
+with suppress(KeyboardInterrupt), naru.Client() as client:
     while True:
         try:
-            run(channel)
-        except KeyboardInterrupt:
-            break
-        except grpc.RpcError as error:
+            with client.channel() as channel:
+                run(channel)
+        except Restart as reason:
             # The last commit may or may not have succeeded. The committed offsets reflect which.
-            if not is_retriable(error) and error.code() != grpc.StatusCode.ABORTED:
-                raise
-            print(f"restarting: {error.details()}", file=sys.stderr)
+            print(f"restarting: {reason}", file=sys.stderr)
             time.sleep(0.1)

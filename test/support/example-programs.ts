@@ -1,6 +1,7 @@
 /** Builds and runs the programs in examples/. Dependencies are kept in node_modules/.cache. */
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process'
-import { existsSync, globSync, mkdirSync, rmSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run } from './run.ts'
 import { root } from './sources.ts'
@@ -10,25 +11,26 @@ export type Language = (typeof languages)[number]
 
 const cache = join(root, 'node_modules', '.cache', 'examples')
 const python = join(cache, 'python', 'bin', 'python')
-const stubs = join(cache, 'stubs')
+/** Holds the digest of the sources from which the Python library was installed. */
+const pythonStamp = join(cache, 'python', 'naru.sha256')
 const goPrograms = join(cache, 'go')
 const timeoutMs = 900_000
 
 /** Downloads dependencies and builds the examples. Skips languages that are not installed. */
 export async function prepareExamples(): Promise<void> {
-  rmSync(stubs, { recursive: true, force: true })
+  const pythonCheck = 'import ensurepip, sys, venv; assert sys.version_info >= (3, 11)'
   // An old Go toolchain cannot parse go.mod.
   const hasGo = succeeds('go', '-C', directoryOf('go'), 'list', '-m')
   if (!hasGo) rmSync(goPrograms, { recursive: true, force: true })
   await Promise.all([
-    succeeds('python3', '-c', 'import ensurepip, venv') && preparePython(),
+    succeeds('python3', '-c', pythonCheck) && preparePython(),
     hasGo && prepareGo(),
   ])
 }
 
 /** Whether the examples in this language can run on this machine. */
 export function isPrepared(language: Language): boolean {
-  return existsSync({ python: stubs, go: goPrograms, typescript: root }[language])
+  return existsSync({ python: pythonStamp, go: goPrograms, typescript: root }[language])
 }
 
 /** Starts `examples/LANGUAGE/NAME`. `brokers`: `host:port,host:port`. */
@@ -47,20 +49,23 @@ export function startExample(
 
 export function exampleEnvironment(brokers: string): NodeJS.ProcessEnv {
   const path = `${join(cache, 'python', 'bin')}:${process.env['PATH']}`
-  const pythonEnv = { PYTHONPATH: stubs, PYTHONDONTWRITEBYTECODE: '1' }
+  const pythonEnv = { PYTHONDONTWRITEBYTECODE: '1' }
   return { ...process.env, ...pythonEnv, PATH: path, NARU_GRPC: brokers }
 }
 
 async function preparePython(): Promise<void> {
-  if (!succeeds(python, '-c', 'import grpc_tools.protoc')) {
+  const sources = ['clients/python/{*.toml,*.py,src/naru/*.py}', 'proto/naru/**/*.proto']
+  const hash = createHash('sha256')
+  for (const path of globSync(sources, { cwd: root }).sort())
+    hash.update(path).update(readFileSync(join(root, path)))
+  const digest = hash.digest('hex')
+  if (!existsSync(pythonStamp) || !succeeds(python, '-c', 'import naru'))
     await run('python3', ['-m', 'venv', '--clear', join(cache, 'python')], { timeoutMs })
-    await run(python, ['-m', 'pip', 'install', '--quiet', 'grpcio-tools'], { timeoutMs })
-  }
-  mkdirSync(stubs, { recursive: true })
-  const proto = join(root, 'proto')
-  const files = globSync(['naru/v1/*.proto', 'naru/admin/v1/*.proto'], { cwd: proto })
-  const out = [`--python_out=${stubs}`, `--grpc_python_out=${stubs}`]
-  await run(python, ['-m', 'grpc_tools.protoc', `-I${proto}`, ...out, ...files], { timeoutMs })
+  else if (readFileSync(pythonStamp, 'utf8') === digest) return
+  rmSync(pythonStamp, { force: true })
+  const library = join(root, 'clients', 'python')
+  await run(python, ['-m', 'pip', 'install', '--quiet', library], { timeoutMs })
+  writeFileSync(pythonStamp, digest)
 }
 
 async function prepareGo(): Promise<void> {

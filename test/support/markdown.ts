@@ -10,7 +10,7 @@ export function markdownPages(): string[] {
   const patterns = [
     '*.md',
     'docs/**/*.md',
-    '{examples,examples/*,packages/*/*}/*.md',
+    '{clients,clients/*,examples,examples/*,packages/*/*}/*.md',
     'site/README.md',
   ]
   return globSync(patterns, { cwd: root })

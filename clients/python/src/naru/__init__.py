@@ -1,0 +1,17 @@
+"""A client for Naru's gRPC API. Start with `Client`."""
+
+from naru._client import Client
+from naru._credentials import TLS
+from naru._errors import Error, ProduceError, Reject
+from naru._records import Delivery, Record, RecordMetadata
+
+__all__ = [
+    "TLS",
+    "Client",
+    "Delivery",
+    "Error",
+    "ProduceError",
+    "Record",
+    "RecordMetadata",
+    "Reject",
+]

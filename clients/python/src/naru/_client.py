@@ -1,0 +1,229 @@
+import atexit
+import inspect
+import os
+import re
+import uuid
+from collections.abc import Callable, Generator, Iterable
+from concurrent.futures import Future
+from datetime import datetime, timedelta
+from typing import Self
+
+import grpc
+
+from naru import _consumer, _worker
+from naru._cluster import Cluster, Retry
+from naru._credentials import TLS, channel_credentials
+from naru._errors import classify
+from naru._producer import Producer
+from naru._records import Data, Headers, Record, RecordMetadata, Start, encode, position
+from naru._stream import FIRST_FRAME_TIMEOUT
+from naru.v1.consumer_pb2 import ConsumeStart, TailRequest
+from naru.v1.queue_pb2 import ReceiveStart
+from naru.v1.record_pb2 import ISOLATION_LEVEL_READ_COMMITTED
+
+DEFAULT_ADDRESSES = "localhost:9192,localhost:9193,localhost:9194"
+
+
+class Client:
+    """A thread-safe client, which connects on first use and fails over between its addresses.
+
+    Args:
+        addresses: The `host:port` of brokers or proxies, as a list or separated by commas. If
+            omitted, the environment provides defaults: NARU_GRPC, NARU_GRPC_CA,
+            NARU_GRPC_USERNAME and NARU_GRPC_PASSWORD.
+        tls: Enables TLS, which a login requires.
+        username: A SCRAM or PLAIN user.
+        password: The password of that user.
+        token: An OAuth token, or a function that returns the current one for each call.
+    """
+
+    def __init__(
+        self,
+        addresses: str | Iterable[str] | None = None,
+        *,
+        tls: TLS | None = None,
+        username: str | None = None,
+        password: str | None = None,
+        token: str | Callable[[], str] | None = None,
+    ) -> None:
+        if addresses is None:
+            addresses = os.getenv("NARU_GRPC") or DEFAULT_ADDRESSES
+            if tls is None and (ca := os.getenv("NARU_GRPC_CA")):
+                tls = TLS(ca=ca)
+            if token is None:
+                username = username or os.getenv("NARU_GRPC_USERNAME") or None
+                password = password or os.getenv("NARU_GRPC_PASSWORD") or None
+        targets = [address.strip() for address in ",".join(_listed(addresses)).split(",")]
+        if not all(re.fullmatch(r"[^\s/]+:\d+", target) for target in targets):
+            raise ValueError(f"addresses must have the form host:port, got {addresses!r}")
+        self._cluster = Cluster(targets, channel_credentials(tls, username, password, token))
+        self._producer = Producer(self._cluster)
+        atexit.register(self.close)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exc_info: object) -> None:
+        self.close()
+
+    def produce(
+        self,
+        topic: str,
+        value: Data,
+        *,
+        key: Data = None,
+        headers: Headers = (),
+        partition: int | None = None,
+        timestamp: datetime | None = None,
+    ) -> Future[RecordMetadata]:
+        """Queue a record, and return a future of its location. Blocks while the buffer is full.
+
+        Strings are encoded as UTF-8. By default, the key selects the partition. Consecutive records
+        with the same `partition` argument share a request.
+
+        Retries neither duplicate nor reorder records. If the broker rejects a record, or 100
+        seconds of retries do not succeed, its future fails with ProduceError, and so do those of
+        the topic's records that are queued behind its request. The future cannot be cancelled, and
+        its callbacks run in the sending thread, so they must not call the client.
+
+        Raises:
+            ProduceError: 100,000 failures are waiting for `flush` to report them.
+        """
+        return self._producer.produce(topic, partition, encode(key, value, headers, timestamp))
+
+    def flush(self) -> None:
+        """Wait for the records that were produced so far.
+
+        Raises:
+            ProduceError: A record has failed, and the application has called neither `result` nor
+                `exception` on its future.
+        """
+        self._producer.flush()
+
+    def consume(
+        self,
+        topics: str | Iterable[str],
+        *,
+        group: str,
+        start: Start = "earliest",
+        read_committed: bool = False,
+        processing_timeout: timedelta | None = None,
+    ) -> Generator[Record, None, None]:
+        """Yield this member's share of a group's records, at least once and in partition order.
+
+        A record counts as processed when the next one is requested. Closing or discarding the
+        generator commits the processed records and leaves the group.
+
+        Args:
+            start: The position in partitions that have no committed offset.
+            read_committed: Hides the records of open and aborted transactions.
+            processing_timeout: How long one record may take before the member loses its
+                partitions. Default: 5 minutes.
+
+        Raises:
+            Error: A retry cannot help, as with an unknown topic.
+        """
+        self._cluster.check_open()
+        request = ConsumeStart(
+            group=group,
+            topics=_listed(topics),
+            member_id=str(uuid.uuid4()),
+            auto_offset_reset=position(start),
+            isolation_level=ISOLATION_LEVEL_READ_COMMITTED if read_committed else None,
+            processing_timeout=processing_timeout,
+        )
+        return _consumer.consume(self._cluster, request)
+
+    def tail(
+        self,
+        topic: str,
+        *,
+        start: Start = "latest",
+        until_end: bool = False,
+        read_committed: bool = False,
+    ) -> Generator[Record, None, None]:
+        """Yield each record of a topic once, in partition order, without a group.
+
+        Args:
+            start: The position in each partition, as of the start of the iteration.
+            until_end: Stops at the end of the topic instead of waiting for more records.
+            read_committed: Hides the records of open and aborted transactions.
+
+        Raises:
+            Error: A retry cannot help, or continuing would skip records.
+        """
+        self._cluster.check_open()
+        request = TailRequest(
+            topic=topic,
+            position=position(start),
+            until_end=until_end,
+            isolation_level=ISOLATION_LEVEL_READ_COMMITTED if read_committed else None,
+        )
+        return _consumer.tail(self._cluster, request)
+
+    def work(
+        self,
+        topics: str | Iterable[str],
+        handler: _worker.Handler,
+        *,
+        group: str,
+        concurrency: int = 1,
+        processing_timeout: timedelta | None = None,
+    ) -> None:
+        """Process topics as a queue. After `close` or Ctrl-C, finish the running handlers and end.
+
+        Args:
+            handler: Called at least once for each record. Returning accepts the record, raising
+                Reject makes it a dead letter, and any other exception releases it for a retry.
+            concurrency: The number of threads that run `handler`.
+            processing_timeout: How long a handler may take before its record is released.
+                Default: 5 minutes.
+
+        Raises:
+            Error: A retry cannot help, as with an unknown topic.
+        """
+        self._cluster.check_open()
+        if concurrency < 1:
+            raise ValueError(f"concurrency must be >= 1, got {concurrency}")
+        if not callable(handler) or inspect.iscoroutinefunction(handler):
+            raise TypeError(f"handler must be a synchronous function, got {handler!r}")
+        request = ReceiveStart(
+            group=group,
+            topics=_listed(topics),
+            credit_records=concurrency,
+            processing_timeout=processing_timeout,
+        )
+        _worker.work(self._cluster, request, handler)
+
+    def channel(self) -> grpc.Channel:
+        """Wait for a broker that responds, and open an authenticated channel to it.
+
+        The channel is for the stubs in `naru.v1` and `naru.admin.v1`. The caller closes it, and
+        opens another one to fail over.
+        """
+        retry = Retry(self._cluster, "connect")
+        while True:
+            self._cluster.check_open()
+            with retry.attempt() as channel:
+                check: grpc.UnaryUnaryMultiCallable[bytes, bytes]
+                check = channel.unary_unary("/grpc.health.v1.Health/Check")
+                try:
+                    check(b"", timeout=retry.timeout(FIRST_FRAME_TIMEOUT))
+                except grpc.RpcError as status:
+                    raise classify(status) from None
+                retry.responded()
+                return self._cluster.connect()
+
+    def close(self) -> None:
+        """End the client's loops in all threads, then `flush`.
+
+        Consumers leave their groups at once. A loop or handler may still produce until it has
+        finished its current record, but `close` does not wait for that.
+        """
+        atexit.unregister(self.close)
+        self._cluster.close()
+        self.flush()
+
+
+def _listed(names: str | Iterable[str]) -> list[str]:
+    return [names] if isinstance(names, str) else list(names)

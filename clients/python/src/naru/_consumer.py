@@ -1,0 +1,116 @@
+"""Reads topics, with and without a group."""
+
+import time
+from collections import deque
+from collections.abc import Generator, Iterable, Iterator
+
+from naru._cluster import Cluster, Retry
+from naru._records import Record, decode
+from naru._stream import EndOfStream, Stream
+from naru.v1 import consumer_pb2 as pb
+from naru.v1.consumer_pb2_grpc import ConsumerServiceStub
+from naru.v1.record_pb2 import PartitionOffset, TopicPartition
+
+REPORT_INTERVAL = 0.1
+
+
+def tail(cluster: Cluster, request: pb.TailRequest) -> Generator[Record, None, None]:
+    retry = Retry(cluster, f"tail {request.topic}")
+    while not cluster.closed.is_set():
+        with (
+            retry.attempt() as channel,
+            Stream(
+                lambda _: ConsumerServiceStub(channel).Tail(request), retry, read_ahead=2
+            ) as stream,
+            cluster.reader(stream.stop),
+        ):
+            try:
+                while frame := stream.receive():
+                    for record in frame.batch.records:
+                        if cluster.closed.is_set():
+                            return
+                        yield decode(Record, request.topic, frame.batch.partition, record)
+                    request.cursor = frame.cursor
+            except EndOfStream:
+                if request.until_end:
+                    return
+                raise
+
+
+def consume(cluster: Cluster, start: pb.ConsumeStart) -> Generator[Record, None, None]:
+    retry = Retry(cluster, f"consume in group {start.group}")
+    while not cluster.closed.is_set():
+        with (
+            retry.attempt() as channel,
+            Stream(ConsumerServiceStub(channel).Consume, retry) as stream,
+        ):
+            stream.send(pb.ConsumeRequest(start=start))
+            session = _Session(stream)
+            with cluster.reader(session.leave):
+                try:
+                    yield from session
+                finally:
+                    session.leave()
+
+
+class _Session:
+    """The state of one Consume stream. Neither records nor progress carry over to the next."""
+
+    def __init__(self, stream: Stream[pb.ConsumeRequest, pb.ConsumeResponse]) -> None:
+        self._stream = stream
+        # Each batch with the index of its next record.
+        self._batches = deque[tuple[pb.ConsumedBatch, int]]()
+        self._unreported: Record | None = None
+        self._reported_at = time.monotonic()
+
+    def __iter__(self) -> Iterator[Record]:
+        while True:
+            # Frames come first, so that a revocation or failure does not wait behind the backlog.
+            while self._stream.ready or not self._batches:
+                if (frame := self._stream.receive()) is None:
+                    return
+                self._handle(frame)
+            batch, index = self._batches.popleft()
+            is_last = index + 1 == len(batch.records)
+            if not is_last:
+                self._batches.appendleft((batch, index + 1))
+            record = decode(Record, batch.topic, batch.partition, batch.records[index])
+            yield record
+            self._unreported = record
+            if is_last or time.monotonic() - self._reported_at >= REPORT_INTERVAL:
+                self._report()
+
+    def leave(self) -> None:
+        """Commit and leave the group, from any thread. Has no effect after a stream failure."""
+        self._stream.interrupt()
+        self._report()
+        self._stream.finish()
+
+    def _handle(self, frame: pb.ConsumeResponse) -> None:
+        match frame.WhichOneof("frame"):
+            case "batch" if frame.batch.records:
+                self._batches.append((frame.batch, 0))
+            case "assigned":
+                self._drop(frame.assigned.partitions)
+            case "revoking":
+                self._drop(frame.revoking.partitions)
+                released = pb.Released(partitions=frame.revoking.partitions)
+                self._stream.send(pb.ConsumeRequest(released=released))
+
+    def _drop(self, partitions: Iterable[TopicPartition | PartitionOffset]) -> None:
+        self._report()
+        dropped = {(entry.topic, entry.partition) for entry in partitions}
+        self._batches = deque(
+            (batch, index)
+            for batch, index in self._batches
+            if (batch.topic, batch.partition) not in dropped
+        )
+
+    def _report(self) -> None:
+        if last := self._unreported:
+            offset = PartitionOffset(
+                topic=last.topic, partition=last.partition, offset=last.offset + 1
+            )
+            self._stream.send(pb.ConsumeRequest(processed=pb.Processed(offsets=[offset])))
+            self._unreported = None
+            self._reported_at = time.monotonic()

@@ -1,0 +1,113 @@
+"""A streaming call with a watchdog. Durations are in seconds."""
+
+import threading
+from collections.abc import Callable, Iterator
+from queue import Empty, SimpleQueue
+from typing import Generic, Protocol, Self, TypeVar
+
+import grpc
+
+from naru._cluster import Retry
+from naru._errors import Error, TransientError, classify
+
+# Brokers send a first frame at once, and then at least one every three seconds.
+FIRST_FRAME_TIMEOUT = 3.0
+SILENCE_TIMEOUT = 8.0
+FINISH_TIMEOUT = 3.0
+
+_Request = TypeVar("_Request")
+_Frame_co = TypeVar("_Frame_co", covariant=True)
+
+
+class Call(Protocol[_Frame_co]):
+    def __iter__(self) -> Iterator[_Frame_co]: ...
+    def cancel(self) -> bool: ...
+
+
+class EndOfStream(TransientError):
+    """The stream has ended with the status OK."""
+
+    def __init__(self) -> None:
+        super().__init__("the stream ended unexpectedly", grpc.StatusCode.UNAVAILABLE)
+
+
+class Stream(Generic[_Request, _Frame_co]):
+    """Reads up to `read_ahead` frames in a thread, because gRPC has no timeout for one read."""
+
+    def __init__(
+        self,
+        method: Callable[[Iterator[_Request]], Call[_Frame_co]],
+        retry: Retry,
+        read_ahead: int = 100_000,
+    ) -> None:
+        self.ended = threading.Event()
+        self._retry = retry
+        self._timeout = retry.timeout(FIRST_FRAME_TIMEOUT)
+        self._requests = SimpleQueue[_Request | None]()
+        self._frames = SimpleQueue[_Frame_co | Error | None]()
+        self._space = threading.Semaphore(read_ahead)
+        self._call = method(iter(self._requests.get, None))
+        threading.Thread(target=self._read, name="naru-stream", daemon=True).start()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exc_info: object) -> None:
+        self.cancel()
+
+    @property
+    def ready(self) -> bool:
+        """Whether `receive` would not wait."""
+        return not self._frames.empty()
+
+    def send(self, request: _Request) -> None:
+        self._requests.put(request)
+
+    def receive(self) -> _Frame_co | None:
+        """Wait for a frame. Return None if interrupted, and raise at the end of the stream."""
+        try:
+            frame = self._frames.get(timeout=self._timeout)
+        except Empty:
+            message = f"the broker was silent for {self._timeout:g} s"
+            frame = TransientError(message, grpc.StatusCode.DEADLINE_EXCEEDED)
+        if isinstance(frame, Error):
+            self.cancel()
+            raise frame
+        self._timeout = SILENCE_TIMEOUT
+        self._space.release()
+        return frame
+
+    def interrupt(self) -> None:
+        self._frames.put(None)
+
+    def stop(self) -> None:
+        """Cancel the call without failing `receive`."""
+        self.interrupt()
+        self.cancel()
+
+    def finish(self) -> None:
+        """Half-close, and give the broker time to act on the last requests."""
+        self._requests.put(None)
+        self.ended.wait(FINISH_TIMEOUT)
+        self.cancel()
+
+    def cancel(self) -> None:
+        # Cancel first: to the broker, a half-close would mean that the member leaves its group.
+        self._call.cancel()
+        self._requests.put(None)
+        self._space.release()
+        self.ended.set()
+
+    def _read(self) -> None:
+        established = False
+        try:
+            for frame in self._call:
+                established = True
+                self._retry.responded()
+                self._frames.put(frame)
+                self._space.acquire()
+            self._frames.put(EndOfStream())
+        except grpc.RpcError as status:
+            self._frames.put(classify(status, established=established))
+        finally:
+            self.ended.set()
