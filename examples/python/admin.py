@@ -15,7 +15,9 @@ with naru.Client() as client, client.channel() as channel:
         case ["create", name, partitions]:
             request = CreateTopicRequest(name=name, partitions=int(partitions))
             created = TopicServiceStub(channel).CreateTopic(request)
-            print(f"{name}: {created.partitions} partitions, each on {created.replication_factor} brokers")
+            print(
+                f"{name}: {created.partitions} partitions, each on {created.replication_factor} brokers"
+            )
         case ["topics"]:
             for topic in MetadataServiceStub(channel).ListTopics(ListTopicsRequest()).topics:
                 print(f"{topic.name}: {len(topic.partitions)} partitions")

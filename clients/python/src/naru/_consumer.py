@@ -19,7 +19,7 @@ def tail(cluster: Cluster, request: pb.TailRequest) -> Generator[Record, None, N
     while not cluster.closed.is_set():
         with (
             retry.attempt() as channel,
-            Stream(
+            Stream[None, pb.TailResponse](
                 lambda _: ConsumerServiceStub(channel).Tail(request), retry, read_ahead=2
             ) as stream,
             cluster.reader(stream.stop),

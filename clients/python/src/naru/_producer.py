@@ -24,6 +24,8 @@ DELIVERY_TIMEOUT = 100.0
 RECORD_OVERHEAD_BYTES = 64
 MAX_BATCH_BYTES = 512 * 1024
 MAX_BUFFERED_BYTES = 8 * 1024 * 1024
+# Brokers reject requests above 16 MiB with RESOURCE_EXHAUSTED, which would be retried in vain.
+MAX_RECORD_BYTES = 16 * 1024 * 1024 - 1024
 MAX_UNSEEN_FAILURES = 100_000
 
 _Unseen: TypeAlias = dict[Future[RecordMetadata], ProduceError]
@@ -109,6 +111,7 @@ class _Batch:
         except grpc.RpcError as status:
             ending = classify(status)
         if response is None:
+            self._rejections.clear()
             if isinstance(ending, TransientError):
                 self._unknown.update(range(len(self.records)))
             raise ending
@@ -143,6 +146,8 @@ class Producer:
         if len(self._unseen) >= MAX_UNSEEN_FAILURES:
             self._raise_unseen()
         size = record.ByteSize() + RECORD_OVERHEAD_BYTES
+        if size > MAX_RECORD_BYTES:
+            raise ValueError(f"a record must have at most {MAX_RECORD_BYTES} bytes, got {size}")
         result = _Result(self._unseen)
         with self._space:
             self._space.wait_for(lambda: self._buffered_bytes < MAX_BUFFERED_BYTES)

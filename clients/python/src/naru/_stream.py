@@ -38,14 +38,16 @@ class Stream(Generic[_Request, _Frame_co]):
         self,
         method: Callable[[Iterator[_Request]], Call[_Frame_co]],
         retry: Retry,
-        read_ahead: int = 100_000,
+        read_ahead: int = 10_000,
     ) -> None:
         self.ended = threading.Event()
         self._retry = retry
         self._timeout = retry.timeout(FIRST_FRAME_TIMEOUT)
         self._requests = SimpleQueue[_Request | None]()
         self._frames = SimpleQueue[_Frame_co | Error | None]()
-        self._space = threading.Semaphore(read_ahead)
+        # One entry per received frame. Unlike a semaphore, the queue is safe in signal handlers.
+        self._received = SimpleQueue[None]()
+        self._read_ahead = read_ahead
         self._call = method(iter(self._requests.get, None))
         threading.Thread(target=self._read, name="naru-stream", daemon=True).start()
 
@@ -74,7 +76,7 @@ class Stream(Generic[_Request, _Frame_co]):
             self.cancel()
             raise frame
         self._timeout = SILENCE_TIMEOUT
-        self._space.release()
+        self._received.put(None)
         return frame
 
     def interrupt(self) -> None:
@@ -95,19 +97,20 @@ class Stream(Generic[_Request, _Frame_co]):
         # Cancel first: to the broker, a half-close would mean that the member leaves its group.
         self._call.cancel()
         self._requests.put(None)
-        self._space.release()
+        self._received.put(None)
         self.ended.set()
 
     def _read(self) -> None:
-        established = False
+        count = 0
         try:
             for frame in self._call:
-                established = True
+                count += 1
                 self._retry.responded()
                 self._frames.put(frame)
-                self._space.acquire()
+                if count >= self._read_ahead:
+                    self._received.get()
             self._frames.put(EndOfStream())
         except grpc.RpcError as status:
-            self._frames.put(classify(status, established=established))
+            self._frames.put(classify(status, established=count > 0))
         finally:
             self.ended.set()

@@ -1,0 +1,166 @@
+import time
+from unittest.mock import patch
+
+from grpc import StatusCode
+from scripted import TIMEOUT, ScriptedTest
+
+import naru
+from naru._stream import Stream
+
+
+def batch(partition: int, *offsets: int) -> object:
+    return {"topic": "t", "partition": partition, "records": [{"offset": n} for n in offsets]}
+
+
+def processed(partition: int, offset: int) -> object:
+    return {"offsets": [{"topic": "t", "partition": partition, "offset": offset}]}
+
+
+class ConsumeTest(ScriptedTest):
+    """Each test starts while the application processes the first of three records."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.sends = self.enterContext(
+            patch.object(Stream, "send", autospec=True, side_effect=Stream.send)
+        )
+        self.records = self.client.consume("t", group="g")
+        first = self.spawn(self.next_offset)
+        self.call = self.accept()
+        self.start = self.call.receive().start
+        self.call.send(batch=batch(0, 0, 1, 2))
+        first.result(TIMEOUT)
+
+    def next_offset(self) -> int:
+        return next(self.records).offset
+
+    def wait_for_arrival(self) -> None:
+        stream = self.sends.call_args.args[0]
+        while not stream.ready:
+            time.sleep(0.001)
+
+    def test_starts_a_resumable_session_at_the_first_record(self) -> None:
+        self.assertTrue(self.start.member_id)
+        self.assertTrue(self.start.auto_offset_reset.HasField("earliest"))
+
+    def test_reports_at_the_end_of_a_batch(self) -> None:
+        self.call.send(batch=batch(1, 7))
+        self.assertEqual([self.next_offset() for _ in range(3)], [1, 2, 7])
+        self.call.expect(processed=processed(0, 3))
+
+    def test_reports_within_a_slow_batch(self) -> None:
+        self.configure("_consumer", REPORT_INTERVAL=0)
+        self.next_offset()
+        self.call.expect(processed=processed(0, 1))
+
+    def test_a_revocation_overtakes_the_queued_records(self) -> None:
+        partitions = {"partitions": [{"topic": "t", "partition": 0}]}
+        self.call.send(revoking=partitions)
+        self.call.send(batch=batch(1, 7))
+        self.wait_for_arrival()
+        self.assertEqual(self.next_offset(), 7)
+        self.call.expect(processed=processed(0, 1))
+        self.call.expect(released=partitions)
+
+    def test_a_revocation_keeps_the_records_of_other_partitions(self) -> None:
+        self.call.send(revoking={"partitions": [{"topic": "t", "partition": 1}]})
+        self.wait_for_arrival()
+        self.assertEqual(self.next_offset(), 1)
+
+    def test_an_assignment_drops_the_queued_records(self) -> None:
+        self.call.send(assigned={"partitions": [{"topic": "t", "offset": 9}]})
+        self.call.send(batch=batch(0, 9))
+        self.wait_for_arrival()
+        self.assertEqual(self.next_offset(), 9)
+
+    def test_reopens_with_the_same_id_and_without_old_records_or_progress(self) -> None:
+        self.call.end(StatusCode.ABORTED)
+        self.wait_for_arrival()
+        offset = self.spawn(self.next_offset)
+        call = self.accept()
+        call.expect(start=self.start)
+        call.send(batch=batch(0, 0))
+        self.assertEqual(offset.result(TIMEOUT), 0)
+        self.spawn(self.records.close)
+        call.expect_half_close()
+
+    def test_break_reports_all_but_the_current_record_and_leaves(self) -> None:
+        def loop() -> None:
+            for record in self.client.consume("t", group="g"):
+                if record.offset == 1:
+                    break
+
+        looping = self.spawn(loop)
+        call = self.accept()
+        call.receive()
+        call.send(batch=batch(0, 0, 1, 2))
+        call.expect(processed=processed(0, 1))
+        call.expect_half_close()
+        looping.result(TIMEOUT)
+
+    def test_close_leaves_while_the_application_holds_the_generator(self) -> None:
+        self.next_offset()
+        self.spawn(self.client.close)
+        self.call.expect(processed=processed(0, 1))
+        self.call.expect_half_close()
+        self.assertEqual(list(self.records), [])
+
+    def test_close_ends_a_waiting_loop(self) -> None:
+        rest = self.spawn(lambda: list(self.records))
+        self.call.expect(processed=processed(0, 3))
+        self.spawn(self.client.close)
+        while self.call.receive() is not None:
+            pass
+        self.call.end()
+        self.assertEqual(len(rest.result(TIMEOUT)), 2)
+
+    def test_survives_the_failure_of_another_call_on_its_connection(self) -> None:
+        future = self.client.produce("t", "a")
+        self.accept().end(StatusCode.DEADLINE_EXCEEDED)
+        retry = self.accept()
+        self.assertNotEqual(retry.peer, self.call.peer)
+        retry.end(StatusCode.NOT_FOUND)
+        future.exception(TIMEOUT)
+        self.call.send(batch=batch(0, 3))
+        self.assertEqual([self.next_offset() for _ in range(3)], [1, 2, 3])
+
+
+class TailTest(ScriptedTest):
+    def offsets(self, *, until_end: bool = False) -> list[int]:
+        return [record.offset for record in self.client.tail("t", until_end=until_end)]
+
+    def test_resumes_at_the_last_cursor(self) -> None:
+        offsets = self.spawn(self.offsets, until_end=True)
+        call = self.accept()
+        for offset in range(5):
+            call.send(batch=batch(0, offset), cursor=f"after {offset}")
+        call.end(StatusCode.INTERNAL)
+        call = self.accept()
+        self.assertEqual(call.receive().cursor, "after 4")
+        call.send(batch=batch(0, 5))
+        call.end()
+        self.assertEqual(offsets.result(TIMEOUT), list(range(6)))
+
+    def test_reopens_after_an_unexpected_end_until_the_client_is_closed(self) -> None:
+        offsets = self.spawn(self.offsets)
+        self.accept().end()
+        self.accept()
+        self.client.close()
+        self.assertEqual(offsets.result(TIMEOUT), [])
+
+    def test_reopens_a_silent_stream_on_another_connection(self) -> None:
+        self.configure("_stream", SILENCE_TIMEOUT=0.01)
+        self.spawn(self.offsets)
+        silent = self.accept()
+        silent.send(cursor="start")
+        call = self.accept()
+        self.assertEqual(call.receive().cursor, "start")
+        self.assertNotEqual(call.peer, silent.peer)
+
+    def test_reopens_once_when_its_token_expires(self) -> None:
+        offsets = self.spawn(self.offsets)
+        call = self.accept()
+        call.send(cursor="start")
+        call.end(StatusCode.UNAUTHENTICATED)
+        self.accept().end(StatusCode.UNAUTHENTICATED)
+        self.assertRaisesRegex(naru.Error, "scripted UNAUTHENTICATED", offsets.result, TIMEOUT)

@@ -1,0 +1,89 @@
+import threading
+from collections.abc import Callable
+
+from grpc import StatusCode
+from scripted import TIMEOUT, Call, ScriptedTest
+
+import naru
+
+
+def deliver(call: Call, *ids: int) -> None:
+    call.send(batch={"deliveries": [{"id": n, "record": {"offset": n}} for n in ids]})
+
+
+def outcome(kind: str, delivery_id: int, error: str = "") -> object:
+    return {"type": f"ACKNOWLEDGE_TYPE_{kind}", "delivery_ids": [delivery_id], "error": error}
+
+
+class WorkerTest(ScriptedTest):
+    def work(self, handler: Callable[[naru.Delivery], object], concurrency: int = 1) -> Call:
+        self.working = self.spawn(
+            self.client.work, "t", handler, group="g", concurrency=concurrency
+        )
+        call = self.accept()
+        call.expect(start={"group": "g", "topics": ["t"], "credit_records": concurrency})
+        return call
+
+    def test_accepts_rejects_and_releases(self) -> None:
+        errors = [None, naru.Reject("poison"), OSError("no \udcff"), SystemExit(1)]
+
+        def handler(delivery: naru.Delivery) -> None:
+            if error := errors[delivery.offset]:
+                raise error
+
+        call = self.work(handler)
+        deliver(call, 0, 1, 2, 3)
+        call.expect(acknowledge=outcome("ACCEPT", 0))
+        call.expect(acknowledge=outcome("REJECT", 1, "poison"))
+        call.expect(acknowledge=outcome("RELEASE", 2, "OSError: no ?"))
+        call.expect(acknowledge=outcome("RELEASE", 3, "SystemExit: 1"))
+
+    def test_close_drains_and_finishes_the_running_handlers(self) -> None:
+        barrier = threading.Barrier(3, timeout=TIMEOUT)
+        call = self.work(lambda _: (barrier.wait(), barrier.wait()), concurrency=2)
+        deliver(call, 1, 2)
+        barrier.wait()
+        self.client.close()
+        call.expect(drain={})
+        barrier.wait()
+        self.assertEqual({call.receive().acknowledge.delivery_ids[0] for _ in range(2)}, {1, 2})
+        with self.assertLogs("naru") as logs:
+            call.send(acknowledged={"failures": [{"message": "lost lock"}]})
+            call.expect_half_close()
+            self.working.result(TIMEOUT)
+        self.assertIn("lost lock", logs.output[0])
+
+    def test_a_handler_can_close_the_client_and_still_produce(self) -> None:
+        def handler(_: naru.Delivery) -> None:
+            self.client.close()
+            self.client.produce("out", "a").result()
+
+        call = self.work(handler)
+        deliver(call, 1)
+        call.expect(drain={})
+        write = self.accept()
+        write.send(records=[{}])
+        write.end()
+        call.expect(acknowledge=outcome("ACCEPT", 1))
+        call.expect_half_close()
+
+    def test_a_new_stream_gets_no_old_acknowledgements(self) -> None:
+        barrier = threading.Barrier(2, timeout=TIMEOUT)
+        handled = []
+
+        def handler(delivery: naru.Delivery) -> None:
+            handled.append(delivery.offset)
+            if delivery.offset == 1:
+                barrier.wait()
+                barrier.wait()
+
+        call = self.work(handler)
+        deliver(call, 1, 2)
+        barrier.wait()
+        call.end(StatusCode.UNAVAILABLE)
+        call = self.accept()
+        call.receive()
+        deliver(call, 3)
+        barrier.wait()
+        call.expect(acknowledge=outcome("ACCEPT", 3))
+        self.assertEqual(handled, [1, 3])

@@ -1,0 +1,87 @@
+// The library in clients/python: its own tests, and its README against a secured cluster.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { exampleEnvironment, isPrepared } from '../support/example-programs.ts'
+import { run } from '../support/run.ts'
+import { root } from '../support/sources.ts'
+import { TestCluster } from '../support/test-cluster.ts'
+import { TestPki } from '../support/test-pki.ts'
+
+const library = join(root, 'clients', 'python')
+
+it.skipIf(!isPrepared('python'))('passes its tests against a scripted server', async () => {
+  const args = ['-m', 'unittest', 'discover', '--verbose', join(library, 'tests')]
+  await run('python', args, { env: exampleEnvironment(''), timeoutMs: 240_000 })
+})
+
+describe.skipIf(!isPrepared('python'))('on a cluster with TLS and login', () => {
+  const readme = readFileSync(join(library, 'README.md'), 'utf8')
+  const snippets = [
+    ...readme.matchAll(/^## ([^\n]+)\n.*?```python\n(.*?)```\n\n```text\n(.*?)```/gms),
+  ].map(([, title = '', code = '', output = '']) => ({ title, code, output }))
+  const resources = new AsyncDisposableStack()
+  let pki: TestPki
+  let brokers: string
+  let env: NodeJS.ProcessEnv
+
+  beforeAll(async () => {
+    pki = resources.use(new TestPki())
+    const settings = {
+      ...pki.settings,
+      'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,GRPC:SASL_SSL',
+      'sasl.enabled.mechanisms': 'PLAIN,OAUTHBEARER',
+      'sasl.jaas.config': 'PlainLoginModule required user_ada="secret";',
+    }
+    const cluster = resources.use(await TestCluster.prepare({ settings }))
+    brokers = (await cluster.enableGrpc()).join()
+    await cluster.startAll()
+    env = {
+      ...exampleEnvironment(brokers),
+      NARU_GRPC_CA: pki.caFile,
+      NARU_GRPC_USERNAME: 'ada',
+      NARU_GRPC_PASSWORD: 'secret',
+    }
+  })
+
+  afterAll(() => resources.disposeAsync())
+
+  const python = (code: string) => run('python', ['-c', `import naru\n${code}`], { env })
+
+  it('has the output of each snippet in its README', () => {
+    expect(snippets).toHaveLength(readme.split('```python').length - 1)
+  })
+
+  it.each(snippets)('runs the snippet $title', async ({ code, output }) => {
+    const program = `import naru\n${code.replace('a:9192,b:9192', brokers)}`
+    const child = spawn('python', ['-uc', program], { env, cwd: pki.directory })
+    onTestFinished(() => void child.kill('SIGKILL'))
+    const isEndless = /client\.(consume|work)\(/.test(code)
+    let printed = ''
+    child.stdout.on('data', (chunk) => {
+      printed += chunk
+      if (isEndless && printed.length >= output.length) child.kill('SIGINT')
+    })
+    const [stderr, exit] = await Promise.all([text(child.stderr), once(child, 'close')])
+    expect(printed, stderr).toBe(output)
+    expect(exit, stderr).toEqual(isEndless ? [null, 'SIGINT'] : [0, null])
+  })
+
+  it('flushes and commits when a program exits without closing its client', async () => {
+    await python('client = naru.Client()\nfor value in "abc": client.produce("t", value, key="k")')
+    const readTwo = `records = naru.Client().consume("t", group="g")
+print(next(records).offset, next(records).offset)`
+    expect(await python(readTwo)).toBe('0 1\n')
+    expect(await python(readTwo)).toBe('1 2\n')
+  })
+
+  it('logs in with a token callback, and reports a wrong password', async () => {
+    const produceWith = (login: string) =>
+      python(`with naru.Client(${login}) as client: client.produce("logins", "a")`)
+    await produceWith(`token=lambda: "${await pki.token('ada')}"`)
+    await expect(produceWith('password="wrong"')).rejects.toThrow(/ProduceError: .*not written/)
+  })
+})
