@@ -10,13 +10,18 @@ import (
 
 	"google.golang.org/grpc"
 
-	"naru.example/cluster"
-	admin "naru.example/naru/admin/v1"
-	naru "naru.example/naru/v1"
+	"naru.dev/naru"
+	"naru.dev/naru/adminpb"
+	"naru.dev/naru/narupb"
 )
 
 func main() {
-	connection, err := cluster.Connect()
+	client, err := naru.NewClient(naru.Config{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	connection, err := client.Dial()
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -41,8 +46,8 @@ func create(connection *grpc.ClientConn, topic, partitions string) error {
 	if err != nil {
 		return err
 	}
-	request := &admin.CreateTopicRequest{Name: topic, Partitions: int32(count)}
-	created, err := admin.NewTopicServiceClient(connection).CreateTopic(context.Background(), request)
+	request := &adminpb.CreateTopicRequest{Name: topic, Partitions: int32(count)}
+	created, err := adminpb.NewTopicServiceClient(connection).CreateTopic(context.Background(), request)
 	if err != nil {
 		return err
 	}
@@ -51,7 +56,7 @@ func create(connection *grpc.ClientConn, topic, partitions string) error {
 }
 
 func topics(connection *grpc.ClientConn) error {
-	response, err := naru.NewMetadataServiceClient(connection).ListTopics(context.Background(), &naru.ListTopicsRequest{})
+	response, err := narupb.NewMetadataServiceClient(connection).ListTopics(context.Background(), &narupb.ListTopicsRequest{})
 	for _, topic := range response.GetTopics() {
 		fmt.Printf("%s: %d partitions\n", topic.Name, len(topic.Partitions))
 	}
@@ -59,13 +64,13 @@ func topics(connection *grpc.ClientConn) error {
 }
 
 func group(connection *grpc.ClientConn, id string) error {
-	groups := naru.NewGroupServiceClient(connection)
-	response, err := groups.GetGroup(context.Background(), &naru.GetGroupRequest{Group: id})
+	groups := narupb.NewGroupServiceClient(connection)
+	response, err := groups.GetGroup(context.Background(), &narupb.GetGroupRequest{Group: id})
 	if err != nil {
 		return err
 	}
 	fmt.Printf("%s: %s, %d members\n", id, response.State, len(response.Members))
-	offsets, err := groups.GetGroupOffsets(context.Background(), &naru.GetGroupOffsetsRequest{Group: id})
+	offsets, err := groups.GetGroupOffsets(context.Background(), &narupb.GetGroupOffsetsRequest{Group: id})
 	for _, entry := range offsets.GetOffsets() {
 		fmt.Printf("%s/%d@%d  %d behind\n", entry.Topic, entry.Partition, entry.GetOffset(), entry.GetLag())
 	}

@@ -3,59 +3,33 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"log"
 	"os"
+	"os/signal"
+	"syscall"
 
-	"naru.example/cluster"
-	naru "naru.example/naru/v1"
+	"naru.dev/naru"
 )
 
 func main() {
-	connection, err := cluster.Connect()
+	if len(os.Args) != 3 {
+		log.Fatal("usage: consume TOPIC GROUP")
+	}
+	client, err := naru.NewClient(naru.Config{})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer connection.Close()
-	start := &naru.ConsumeStart{
-		Topics:          []string{os.Args[1]},
-		Group:           os.Args[2],
-		AutoOffsetReset: &naru.Position{Position: &naru.Position_Earliest{Earliest: &naru.Earliest{}}},
-		// Reusing the member id on reconnect restores the assignment immediately.
-		MemberId: rand.Text(),
-	}
-	for {
-		if err := consume(naru.NewConsumerServiceClient(connection), start); !cluster.IsRetriable(err) {
-			log.Fatal(err)
-		}
-	}
-}
+	defer client.Close()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 
-// consume reads until the stream fails.
-func consume(consumer naru.ConsumerServiceClient, start *naru.ConsumeStart) error {
-	stream, err := consumer.Consume(context.Background())
-	if err != nil {
+	topic, group := os.Args[1], os.Args[2]
+	err = client.Consume(ctx, group, []string{topic}, func(_ context.Context, r naru.Record) error {
+		_, err := fmt.Printf("%s/%d@%d  %s\n", r.Topic, r.Partition, r.Offset, r.Value)
 		return err
-	}
-	// Send errors are ignored because Recv returns the stream's status.
-	stream.Send(&naru.ConsumeRequest{Frame: &naru.ConsumeRequest_Start{Start: start}})
-	for {
-		response, err := stream.Recv()
-		if err != nil {
-			return err
-		}
-		batch := response.GetBatch()
-		if batch == nil {
-			continue
-		}
-		done := &naru.PartitionOffset{Topic: batch.Topic, Partition: batch.Partition}
-		for _, record := range batch.Records {
-			fmt.Printf("%s/%d@%d  %s\n", batch.Topic, batch.Partition, record.Offset, record.Value)
-			done.Offset = record.Offset + 1
-		}
-		// Acknowledge after processing: unacknowledged records are redelivered.
-		processed := &naru.Processed{Offsets: []*naru.PartitionOffset{done}}
-		stream.Send(&naru.ConsumeRequest{Frame: &naru.ConsumeRequest_Processed{Processed: processed}})
+	})
+	if err != nil {
+		log.Fatal(err)
 	}
 }

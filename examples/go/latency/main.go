@@ -12,15 +12,18 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	"naru.example/cluster"
-	naru "naru.example/naru/v1"
+	"naru.dev/naru"
+	"naru.dev/naru/narupb"
 )
 
 func main() {
+	client, err := naru.NewClient(naru.Config{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
 	topic, rate, seconds := os.Args[1], intArg(2, 500), intArg(3, 10)
-	writes, err := leaders(topic)
+	writes, err := leaders(client, topic)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -47,38 +50,38 @@ func main() {
 }
 
 // leaders returns one function per partition that writes a record and returns the latency.
-func leaders(topic string) ([]func() time.Duration, error) {
-	brokers, err := cluster.Connect()
+func leaders(client *naru.Client, topic string) ([]func() time.Duration, error) {
+	brokers, err := client.Dial()
 	if err != nil {
 		return nil, err
 	}
 	defer brokers.Close()
-	request := &naru.LocatePartitionsRequest{Topics: []string{topic}}
-	located, err := naru.NewMetadataServiceClient(brokers).LocatePartitions(context.Background(), request)
+	request := &narupb.LocatePartitionsRequest{Topics: []string{topic}}
+	located, err := narupb.NewMetadataServiceClient(brokers).LocatePartitions(context.Background(), request)
 	if err != nil {
 		return nil, err
 	}
-	producers := map[string]naru.ProducerServiceClient{}
+	producers := map[string]narupb.ProducerServiceClient{}
 	var writes []func() time.Duration
 	for _, partition := range located.Partitions {
 		address := partition.GrpcAddress
 		if producers[address] == nil {
-			connection, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+			connection, err := client.Dial(address)
 			if err != nil {
 				return nil, err
 			}
-			producers[address] = naru.NewProducerServiceClient(connection)
+			producers[address] = narupb.NewProducerServiceClient(connection)
 		}
 		writes = append(writes, write(producers[address], topic, partition.Partition))
 	}
 	return writes, nil
 }
 
-func write(leader naru.ProducerServiceClient, topic string, partition int32) func() time.Duration {
-	records := []*naru.Record{{Value: make([]byte, 1000)}}
+func write(leader narupb.ProducerServiceClient, topic string, partition int32) func() time.Duration {
+	records := []*narupb.Record{{Value: make([]byte, 1000)}}
 	return func() time.Duration {
 		start := time.Now()
-		request := &naru.ProduceRequest{Topic: topic, Partition: &partition, Records: records}
+		request := &narupb.ProduceRequest{Topic: topic, Partition: &partition, Records: records}
 		if _, err := leader.Produce(context.Background(), request); err != nil {
 			log.Fatal(err)
 		}

@@ -4,49 +4,39 @@ package main
 import (
 	"bufio"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"log"
+	"math"
 	"os"
-	"time"
 
-	"naru.example/cluster"
-	naru "naru.example/naru/v1"
+	"naru.dev/naru"
 )
 
 func main() {
-	topic := os.Args[1]
-	connection, err := cluster.Connect()
+	if len(os.Args) != 2 {
+		log.Fatal("usage: produce TOPIC")
+	}
+	client, err := naru.NewClient(naru.Config{})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer connection.Close()
-	producer := naru.NewProducerServiceClient(connection)
+	defer client.Close() // waits for the buffered records
 
-	lines := bufio.NewScanner(os.Stdin)
-	for lines.Scan() {
-		response, err := produce(producer, topic, lines.Bytes())
+	topic, lines := os.Args[1], bufio.NewScanner(os.Stdin)
+	lines.Buffer(nil, math.MaxInt)
+	report := func(m naru.Metadata, err error) {
 		if err != nil {
 			log.Fatal(err)
 		}
-		written := response.Records[0]
-		fmt.Printf("%s/%d@%d\n", topic, written.Partition, written.Offset)
+		fmt.Printf("%s/%d@%d\n", topic, m.Partition, m.Offset)
 	}
-}
-
-func produce(producer naru.ProducerServiceClient, topic string, value []byte) (*naru.ProduceResponse, error) {
-	request := &naru.ProduceRequest{
-		Topic:   topic,
-		Records: []*naru.Record{{Value: value}},
-		// The idempotency key prevents duplicates on retry.
-		IdempotencyKey: rand.Text(),
-	}
-	for {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		response, err := producer.Produce(ctx, request)
-		cancel()
-		if !cluster.IsRetriable(err) {
-			return response, err
+	for lines.Scan() {
+		record := naru.Record{Topic: topic, Value: lines.Bytes()}
+		if err := client.ProduceAsync(context.Background(), record, report); err != nil {
+			log.Fatal(err)
 		}
+	}
+	if err := lines.Err(); err != nil {
+		log.Fatal(err)
 	}
 }

@@ -1,49 +1,29 @@
-// Follows a topic from the earliest offset: go run ./tail TOPIC
+// Follows a topic from its first record: go run ./tail TOPIC
 package main
 
 import (
 	"context"
 	"fmt"
 	"log"
-	"maps"
 	"os"
 
-	"naru.example/cluster"
-	naru "naru.example/naru/v1"
+	"naru.dev/naru"
 )
 
 func main() {
-	connection, err := cluster.Connect()
+	if len(os.Args) != 2 {
+		log.Fatal("usage: tail TOPIC")
+	}
+	client, err := naru.NewClient(naru.Config{})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer connection.Close()
-	request := &naru.TailRequest{
-		Topic:       os.Args[1],
-		Position:    &naru.Position{Position: &naru.Position_Earliest{Earliest: &naru.Earliest{}}},
-		NextOffsets: map[int32]int64{},
-	}
-	for {
-		if err := tail(naru.NewConsumerServiceClient(connection), request); !cluster.IsRetriable(err) {
+	defer client.Close()
+
+	for r, err := range client.Tail(context.Background(), os.Args[1]) {
+		if err != nil {
 			log.Fatal(err)
 		}
-	}
-}
-
-// tail reads until the stream fails, and records the resume offsets in the request.
-func tail(consumer naru.ConsumerServiceClient, request *naru.TailRequest) error {
-	stream, err := consumer.Tail(context.Background(), request)
-	if err != nil {
-		return err
-	}
-	for {
-		response, err := stream.Recv()
-		if err != nil {
-			return err
-		}
-		for _, record := range response.Batch.GetRecords() {
-			fmt.Printf("%s/%d@%d  %s\n", request.Topic, response.Batch.Partition, record.Offset, record.Value)
-		}
-		maps.Copy(request.NextOffsets, response.NextOffsets)
+		fmt.Printf("%s/%d@%d  %s\n", r.Topic, r.Partition, r.Offset, r.Value)
 	}
 }

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: naru/admin/v1/topic.proto
 
-package adminv1
+package adminpb
 
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -650,9 +650,9 @@ const file_naru_admin_v1_topic_proto_rawDesc = "" +
 	"\vCreateTopic\x12!.naru.admin.v1.CreateTopicRequest\x1a\".naru.admin.v1.CreateTopicResponse\x12T\n" +
 	"\vUpdateTopic\x12!.naru.admin.v1.UpdateTopicRequest\x1a\".naru.admin.v1.UpdateTopicResponse\x12T\n" +
 	"\vDeleteTopic\x12!.naru.admin.v1.DeleteTopicRequest\x1a\".naru.admin.v1.DeleteTopicResponse\x12N\n" +
-	"\tTrimTopic\x12\x1f.naru.admin.v1.TrimTopicRequest\x1a .naru.admin.v1.TrimTopicResponseB\x99\x01\n" +
-	"\x11com.naru.admin.v1B\n" +
-	"TopicProtoP\x01Z\"naru.example/naru/admin/v1;adminv1\xa2\x02\x03NAX\xaa\x02\rNaru.Admin.V1\xca\x02\rNaru\\Admin\\V1\xe2\x02\x19Naru\\Admin\\V1\\GPBMetadata\xea\x02\x0fNaru::Admin::V1b\x06proto3"
+	"\tTrimTopic\x12\x1f.naru.admin.v1.TrimTopicRequest\x1a .naru.admin.v1.TrimTopicResponseBH\n" +
+	"\x11dev.naru.admin.v1B\n" +
+	"TopicProtoP\x01Z\x15naru.dev/naru/adminpb\xaa\x02\rNaru.Admin.V1b\x06proto3"
 
 var (
 	file_naru_admin_v1_topic_proto_rawDescOnce sync.Once

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: naru/v1/consumer.proto
 
-package naruv1
+package narupb
 
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -203,8 +203,8 @@ type TailRequest struct {
 	Limit int64 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Isolation level.
 	IsolationLevel IsolationLevel `protobuf:"varint,6,opt,name=isolation_level,json=isolationLevel,proto3,enum=naru.v1.IsolationLevel" json:"isolation_level,omitempty"`
-	// Resume offsets by partition. `position` applies to the remaining partitions.
-	NextOffsets   map[int32]int64 `protobuf:"bytes,7,rep,name=next_offsets,json=nextOffsets,proto3" json:"next_offsets,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The `cursor` of the last response that was processed. Replaces `position`.
+	Cursor        string `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,20 +281,21 @@ func (x *TailRequest) GetIsolationLevel() IsolationLevel {
 	return IsolationLevel_ISOLATION_LEVEL_UNSPECIFIED
 }
 
-func (x *TailRequest) GetNextOffsets() map[int32]int64 {
+func (x *TailRequest) GetCursor() string {
 	if x != nil {
-		return x.NextOffsets
+		return x.Cursor
 	}
-	return nil
+	return ""
 }
 
 // Response message for Tail.
 type TailResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Records of one partition. Unset in the first message, which only reports the start offsets.
+	// Records of one partition. Unset in the first message, which only reports the start, and in the
+	// keepalives that follow three seconds without other messages.
 	Batch *PartitionRecords `protobuf:"bytes,1,opt,name=batch,proto3" json:"batch,omitempty"`
-	// Resume offsets: for all partitions in the first message, then for the batch's partition.
-	NextOffsets   map[int32]int64 `protobuf:"bytes,2,rep,name=next_offsets,json=nextOffsets,proto3" json:"next_offsets,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The position after this message, in all partitions. Opaque.
+	Cursor        string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -336,11 +337,11 @@ func (x *TailResponse) GetBatch() *PartitionRecords {
 	return nil
 }
 
-func (x *TailResponse) GetNextOffsets() map[int32]int64 {
+func (x *TailResponse) GetCursor() string {
 	if x != nil {
-		return x.NextOffsets
+		return x.Cursor
 	}
-	return nil
+	return ""
 }
 
 // Request message for Consume.
@@ -477,7 +478,7 @@ type ConsumeRequest_Processed struct {
 }
 
 type ConsumeRequest_Commit struct {
-	// Commits the processed offsets now. Auto-commit does so periodically and on revocation.
+	// Commits the processed offsets now. Auto-commit does so every second and on revocation.
 	Commit *Commit `protobuf:"bytes,3,opt,name=commit,proto3,oneof"`
 }
 
@@ -520,29 +521,34 @@ type ConsumeStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Group id.
 	Group string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	// Topic names.
+	// Topic names. If one does not exist, the stream fails with NOT_FOUND.
 	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
-	// Start position in partitions without a valid committed offset (`auto.offset.reset`). Default:
-	// latest.
+	// Start position in partitions without a valid committed offset (`auto.offset.reset`). The broker
+	// commits it before it sends Assigned, also with `manual_commit`. A partition that is added while
+	// the stream is open starts at its first record. Default: latest.
 	AutoOffsetReset *Position `protobuf:"bytes,3,opt,name=auto_offset_reset,json=autoOffsetReset,proto3" json:"auto_offset_reset,omitempty"`
-	// Flow-control window: the maximum bytes delivered but not yet processed. Each batch consumes
-	// credit, and Processed returns it. Default: 1 MiB; maximum: 64 MiB.
-	CreditBytes int64 `protobuf:"varint,4,opt,name=credit_bytes,json=creditBytes,proto3" json:"credit_bytes,omitempty"`
-	// `group.instance.id`. A static member keeps its assignment if it rejoins within the session
-	// timeout (KIP-345).
+	// Flow-control window: the maximum number of records per partition that are delivered but not yet
+	// processed. By default, the broker adapts it to what the member processes in about a second. Set
+	// it if the member collects records before it processes them. A window is also full at 8 MiB
+	// divided by the number of assigned partitions.
+	CreditRecords int32 `protobuf:"varint,4,opt,name=credit_records,json=creditRecords,proto3" json:"credit_records,omitempty"`
+	// `group.instance.id`. Identifies the session in place of `member_id`, and keeps its assignment
+	// for the session timeout even if the client ends the stream, as for a restart (KIP-345).
 	InstanceId string `protobuf:"bytes,5,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	// `client.rack`. Allows fetching from the closest replica if the cluster enables it (KIP-392).
 	Rack string `protobuf:"bytes,6,opt,name=rack,proto3" json:"rack,omitempty"`
 	// Isolation level.
 	IsolationLevel IsolationLevel `protobuf:"varint,7,opt,name=isolation_level,json=isolationLevel,proto3,enum=naru.v1.IsolationLevel" json:"isolation_level,omitempty"`
-	// Maximum processing time before partitions are reassigned (`max.poll.interval.ms`). Default: 5
-	// minutes.
+	// How long the member may make no progress on its oldest unprocessed batch before it is removed
+	// from the group (`max.poll.interval.ms`). Time in which a batch waits behind earlier ones, or
+	// its partition is paused, does not count. Default: 5 minutes.
 	ProcessingTimeout *durationpb.Duration `protobuf:"bytes,8,opt,name=processing_timeout,json=processingTimeout,proto3" json:"processing_timeout,omitempty"`
 	// Disables auto-commit; offsets are committed only by Commit.
 	ManualCommit bool `protobuf:"varint,9,opt,name=manual_commit,json=manualCommit,proto3" json:"manual_commit,omitempty"`
-	// A client-generated id, such as a UUID. After a stream failure, reconnecting to any broker with
-	// the same id within the session timeout restores the assignment immediately. Half-closing the
-	// stream leaves the group.
+	// A client-generated id, such as a UUID, which makes the session resumable. A new stream with the
+	// same id, on any broker, takes over the assignment at once and continues at the committed
+	// offsets. The former stream can no longer commit, and fails with ABORTED. The group lists this
+	// id as the member's instance id.
 	MemberId      string `protobuf:"bytes,10,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -599,9 +605,9 @@ func (x *ConsumeStart) GetAutoOffsetReset() *Position {
 	return nil
 }
 
-func (x *ConsumeStart) GetCreditBytes() int64 {
+func (x *ConsumeStart) GetCreditRecords() int32 {
 	if x != nil {
-		return x.CreditBytes
+		return x.CreditRecords
 	}
 	return 0
 }
@@ -651,7 +657,8 @@ func (x *ConsumeStart) GetMemberId() string {
 // Acknowledges all records before an offset.
 type Processed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The offset after the last processed record of each partition.
+	// The offset after the last processed record of each partition. An offset beyond the records that
+	// were delivered since the partition's last Assigned is ignored.
 	Offsets       []*PartitionOffset `protobuf:"bytes,1,rep,name=offsets,proto3" json:"offsets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1039,7 +1046,7 @@ type isConsumeResponse_Frame interface {
 }
 
 type ConsumeResponse_Assigned struct {
-	// Partitions were assigned, or a seek completed.
+	// Partitions were assigned, or their position has changed.
 	Assigned *Assigned `protobuf:"bytes,1,opt,name=assigned,proto3,oneof"`
 }
 
@@ -1064,7 +1071,7 @@ type ConsumeResponse_Committed struct {
 }
 
 type ConsumeResponse_Idle struct {
-	// Keepalive, sent after five seconds without other frames.
+	// Keepalive, sent as the first frame and after three seconds without other frames.
 	Idle *Idle `protobuf:"bytes,6,opt,name=idle,proto3,oneof"`
 }
 
@@ -1080,7 +1087,7 @@ func (*ConsumeResponse_Committed) isConsumeResponse_Frame() {}
 
 func (*ConsumeResponse_Idle) isConsumeResponse_Frame() {}
 
-// Partitions were assigned, or a seek completed.
+// Partitions were assigned, or their position has changed.
 type Assigned struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The start offset of each partition.
@@ -1135,10 +1142,8 @@ type ConsumedBatch struct {
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Records in offset order.
 	Records []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
-	// The credit that this batch consumes.
-	CreditBytes int64 `protobuf:"varint,4,opt,name=credit_bytes,json=creditBytes,proto3" json:"credit_bytes,omitempty"`
 	// For committing offsets with ProducerService.Transact. Set only with `manual_commit`.
-	Member        *MemberEpoch `protobuf:"bytes,5,opt,name=member,proto3" json:"member,omitempty"`
+	Member        *MemberEpoch `protobuf:"bytes,4,opt,name=member,proto3" json:"member,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1194,13 +1199,6 @@ func (x *ConsumedBatch) GetRecords() []*Record {
 	return nil
 }
 
-func (x *ConsumedBatch) GetCreditBytes() int64 {
-	if x != nil {
-		return x.CreditBytes
-	}
-	return 0
-}
-
 func (x *ConsumedBatch) GetMember() *MemberEpoch {
 	if x != nil {
 		return x.Member
@@ -1213,7 +1211,7 @@ type Revoking struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partitions.
 	Partitions []*TopicPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// When the partitions are revoked even if records remain unprocessed.
+	// When the member is removed from the group if the revocation is not complete.
 	Deadline      *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=deadline,proto3" json:"deadline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1267,10 +1265,7 @@ func (x *Revoking) GetDeadline() *timestamppb.Timestamp {
 type Revoked struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partitions.
-	Partitions []*TopicPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// Whether the partitions were lost without a final commit. Other members may already be consuming
-	// the uncommitted records.
-	IsLost        bool `protobuf:"varint,2,opt,name=is_lost,json=isLost,proto3" json:"is_lost,omitempty"`
+	Partitions    []*TopicPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1312,13 +1307,6 @@ func (x *Revoked) GetPartitions() []*TopicPartition {
 	return nil
 }
 
-func (x *Revoked) GetIsLost() bool {
-	if x != nil {
-		return x.IsLost
-	}
-	return false
-}
-
 // Confirms a Commit.
 type Committed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1356,7 +1344,8 @@ func (*Committed) Descriptor() ([]byte, []int) {
 	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{17}
 }
 
-// A keepalive on an idle stream.
+// A keepalive on an idle stream. A client that receives no frame for several intervals should open
+// a new stream on another broker: a proxy can hide a failed broker from HTTP/2 pings.
 type Idle struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1502,7 +1491,7 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\vnext_offset\x18\x02 \x01(\x03R\n" +
 	"nextOffset\x12%\n" +
 	"\x0ehigh_watermark\x18\x03 \x01(\x03R\rhighWatermark\x12(\n" +
-	"\x10log_start_offset\x18\x04 \x01(\x03R\x0elogStartOffset\"\xf1\x02\n" +
+	"\x10log_start_offset\x18\x04 \x01(\x03R\x0elogStartOffset\"\xff\x01\n" +
 	"\vTailRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +
@@ -1511,17 +1500,11 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\bposition\x18\x03 \x01(\v2\x11.naru.v1.PositionR\bposition\x12\x1b\n" +
 	"\tuntil_end\x18\x04 \x01(\bR\buntilEnd\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\x03R\x05limit\x12@\n" +
-	"\x0fisolation_level\x18\x06 \x01(\x0e2\x17.naru.v1.IsolationLevelR\x0eisolationLevel\x12H\n" +
-	"\fnext_offsets\x18\a \x03(\v2%.naru.v1.TailRequest.NextOffsetsEntryR\vnextOffsets\x1a>\n" +
-	"\x10NextOffsetsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\x05R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xca\x01\n" +
+	"\x0fisolation_level\x18\x06 \x01(\x0e2\x17.naru.v1.IsolationLevelR\x0eisolationLevel\x12\x16\n" +
+	"\x06cursor\x18\a \x01(\tR\x06cursor\"W\n" +
 	"\fTailResponse\x12/\n" +
-	"\x05batch\x18\x01 \x01(\v2\x19.naru.v1.PartitionRecordsR\x05batch\x12I\n" +
-	"\fnext_offsets\x18\x02 \x03(\v2&.naru.v1.TailResponse.NextOffsetsEntryR\vnextOffsets\x1a>\n" +
-	"\x10NextOffsetsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\x05R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xd0\x02\n" +
+	"\x05batch\x18\x01 \x01(\v2\x19.naru.v1.PartitionRecordsR\x05batch\x12\x16\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"\xd0\x02\n" +
 	"\x0eConsumeRequest\x12-\n" +
 	"\x05start\x18\x01 \x01(\v2\x15.naru.v1.ConsumeStartH\x00R\x05start\x122\n" +
 	"\tprocessed\x18\x02 \x01(\v2\x12.naru.v1.ProcessedH\x00R\tprocessed\x12)\n" +
@@ -1530,12 +1513,12 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\x06resume\x18\x05 \x01(\v2\x0f.naru.v1.ResumeH\x00R\x06resume\x12#\n" +
 	"\x04seek\x18\x06 \x01(\v2\r.naru.v1.SeekH\x00R\x04seek\x12/\n" +
 	"\breleased\x18\a \x01(\v2\x11.naru.v1.ReleasedH\x00R\breleasedB\a\n" +
-	"\x05frame\"\xa1\x03\n" +
+	"\x05frame\"\xa5\x03\n" +
 	"\fConsumeStart\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12=\n" +
-	"\x11auto_offset_reset\x18\x03 \x01(\v2\x11.naru.v1.PositionR\x0fautoOffsetReset\x12!\n" +
-	"\fcredit_bytes\x18\x04 \x01(\x03R\vcreditBytes\x12\x1f\n" +
+	"\x11auto_offset_reset\x18\x03 \x01(\v2\x11.naru.v1.PositionR\x0fautoOffsetReset\x12%\n" +
+	"\x0ecredit_records\x18\x04 \x01(\x05R\rcreditRecords\x12\x1f\n" +
 	"\vinstance_id\x18\x05 \x01(\tR\n" +
 	"instanceId\x12\x12\n" +
 	"\x04rack\x18\x06 \x01(\tR\x04rack\x12@\n" +
@@ -1573,23 +1556,21 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\bAssigned\x128\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x18.naru.v1.PartitionOffsetR\n" +
-	"partitions\"\xbf\x01\n" +
+	"partitions\"\x9c\x01\n" +
 	"\rConsumedBatch\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12)\n" +
-	"\arecords\x18\x03 \x03(\v2\x0f.naru.v1.RecordR\arecords\x12!\n" +
-	"\fcredit_bytes\x18\x04 \x01(\x03R\vcreditBytes\x12,\n" +
-	"\x06member\x18\x05 \x01(\v2\x14.naru.v1.MemberEpochR\x06member\"{\n" +
+	"\arecords\x18\x03 \x03(\v2\x0f.naru.v1.RecordR\arecords\x12,\n" +
+	"\x06member\x18\x04 \x01(\v2\x14.naru.v1.MemberEpochR\x06member\"{\n" +
 	"\bRevoking\x127\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x17.naru.v1.TopicPartitionR\n" +
 	"partitions\x126\n" +
-	"\bdeadline\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\"[\n" +
+	"\bdeadline\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\"B\n" +
 	"\aRevoked\x127\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x17.naru.v1.TopicPartitionR\n" +
-	"partitions\x12\x17\n" +
-	"\ais_lost\x18\x02 \x01(\bR\x06isLost\"\v\n" +
+	"partitions\"\v\n" +
 	"\tCommitted\"\x06\n" +
 	"\x04Idle\"`\n" +
 	"\x14CommitOffsetsRequest\x12\x14\n" +
@@ -1600,8 +1581,8 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\x05Fetch\x12\x15.naru.v1.FetchRequest\x1a\x16.naru.v1.FetchResponse\x125\n" +
 	"\x04Tail\x12\x14.naru.v1.TailRequest\x1a\x15.naru.v1.TailResponse0\x01\x12@\n" +
 	"\aConsume\x12\x17.naru.v1.ConsumeRequest\x1a\x18.naru.v1.ConsumeResponse(\x010\x01\x12N\n" +
-	"\rCommitOffsets\x12\x1d.naru.v1.CommitOffsetsRequest\x1a\x1e.naru.v1.CommitOffsetsResponseBv\n" +
-	"\vcom.naru.v1B\rConsumerProtoP\x01Z\x1bnaru.example/naru/v1;naruv1\xa2\x02\x03NXX\xaa\x02\aNaru.V1\xca\x02\aNaru\\V1\xe2\x02\x13Naru\\V1\\GPBMetadata\xea\x02\bNaru::V1b\x06proto3"
+	"\rCommitOffsets\x12\x1d.naru.v1.CommitOffsetsRequest\x1a\x1e.naru.v1.CommitOffsetsResponseB>\n" +
+	"\vdev.naru.v1B\rConsumerProtoP\x01Z\x14naru.dev/naru/narupb\xaa\x02\aNaru.V1b\x06proto3"
 
 var (
 	file_naru_v1_consumer_proto_rawDescOnce sync.Once
@@ -1615,7 +1596,7 @@ func file_naru_v1_consumer_proto_rawDescGZIP() []byte {
 	return file_naru_v1_consumer_proto_rawDescData
 }
 
-var file_naru_v1_consumer_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_naru_v1_consumer_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_naru_v1_consumer_proto_goTypes = []any{
 	(*FetchRequest)(nil),          // 0: naru.v1.FetchRequest
 	(*FetchResponse)(nil),         // 1: naru.v1.FetchResponse
@@ -1638,69 +1619,65 @@ var file_naru_v1_consumer_proto_goTypes = []any{
 	(*Idle)(nil),                  // 18: naru.v1.Idle
 	(*CommitOffsetsRequest)(nil),  // 19: naru.v1.CommitOffsetsRequest
 	(*CommitOffsetsResponse)(nil), // 20: naru.v1.CommitOffsetsResponse
-	nil,                           // 21: naru.v1.TailRequest.NextOffsetsEntry
-	nil,                           // 22: naru.v1.TailResponse.NextOffsetsEntry
-	(*durationpb.Duration)(nil),   // 23: google.protobuf.Duration
-	(IsolationLevel)(0),           // 24: naru.v1.IsolationLevel
-	(*Record)(nil),                // 25: naru.v1.Record
-	(*Position)(nil),              // 26: naru.v1.Position
-	(*PartitionRecords)(nil),      // 27: naru.v1.PartitionRecords
-	(*PartitionOffset)(nil),       // 28: naru.v1.PartitionOffset
-	(*TopicPartition)(nil),        // 29: naru.v1.TopicPartition
-	(*MemberEpoch)(nil),           // 30: naru.v1.MemberEpoch
-	(*timestamppb.Timestamp)(nil), // 31: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 21: google.protobuf.Duration
+	(IsolationLevel)(0),           // 22: naru.v1.IsolationLevel
+	(*Record)(nil),                // 23: naru.v1.Record
+	(*Position)(nil),              // 24: naru.v1.Position
+	(*PartitionRecords)(nil),      // 25: naru.v1.PartitionRecords
+	(*PartitionOffset)(nil),       // 26: naru.v1.PartitionOffset
+	(*TopicPartition)(nil),        // 27: naru.v1.TopicPartition
+	(*MemberEpoch)(nil),           // 28: naru.v1.MemberEpoch
+	(*timestamppb.Timestamp)(nil), // 29: google.protobuf.Timestamp
 }
 var file_naru_v1_consumer_proto_depIdxs = []int32{
-	23, // 0: naru.v1.FetchRequest.max_wait:type_name -> google.protobuf.Duration
-	24, // 1: naru.v1.FetchRequest.isolation_level:type_name -> naru.v1.IsolationLevel
-	25, // 2: naru.v1.FetchResponse.records:type_name -> naru.v1.Record
-	26, // 3: naru.v1.TailRequest.position:type_name -> naru.v1.Position
-	24, // 4: naru.v1.TailRequest.isolation_level:type_name -> naru.v1.IsolationLevel
-	21, // 5: naru.v1.TailRequest.next_offsets:type_name -> naru.v1.TailRequest.NextOffsetsEntry
-	27, // 6: naru.v1.TailResponse.batch:type_name -> naru.v1.PartitionRecords
-	22, // 7: naru.v1.TailResponse.next_offsets:type_name -> naru.v1.TailResponse.NextOffsetsEntry
-	5,  // 8: naru.v1.ConsumeRequest.start:type_name -> naru.v1.ConsumeStart
-	6,  // 9: naru.v1.ConsumeRequest.processed:type_name -> naru.v1.Processed
-	7,  // 10: naru.v1.ConsumeRequest.commit:type_name -> naru.v1.Commit
-	8,  // 11: naru.v1.ConsumeRequest.pause:type_name -> naru.v1.Pause
-	9,  // 12: naru.v1.ConsumeRequest.resume:type_name -> naru.v1.Resume
-	10, // 13: naru.v1.ConsumeRequest.seek:type_name -> naru.v1.Seek
-	11, // 14: naru.v1.ConsumeRequest.released:type_name -> naru.v1.Released
-	26, // 15: naru.v1.ConsumeStart.auto_offset_reset:type_name -> naru.v1.Position
-	24, // 16: naru.v1.ConsumeStart.isolation_level:type_name -> naru.v1.IsolationLevel
-	23, // 17: naru.v1.ConsumeStart.processing_timeout:type_name -> google.protobuf.Duration
-	28, // 18: naru.v1.Processed.offsets:type_name -> naru.v1.PartitionOffset
-	29, // 19: naru.v1.Pause.partitions:type_name -> naru.v1.TopicPartition
-	29, // 20: naru.v1.Resume.partitions:type_name -> naru.v1.TopicPartition
-	29, // 21: naru.v1.Seek.partition:type_name -> naru.v1.TopicPartition
-	26, // 22: naru.v1.Seek.to:type_name -> naru.v1.Position
-	29, // 23: naru.v1.Released.partitions:type_name -> naru.v1.TopicPartition
-	13, // 24: naru.v1.ConsumeResponse.assigned:type_name -> naru.v1.Assigned
-	14, // 25: naru.v1.ConsumeResponse.batch:type_name -> naru.v1.ConsumedBatch
-	15, // 26: naru.v1.ConsumeResponse.revoking:type_name -> naru.v1.Revoking
-	16, // 27: naru.v1.ConsumeResponse.revoked:type_name -> naru.v1.Revoked
-	17, // 28: naru.v1.ConsumeResponse.committed:type_name -> naru.v1.Committed
-	18, // 29: naru.v1.ConsumeResponse.idle:type_name -> naru.v1.Idle
-	28, // 30: naru.v1.Assigned.partitions:type_name -> naru.v1.PartitionOffset
-	25, // 31: naru.v1.ConsumedBatch.records:type_name -> naru.v1.Record
-	30, // 32: naru.v1.ConsumedBatch.member:type_name -> naru.v1.MemberEpoch
-	29, // 33: naru.v1.Revoking.partitions:type_name -> naru.v1.TopicPartition
-	31, // 34: naru.v1.Revoking.deadline:type_name -> google.protobuf.Timestamp
-	29, // 35: naru.v1.Revoked.partitions:type_name -> naru.v1.TopicPartition
-	28, // 36: naru.v1.CommitOffsetsRequest.offsets:type_name -> naru.v1.PartitionOffset
-	0,  // 37: naru.v1.ConsumerService.Fetch:input_type -> naru.v1.FetchRequest
-	2,  // 38: naru.v1.ConsumerService.Tail:input_type -> naru.v1.TailRequest
-	4,  // 39: naru.v1.ConsumerService.Consume:input_type -> naru.v1.ConsumeRequest
-	19, // 40: naru.v1.ConsumerService.CommitOffsets:input_type -> naru.v1.CommitOffsetsRequest
-	1,  // 41: naru.v1.ConsumerService.Fetch:output_type -> naru.v1.FetchResponse
-	3,  // 42: naru.v1.ConsumerService.Tail:output_type -> naru.v1.TailResponse
-	12, // 43: naru.v1.ConsumerService.Consume:output_type -> naru.v1.ConsumeResponse
-	20, // 44: naru.v1.ConsumerService.CommitOffsets:output_type -> naru.v1.CommitOffsetsResponse
-	41, // [41:45] is the sub-list for method output_type
-	37, // [37:41] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	21, // 0: naru.v1.FetchRequest.max_wait:type_name -> google.protobuf.Duration
+	22, // 1: naru.v1.FetchRequest.isolation_level:type_name -> naru.v1.IsolationLevel
+	23, // 2: naru.v1.FetchResponse.records:type_name -> naru.v1.Record
+	24, // 3: naru.v1.TailRequest.position:type_name -> naru.v1.Position
+	22, // 4: naru.v1.TailRequest.isolation_level:type_name -> naru.v1.IsolationLevel
+	25, // 5: naru.v1.TailResponse.batch:type_name -> naru.v1.PartitionRecords
+	5,  // 6: naru.v1.ConsumeRequest.start:type_name -> naru.v1.ConsumeStart
+	6,  // 7: naru.v1.ConsumeRequest.processed:type_name -> naru.v1.Processed
+	7,  // 8: naru.v1.ConsumeRequest.commit:type_name -> naru.v1.Commit
+	8,  // 9: naru.v1.ConsumeRequest.pause:type_name -> naru.v1.Pause
+	9,  // 10: naru.v1.ConsumeRequest.resume:type_name -> naru.v1.Resume
+	10, // 11: naru.v1.ConsumeRequest.seek:type_name -> naru.v1.Seek
+	11, // 12: naru.v1.ConsumeRequest.released:type_name -> naru.v1.Released
+	24, // 13: naru.v1.ConsumeStart.auto_offset_reset:type_name -> naru.v1.Position
+	22, // 14: naru.v1.ConsumeStart.isolation_level:type_name -> naru.v1.IsolationLevel
+	21, // 15: naru.v1.ConsumeStart.processing_timeout:type_name -> google.protobuf.Duration
+	26, // 16: naru.v1.Processed.offsets:type_name -> naru.v1.PartitionOffset
+	27, // 17: naru.v1.Pause.partitions:type_name -> naru.v1.TopicPartition
+	27, // 18: naru.v1.Resume.partitions:type_name -> naru.v1.TopicPartition
+	27, // 19: naru.v1.Seek.partition:type_name -> naru.v1.TopicPartition
+	24, // 20: naru.v1.Seek.to:type_name -> naru.v1.Position
+	27, // 21: naru.v1.Released.partitions:type_name -> naru.v1.TopicPartition
+	13, // 22: naru.v1.ConsumeResponse.assigned:type_name -> naru.v1.Assigned
+	14, // 23: naru.v1.ConsumeResponse.batch:type_name -> naru.v1.ConsumedBatch
+	15, // 24: naru.v1.ConsumeResponse.revoking:type_name -> naru.v1.Revoking
+	16, // 25: naru.v1.ConsumeResponse.revoked:type_name -> naru.v1.Revoked
+	17, // 26: naru.v1.ConsumeResponse.committed:type_name -> naru.v1.Committed
+	18, // 27: naru.v1.ConsumeResponse.idle:type_name -> naru.v1.Idle
+	26, // 28: naru.v1.Assigned.partitions:type_name -> naru.v1.PartitionOffset
+	23, // 29: naru.v1.ConsumedBatch.records:type_name -> naru.v1.Record
+	28, // 30: naru.v1.ConsumedBatch.member:type_name -> naru.v1.MemberEpoch
+	27, // 31: naru.v1.Revoking.partitions:type_name -> naru.v1.TopicPartition
+	29, // 32: naru.v1.Revoking.deadline:type_name -> google.protobuf.Timestamp
+	27, // 33: naru.v1.Revoked.partitions:type_name -> naru.v1.TopicPartition
+	26, // 34: naru.v1.CommitOffsetsRequest.offsets:type_name -> naru.v1.PartitionOffset
+	0,  // 35: naru.v1.ConsumerService.Fetch:input_type -> naru.v1.FetchRequest
+	2,  // 36: naru.v1.ConsumerService.Tail:input_type -> naru.v1.TailRequest
+	4,  // 37: naru.v1.ConsumerService.Consume:input_type -> naru.v1.ConsumeRequest
+	19, // 38: naru.v1.ConsumerService.CommitOffsets:input_type -> naru.v1.CommitOffsetsRequest
+	1,  // 39: naru.v1.ConsumerService.Fetch:output_type -> naru.v1.FetchResponse
+	3,  // 40: naru.v1.ConsumerService.Tail:output_type -> naru.v1.TailResponse
+	12, // 41: naru.v1.ConsumerService.Consume:output_type -> naru.v1.ConsumeResponse
+	20, // 42: naru.v1.ConsumerService.CommitOffsets:output_type -> naru.v1.CommitOffsetsResponse
+	39, // [39:43] is the sub-list for method output_type
+	35, // [35:39] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_naru_v1_consumer_proto_init() }
@@ -1732,7 +1709,7 @@ func file_naru_v1_consumer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_naru_v1_consumer_proto_rawDesc), len(file_naru_v1_consumer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

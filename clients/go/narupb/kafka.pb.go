@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: naru/v1/kafka.proto
 
-package naruv1
+package narupb
 
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -123,9 +123,9 @@ const file_naru_v1_kafka_proto_rawDesc = "" +
 	"\x0fConnectResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data2P\n" +
 	"\fKafkaService\x12@\n" +
-	"\aConnect\x12\x17.naru.v1.ConnectRequest\x1a\x18.naru.v1.ConnectResponse(\x010\x01Bs\n" +
-	"\vcom.naru.v1B\n" +
-	"KafkaProtoP\x01Z\x1bnaru.example/naru/v1;naruv1\xa2\x02\x03NXX\xaa\x02\aNaru.V1\xca\x02\aNaru\\V1\xe2\x02\x13Naru\\V1\\GPBMetadata\xea\x02\bNaru::V1b\x06proto3"
+	"\aConnect\x12\x17.naru.v1.ConnectRequest\x1a\x18.naru.v1.ConnectResponse(\x010\x01B;\n" +
+	"\vdev.naru.v1B\n" +
+	"KafkaProtoP\x01Z\x14naru.dev/naru/narupb\xaa\x02\aNaru.V1b\x06proto3"
 
 var (
 	file_naru_v1_kafka_proto_rawDescOnce sync.Once

@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: naru/v1/consumer.proto
 
-package naruv1
+package narupb
 
 import (
 	context "context"
@@ -34,11 +34,13 @@ const (
 type ConsumerServiceClient interface {
 	// Fetches records from one partition, waiting up to `max_wait` if none are available.
 	Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error)
-	// Streams the records of a topic without a group. To resume after a failure, pass the accumulated
-	// `next_offsets` in a new request.
+	// Streams the records of a topic without a group. To resume after a failure, repeat the request
+	// on any broker with the last `cursor`. The stream fails rather than skip a record.
 	Tail(ctx context.Context, in *TailRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TailResponse], error)
-	// Consumes topics as a member of a consumer group, which may also contain Kafka clients.
-	// Membership lasts for the lifetime of the stream.
+	// Consumes topics as a member of a consumer group, which may also contain Kafka clients. Delivery
+	// is at least once. When the client ends the stream, the broker commits the processed offsets and
+	// leaves the group. If the member loses its partitions without a revocation, the stream fails
+	// with ABORTED. After any failure, discard the unprocessed records and open a new stream.
 	Consume(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ConsumeRequest, ConsumeResponse], error)
 	// Commits offsets for an empty group, for applications that consume with Fetch or Tail.
 	CommitOffsets(ctx context.Context, in *CommitOffsetsRequest, opts ...grpc.CallOption) (*CommitOffsetsResponse, error)
@@ -113,11 +115,13 @@ func (c *consumerServiceClient) CommitOffsets(ctx context.Context, in *CommitOff
 type ConsumerServiceServer interface {
 	// Fetches records from one partition, waiting up to `max_wait` if none are available.
 	Fetch(context.Context, *FetchRequest) (*FetchResponse, error)
-	// Streams the records of a topic without a group. To resume after a failure, pass the accumulated
-	// `next_offsets` in a new request.
+	// Streams the records of a topic without a group. To resume after a failure, repeat the request
+	// on any broker with the last `cursor`. The stream fails rather than skip a record.
 	Tail(*TailRequest, grpc.ServerStreamingServer[TailResponse]) error
-	// Consumes topics as a member of a consumer group, which may also contain Kafka clients.
-	// Membership lasts for the lifetime of the stream.
+	// Consumes topics as a member of a consumer group, which may also contain Kafka clients. Delivery
+	// is at least once. When the client ends the stream, the broker commits the processed offsets and
+	// leaves the group. If the member loses its partitions without a revocation, the stream fails
+	// with ABORTED. After any failure, discard the unprocessed records and open a new stream.
 	Consume(grpc.BidiStreamingServer[ConsumeRequest, ConsumeResponse]) error
 	// Commits offsets for an empty group, for applications that consume with Fetch or Tail.
 	CommitOffsets(context.Context, *CommitOffsetsRequest) (*CommitOffsetsResponse, error)

@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: naru/v1/group.proto
 
-package naruv1
+package narupb
 
 import (
 	context "context"

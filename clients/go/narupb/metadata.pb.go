@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: naru/v1/metadata.proto
 
-package naruv1
+package narupb
 
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -1168,8 +1168,8 @@ const file_naru_v1_metadata_proto_rawDesc = "" +
 	"\bGetTopic\x12\x18.naru.v1.GetTopicRequest\x1a\x19.naru.v1.GetTopicResponse\x12W\n" +
 	"\x10LocatePartitions\x12 .naru.v1.LocatePartitionsRequest\x1a!.naru.v1.LocatePartitionsResponse\x12H\n" +
 	"\vListOffsets\x12\x1b.naru.v1.ListOffsetsRequest\x1a\x1c.naru.v1.ListOffsetsResponse\x12P\n" +
-	"\rWatchMetadata\x12\x1d.naru.v1.WatchMetadataRequest\x1a\x1e.naru.v1.WatchMetadataResponse0\x01Bv\n" +
-	"\vcom.naru.v1B\rMetadataProtoP\x01Z\x1bnaru.example/naru/v1;naruv1\xa2\x02\x03NXX\xaa\x02\aNaru.V1\xca\x02\aNaru\\V1\xe2\x02\x13Naru\\V1\\GPBMetadata\xea\x02\bNaru::V1b\x06proto3"
+	"\rWatchMetadata\x12\x1d.naru.v1.WatchMetadataRequest\x1a\x1e.naru.v1.WatchMetadataResponse0\x01B>\n" +
+	"\vdev.naru.v1B\rMetadataProtoP\x01Z\x14naru.dev/naru/narupb\xaa\x02\aNaru.V1b\x06proto3"
 
 var (
 	file_naru_v1_metadata_proto_rawDescOnce sync.Once

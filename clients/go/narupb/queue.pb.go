@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: naru/v1/queue.proto
 
-package naruv1
+package narupb
 
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -189,13 +189,14 @@ type ReceiveStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Group id.
 	Group string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	// Topic names.
+	// Topic names. If one does not exist, the stream fails with NOT_FOUND.
 	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
 	// Flow-control window: the maximum number of deliveries that are not acknowledged. A broker with
 	// many streams may use a smaller one. Default: 1; maximum: 1,000.
 	CreditRecords int32 `protobuf:"varint,3,opt,name=credit_records,json=creditRecords,proto3" json:"credit_records,omitempty"`
-	// How long the lock of a record is renewed. The record is then released, but its delivery uses
-	// credit until it is acknowledged. Default: 5 minutes; maximum: 24 hours.
+	// How long the lock of a record is renewed. The time starts again whenever an earlier delivery is
+	// acknowledged, because the record may have waited for it. The record is then released, but its
+	// delivery uses credit until it is acknowledged. Default: 5 minutes; maximum: 24 hours.
 	ProcessingTimeout *durationpb.Duration `protobuf:"bytes,4,opt,name=processing_timeout,json=processingTimeout,proto3" json:"processing_timeout,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -490,7 +491,7 @@ type ReceiveResponse_Drained struct {
 }
 
 type ReceiveResponse_Idle struct {
-	// Keepalive, sent after five seconds without other frames.
+	// Keepalive, sent after three seconds without other frames.
 	Idle *Idle `protobuf:"bytes,4,opt,name=idle,proto3,oneof"`
 }
 
@@ -916,9 +917,9 @@ const file_naru_v1_queue_proto_rawDesc = "" +
 	"\x18ACKNOWLEDGE_TYPE_RELEASE\x10\x02\x12\x1b\n" +
 	"\x17ACKNOWLEDGE_TYPE_REJECT\x10\x032P\n" +
 	"\fQueueService\x12@\n" +
-	"\aReceive\x12\x17.naru.v1.ReceiveRequest\x1a\x18.naru.v1.ReceiveResponse(\x010\x01Bs\n" +
-	"\vcom.naru.v1B\n" +
-	"QueueProtoP\x01Z\x1bnaru.example/naru/v1;naruv1\xa2\x02\x03NXX\xaa\x02\aNaru.V1\xca\x02\aNaru\\V1\xe2\x02\x13Naru\\V1\\GPBMetadata\xea\x02\bNaru::V1b\x06proto3"
+	"\aReceive\x12\x17.naru.v1.ReceiveRequest\x1a\x18.naru.v1.ReceiveResponse(\x010\x01B;\n" +
+	"\vdev.naru.v1B\n" +
+	"QueueProtoP\x01Z\x14naru.dev/naru/narupb\xaa\x02\aNaru.V1b\x06proto3"
 
 var (
 	file_naru_v1_queue_proto_rawDescOnce sync.Once

@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: naru/v1/producer.proto
 
-package naruv1
+package narupb
 
 import (
 	context "context"
@@ -21,7 +21,6 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	ProducerService_Produce_FullMethodName       = "/naru.v1.ProducerService/Produce"
 	ProducerService_ProduceStream_FullMethodName = "/naru.v1.ProducerService/ProduceStream"
-	ProducerService_InitProducer_FullMethodName  = "/naru.v1.ProducerService/InitProducer"
 	ProducerService_Transact_FullMethodName      = "/naru.v1.ProducerService/Transact"
 )
 
@@ -33,15 +32,16 @@ const (
 // across leader failover until the deadline. See naru.admin.v1.ClusterService for the error model.
 type ProducerServiceClient interface {
 	// Writes records to a topic and returns once they are acknowledged. Writes are atomic per
-	// partition, so a failed call may have written to some partitions. Set an idempotency key to
-	// retry safely. The BadRequest detail of an INVALID_RECORD names up to five `records[INDEX]`.
+	// partition. If the call fails after it has written to some partitions, its status has a
+	// PartialWrite detail. The BadRequest detail of an INVALID_RECORD names up to five
+	// `records[INDEX]`.
 	Produce(ctx context.Context, in *ProduceRequest, opts ...grpc.CallOption) (*ProduceResponse, error)
-	// Writes pipelined batches, preserving order per partition. A failed batch is reported in its
-	// response and does not close the stream.
-	ProduceStream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ProduceStreamRequest, ProduceStreamResponse], error)
-	// Allocates a producer id for idempotent writes. Batches are deduplicated by sequence number
-	// across streams and brokers.
-	InitProducer(ctx context.Context, in *InitProducerRequest, opts ...grpc.CallOption) (*InitProducerResponse, error)
+	// Like Produce, but pipelined: each partition is written in request order, and responses arrive
+	// in request order. After the first failure, the broker responds to the requests that it has
+	// started, and ends the stream with the status of that failure. To continue without duplicates
+	// or reordering, send the requests that have not succeeded again, in order and with their
+	// idempotency keys, on a new stream.
+	ProduceStream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ProduceRequest, ProduceResponse], error)
 	// Runs transactions, one after another: atomic writes to any topics together with offset commits.
 	// Any error ends the stream, and the end of the stream aborts the open transaction. A commit that
 	// was sent but not confirmed may have succeeded: start a new stream, then resume from the
@@ -67,28 +67,18 @@ func (c *producerServiceClient) Produce(ctx context.Context, in *ProduceRequest,
 	return out, nil
 }
 
-func (c *producerServiceClient) ProduceStream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ProduceStreamRequest, ProduceStreamResponse], error) {
+func (c *producerServiceClient) ProduceStream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ProduceRequest, ProduceResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &ProducerService_ServiceDesc.Streams[0], ProducerService_ProduceStream_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
-	x := &grpc.GenericClientStream[ProduceStreamRequest, ProduceStreamResponse]{ClientStream: stream}
+	x := &grpc.GenericClientStream[ProduceRequest, ProduceResponse]{ClientStream: stream}
 	return x, nil
 }
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type ProducerService_ProduceStreamClient = grpc.BidiStreamingClient[ProduceStreamRequest, ProduceStreamResponse]
-
-func (c *producerServiceClient) InitProducer(ctx context.Context, in *InitProducerRequest, opts ...grpc.CallOption) (*InitProducerResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(InitProducerResponse)
-	err := c.cc.Invoke(ctx, ProducerService_InitProducer_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
+type ProducerService_ProduceStreamClient = grpc.BidiStreamingClient[ProduceRequest, ProduceResponse]
 
 func (c *producerServiceClient) Transact(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[TransactRequest, TransactResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -111,15 +101,16 @@ type ProducerService_TransactClient = grpc.BidiStreamingClient[TransactRequest, 
 // across leader failover until the deadline. See naru.admin.v1.ClusterService for the error model.
 type ProducerServiceServer interface {
 	// Writes records to a topic and returns once they are acknowledged. Writes are atomic per
-	// partition, so a failed call may have written to some partitions. Set an idempotency key to
-	// retry safely. The BadRequest detail of an INVALID_RECORD names up to five `records[INDEX]`.
+	// partition. If the call fails after it has written to some partitions, its status has a
+	// PartialWrite detail. The BadRequest detail of an INVALID_RECORD names up to five
+	// `records[INDEX]`.
 	Produce(context.Context, *ProduceRequest) (*ProduceResponse, error)
-	// Writes pipelined batches, preserving order per partition. A failed batch is reported in its
-	// response and does not close the stream.
-	ProduceStream(grpc.BidiStreamingServer[ProduceStreamRequest, ProduceStreamResponse]) error
-	// Allocates a producer id for idempotent writes. Batches are deduplicated by sequence number
-	// across streams and brokers.
-	InitProducer(context.Context, *InitProducerRequest) (*InitProducerResponse, error)
+	// Like Produce, but pipelined: each partition is written in request order, and responses arrive
+	// in request order. After the first failure, the broker responds to the requests that it has
+	// started, and ends the stream with the status of that failure. To continue without duplicates
+	// or reordering, send the requests that have not succeeded again, in order and with their
+	// idempotency keys, on a new stream.
+	ProduceStream(grpc.BidiStreamingServer[ProduceRequest, ProduceResponse]) error
 	// Runs transactions, one after another: atomic writes to any topics together with offset commits.
 	// Any error ends the stream, and the end of the stream aborts the open transaction. A commit that
 	// was sent but not confirmed may have succeeded: start a new stream, then resume from the
@@ -138,11 +129,8 @@ type UnimplementedProducerServiceServer struct{}
 func (UnimplementedProducerServiceServer) Produce(context.Context, *ProduceRequest) (*ProduceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Produce not implemented")
 }
-func (UnimplementedProducerServiceServer) ProduceStream(grpc.BidiStreamingServer[ProduceStreamRequest, ProduceStreamResponse]) error {
+func (UnimplementedProducerServiceServer) ProduceStream(grpc.BidiStreamingServer[ProduceRequest, ProduceResponse]) error {
 	return status.Error(codes.Unimplemented, "method ProduceStream not implemented")
-}
-func (UnimplementedProducerServiceServer) InitProducer(context.Context, *InitProducerRequest) (*InitProducerResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method InitProducer not implemented")
 }
 func (UnimplementedProducerServiceServer) Transact(grpc.BidiStreamingServer[TransactRequest, TransactResponse]) error {
 	return status.Error(codes.Unimplemented, "method Transact not implemented")
@@ -187,29 +175,11 @@ func _ProducerService_Produce_Handler(srv interface{}, ctx context.Context, dec 
 }
 
 func _ProducerService_ProduceStream_Handler(srv interface{}, stream grpc.ServerStream) error {
-	return srv.(ProducerServiceServer).ProduceStream(&grpc.GenericServerStream[ProduceStreamRequest, ProduceStreamResponse]{ServerStream: stream})
+	return srv.(ProducerServiceServer).ProduceStream(&grpc.GenericServerStream[ProduceRequest, ProduceResponse]{ServerStream: stream})
 }
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type ProducerService_ProduceStreamServer = grpc.BidiStreamingServer[ProduceStreamRequest, ProduceStreamResponse]
-
-func _ProducerService_InitProducer_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(InitProducerRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ProducerServiceServer).InitProducer(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: ProducerService_InitProducer_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ProducerServiceServer).InitProducer(ctx, req.(*InitProducerRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
+type ProducerService_ProduceStreamServer = grpc.BidiStreamingServer[ProduceRequest, ProduceResponse]
 
 func _ProducerService_Transact_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(ProducerServiceServer).Transact(&grpc.GenericServerStream[TransactRequest, TransactResponse]{ServerStream: stream})
@@ -228,10 +198,6 @@ var ProducerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Produce",
 			Handler:    _ProducerService_Produce_Handler,
-		},
-		{
-			MethodName: "InitProducer",
-			Handler:    _ProducerService_InitProducer_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: naru/v1/producer.proto
 
-package naruv1
+package narupb
 
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -192,7 +192,7 @@ func (TransactionEnd) EnumDescriptor() ([]byte, []int) {
 	return file_naru_v1_producer_proto_rawDescGZIP(), []int{2}
 }
 
-// Request message for Produce.
+// Request message for Produce and ProduceStream.
 type ProduceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic name. An unknown topic is auto-created if the cluster allows it.
@@ -200,7 +200,8 @@ type ProduceRequest struct {
 	// The partition for all records. If unset, keys are hashed as in Kafka's Java client, and all
 	// keyless records go to one partition.
 	Partition *int32 `protobuf:"varint,2,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
-	// The records.
+	// The records. Those of one partition must fit in `max.message.bytes` together. A Produce call
+	// that partitions by key may have at most 10,000, so that its PartialWrite fits in a status.
 	Records []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
 	// A client-generated key of up to 128 bytes, such as a UUID. A retry with the same key and
 	// records within two minutes, on any broker, returns the original response without writing
@@ -287,11 +288,13 @@ func (x *ProduceRequest) GetCompression() Compression {
 	return Compression_COMPRESSION_UNSPECIFIED
 }
 
-// Response message for Produce.
+// Response message for Produce and ProduceStream.
 type ProduceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partition and offset of each record, in request order.
-	Records       []*RecordMetadata `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	Records []*RecordMetadata `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	// The partitions whose records were not acknowledged. Only ProduceStream sets this.
+	Errors        []*ProduceError `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -333,12 +336,19 @@ func (x *ProduceResponse) GetRecords() []*RecordMetadata {
 	return nil
 }
 
+func (x *ProduceResponse) GetErrors() []*ProduceError {
+	if x != nil {
+		return x.Errors
+	}
+	return nil
+}
+
 // The location of a written record.
 type RecordMetadata struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Partition index.
 	Partition int32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Offset of the record.
+	// Offset of the record, or -1 if its partition is among the `errors`.
 	Offset        int64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -388,34 +398,32 @@ func (x *RecordMetadata) GetOffset() int64 {
 	return 0
 }
 
-// Request message for ProduceStream.
-type ProduceStreamRequest struct {
+// Which records a failed Produce call has written. In both bitmaps, record `i` has the bit
+// `1 << (i % 8)` of byte `i / 8`. The call has not written the records that are in neither.
+type PartialWrite struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The frame type and its payload.
-	//
-	// Types that are valid to be assigned to Frame:
-	//
-	//	*ProduceStreamRequest_Start
-	//	*ProduceStreamRequest_Batch
-	Frame         isProduceStreamRequest_Frame `protobuf_oneof:"frame"`
+	// The records that were acknowledged.
+	Written []byte `protobuf:"bytes,1,opt,name=written,proto3" json:"written,omitempty"`
+	// The records that may have been written.
+	Unknown       []byte `protobuf:"bytes,2,opt,name=unknown,proto3" json:"unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ProduceStreamRequest) Reset() {
-	*x = ProduceStreamRequest{}
+func (x *PartialWrite) Reset() {
+	*x = PartialWrite{}
 	mi := &file_naru_v1_producer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ProduceStreamRequest) String() string {
+func (x *PartialWrite) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ProduceStreamRequest) ProtoMessage() {}
+func (*PartialWrite) ProtoMessage() {}
 
-func (x *ProduceStreamRequest) ProtoReflect() protoreflect.Message {
+func (x *PartialWrite) ProtoReflect() protoreflect.Message {
 	mi := &file_naru_v1_producer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -427,429 +435,47 @@ func (x *ProduceStreamRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ProduceStreamRequest.ProtoReflect.Descriptor instead.
-func (*ProduceStreamRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use PartialWrite.ProtoReflect.Descriptor instead.
+func (*PartialWrite) Descriptor() ([]byte, []int) {
 	return file_naru_v1_producer_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *ProduceStreamRequest) GetFrame() isProduceStreamRequest_Frame {
+func (x *PartialWrite) GetWritten() []byte {
 	if x != nil {
-		return x.Frame
+		return x.Written
 	}
 	return nil
 }
 
-func (x *ProduceStreamRequest) GetStart() *ProduceStart {
+func (x *PartialWrite) GetUnknown() []byte {
 	if x != nil {
-		if x, ok := x.Frame.(*ProduceStreamRequest_Start); ok {
-			return x.Start
-		}
+		return x.Unknown
 	}
 	return nil
 }
 
-func (x *ProduceStreamRequest) GetBatch() *ProduceBatch {
-	if x != nil {
-		if x, ok := x.Frame.(*ProduceStreamRequest_Batch); ok {
-			return x.Batch
-		}
-	}
-	return nil
-}
-
-type isProduceStreamRequest_Frame interface {
-	isProduceStreamRequest_Frame()
-}
-
-type ProduceStreamRequest_Start struct {
-	// Optional stream options. Allowed only as the first frame.
-	Start *ProduceStart `protobuf:"bytes,1,opt,name=start,proto3,oneof"`
-}
-
-type ProduceStreamRequest_Batch struct {
-	// Records of one partition.
-	Batch *ProduceBatch `protobuf:"bytes,2,opt,name=batch,proto3,oneof"`
-}
-
-func (*ProduceStreamRequest_Start) isProduceStreamRequest_Frame() {}
-
-func (*ProduceStreamRequest_Batch) isProduceStreamRequest_Frame() {}
-
-// Options for all batches of a stream.
-type ProduceStart struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Acknowledgement level.
-	Acks Acks `protobuf:"varint,1,opt,name=acks,proto3,enum=naru.v1.Acks" json:"acks,omitempty"`
-	// Compression codec.
-	Compression Compression `protobuf:"varint,2,opt,name=compression,proto3,enum=naru.v1.Compression" json:"compression,omitempty"`
-	// The id from InitProducer; batches must then set `base_sequence`. A partition deduplicates the
-	// last five batches of a producer, so keep at most five in flight. If unset, the broker assigns
-	// sequences, which prevents duplicates and reordering within this stream only.
-	ProducerId *int64 `protobuf:"varint,3,opt,name=producer_id,json=producerId,proto3,oneof" json:"producer_id,omitempty"`
-	// The epoch from InitProducer.
-	ProducerEpoch int32 `protobuf:"varint,4,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ProduceStart) Reset() {
-	*x = ProduceStart{}
-	mi := &file_naru_v1_producer_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ProduceStart) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ProduceStart) ProtoMessage() {}
-
-func (x *ProduceStart) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_producer_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ProduceStart.ProtoReflect.Descriptor instead.
-func (*ProduceStart) Descriptor() ([]byte, []int) {
-	return file_naru_v1_producer_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *ProduceStart) GetAcks() Acks {
-	if x != nil {
-		return x.Acks
-	}
-	return Acks_ACKS_UNSPECIFIED
-}
-
-func (x *ProduceStart) GetCompression() Compression {
-	if x != nil {
-		return x.Compression
-	}
-	return Compression_COMPRESSION_UNSPECIFIED
-}
-
-func (x *ProduceStart) GetProducerId() int64 {
-	if x != nil && x.ProducerId != nil {
-		return *x.ProducerId
-	}
-	return 0
-}
-
-func (x *ProduceStart) GetProducerEpoch() int32 {
-	if x != nil {
-		return x.ProducerEpoch
-	}
-	return 0
-}
-
-// Records that are written atomically to one partition.
-type ProduceBatch struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Correlation id, echoed in the response.
-	Id int64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Topic name.
-	Topic string `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Partition index.
-	Partition int32 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
-	// The records.
-	Records []*Record `protobuf:"bytes,4,rep,name=records,proto3" json:"records,omitempty"`
-	// Sequence number of the first record, used with a producer id. Counts records per partition from
-	// 0 and wraps to 0 after 2147483647.
-	BaseSequence  int32 `protobuf:"varint,5,opt,name=base_sequence,json=baseSequence,proto3" json:"base_sequence,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ProduceBatch) Reset() {
-	*x = ProduceBatch{}
-	mi := &file_naru_v1_producer_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ProduceBatch) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ProduceBatch) ProtoMessage() {}
-
-func (x *ProduceBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_producer_proto_msgTypes[5]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ProduceBatch.ProtoReflect.Descriptor instead.
-func (*ProduceBatch) Descriptor() ([]byte, []int) {
-	return file_naru_v1_producer_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *ProduceBatch) GetId() int64 {
-	if x != nil {
-		return x.Id
-	}
-	return 0
-}
-
-func (x *ProduceBatch) GetTopic() string {
-	if x != nil {
-		return x.Topic
-	}
-	return ""
-}
-
-func (x *ProduceBatch) GetPartition() int32 {
-	if x != nil {
-		return x.Partition
-	}
-	return 0
-}
-
-func (x *ProduceBatch) GetRecords() []*Record {
-	if x != nil {
-		return x.Records
-	}
-	return nil
-}
-
-func (x *ProduceBatch) GetBaseSequence() int32 {
-	if x != nil {
-		return x.BaseSequence
-	}
-	return 0
-}
-
-// Response message for ProduceStream.
-type ProduceStreamResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The frame type and its payload.
-	//
-	// Types that are valid to be assigned to Frame:
-	//
-	//	*ProduceStreamResponse_Started
-	//	*ProduceStreamResponse_Produced
-	Frame         isProduceStreamResponse_Frame `protobuf_oneof:"frame"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ProduceStreamResponse) Reset() {
-	*x = ProduceStreamResponse{}
-	mi := &file_naru_v1_producer_proto_msgTypes[6]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ProduceStreamResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ProduceStreamResponse) ProtoMessage() {}
-
-func (x *ProduceStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_producer_proto_msgTypes[6]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ProduceStreamResponse.ProtoReflect.Descriptor instead.
-func (*ProduceStreamResponse) Descriptor() ([]byte, []int) {
-	return file_naru_v1_producer_proto_rawDescGZIP(), []int{6}
-}
-
-func (x *ProduceStreamResponse) GetFrame() isProduceStreamResponse_Frame {
-	if x != nil {
-		return x.Frame
-	}
-	return nil
-}
-
-func (x *ProduceStreamResponse) GetStarted() *ProduceStarted {
-	if x != nil {
-		if x, ok := x.Frame.(*ProduceStreamResponse_Started); ok {
-			return x.Started
-		}
-	}
-	return nil
-}
-
-func (x *ProduceStreamResponse) GetProduced() *ProducedBatch {
-	if x != nil {
-		if x, ok := x.Frame.(*ProduceStreamResponse_Produced); ok {
-			return x.Produced
-		}
-	}
-	return nil
-}
-
-type isProduceStreamResponse_Frame interface {
-	isProduceStreamResponse_Frame()
-}
-
-type ProduceStreamResponse_Started struct {
-	// Always the first frame.
-	Started *ProduceStarted `protobuf:"bytes,1,opt,name=started,proto3,oneof"`
-}
-
-type ProduceStreamResponse_Produced struct {
-	// The result of a batch. Results for different partitions may arrive out of order.
-	Produced *ProducedBatch `protobuf:"bytes,2,opt,name=produced,proto3,oneof"`
-}
-
-func (*ProduceStreamResponse_Started) isProduceStreamResponse_Frame() {}
-
-func (*ProduceStreamResponse_Produced) isProduceStreamResponse_Frame() {}
-
-// The stream is open.
-type ProduceStarted struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Maximum unacknowledged record bytes. Above the limit, the broker applies backpressure.
-	WindowBytes   int64 `protobuf:"varint,1,opt,name=window_bytes,json=windowBytes,proto3" json:"window_bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ProduceStarted) Reset() {
-	*x = ProduceStarted{}
-	mi := &file_naru_v1_producer_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ProduceStarted) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ProduceStarted) ProtoMessage() {}
-
-func (x *ProduceStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_producer_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ProduceStarted.ProtoReflect.Descriptor instead.
-func (*ProduceStarted) Descriptor() ([]byte, []int) {
-	return file_naru_v1_producer_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *ProduceStarted) GetWindowBytes() int64 {
-	if x != nil {
-		return x.WindowBytes
-	}
-	return 0
-}
-
-// The result of a batch.
-type ProducedBatch struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Correlation id of the batch.
-	Id int64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Offset of the first record. Valid only on success.
-	BaseOffset int64 `protobuf:"varint,2,opt,name=base_offset,json=baseOffset,proto3" json:"base_offset,omitempty"`
-	// Unset on success.
-	Error         *ProduceError `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ProducedBatch) Reset() {
-	*x = ProducedBatch{}
-	mi := &file_naru_v1_producer_proto_msgTypes[8]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ProducedBatch) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ProducedBatch) ProtoMessage() {}
-
-func (x *ProducedBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_producer_proto_msgTypes[8]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ProducedBatch.ProtoReflect.Descriptor instead.
-func (*ProducedBatch) Descriptor() ([]byte, []int) {
-	return file_naru_v1_producer_proto_rawDescGZIP(), []int{8}
-}
-
-func (x *ProducedBatch) GetId() int64 {
-	if x != nil {
-		return x.Id
-	}
-	return 0
-}
-
-func (x *ProducedBatch) GetBaseOffset() int64 {
-	if x != nil {
-		return x.BaseOffset
-	}
-	return 0
-}
-
-func (x *ProducedBatch) GetError() *ProduceError {
-	if x != nil {
-		return x.Error
-	}
-	return nil
-}
-
-// The error of a failed batch.
+// Why the records of one partition were not acknowledged.
 type ProduceError struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the Kafka error.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Human-readable error message.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	// The same batch may succeed later.
+	// Whether the same request may succeed later.
 	IsRetriable bool `protobuf:"varint,3,opt,name=is_retriable,json=isRetriable,proto3" json:"is_retriable,omitempty"`
-	// Whether the batch may have been written despite the error.
+	// Whether the records may have been written despite the error.
 	IsOutcomeUnknown bool `protobuf:"varint,4,opt,name=is_outcome_unknown,json=isOutcomeUnknown,proto3" json:"is_outcome_unknown,omitempty"`
-	// The records for which the batch was rejected, such as those without a valid schema id.
-	RecordErrors  []*RecordError `protobuf:"bytes,5,rep,name=record_errors,json=recordErrors,proto3" json:"record_errors,omitempty"`
+	// The records that caused the rejection, such as those without a valid schema id.
+	RecordErrors []*RecordError `protobuf:"bytes,5,rep,name=record_errors,json=recordErrors,proto3" json:"record_errors,omitempty"`
+	// Partition index.
+	Partition     int32 `protobuf:"varint,6,opt,name=partition,proto3" json:"partition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProduceError) Reset() {
 	*x = ProduceError{}
-	mi := &file_naru_v1_producer_proto_msgTypes[9]
+	mi := &file_naru_v1_producer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -861,7 +487,7 @@ func (x *ProduceError) String() string {
 func (*ProduceError) ProtoMessage() {}
 
 func (x *ProduceError) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_producer_proto_msgTypes[9]
+	mi := &file_naru_v1_producer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -874,7 +500,7 @@ func (x *ProduceError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProduceError.ProtoReflect.Descriptor instead.
 func (*ProduceError) Descriptor() ([]byte, []int) {
-	return file_naru_v1_producer_proto_rawDescGZIP(), []int{9}
+	return file_naru_v1_producer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ProduceError) GetReason() string {
@@ -912,10 +538,17 @@ func (x *ProduceError) GetRecordErrors() []*RecordError {
 	return nil
 }
 
+func (x *ProduceError) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
 // An invalid record (KIP-467).
 type RecordError struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Position of the record in its batch.
+	// Position of the record in its request.
 	Index int32 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	// Human-readable error message.
 	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
@@ -925,7 +558,7 @@ type RecordError struct {
 
 func (x *RecordError) Reset() {
 	*x = RecordError{}
-	mi := &file_naru_v1_producer_proto_msgTypes[10]
+	mi := &file_naru_v1_producer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +570,7 @@ func (x *RecordError) String() string {
 func (*RecordError) ProtoMessage() {}
 
 func (x *RecordError) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_producer_proto_msgTypes[10]
+	mi := &file_naru_v1_producer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +583,7 @@ func (x *RecordError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordError.ProtoReflect.Descriptor instead.
 func (*RecordError) Descriptor() ([]byte, []int) {
-	return file_naru_v1_producer_proto_rawDescGZIP(), []int{10}
+	return file_naru_v1_producer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RecordError) GetIndex() int32 {
@@ -965,98 +598,6 @@ func (x *RecordError) GetMessage() string {
 		return x.Message
 	}
 	return ""
-}
-
-// Request message for InitProducer.
-type InitProducerRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *InitProducerRequest) Reset() {
-	*x = InitProducerRequest{}
-	mi := &file_naru_v1_producer_proto_msgTypes[11]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *InitProducerRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*InitProducerRequest) ProtoMessage() {}
-
-func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_producer_proto_msgTypes[11]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use InitProducerRequest.ProtoReflect.Descriptor instead.
-func (*InitProducerRequest) Descriptor() ([]byte, []int) {
-	return file_naru_v1_producer_proto_rawDescGZIP(), []int{11}
-}
-
-// Response message for InitProducer.
-type InitProducerResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Producer id to pass in ProduceStart.
-	ProducerId int64 `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
-	// Producer epoch to pass in ProduceStart.
-	ProducerEpoch int32 `protobuf:"varint,2,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *InitProducerResponse) Reset() {
-	*x = InitProducerResponse{}
-	mi := &file_naru_v1_producer_proto_msgTypes[12]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *InitProducerResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*InitProducerResponse) ProtoMessage() {}
-
-func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_producer_proto_msgTypes[12]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use InitProducerResponse.ProtoReflect.Descriptor instead.
-func (*InitProducerResponse) Descriptor() ([]byte, []int) {
-	return file_naru_v1_producer_proto_rawDescGZIP(), []int{12}
-}
-
-func (x *InitProducerResponse) GetProducerId() int64 {
-	if x != nil {
-		return x.ProducerId
-	}
-	return 0
-}
-
-func (x *InitProducerResponse) GetProducerEpoch() int32 {
-	if x != nil {
-		return x.ProducerEpoch
-	}
-	return 0
 }
 
 // Request message for Transact.
@@ -1075,7 +616,7 @@ type TransactRequest struct {
 
 func (x *TransactRequest) Reset() {
 	*x = TransactRequest{}
-	mi := &file_naru_v1_producer_proto_msgTypes[13]
+	mi := &file_naru_v1_producer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1087,7 +628,7 @@ func (x *TransactRequest) String() string {
 func (*TransactRequest) ProtoMessage() {}
 
 func (x *TransactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_producer_proto_msgTypes[13]
+	mi := &file_naru_v1_producer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1100,7 +641,7 @@ func (x *TransactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactRequest.ProtoReflect.Descriptor instead.
 func (*TransactRequest) Descriptor() ([]byte, []int) {
-	return file_naru_v1_producer_proto_rawDescGZIP(), []int{13}
+	return file_naru_v1_producer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TransactRequest) GetFrame() isTransactRequest_Frame {
@@ -1163,7 +704,7 @@ type TransactStart struct {
 
 func (x *TransactStart) Reset() {
 	*x = TransactStart{}
-	mi := &file_naru_v1_producer_proto_msgTypes[14]
+	mi := &file_naru_v1_producer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +716,7 @@ func (x *TransactStart) String() string {
 func (*TransactStart) ProtoMessage() {}
 
 func (x *TransactStart) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_producer_proto_msgTypes[14]
+	mi := &file_naru_v1_producer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +729,7 @@ func (x *TransactStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactStart.ProtoReflect.Descriptor instead.
 func (*TransactStart) Descriptor() ([]byte, []int) {
-	return file_naru_v1_producer_proto_rawDescGZIP(), []int{14}
+	return file_naru_v1_producer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TransactStart) GetTransactionalId() string {
@@ -1237,7 +778,7 @@ type TransactStep struct {
 
 func (x *TransactStep) Reset() {
 	*x = TransactStep{}
-	mi := &file_naru_v1_producer_proto_msgTypes[15]
+	mi := &file_naru_v1_producer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +790,7 @@ func (x *TransactStep) String() string {
 func (*TransactStep) ProtoMessage() {}
 
 func (x *TransactStep) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_producer_proto_msgTypes[15]
+	mi := &file_naru_v1_producer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +803,7 @@ func (x *TransactStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactStep.ProtoReflect.Descriptor instead.
 func (*TransactStep) Descriptor() ([]byte, []int) {
-	return file_naru_v1_producer_proto_rawDescGZIP(), []int{15}
+	return file_naru_v1_producer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TransactStep) GetWrites() []*TopicWrite {
@@ -1308,7 +849,7 @@ type TopicWrite struct {
 
 func (x *TopicWrite) Reset() {
 	*x = TopicWrite{}
-	mi := &file_naru_v1_producer_proto_msgTypes[16]
+	mi := &file_naru_v1_producer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1320,7 +861,7 @@ func (x *TopicWrite) String() string {
 func (*TopicWrite) ProtoMessage() {}
 
 func (x *TopicWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_producer_proto_msgTypes[16]
+	mi := &file_naru_v1_producer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1333,7 +874,7 @@ func (x *TopicWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicWrite.ProtoReflect.Descriptor instead.
 func (*TopicWrite) Descriptor() ([]byte, []int) {
-	return file_naru_v1_producer_proto_rawDescGZIP(), []int{16}
+	return file_naru_v1_producer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TopicWrite) GetTopic() string {
@@ -1368,7 +909,7 @@ type TransactResponse struct {
 
 func (x *TransactResponse) Reset() {
 	*x = TransactResponse{}
-	mi := &file_naru_v1_producer_proto_msgTypes[17]
+	mi := &file_naru_v1_producer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1380,7 +921,7 @@ func (x *TransactResponse) String() string {
 func (*TransactResponse) ProtoMessage() {}
 
 func (x *TransactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_producer_proto_msgTypes[17]
+	mi := &file_naru_v1_producer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1393,7 +934,7 @@ func (x *TransactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactResponse.ProtoReflect.Descriptor instead.
 func (*TransactResponse) Descriptor() ([]byte, []int) {
-	return file_naru_v1_producer_proto_rawDescGZIP(), []int{17}
+	return file_naru_v1_producer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TransactResponse) GetLastOffsets() []*PartitionOffset {
@@ -1416,54 +957,26 @@ const file_naru_v1_producer_proto_rawDesc = "" +
 	"\x04acks\x18\x05 \x01(\x0e2\r.naru.v1.AcksR\x04acks\x126\n" +
 	"\vcompression\x18\x06 \x01(\x0e2\x14.naru.v1.CompressionR\vcompressionB\f\n" +
 	"\n" +
-	"_partition\"D\n" +
+	"_partition\"s\n" +
 	"\x0fProduceResponse\x121\n" +
-	"\arecords\x18\x01 \x03(\v2\x17.naru.v1.RecordMetadataR\arecords\"F\n" +
+	"\arecords\x18\x01 \x03(\v2\x17.naru.v1.RecordMetadataR\arecords\x12-\n" +
+	"\x06errors\x18\x02 \x03(\v2\x15.naru.v1.ProduceErrorR\x06errors\"F\n" +
 	"\x0eRecordMetadata\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
-	"\x06offset\x18\x02 \x01(\x03R\x06offset\"}\n" +
-	"\x14ProduceStreamRequest\x12-\n" +
-	"\x05start\x18\x01 \x01(\v2\x15.naru.v1.ProduceStartH\x00R\x05start\x12-\n" +
-	"\x05batch\x18\x02 \x01(\v2\x15.naru.v1.ProduceBatchH\x00R\x05batchB\a\n" +
-	"\x05frame\"\xc6\x01\n" +
-	"\fProduceStart\x12!\n" +
-	"\x04acks\x18\x01 \x01(\x0e2\r.naru.v1.AcksR\x04acks\x126\n" +
-	"\vcompression\x18\x02 \x01(\x0e2\x14.naru.v1.CompressionR\vcompression\x12$\n" +
-	"\vproducer_id\x18\x03 \x01(\x03H\x00R\n" +
-	"producerId\x88\x01\x01\x12%\n" +
-	"\x0eproducer_epoch\x18\x04 \x01(\x05R\rproducerEpochB\x0e\n" +
-	"\f_producer_id\"\xa2\x01\n" +
-	"\fProduceBatch\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x03R\x02id\x12\x14\n" +
-	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
-	"\tpartition\x18\x03 \x01(\x05R\tpartition\x12)\n" +
-	"\arecords\x18\x04 \x03(\v2\x0f.naru.v1.RecordR\arecords\x12#\n" +
-	"\rbase_sequence\x18\x05 \x01(\x05R\fbaseSequence\"\x8b\x01\n" +
-	"\x15ProduceStreamResponse\x123\n" +
-	"\astarted\x18\x01 \x01(\v2\x17.naru.v1.ProduceStartedH\x00R\astarted\x124\n" +
-	"\bproduced\x18\x02 \x01(\v2\x16.naru.v1.ProducedBatchH\x00R\bproducedB\a\n" +
-	"\x05frame\"3\n" +
-	"\x0eProduceStarted\x12!\n" +
-	"\fwindow_bytes\x18\x01 \x01(\x03R\vwindowBytes\"m\n" +
-	"\rProducedBatch\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x03R\x02id\x12\x1f\n" +
-	"\vbase_offset\x18\x02 \x01(\x03R\n" +
-	"baseOffset\x12+\n" +
-	"\x05error\x18\x03 \x01(\v2\x15.naru.v1.ProduceErrorR\x05error\"\xcc\x01\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\"B\n" +
+	"\fPartialWrite\x12\x18\n" +
+	"\awritten\x18\x01 \x01(\fR\awritten\x12\x18\n" +
+	"\aunknown\x18\x02 \x01(\fR\aunknown\"\xea\x01\n" +
 	"\fProduceError\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12!\n" +
 	"\fis_retriable\x18\x03 \x01(\bR\visRetriable\x12,\n" +
 	"\x12is_outcome_unknown\x18\x04 \x01(\bR\x10isOutcomeUnknown\x129\n" +
-	"\rrecord_errors\x18\x05 \x03(\v2\x14.naru.v1.RecordErrorR\frecordErrors\"=\n" +
+	"\rrecord_errors\x18\x05 \x03(\v2\x14.naru.v1.RecordErrorR\frecordErrors\x12\x1c\n" +
+	"\tpartition\x18\x06 \x01(\x05R\tpartition\"=\n" +
 	"\vRecordError\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\x15\n" +
-	"\x13InitProducerRequest\"^\n" +
-	"\x14InitProducerResponse\x12\x1f\n" +
-	"\vproducer_id\x18\x01 \x01(\x03R\n" +
-	"producerId\x12%\n" +
-	"\x0eproducer_epoch\x18\x02 \x01(\x05R\rproducerEpoch\"w\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"w\n" +
 	"\x0fTransactRequest\x12.\n" +
 	"\x05start\x18\x01 \x01(\v2\x16.naru.v1.TransactStartH\x00R\x05start\x12+\n" +
 	"\x04step\x18\x02 \x01(\v2\x15.naru.v1.TransactStepH\x00R\x04stepB\a\n" +
@@ -1501,13 +1014,12 @@ const file_naru_v1_producer_proto_rawDesc = "" +
 	"\x0eTransactionEnd\x12\x1f\n" +
 	"\x1bTRANSACTION_END_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16TRANSACTION_END_COMMIT\x10\x01\x12\x19\n" +
-	"\x15TRANSACTION_END_ABORT\x10\x022\xb5\x02\n" +
+	"\x15TRANSACTION_END_ABORT\x10\x022\xdc\x01\n" +
 	"\x0fProducerService\x12<\n" +
-	"\aProduce\x12\x17.naru.v1.ProduceRequest\x1a\x18.naru.v1.ProduceResponse\x12R\n" +
-	"\rProduceStream\x12\x1d.naru.v1.ProduceStreamRequest\x1a\x1e.naru.v1.ProduceStreamResponse(\x010\x01\x12K\n" +
-	"\fInitProducer\x12\x1c.naru.v1.InitProducerRequest\x1a\x1d.naru.v1.InitProducerResponse\x12C\n" +
-	"\bTransact\x12\x18.naru.v1.TransactRequest\x1a\x19.naru.v1.TransactResponse(\x010\x01Bv\n" +
-	"\vcom.naru.v1B\rProducerProtoP\x01Z\x1bnaru.example/naru/v1;naruv1\xa2\x02\x03NXX\xaa\x02\aNaru.V1\xca\x02\aNaru\\V1\xe2\x02\x13Naru\\V1\\GPBMetadata\xea\x02\bNaru::V1b\x06proto3"
+	"\aProduce\x12\x17.naru.v1.ProduceRequest\x1a\x18.naru.v1.ProduceResponse\x12F\n" +
+	"\rProduceStream\x12\x17.naru.v1.ProduceRequest\x1a\x18.naru.v1.ProduceResponse(\x010\x01\x12C\n" +
+	"\bTransact\x12\x18.naru.v1.TransactRequest\x1a\x19.naru.v1.TransactResponse(\x010\x01B>\n" +
+	"\vdev.naru.v1B\rProducerProtoP\x01Z\x14naru.dev/naru/narupb\xaa\x02\aNaru.V1b\x06proto3"
 
 var (
 	file_naru_v1_producer_proto_rawDescOnce sync.Once
@@ -1522,69 +1034,53 @@ func file_naru_v1_producer_proto_rawDescGZIP() []byte {
 }
 
 var file_naru_v1_producer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_naru_v1_producer_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_naru_v1_producer_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_naru_v1_producer_proto_goTypes = []any{
-	(Acks)(0),                     // 0: naru.v1.Acks
-	(Compression)(0),              // 1: naru.v1.Compression
-	(TransactionEnd)(0),           // 2: naru.v1.TransactionEnd
-	(*ProduceRequest)(nil),        // 3: naru.v1.ProduceRequest
-	(*ProduceResponse)(nil),       // 4: naru.v1.ProduceResponse
-	(*RecordMetadata)(nil),        // 5: naru.v1.RecordMetadata
-	(*ProduceStreamRequest)(nil),  // 6: naru.v1.ProduceStreamRequest
-	(*ProduceStart)(nil),          // 7: naru.v1.ProduceStart
-	(*ProduceBatch)(nil),          // 8: naru.v1.ProduceBatch
-	(*ProduceStreamResponse)(nil), // 9: naru.v1.ProduceStreamResponse
-	(*ProduceStarted)(nil),        // 10: naru.v1.ProduceStarted
-	(*ProducedBatch)(nil),         // 11: naru.v1.ProducedBatch
-	(*ProduceError)(nil),          // 12: naru.v1.ProduceError
-	(*RecordError)(nil),           // 13: naru.v1.RecordError
-	(*InitProducerRequest)(nil),   // 14: naru.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),  // 15: naru.v1.InitProducerResponse
-	(*TransactRequest)(nil),       // 16: naru.v1.TransactRequest
-	(*TransactStart)(nil),         // 17: naru.v1.TransactStart
-	(*TransactStep)(nil),          // 18: naru.v1.TransactStep
-	(*TopicWrite)(nil),            // 19: naru.v1.TopicWrite
-	(*TransactResponse)(nil),      // 20: naru.v1.TransactResponse
-	(*Record)(nil),                // 21: naru.v1.Record
-	(*PartitionOffset)(nil),       // 22: naru.v1.PartitionOffset
-	(*MemberEpoch)(nil),           // 23: naru.v1.MemberEpoch
+	(Acks)(0),                // 0: naru.v1.Acks
+	(Compression)(0),         // 1: naru.v1.Compression
+	(TransactionEnd)(0),      // 2: naru.v1.TransactionEnd
+	(*ProduceRequest)(nil),   // 3: naru.v1.ProduceRequest
+	(*ProduceResponse)(nil),  // 4: naru.v1.ProduceResponse
+	(*RecordMetadata)(nil),   // 5: naru.v1.RecordMetadata
+	(*PartialWrite)(nil),     // 6: naru.v1.PartialWrite
+	(*ProduceError)(nil),     // 7: naru.v1.ProduceError
+	(*RecordError)(nil),      // 8: naru.v1.RecordError
+	(*TransactRequest)(nil),  // 9: naru.v1.TransactRequest
+	(*TransactStart)(nil),    // 10: naru.v1.TransactStart
+	(*TransactStep)(nil),     // 11: naru.v1.TransactStep
+	(*TopicWrite)(nil),       // 12: naru.v1.TopicWrite
+	(*TransactResponse)(nil), // 13: naru.v1.TransactResponse
+	(*Record)(nil),           // 14: naru.v1.Record
+	(*PartitionOffset)(nil),  // 15: naru.v1.PartitionOffset
+	(*MemberEpoch)(nil),      // 16: naru.v1.MemberEpoch
 }
 var file_naru_v1_producer_proto_depIdxs = []int32{
-	21, // 0: naru.v1.ProduceRequest.records:type_name -> naru.v1.Record
+	14, // 0: naru.v1.ProduceRequest.records:type_name -> naru.v1.Record
 	0,  // 1: naru.v1.ProduceRequest.acks:type_name -> naru.v1.Acks
 	1,  // 2: naru.v1.ProduceRequest.compression:type_name -> naru.v1.Compression
 	5,  // 3: naru.v1.ProduceResponse.records:type_name -> naru.v1.RecordMetadata
-	7,  // 4: naru.v1.ProduceStreamRequest.start:type_name -> naru.v1.ProduceStart
-	8,  // 5: naru.v1.ProduceStreamRequest.batch:type_name -> naru.v1.ProduceBatch
-	0,  // 6: naru.v1.ProduceStart.acks:type_name -> naru.v1.Acks
-	1,  // 7: naru.v1.ProduceStart.compression:type_name -> naru.v1.Compression
-	21, // 8: naru.v1.ProduceBatch.records:type_name -> naru.v1.Record
-	10, // 9: naru.v1.ProduceStreamResponse.started:type_name -> naru.v1.ProduceStarted
-	11, // 10: naru.v1.ProduceStreamResponse.produced:type_name -> naru.v1.ProducedBatch
-	12, // 11: naru.v1.ProducedBatch.error:type_name -> naru.v1.ProduceError
-	13, // 12: naru.v1.ProduceError.record_errors:type_name -> naru.v1.RecordError
-	17, // 13: naru.v1.TransactRequest.start:type_name -> naru.v1.TransactStart
-	18, // 14: naru.v1.TransactRequest.step:type_name -> naru.v1.TransactStep
-	1,  // 15: naru.v1.TransactStart.compression:type_name -> naru.v1.Compression
-	19, // 16: naru.v1.TransactStep.writes:type_name -> naru.v1.TopicWrite
-	22, // 17: naru.v1.TransactStep.offsets:type_name -> naru.v1.PartitionOffset
-	23, // 18: naru.v1.TransactStep.member:type_name -> naru.v1.MemberEpoch
-	2,  // 19: naru.v1.TransactStep.end:type_name -> naru.v1.TransactionEnd
-	21, // 20: naru.v1.TopicWrite.records:type_name -> naru.v1.Record
-	22, // 21: naru.v1.TransactResponse.last_offsets:type_name -> naru.v1.PartitionOffset
-	3,  // 22: naru.v1.ProducerService.Produce:input_type -> naru.v1.ProduceRequest
-	6,  // 23: naru.v1.ProducerService.ProduceStream:input_type -> naru.v1.ProduceStreamRequest
-	14, // 24: naru.v1.ProducerService.InitProducer:input_type -> naru.v1.InitProducerRequest
-	16, // 25: naru.v1.ProducerService.Transact:input_type -> naru.v1.TransactRequest
-	4,  // 26: naru.v1.ProducerService.Produce:output_type -> naru.v1.ProduceResponse
-	9,  // 27: naru.v1.ProducerService.ProduceStream:output_type -> naru.v1.ProduceStreamResponse
-	15, // 28: naru.v1.ProducerService.InitProducer:output_type -> naru.v1.InitProducerResponse
-	20, // 29: naru.v1.ProducerService.Transact:output_type -> naru.v1.TransactResponse
-	26, // [26:30] is the sub-list for method output_type
-	22, // [22:26] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	7,  // 4: naru.v1.ProduceResponse.errors:type_name -> naru.v1.ProduceError
+	8,  // 5: naru.v1.ProduceError.record_errors:type_name -> naru.v1.RecordError
+	10, // 6: naru.v1.TransactRequest.start:type_name -> naru.v1.TransactStart
+	11, // 7: naru.v1.TransactRequest.step:type_name -> naru.v1.TransactStep
+	1,  // 8: naru.v1.TransactStart.compression:type_name -> naru.v1.Compression
+	12, // 9: naru.v1.TransactStep.writes:type_name -> naru.v1.TopicWrite
+	15, // 10: naru.v1.TransactStep.offsets:type_name -> naru.v1.PartitionOffset
+	16, // 11: naru.v1.TransactStep.member:type_name -> naru.v1.MemberEpoch
+	2,  // 12: naru.v1.TransactStep.end:type_name -> naru.v1.TransactionEnd
+	14, // 13: naru.v1.TopicWrite.records:type_name -> naru.v1.Record
+	15, // 14: naru.v1.TransactResponse.last_offsets:type_name -> naru.v1.PartitionOffset
+	3,  // 15: naru.v1.ProducerService.Produce:input_type -> naru.v1.ProduceRequest
+	3,  // 16: naru.v1.ProducerService.ProduceStream:input_type -> naru.v1.ProduceRequest
+	9,  // 17: naru.v1.ProducerService.Transact:input_type -> naru.v1.TransactRequest
+	4,  // 18: naru.v1.ProducerService.Produce:output_type -> naru.v1.ProduceResponse
+	4,  // 19: naru.v1.ProducerService.ProduceStream:output_type -> naru.v1.ProduceResponse
+	13, // 20: naru.v1.ProducerService.Transact:output_type -> naru.v1.TransactResponse
+	18, // [18:21] is the sub-list for method output_type
+	15, // [15:18] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_naru_v1_producer_proto_init() }
@@ -1594,27 +1090,18 @@ func file_naru_v1_producer_proto_init() {
 	}
 	file_naru_v1_record_proto_init()
 	file_naru_v1_producer_proto_msgTypes[0].OneofWrappers = []any{}
-	file_naru_v1_producer_proto_msgTypes[3].OneofWrappers = []any{
-		(*ProduceStreamRequest_Start)(nil),
-		(*ProduceStreamRequest_Batch)(nil),
-	}
-	file_naru_v1_producer_proto_msgTypes[4].OneofWrappers = []any{}
 	file_naru_v1_producer_proto_msgTypes[6].OneofWrappers = []any{
-		(*ProduceStreamResponse_Started)(nil),
-		(*ProduceStreamResponse_Produced)(nil),
-	}
-	file_naru_v1_producer_proto_msgTypes[13].OneofWrappers = []any{
 		(*TransactRequest_Start)(nil),
 		(*TransactRequest_Step)(nil),
 	}
-	file_naru_v1_producer_proto_msgTypes[16].OneofWrappers = []any{}
+	file_naru_v1_producer_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_naru_v1_producer_proto_rawDesc), len(file_naru_v1_producer_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   18,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

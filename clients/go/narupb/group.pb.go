@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: naru/v1/group.proto
 
-package naruv1
+package narupb
 
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -1242,9 +1242,9 @@ const file_naru_v1_group_proto_rawDesc = "" +
 	"\x0fGetGroupOffsets\x12\x1f.naru.v1.GetGroupOffsetsRequest\x1a .naru.v1.GetGroupOffsetsResponse\x12B\n" +
 	"\tSeekGroup\x12\x19.naru.v1.SeekGroupRequest\x1a\x1a.naru.v1.SeekGroupResponse\x12H\n" +
 	"\vDeleteGroup\x12\x1b.naru.v1.DeleteGroupRequest\x1a\x1c.naru.v1.DeleteGroupResponse\x12]\n" +
-	"\x12DeleteGroupOffsets\x12\".naru.v1.DeleteGroupOffsetsRequest\x1a#.naru.v1.DeleteGroupOffsetsResponseBs\n" +
-	"\vcom.naru.v1B\n" +
-	"GroupProtoP\x01Z\x1bnaru.example/naru/v1;naruv1\xa2\x02\x03NXX\xaa\x02\aNaru.V1\xca\x02\aNaru\\V1\xe2\x02\x13Naru\\V1\\GPBMetadata\xea\x02\bNaru::V1b\x06proto3"
+	"\x12DeleteGroupOffsets\x12\".naru.v1.DeleteGroupOffsetsRequest\x1a#.naru.v1.DeleteGroupOffsetsResponseB;\n" +
+	"\vdev.naru.v1B\n" +
+	"GroupProtoP\x01Z\x14naru.dev/naru/narupb\xaa\x02\aNaru.V1b\x06proto3"
 
 var (
 	file_naru_v1_group_proto_rawDescOnce sync.Once

@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: naru/admin/v1/topic.proto
 
-package adminv1
+package adminpb
 
 import (
 	context "context"

@@ -6,7 +6,7 @@
 
 // The data plane: records, producers and consumers. See docs/guides/GRPC.md.
 
-package naruv1
+package narupb
 
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -709,8 +709,8 @@ const file_naru_v1_record_proto_rawDesc = "" +
 	"\x0eIsolationLevel\x12\x1f\n" +
 	"\x1bISOLATION_LEVEL_UNSPECIFIED\x10\x00\x12$\n" +
 	" ISOLATION_LEVEL_READ_UNCOMMITTED\x10\x01\x12\"\n" +
-	"\x1eISOLATION_LEVEL_READ_COMMITTED\x10\x02Bt\n" +
-	"\vcom.naru.v1B\vRecordProtoP\x01Z\x1bnaru.example/naru/v1;naruv1\xa2\x02\x03NXX\xaa\x02\aNaru.V1\xca\x02\aNaru\\V1\xe2\x02\x13Naru\\V1\\GPBMetadata\xea\x02\bNaru::V1b\x06proto3"
+	"\x1eISOLATION_LEVEL_READ_COMMITTED\x10\x02B<\n" +
+	"\vdev.naru.v1B\vRecordProtoP\x01Z\x14naru.dev/naru/narupb\xaa\x02\aNaru.V1b\x06proto3"
 
 var (
 	file_naru_v1_record_proto_rawDescOnce sync.Once

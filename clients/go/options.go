@@ -1,0 +1,80 @@
+package naru
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"naru.dev/naru/narupb"
+)
+
+// A ProduceOption configures [Client.Produce] and [Client.ProduceAsync].
+type ProduceOption interface{ produce(*narupb.ProduceRequest) }
+
+// A ConsumeOption configures [Client.Consume].
+type ConsumeOption interface{ consume(*narupb.ConsumeStart) }
+
+// A TailOption configures [Client.Tail].
+type TailOption interface{ tail(*narupb.TailRequest) }
+
+// A WorkOption configures [Client.Work].
+type WorkOption interface{ work(*narupb.ReceiveStart) }
+
+// A ReadOption configures both [Client.Consume] and [Client.Tail].
+type ReadOption interface {
+	ConsumeOption
+	TailOption
+}
+
+// ToPartition is a [ProduceOption] that chooses the partition, whatever the key. Only consecutive
+// records with the same choice share a request.
+type ToPartition int32
+
+func (p ToPartition) produce(r *narupb.ProduceRequest) { r.Partition = new(int32(p)) }
+
+// FromLatest skips the existing records. A group's committed offsets take precedence.
+func FromLatest() ReadOption {
+	return from{&narupb.Position{Position: &narupb.Position_Latest{}}}
+}
+
+// FromTime starts at the first record at or after t. A group's committed offsets take precedence.
+func FromTime(t time.Time) ReadOption {
+	return from{&narupb.Position{Position: &narupb.Position_TimestampMs{TimestampMs: t.UnixMilli()}}}
+}
+
+var earliest = &narupb.Position{Position: &narupb.Position_Earliest{}}
+
+type from struct{ position *narupb.Position }
+
+func (f from) consume(s *narupb.ConsumeStart) { s.AutoOffsetReset = f.position }
+func (f from) tail(r *narupb.TailRequest)     { r.Position = f.position }
+
+// ReadCommitted excludes the records of open and aborted transactions.
+func ReadCommitted() ReadOption {
+	return isolation{narupb.IsolationLevel_ISOLATION_LEVEL_READ_COMMITTED}
+}
+
+type isolation struct{ level narupb.IsolationLevel }
+
+func (i isolation) consume(s *narupb.ConsumeStart) { s.IsolationLevel = i.level }
+func (i isolation) tail(r *narupb.TailRequest)     { r.IsolationLevel = i.level }
+
+// UntilEnd stops at the end of the topic instead of waiting for new records.
+func UntilEnd() TailOption { return untilEnd{} }
+
+type untilEnd struct{}
+
+func (untilEnd) tail(r *narupb.TailRequest) { r.UntilEnd = true }
+
+// Concurrency is a [WorkOption]: how many handlers may run at once, from 1 (the default) to 1,000.
+type Concurrency int32
+
+func (n Concurrency) work(s *narupb.ReceiveStart) { s.CreditRecords = int32(n) }
+
+// ProcessingTimeout is a [ConsumeOption] and a [WorkOption]: how long a handler may take before the
+// broker delivers its record again. The default is five minutes.
+type ProcessingTimeout time.Duration
+
+func (t ProcessingTimeout) consume(s *narupb.ConsumeStart) { s.ProcessingTimeout = t.toProto() }
+func (t ProcessingTimeout) work(s *narupb.ReceiveStart)    { s.ProcessingTimeout = t.toProto() }
+func (t ProcessingTimeout) toProto() *durationpb.Duration  { return durationpb.New(time.Duration(t)) }

@@ -1,0 +1,58 @@
+package naru
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"naru.dev/naru/narupb"
+)
+
+// A Record is an entry of a topic. A nil key or value is null, which differs from an empty one.
+type Record struct {
+	Topic   string
+	Key     []byte // chooses the partition, as in Kafka's Java client
+	Value   []byte
+	Headers []Header
+	Time    time.Time // if zero, the time at which the broker receives the record
+
+	// Readers set the following fields. Producing ignores them, so a record can be forwarded.
+	Metadata
+	DeliveryCount int // in Work, 1 for the first attempt
+}
+
+// A Header is a name and a value. Names may repeat within a record.
+type Header struct {
+	Name  string
+	Value []byte
+}
+
+// Metadata locates a record in its topic.
+type Metadata struct {
+	Partition int32
+	Offset    int64
+}
+
+// A Handler processes a record, and may retain it.
+type Handler func(ctx context.Context, r Record) error
+
+// toProto returns a copy that shares no memory with the caller.
+func (r Record) toProto() *narupb.Record {
+	pb := &narupb.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
+	if !r.Time.IsZero() {
+		pb.TimestampMs = new(r.Time.UnixMilli())
+	}
+	for _, h := range r.Headers {
+		pb.Headers = append(pb.Headers, &narupb.Header{Name: h.Name, Value: bytes.Clone(h.Value)})
+	}
+	return pb
+}
+
+func fromProto(topic string, partition int32, pb *narupb.Record) Record {
+	r := Record{Topic: topic, Key: pb.Key, Value: pb.Value, Metadata: Metadata{partition, pb.Offset}}
+	r.Time = time.UnixMilli(pb.GetTimestampMs())
+	for _, h := range pb.Headers {
+		r.Headers = append(r.Headers, Header{h.Name, h.Value})
+	}
+	return r
+}

@@ -1,0 +1,50 @@
+package naru
+
+import (
+	"cmp"
+	"context"
+	"iter"
+
+	"naru.dev/naru/narupb"
+)
+
+// Tail reads a topic without a group, by default from its first record. The iterator yields each
+// record once, in the order of its partition, also across broker failures. An error, such as that
+// of ctx, ends the iteration.
+func (c *Client) Tail(
+	ctx context.Context, topic string, opts ...TailOption,
+) iter.Seq2[Record, error] {
+	return func(yield func(Record, error) bool) {
+		request := &narupb.TailRequest{Topic: topic, Position: earliest}
+		for _, opt := range opts {
+			opt.tail(request)
+		}
+		err := c.read(ctx, "tail "+topic, func(ctx context.Context, a *attempt) error {
+			stream, err := narupb.NewConsumerServiceClient(a.conn).Tail(a.ctx, request)
+			if err != nil {
+				return err
+			}
+			for {
+				response, err := receive(a, stream.Recv)
+				if err == errEnded && request.UntilEnd {
+					return nil
+				}
+				if err != nil {
+					return err
+				}
+				for _, record := range response.Batch.GetRecords() {
+					if err := ctx.Err(); err != nil {
+						return err
+					}
+					if !yield(fromProto(topic, response.Batch.Partition, record), nil) {
+						return nil
+					}
+				}
+				request.Cursor = cmp.Or(response.Cursor, request.Cursor)
+			}
+		})
+		if err != nil {
+			yield(Record{}, cmp.Or(ctx.Err(), err))
+		}
+	}
+}
