@@ -2,7 +2,8 @@
 // group, tails a topic, and works a queue.
 //
 // The client replaces failed and frozen brokers by itself, so the errors that it returns are final.
-// If a broker has refused a call, [status.Code] returns the code of the error.
+// If a broker has refused a call, [status.Code] returns the code of the error. A write can also
+// fail with a [PartitionError].
 package naru
 
 import (

@@ -192,10 +192,12 @@ func sendOnce(a *attempt, request *narupb.ProduceRequest, outcomes []outcome) er
 		case m.Offset >= 0:
 			*o = outcome{Metadata: Metadata{m.Partition, m.Offset}, written: true}
 		default:
-			o.err = &PartitionError{m.Partition, failure.GetReason(), failure.GetMessage()}
+			cause := &PartitionError{m.Partition, failure.GetReason(), failure.GetMessage()}
 			o.unknown = o.unknown || failure.GetIsOutcomeUnknown()
-			if failure.GetIsRetriable() && err == nil {
-				err = status.Error(codes.Unavailable, o.err.Error())
+			if failure.GetIsRetriable() {
+				err = cause // has the code Unknown, which is retriable
+			} else {
+				o.err = cause
 			}
 		}
 	}

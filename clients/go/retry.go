@@ -132,7 +132,7 @@ func (c *call) run(ctx context.Context, cn *conn, try func(*attempt) error) (aga
 		return true, errSilent
 	}
 	tokenExpired := status.Code(err) == codes.Unauthenticated && a.established.Load()
-	return retriable(err) || tokenExpired, err
+	return ctx.Err() == nil && (retriable(err) || tokenExpired), err
 }
 
 // stretch extends a timeout by half for each consecutive expiry, so that a slow link still works.

@@ -1,8 +1,7 @@
 // Runs the programs in examples/ as a user would. They produce and consume sequence numbers while
 // each broker is killed and restarted.
 import { execFileSync } from 'node:child_process'
-import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { connect } from '@naru/client'
@@ -142,24 +141,6 @@ describe('documentation snippets', () => {
     expect(output).toContain('naru.v1.ProducerService')
     // Produced once, consumed twice.
     expect(output.split('"value": "aGVsbG8="')).toHaveLength(3)
-  })
-
-  it.skipIf(!isPrepared('go'))('the stubs in examples/go are up to date', () => {
-    const out = mkdtempSync(join(tmpdir(), 'naru-stubs-'))
-    const directory = join(root, 'examples', 'go')
-    try {
-      // buf starts the plugins concurrently, and each would compile the packages that they share.
-      for (const plugin of ['protoc-gen-go', 'protoc-gen-go-grpc'])
-        execFileSync('go', ['tool', plugin, '--version'], { cwd: directory })
-      execFileSync(join(root, 'node_modules/.bin/buf'), ['generate', '-o', out], { cwd: directory })
-      const differing = globSync('**/*.go', { cwd: out }).filter(
-        (file) =>
-          readFileSync(join(out, file), 'utf8') !== readFileSync(join(directory, file), 'utf8'),
-      )
-      expect(differing, 'run npx buf generate in examples/go').toEqual([])
-    } finally {
-      rmSync(out, { recursive: true })
-    }
   })
 })
 

@@ -1,0 +1,170 @@
+package naru_test
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"reflect"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/test/bufconn"
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"naru.dev/naru"
+)
+
+// A cluster is an in-process gRPC server, whose side of each stream the test plays. The server
+// answers pings by itself, like a proxy.
+type cluster struct {
+	*naru.Client
+	t       *testing.T
+	streams chan *stream
+	dials   atomic.Int32
+	down    atomic.Bool // refuses new connections
+	log     strings.Builder
+}
+
+// script runs a test on a fake clock, which advances only while all goroutines are blocked.
+func script(t *testing.T, title string, test func(*testing.T, *cluster)) {
+	scriptWith(t, title, naru.Config{Addresses: []string{"10.0.0.1:9192"}}, test)
+}
+
+func scriptWith(t *testing.T, title string, cfg naru.Config, test func(*testing.T, *cluster)) {
+	t.Run(title, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			c := &cluster{t: t, streams: make(chan *stream)}
+			listener := bufconn.Listen(1 << 16)
+			server := grpc.NewServer(grpc.UnknownServiceHandler(c.serve),
+				grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 1}))
+			go server.Serve(listener)
+			defer server.Stop()
+			dial := func(ctx context.Context, _ string) (net.Conn, error) {
+				if c.down.Load() {
+					return nil, io.ErrClosedPipe
+				}
+				c.dials.Add(1)
+				return listener.DialContext(ctx)
+			}
+			cfg.DialOptions = []grpc.DialOption{grpc.WithContextDialer(dial)}
+			cfg.Logger = slog.New(slog.NewTextHandler(&c.log, nil))
+			var err error
+			c.Client, err = naru.NewClient(cfg)
+			equal(t, err, nil)
+			defer c.Close()
+			test(t, c)
+		})
+	})
+}
+
+func (c *cluster) serve(_ any, server grpc.ServerStream) error {
+	path, _ := grpc.MethodFromServerStream(server)
+	name := protoreflect.FullName(strings.ReplaceAll(path[1:], "/", "."))
+	method, _ := protoregistry.GlobalFiles.FindDescriptorByName(name)
+	s := &stream{server, c.t, method.(protoreflect.MethodDescriptor), make(chan error, 1), nil}
+	s.first = s.parse(s.method.Input(), "")
+	if err := s.RecvMsg(s.first); err != nil {
+		return err
+	}
+	for streams := c.streams; ; streams = nil {
+		select {
+		case streams <- s:
+		case err := <-s.status:
+			return err
+		case <-s.Context().Done():
+			return nil
+		}
+	}
+}
+
+// accept waits for the next stream, and sends it some frames.
+func (c *cluster) accept(frames ...string) *stream {
+	s := <-c.streams
+	s.send(frames...)
+	return s
+}
+
+// A stream is the broker's side of a call. Frames are written in the protobuf text format.
+type stream struct {
+	grpc.ServerStream
+	t      *testing.T
+	method protoreflect.MethodDescriptor
+	status chan error
+	first  proto.Message // the client's first frame
+}
+
+func (s *stream) parse(d protoreflect.MessageDescriptor, text string) proto.Message {
+	messageType, _ := protoregistry.GlobalTypes.FindMessageByName(d.FullName())
+	message := messageType.New().Interface()
+	equal(s.t, prototext.Unmarshal([]byte(text), message), nil)
+	return message
+}
+
+// send returns once the client has reacted to the frames.
+func (s *stream) send(frames ...string) {
+	s.t.Helper()
+	for _, frame := range frames {
+		equal(s.t, s.SendMsg(s.parse(s.method.Output(), frame)), nil)
+	}
+	synctest.Wait()
+}
+
+func (s *stream) end(code codes.Code) {
+	s.status <- status.Error(code, "scripted")
+	synctest.Wait()
+}
+
+func (s *stream) match(got proto.Message, want string) {
+	s.t.Helper()
+	if !proto.Equal(got, s.parse(s.method.Input(), want)) {
+		s.t.Fatalf("got frame %v, want %s", got, want)
+	}
+}
+
+func (s *stream) expect(want string) {
+	s.t.Helper()
+	got := s.parse(s.method.Input(), "")
+	equal(s.t, s.RecvMsg(got), nil)
+	s.match(got, want)
+}
+
+func (s *stream) expectHalfClose() {
+	s.t.Helper()
+	equal(s.t, s.RecvMsg(s.parse(s.method.Input(), "")), io.EOF)
+	synctest.Wait()
+}
+
+func (s *stream) header(name string) string {
+	return strings.Join(metadata.ValueFromIncomingContext(s.Context(), name), ",")
+}
+
+func background(f func() error) chan error {
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	return done
+}
+
+func equal[T any](t *testing.T, got, want T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Fatalf("got %v, want %v", got, want)
+	}
+}
+
+func fails(t *testing.T, err error, want string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Fatalf("got error %v, want %q", err, want)
+	}
+}

@@ -1,0 +1,172 @@
+package naru_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"naru.dev/naru"
+	"naru.dev/naru/narupb"
+)
+
+type result struct {
+	naru.Metadata
+	err error
+}
+
+// produce buffers a record. The result is set after a flush.
+func (c *cluster) produce(value string, opts ...naru.ProduceOption) *result {
+	r := new(result)
+	done := func(m naru.Metadata, err error) { *r = result{m, err} }
+	record := naru.Record{Topic: "t", Value: []byte(value)}
+	equal(c.t, c.ProduceAsync(c.t.Context(), record, done, opts...), nil)
+	return r
+}
+
+func (r *result) unknown() bool { return errors.Is(r.err, naru.ErrOutcomeUnknown) }
+
+func (s *stream) request() *narupb.ProduceRequest { return s.first.(*narupb.ProduceRequest) }
+
+func (s *stream) acknowledge() *stream {
+	s.send(strings.Repeat("records {offset: 7}", len(s.request().Records)))
+	s.end(codes.OK)
+	return s
+}
+
+func (s *stream) matchRequest(want string) {
+	s.t.Helper()
+	s.match(s.first, fmt.Sprintf("topic: 't' idempotency_key: %q %s", s.request().IdempotencyKey, want))
+}
+
+func TestBatching(t *testing.T) {
+	script(t, "copies a record, and keeps null apart from empty", func(t *testing.T, c *cluster) {
+		c.produce("first")
+		r := naru.Record{Topic: "t", Key: []byte{}, Time: time.UnixMilli(5)}
+		r.Headers = []naru.Header{{Name: "h", Value: []byte("a")}}
+		equal(t, c.ProduceAsync(t.Context(), r, nil), nil)
+		r.Headers[0].Value[0] = 'b'
+		c.accept().acknowledge()
+		c.accept().acknowledge().matchRequest("records {key: '' timestamp_ms: 5 headers {name: 'h' value: 'a'}}")
+	})
+	script(t, "batches in order behind the request in flight", func(t *testing.T, c *cluster) {
+		c.produce("a")
+		c.produce("b")
+		c.produce("c")
+		c.produce("d", naru.ToPartition(0))
+		c.produce("e", naru.ToPartition(0))
+		c.accept().end(codes.Unavailable)
+		a, b, d := c.accept().acknowledge(), c.accept().acknowledge(), c.accept().acknowledge()
+		a.matchRequest("records {value: 'a'}")
+		b.matchRequest("records {value: 'b'} records {value: 'c'}")
+		d.matchRequest("partition: 0 records {value: 'd'} records {value: 'e'}")
+		equal(t, a.request().IdempotencyKey == b.request().IdempotencyKey, false)
+	})
+	script(t, "keeps requests within the broker's limits", func(t *testing.T, c *cluster) {
+		for _, size := range []int{0, 200} {
+			for range 12_000 {
+				c.produce(strings.Repeat("x", size))
+			}
+			for left := 12_000; left > 0; {
+				request := c.accept().acknowledge().request()
+				equal(t, len(request.Records) <= 10_000 && proto.Size(request) < 1<<20, true)
+				left -= len(request.Records)
+			}
+		}
+	})
+	script(t, "blocks while the buffer is full", func(t *testing.T, c *cluster) {
+		for range 32 {
+			c.produce(strings.Repeat("x", 1<<20))
+		}
+		done := background(func() error { return c.ProduceAsync(t.Context(), naru.Record{Topic: "t"}, nil) })
+		s := c.accept()
+		equal(t, len(done), 0)
+		s.acknowledge()
+		equal(t, <-done, nil)
+		c.accept().end(codes.NotFound)
+	})
+	script(t, "Close waits, and reports a failure without a callback", func(t *testing.T, c *cluster) {
+		equal(t, c.ProduceAsync(t.Context(), naru.Record{Topic: "t"}, nil), nil)
+		closed := background(c.Close)
+		synctest.Wait()
+		equal(t, c.ProduceAsync(t.Context(), naru.Record{Topic: "t"}, nil), naru.ErrClosed)
+		c.accept().end(codes.Unavailable)
+		c.accept().end(codes.PermissionDenied)
+		equal(t, status.Code(<-closed), codes.PermissionDenied)
+	})
+}
+
+func TestProduceFailures(t *testing.T) {
+	script(t, "retries a request unchanged", func(t *testing.T, c *cluster) {
+		r := c.produce("a")
+		silent := c.accept()
+		for _, code := range []codes.Code{
+			codes.Unavailable, codes.DeadlineExceeded, codes.ResourceExhausted, codes.Aborted,
+			codes.Internal, codes.Unknown, codes.Canceled, codes.OK,
+		} {
+			s := c.accept()
+			equal(t, proto.Equal(s.first, silent.first), true)
+			if code == codes.Unavailable {
+				s.send("records {offset: -1} errors {is_retriable: true}")
+			}
+			s.end(code)
+		}
+		c.accept().acknowledge()
+		equal(t, *r, result{Metadata: naru.Metadata{Offset: 7}})
+	})
+	script(t, "fails one partition, and the records behind it", func(t *testing.T, c *cluster) {
+		c.produce("first")
+		written, rejected := c.produce("a"), c.produce("b")
+		c.accept().acknowledge()
+		behind := c.produce("c")
+		c.accept(`records {offset: 3} records {partition: 1 offset: -1}
+			errors {partition: 1 reason: 'INVALID_RECORD'}`).end(codes.InvalidArgument)
+		equal(t, *written, result{Metadata: naru.Metadata{Offset: 3}})
+		fails(t, rejected.err, "partition 1: INVALID_RECORD")
+		fails(t, behind.err, "an earlier record failed")
+		equal(t, rejected.unknown() || behind.unknown(), false)
+		c.produce("d")
+		c.accept().acknowledge().matchRequest("records {value: 'd'}")
+	})
+	script(t, "remembers what earlier attempts have written", func(t *testing.T, c *cluster) {
+		c.produce("first")
+		written, uncertain := c.produce("a"), c.produce("b")
+		c.accept().acknowledge()
+		c.accept(`records {offset: 3} records {partition: 1 offset: -1}
+			errors {partition: 1 is_retriable: true is_outcome_unknown: true}`).end(codes.Unavailable)
+		c.accept().end(codes.PermissionDenied)
+		equal(t, *written, result{Metadata: naru.Metadata{Offset: 3}})
+		equal(t, uncertain.unknown(), true)
+		equal(t, status.Code(uncertain.err), codes.PermissionDenied)
+	})
+	script(t, "gives up before the idempotency key expires", func(t *testing.T, c *cluster) {
+		c.produce("first")
+		c.accept().acknowledge()
+		start, sent, behind := time.Now(), c.produce("a"), c.produce("b")
+		equal(t, c.Flush(t.Context()), nil)
+		equal(t, time.Since(start), 100*time.Second)
+		fails(t, sent.err, "does not respond")
+		equal(t, []bool{sent.unknown(), behind.unknown()}, []bool{true, false})
+	})
+	script(t, "an abandoned wait has an unknown outcome", func(t *testing.T, c *cluster) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := c.Produce(ctx, naru.Record{Topic: "t"})
+		equal(t, errors.Is(err, context.DeadlineExceeded) && errors.Is(err, naru.ErrOutcomeUnknown), true)
+	})
+	script(t, "reports why it has never reached a broker", func(t *testing.T, c *cluster) {
+		c.down.Store(true)
+		start := time.Now()
+		_, err := c.Produce(t.Context(), naru.Record{Topic: "t"})
+		fails(t, err, "closed pipe")
+		equal(t, errors.Is(err, naru.ErrOutcomeUnknown), false)
+		equal(t, time.Since(start).Truncate(time.Second), 10*time.Second)
+	})
+}
