@@ -131,3 +131,20 @@ it('tells the reader of each guide that runs a bare naru how to get that command
   )
   expect(unexplained.map(({ path }) => path)).toEqual([])
 })
+
+it.each([
+  ['proto/naru/v1', 'Naru.V1', 'naru.dev/naru/narupb', 'dev.naru.v1'],
+  ['proto/naru/admin/v1', 'Naru.Admin.V1', 'naru.dev/naru/adminpb', 'dev.naru.admin.v1'],
+])('names the generated packages in each file of %s', (directory, csharp, go, java) => {
+  const files = protos.filter(({ path }) => dirname(path) === directory)
+  expect(files).not.toEqual([])
+  for (const { path, text } of files) {
+    expect(text.match(/(?<=^option ).*(?=;)/gm), path).toEqual([
+      `csharp_namespace = "${csharp}"`,
+      `go_package = "${go}"`,
+      'java_multiple_files = true',
+      expect.stringMatching(/^java_outer_classname = "\w+Proto"$/),
+      `java_package = "${java}"`,
+    ])
+  }
+})
