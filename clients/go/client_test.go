@@ -40,7 +40,7 @@ func TestFailover(t *testing.T) {
 			c.accept()
 			equal(t, c.dials.Load(), 4)
 		})
-		script(t, name+" outlives an outage, but not a refusal", func(t *testing.T, c *cluster) {
+		script(t, name+" outlives an outage, but not a rejection", func(t *testing.T, c *cluster) {
 			r, s := read(c), c.accept("")
 			c.down.Store(true)
 			s.end(codes.OK)

@@ -26,7 +26,7 @@ import (
 )
 
 // A cluster is an in-process gRPC server, whose side of each stream the test plays. The server
-// answers pings by itself, like a proxy.
+// responds to pings by itself, like a proxy.
 type cluster struct {
 	*naru.Client
 	t       *testing.T

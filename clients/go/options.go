@@ -32,6 +32,9 @@ type ToPartition int32
 
 func (p ToPartition) produce(r *narupb.ProduceRequest) { r.Partition = new(int32(p)) }
 
+// FromEarliest starts at the first record. A group's committed offsets take precedence.
+func FromEarliest() ReadOption { return from{earliest} }
+
 // FromLatest skips the existing records. A group's committed offsets take precedence.
 func FromLatest() ReadOption {
 	return from{&narupb.Position{Position: &narupb.Position_Latest{}}}
@@ -59,7 +62,8 @@ type isolation struct{ level narupb.IsolationLevel }
 func (i isolation) consume(s *narupb.ConsumeStart) { s.IsolationLevel = i.level }
 func (i isolation) tail(r *narupb.TailRequest)     { r.IsolationLevel = i.level }
 
-// UntilEnd stops at the end of the topic instead of waiting for new records.
+// UntilEnd stops at the end of the topic instead of waiting for new records. Combine it with
+// [FromEarliest] or [FromTime].
 func UntilEnd() TailOption { return untilEnd{} }
 
 type untilEnd struct{}

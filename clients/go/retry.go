@@ -151,7 +151,7 @@ func retriable(err error) bool {
 }
 
 // An attempt is one stream under a watchdog. HTTP/2 pings cannot replace the watchdog, because a
-// proxy answers them on behalf of a frozen broker.
+// proxy responds to them on behalf of a frozen broker.
 type attempt struct {
 	*call
 	conn        *conn

@@ -8,14 +8,14 @@ import (
 	"naru.dev/naru/narupb"
 )
 
-// Tail reads a topic without a group, by default from its first record. The iterator yields each
+// Tail reads a topic without a group, by default only its new records. The iterator yields each
 // record once, in the order of its partition, also across broker failures. An error, such as that
 // of ctx, ends the iteration.
 func (c *Client) Tail(
 	ctx context.Context, topic string, opts ...TailOption,
 ) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
-		request := &narupb.TailRequest{Topic: topic, Position: earliest}
+		request := &narupb.TailRequest{Topic: topic}
 		for _, opt := range opts {
 			opt.tail(request)
 		}

@@ -90,7 +90,9 @@ describe.skipIf(!isPrepared('go'))('the README of clients/go', () => {
   it('creates a topic, and works it as a queue', async () => {
     await fragment('Dial')
     await using client = await connect(cluster.bootstrap)
-    for (const value of ['ada@example.com', 'invalid']) await client.produce('jobs', { value })
+    await using producer = client.producer()
+    for (const value of ['ada@example.com', 'invalid'])
+      await producer.send({ topic: 'jobs', key: 'same partition', value })
     const worker = start('fragments', 'Work')
     const deadLetters = await eventually('the invalid job is a dead letter', async () => {
       const records = client.consume('dlq.mailer', { from: 'earliest', untilEnd: true })

@@ -20,7 +20,7 @@ func main() {
 	}
 	defer client.Close()
 
-	for r, err := range client.Tail(context.Background(), os.Args[1]) {
+	for r, err := range client.Tail(context.Background(), os.Args[1], naru.FromEarliest()) {
 		if err != nil {
 			log.Fatal(err)
 		}
