@@ -14,6 +14,8 @@ import (
 const (
 	maxBufferBytes = 32 << 20
 	maxBatchBytes  = 512 << 10
+	// Brokers reject a request above 16 MiB with RESOURCE_EXHAUSTED, which would be retried.
+	maxRecordBytes = 16<<20 - 1024
 	// The overhead covers a record's framing, and keeps a request below the limit of 10,000 records.
 	recordOverhead = 64
 )
@@ -42,6 +44,9 @@ func (c *Client) enqueue(
 	request *narupb.ProduceRequest, done func(Metadata, error),
 ) (full <-chan struct{}, err error) {
 	buf, size := &c.buffer, proto.Size(request.Records[0])+recordOverhead
+	if size > maxRecordBytes {
+		return nil, fmt.Errorf("naru: record must be <= %d bytes, got %d", maxRecordBytes, size)
+	}
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
 	if c.lifetime.Err() != nil {

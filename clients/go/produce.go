@@ -122,7 +122,7 @@ type outcome struct {
 	written, unknown bool
 }
 
-// send retries a request until the outcomes of its records are final, and returns the first failure.
+// send retries a request until all outcomes are final, and returns the first failure.
 func (c *Client) send(request *narupb.ProduceRequest, outcomes []outcome) (first error) {
 	ctx, cancel := context.WithTimeout(context.Background(), deliveryTimeout)
 	defer cancel()

@@ -104,6 +104,12 @@ func TestBatching(t *testing.T) {
 }
 
 func TestProduceFailures(t *testing.T) {
+	script(t, "rejects a record that no retry could send", func(t *testing.T, c *cluster) {
+		_, err := c.Produce(t.Context(), naru.Record{Topic: "t", Value: make([]byte, 16<<20)})
+		fails(t, err, "record must be <=")
+		_, err = c.Produce(t.Context(), naru.Record{Topic: "t", Headers: []naru.Header{{Name: "\xff"}}})
+		fails(t, err, "must be UTF-8")
+	})
 	script(t, "retries a request unchanged", func(t *testing.T, c *cluster) {
 		r := c.produce("a")
 		silent := c.accept()

@@ -213,8 +213,8 @@ func receiveAll[T any](a *attempt, recv func() (*T, error)) <-chan *T {
 	return frames
 }
 
-// leave half-closes a stream that has not failed, and waits until the broker ends it, which confirms
-// that the member has left its group. The remaining frames go to handle.
+// leave half-closes a stream that has not failed, and waits until the broker ends it, which
+// confirms that the member has left its group. The remaining frames go to handle.
 func leave[T any](a *attempt, stream grpc.ClientStream, frames <-chan *T, handle func(*T)) {
 	if a.ctx.Err() != nil {
 		return
