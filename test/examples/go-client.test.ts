@@ -53,7 +53,7 @@ describe.skipIf(!isPrepared('go'))('the README of clients/go', () => {
     const [program = '', ...fragments] = codeBlocks('go')
     for (const [name, code] of Object.entries({ program, fragments: programOf(fragments) })) {
       writeFileSync(join(cwd, 'main.go'), code)
-      await exec('go', ['build', '-o', name], { cwd })
+      await exec('sh', ['-c', `go mod tidy && go build -o ${name}`], { cwd })
     }
     await cluster.startAll()
   })
