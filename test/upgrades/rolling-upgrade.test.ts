@@ -161,6 +161,8 @@ it.runIf(hasHistory)(
     for (const broker of cluster.brokers) await roll(broker, current)
     expect(await levelOf(client)).toBe(baselineLevel)
     await verify('upgraded')
+    // At the next level, this would write a record that the baseline cannot read.
+    await client.admin.createPartitions('created-1', 2)
 
     // After SIGKILL, the old code has to replay the journal that the current code wrote.
     await roll(second, baseline, 'kill')
