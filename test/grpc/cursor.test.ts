@@ -233,7 +233,7 @@ it('both interfaces detect a log that was truncated and has grown again', async 
   await cluster.broker(3).stop()
   await produce(0, 'lost')
   for (const stream of early) await stream.until(() => stream.values.length > 0)
-  // These have no record from which to learn the leader epoch.
+  // The late readers have no record from which to learn the leader epoch.
   const late = await openBoth()
   await cluster.broker(2).kill()
   await cluster.broker(3).start()
