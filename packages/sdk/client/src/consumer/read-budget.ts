@@ -28,10 +28,12 @@ const objectBytes = 256
 /** Memory that records keep alive besides `fetched`: each is a view of a decompressed batch. */
 export function retainedBytes(records: readonly StoredRecord[], fetched: Buffer): number {
   let bytes = 0
-  let counted = fetched.buffer
+  const shared = fetched.buffer
+  let counted = shared
   const count = (view: Buffer | null) => {
-    if (view === null || view.buffer === counted || view.buffer === fetched.buffer) return
-    counted = view.buffer
+    const buffer = view?.buffer ?? shared
+    if (buffer === counted || buffer === shared) return
+    counted = buffer
     bytes += counted.byteLength
   }
   for (const { key, value, headers } of records) {

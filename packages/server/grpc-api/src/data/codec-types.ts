@@ -14,7 +14,13 @@ type With<Message, Fields> = {
 type WithProducerRecords = { records: readonly ProducerRecord[] }
 type WithStoredRecords = { records: readonly StoredRecord[] }
 
-export type ProduceRequest = With<v1.ProduceRequest, WithProducerRecords & WriteMessage>
+export type ProduceRequest = With<v1.ProduceRequest, WithProducerRecords & WriteMessage> & {
+  /**
+   * A 31-bit checksum of the encoded request, to detect an idempotency key that is reused by
+   * mistake. A caller that forges a collision only loses its own records.
+   */
+  readonly fingerprint: number
+}
 export type RecordMetadata = With<v1.RecordMetadata, { offset: bigint }>
 export type ProduceError = v1.ProduceError
 export type RecordError = v1.RecordError

@@ -1,5 +1,4 @@
 /** Idempotency keys: the key selects a producer id, and the payload its sequence number. */
-import { crc32 } from 'node:zlib'
 import type { Clock } from '@naru/base'
 import { type Client, NaruError, type TopicPartition } from '@naru/client'
 import { IdempotencyKey } from '@naru/client/internal'
@@ -44,7 +43,7 @@ export class KeyedWrite {
     this.#principal = principal
     // Anonymous keys keep the ids that brokers without principals derive.
     this.#producer = new IdempotencyKey(this.#key, principal === anonymous ? undefined : principal)
-    this.#fingerprint = fingerprintOf(request)
+    this.#fingerprint = request.fingerprint
     this.#recentKeys = recentKeys
     this.#recentId = `${this.#producer.identity.producerId} ${request.topic}`
     const previous = recentKeys.get(this.#recentId)
@@ -78,24 +77,6 @@ export class KeyedWrite {
       `The idempotency key "${this.#key}" was recently used with a different payload`,
     )
   }
-}
-
-/** 31 bits. Detects mistakes; a caller that forges a collision only loses its own records. */
-function fingerprintOf({ partition, records }: ProduceRequest): number {
-  let checksum = 0
-  let layout = `${partition}`
-  const add = (field: Buffer | string | null) => {
-    layout += `,${field?.length}`
-    if (field?.length) checksum = crc32(field, checksum)
-  }
-  for (const record of records) {
-    layout += `;${record.timestamp}`
-    for (const { key, value } of [record, ...record.headers]) {
-      add(key)
-      add(value)
-    }
-  }
-  return crc32(layout, checksum) >>> 1
 }
 
 interface RecentKey {

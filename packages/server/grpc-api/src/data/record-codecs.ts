@@ -3,6 +3,7 @@
  * per-record hot path, and keep 64-bit integers exact without converting them to strings. A test
  * checks them against `proto/`.
  */
+import { crc32 } from 'node:zlib'
 import { BufferPool } from '@naru/base'
 import {
   bool,
@@ -22,7 +23,7 @@ import type * as types from './codec-types.ts'
 import { recordKind } from './record-kind.ts'
 import { releasingRecords } from './sent-records.ts'
 
-const produceRequest = decoder<types.ProduceRequest>({
+const produceRequest = decoder<Omit<types.ProduceRequest, 'fingerprint'>>({
   topic: text(1),
   partition: optional(2, int32Kind),
   records: repeated(3, recordKind),
@@ -136,7 +137,8 @@ const transactRequest = decoder<types.TransactRequest>({
 })
 
 const produceCodec = {
-  request: produceRequest.decode,
+  request: (bytes: Buffer): types.ProduceRequest =>
+    Object.assign(produceRequest.decode(bytes), { fingerprint: crc32(bytes) >>> 1 }),
   response: (response: types.ProduceResponse) => encodePooled(produceResponse, response),
 }
 

@@ -80,7 +80,7 @@ export class WireWriter {
   }
 
   bytes(value: Buffer): void {
-    value.copy(this.buffer, this.#reserve(value.length))
+    this.buffer.set(value, this.#reserve(value.length))
   }
 
   /** Writes the length prefix for the bytes written since position `end`. */
