@@ -92,7 +92,8 @@ describe('every handler has a rule', () => {
   it.for(methods.map((method) => [method.fullName, method] as const))(
     'gRPC %s requires credentials and its ACLs',
     async ([, method]) => {
-      expect(await statusOf(undefined, method, request)).toBe('UNAUTHENTICATED')
+      const isProbe = method.fullName === '.grpc.health.v1.Health.Check'
+      expect(await statusOf(undefined, method, request)).toBe(isProbe ? 'OK' : 'UNAUTHENTICATED')
       const isDenied = (await statusOf('guest', method, request)) === 'PERMISSION_DENIED'
       expect(isDenied).toBe(!unrestricted.test(method.fullName))
       expect(await statusOf('owner', method, request)).not.toMatch(
@@ -387,6 +388,11 @@ describe('quotas', () => {
     expect(await (await logIn('limited')).request(apis.fetch, 12, request)).toMatchObject({
       responses: [],
     })
+  })
+
+  it('do not apply to gRPC health checks', async () => {
+    await root.admin.quotas.alter({ user: 'ANONYMOUS' }, { request_percentage: 1e-9 })
+    for (let count = 0; count < 20; count++) expect(await statusOf(undefined, 'Check')).toBe('OK')
   })
 
   it('reject gRPC calls beyond the request quota', async () => {

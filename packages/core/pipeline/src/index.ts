@@ -30,4 +30,4 @@ export type {
   Interceptor,
   PipelineOptions,
 } from './request-pipeline.ts'
-export { RequestPipeline, throttleTimeHeader } from './request-pipeline.ts'
+export { healthCheckPath, RequestPipeline, throttleTimeHeader } from './request-pipeline.ts'

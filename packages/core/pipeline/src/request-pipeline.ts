@@ -11,6 +11,8 @@ import {
 
 /** Reports the throttle time in gRPC trailers and HTTP headers. */
 export const throttleTimeHeader = 'naru-throttle-time-ms'
+/** The only gRPC method that needs no login, because load balancers and the kubelet have none. */
+export const healthCheckPath = '/grpc.health.v1.Health/Check'
 const maxClientIdLength = 255
 
 export interface InterceptedRequest {

@@ -4,6 +4,8 @@ import { Server, ServerCredentials, type ServerInterceptor } from '@grpc/grpc-js
 import { type Clock, type Logger, type MemoryPool, type Random, TimeSlicer } from '@naru/base'
 import { withWindow } from '@naru/rpc'
 import { limitCalls } from './calls/call-limit.ts'
+import { limitCancellations } from './calls/cancellation-limit.ts'
+import { limitHealthChecks } from './calls/health-checks.ts'
 import { chargeRequests } from './calls/received-bytes.ts'
 import { chargeResponses } from './calls/response-memory.ts'
 
@@ -49,6 +51,8 @@ export function limitedServer(
     'grpc.keepalive_timeout_ms': keepaliveMs,
     interceptors: [
       withWindow(windowBytes),
+      limitCancellations(clock),
+      limitHealthChecks(),
       limitCalls(maxCallsOf(maxStreams), logger),
       chargeRequests({ memory, random, maxMessageBytes }),
       chargeResponses(memory, new TimeSlicer(clock), logger),

@@ -1,6 +1,12 @@
 import type { Clock } from '@naru/base'
 import { type ClientQuotaKey, kafkaErrors } from '@naru/model'
-import type { Completion, InterceptedRequest, Interceptor, RequestContext } from '@naru/pipeline'
+import {
+  type Completion,
+  healthCheckPath,
+  type InterceptedRequest,
+  type Interceptor,
+  type RequestContext,
+} from '@naru/pipeline'
 import { apis } from '@naru/protocol'
 import type { ClientQuotas, QuotaClient } from '@naru/quotas'
 
@@ -23,7 +29,8 @@ export class QuotaMeter {
 
   readonly interceptor: Interceptor = (request, exchange) => {
     // Health probes must not fail because of a default quota.
-    if (this.#quotas.isEmpty || request.protocol === 'http') return undefined
+    const isProbe = request.protocol === 'http' || request.api === healthCheckPath
+    if (this.#quotas.isEmpty || isProbe) return undefined
     const { protocol, context, isStreamMessage } = request
     if (protocol === 'grpc' && !isStreamMessage) {
       // Calls share a connection with those of other callers, so it cannot be paused.

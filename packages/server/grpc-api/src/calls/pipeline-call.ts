@@ -11,6 +11,7 @@ import {
   type Action,
   type Authenticator,
   type Exchange,
+  healthCheckPath,
   type Identity,
   type Principals,
   type RequestContext,
@@ -96,7 +97,7 @@ class PipelineCall extends ServerInterceptingCall {
           if (this.#passes(() => this.#open(metadata, identity)))
             listener.onReceiveMetadata(metadata)
         }
-        if (this.#ports.authenticator === undefined) open()
+        if (this.#ports.authenticator === undefined || this.#method.path === healthCheckPath) open()
         else void this.#authenticate(this.#ports.authenticator, metadata, open)
       },
       onReceiveMessage: (message: object) => {
@@ -195,6 +196,8 @@ class PipelineCall extends ServerInterceptingCall {
       },
       identity,
     )
+    // An owner would protect the connection from eviction, and exempt it from its user's share.
+    if (this.#method.path === healthCheckPath) return undefined
     if (this.#ports.connections?.claim(this.getPeer(), this.#context.principal) === false)
       return tooManyConnections
     const lease = this.#ports.callers.acquire(this.#context)
