@@ -1,57 +1,90 @@
-/** gRPC clients that balance calls round-robin across the available brokers. */
-import { lookup } from 'node:dns/promises'
-import { fileURLToPath } from 'node:url'
-import {
-  type CallOptions,
-  type Client,
-  credentials,
-  Metadata,
-  makeGenericClientConstructor,
-  type ServiceDefinition,
-  type ServiceError,
-  status,
-} from '@grpc/grpc-js'
-import { loadSync } from '@grpc/proto-loader'
+/** The connection to a cluster: addresses, TLS, login and failover, for one call at a time. */
+import { randomInt } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Client, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js'
 
-const { NARU_GRPC = 'localhost:9192,localhost:9193,localhost:9194' } = process.env
+const { NARU_GRPC, NARU_GRPC_CA, NARU_GRPC_USERNAME, NARU_GRPC_PASSWORD = '' } = process.env
+const addresses = (NARU_GRPC || 'localhost:9192,localhost:9193,localhost:9194').split(',')
+const transport = NARU_GRPC_CA
+  ? credentials.createSsl(readFileSync(NARU_GRPC_CA))
+  : credentials.createInsecure()
 
-const files = ['v1/producer', 'v1/consumer', 'v1/metadata', 'v1/group', 'admin/v1/topic']
-const includeDirs = [fileURLToPath(new URL('../../proto', import.meta.url))]
-const services = loadSync(
-  files.map((file) => `naru/${file}.proto`),
-  // proto3 omits zero values, so partition 0 would be undefined without `defaults`.
-  { includeDirs, longs: String, defaults: true },
-)
-
-/** Makes a call wait for a reachable broker instead of failing fast. */
-export const waitForReady = new Metadata({ waitForReady: true })
-
-/** A unary RPC method. */
-export type Unary<Response> = (
-  request: object,
-  metadata: Metadata,
-  options: CallOptions,
-  callback: (error: ServiceError | null, response: Response) => void,
-) => void
-
-/** Creates a client for a service such as `naru.v1.ProducerService`. */
-export async function connect<Methods>(service: string): Promise<Client & Methods> {
-  const brokers = NARU_GRPC.split(',').map(async (broker) => {
-    const { hostname, port } = new URL(`grpc://${broker}`)
-    return `${(await lookup(hostname, 4)).address}:${port}`
-  })
-  const Service = makeGenericClientConstructor(services[service] as ServiceDefinition, service)
-  const target = `ipv4:${(await Promise.all(brokers)).join()}`
-  const client = new Service(target, credentials.createInsecure(), {
-    'grpc.service_config': JSON.stringify({ loadBalancingConfig: [{ round_robin: {} }] }),
-    // Reconnect to a restarted broker within a second; the default backoff reaches two minutes.
-    'grpc.max_reconnect_backoff_ms': 1000,
-  })
-  return client as unknown as Client & Methods
+/** The metadata of every call. */
+export const login = new Metadata()
+if (NARU_GRPC_USERNAME) {
+  const secret = Buffer.from(`${NARU_GRPC_USERNAME}:${NARU_GRPC_PASSWORD}`).toString('base64')
+  login.set('authorization', `Basic ${secret}`)
 }
 
-/** Whether the broker is down or slow, so that the call should be retried on another one. */
-export function isRetriable(error: unknown): boolean {
-  const { code } = error as ServiceError
-  return code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED
+const stop = new AbortController()
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => stop.abort())
+/** Aborted by the first Ctrl-C. The second one ends the process at once. */
+export const stopping = stop.signal
+
+const retriable = [
+  status.UNAVAILABLE,
+  status.DEADLINE_EXCEEDED,
+  status.RESOURCE_EXHAUSTED,
+  status.ABORTED,
+  // What proxies make of a broken stream.
+  status.INTERNAL,
+  status.UNKNOWN,
+  status.CANCELLED,
+]
+
+let current = randomInt(addresses.length)
+let client = connect()
+let hasReachedBroker = false
+let failures = 0
+
+function connect(): Client {
+  return new Client(addresses[current] as string, transport, {
+    // Without this, a new client could inherit the half-open connection of the last one.
+    'grpc.use_local_subchannel_pool': 1,
+    // For a DNS name with several addresses.
+    'grpc.service_config': JSON.stringify({ loadBalancingConfig: [{ round_robin: {} }] }),
+    'grpc.max_reconnect_backoff_ms': 1_000,
+    'grpc.keepalive_time_ms': 10_000,
+    'grpc.max_receive_message_length': -1,
+  })
+}
+
+/** Notes whether headers or trailers have come from a broker, rather than from a proxy. */
+export function noteResponse(metadata?: Metadata): void {
+  if (metadata?.get('naru-request-id').length) hasReachedBroker = true
+}
+
+/** Resets the backoff and the timeouts. */
+export function noteProgress(): void {
+  failures = 0
+}
+
+/** Stretches a timeout up to fourfold after consecutive failures, so that a slow link works. */
+export function stretched(timeoutMs: number): number {
+  return timeoutMs * Math.min(1 + failures / 4, 4)
+}
+
+/** Repeats an attempt, each time on a new connection to the next address. */
+export async function retry<T>(
+  limitMs: number,
+  attempt: (client: Client) => Promise<T>,
+): Promise<T> {
+  const startMs = Date.now()
+  for (;;) {
+    try {
+      return await attempt(client)
+    } catch (error) {
+      const { code, message, metadata } = error as ServiceError
+      if (!retriable.includes(code) || stopping.aborted) throw error
+      noteResponse(metadata)
+      if (failures % 10 === 0) console.error(`${addresses[current]}: ${message}; retrying`)
+      client.close()
+      current = (current + 1) % addresses.length
+      client = connect()
+      await sleep(Math.min(100 * 2 ** failures++, 1_000) * (0.5 + Math.random() / 2))
+      // If no broker has ever responded, an address or a certificate is probably wrong.
+      if (Date.now() - startMs > (hasReachedBroker ? limitMs : 10_000)) throw error
+    }
+  }
 }

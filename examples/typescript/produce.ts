@@ -1,32 +1,23 @@
 /** Produces each line of stdin as a record: node produce.ts TOPIC */
 import { randomUUID } from 'node:crypto'
 import { createInterface } from 'node:readline'
-import { promisify } from 'node:util'
-import { connect, isRetriable, type Unary, waitForReady } from './cluster.ts'
+import { call } from './calls.ts'
+import { stopping } from './cluster.ts'
 
-interface ProduceResponse {
+interface Response {
   readonly records: readonly { readonly partition: number; readonly offset: string }[]
 }
 
 const [topic] = process.argv.slice(2)
-const producer = await connect<{ Produce: Unary<ProduceResponse> }>('naru.v1.ProducerService')
-const send = promisify(producer.Produce.bind(producer))
 
-for await (const line of createInterface(process.stdin)) {
-  for (const { partition, offset } of (await produce(line)).records) {
-    console.log(`${topic}/${partition}@${offset}`)
-  }
-}
-producer.close()
-
-async function produce(text: string): Promise<ProduceResponse> {
-  // The idempotency key prevents duplicates on retry.
-  const request = { topic, records: [{ value: Buffer.from(text) }], idempotencyKey: randomUUID() }
-  for (;;) {
-    try {
-      return await send(request, waitForReady, { deadline: Date.now() + 10_000 })
-    } catch (error) {
-      if (!isRetriable(error)) throw error
-    }
+// One request at a time keeps the order, and its key keeps a retry from writing a duplicate.
+for await (const line of createInterface({ input: process.stdin, signal: stopping })) {
+  if (stopping.aborted) break
+  const request = { topic, records: [{ value: Buffer.from(line) }], idempotencyKey: randomUUID() }
+  try {
+    const { records } = await call<Response>('naru.v1.ProducerService/Produce', request)
+    for (const { partition, offset } of records) console.log(`${topic}/${partition}@${offset}`)
+  } catch (cause) {
+    throw new Error(`"${line}" was not acknowledged, but may have been written`, { cause })
   }
 }
