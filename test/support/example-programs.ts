@@ -38,13 +38,16 @@ export function startExample(
   language: Language,
   [name, ...args]: readonly [string, ...string[]],
   brokers: string,
+  env: NodeJS.ProcessEnv = {},
 ): ChildProcessWithoutNullStreams {
   const [program, ...programArgs] = {
     python: [python, join(directoryOf('python'), `${name}.py`)],
     go: [join(goPrograms, name)],
     typescript: [process.execPath, join(directoryOf('typescript'), `${name}.ts`)],
   }[language] as [string, ...string[]]
-  return spawn(program, [...programArgs, ...args], { env: exampleEnvironment(brokers) })
+  return spawn(program, [...programArgs, ...args], {
+    env: { ...exampleEnvironment(brokers), ...env },
+  })
 }
 
 export function exampleEnvironment(brokers: string): NodeJS.ProcessEnv {

@@ -50,6 +50,7 @@ class Flow {
   readonly #queue: Packet[] = []
   #queuedBytes = 0
   #timer: NodeJS.Timeout | undefined
+  #isDropped = false
 
   constructor(link: Link, from: net.Socket, to: net.Socket) {
     this.#link = link
@@ -66,7 +67,13 @@ class Flow {
     })
   }
 
+  drop(): void {
+    this.#isDropped = true
+    this.#queue.length = 0
+  }
+
   #enqueue(payload: Packet['payload']): void {
+    if (this.#isDropped) return
     const earliestMs = this.#queue.at(-1)?.dueMs ?? 0
     const dueMs = Math.max(earliestMs, performance.now() + this.#link.delayMs)
     this.#queue.push({ dueMs, payload })
@@ -139,6 +146,11 @@ export class TcpProxy implements AsyncDisposable {
   /** Resets the current connections on one side without notifying the other. */
   makeHalfOpen(side: 'client' | 'target'): void {
     for (const socket of this.#sockets[side]) resetSocket(socket)
+  }
+
+  /** Discards all traffic of the current connections, like a firewall that has lost their state. */
+  dropConnections(): void {
+    for (const flow of [...this.upstream.flows, ...this.downstream.flows]) flow.drop()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,0 +1,129 @@
+/** Runs the example programs on one topic. Each producer writes `LANGUAGE-0`, `LANGUAGE-1`, ... */
+import type { ChildProcessWithoutNullStreams } from 'node:child_process'
+import { createInterface } from 'node:readline'
+import { eventually, within } from '../../support/eventually.ts'
+import { type Language, startExample } from '../../support/example-programs.ts'
+import type { Entry, History, Role } from './checker.ts'
+import type { Deployment } from './deployment.ts'
+
+export const topic = 'numbers'
+const roles: readonly Role[] = ['produce', 'consume', 'tail', 'worker']
+const intervalMs = 300
+/** Enough calls for a proxy to have tried every broker. */
+const minProgress = 6
+/** A broker takes 40 seconds to release the record that it has sent into a half-open connection. */
+const timeoutMs = 120_000
+
+class Program implements History {
+  readonly name: string
+  readonly role: Role
+  readonly entries: Entry[] = []
+  readonly child: ChildProcessWithoutNullStreams
+  readonly closed: Promise<unknown>
+  stderr = ''
+  #lastOutputMs = performance.now()
+  #stallMs = 0
+
+  constructor(language: Language, role: Role, { addresses, env }: Deployment) {
+    this.name = `${language}-${role}`
+    this.role = role
+    const group = role === 'consume' || role === 'worker' ? [this.name] : []
+    this.child = startExample(language, [role, topic, ...group], addresses, env)
+    this.closed = new Promise((resolve) => this.child.on('close', resolve))
+    // A program that has exited is reported with its error output instead.
+    this.child.stdin.on('error', () => {})
+    this.child.stderr.on('data', (chunk) => {
+      this.stderr = (this.stderr + chunk).slice(-2_000)
+    })
+    createInterface(this.child.stdout).on('line', (line) => {
+      // A producer prints only the position, in input order.
+      const [position = '', value = `${language}-${this.entries.length}`] = line.split('  ')
+      this.entries.push({ position, value })
+      this.#stallMs = Math.max(this.#stallMs, performance.now() - this.#lastOutputMs)
+      this.#lastOutputMs = performance.now()
+    })
+  }
+
+  /** The exit code or signal, or null while the program runs. */
+  get exit(): number | string | null {
+    return this.child.exitCode ?? this.child.signalCode
+  }
+
+  /** The longest time between two lines of output since the last call. */
+  takeStallMs(): number {
+    const stallMs = this.#stallMs
+    this.#stallMs = 0
+    return stallMs
+  }
+
+  /** The number of distinct records that the program has handled, from a sequence number on. */
+  countFrom(first: number): number {
+    const values = this.entries.map(({ value }) => value)
+    return new Set(values.filter((value) => Number(value.split('-')[1]) >= first)).size
+  }
+}
+
+export class Workload implements AsyncDisposable {
+  readonly programs: Program[] = []
+  readonly #producers = new Map<Language, Program>()
+  readonly #timer = setInterval(() => this.submit(1), intervalMs)
+  /** The number of lines that each producer was given. */
+  #submitted = 0
+
+  constructor(languages: readonly Language[], deployment: Deployment) {
+    for (const language of languages) {
+      for (const role of roles) {
+        const program = new Program(language, role, deployment)
+        this.programs.push(program)
+        if (role === 'produce') this.#producers.set(language, program)
+      }
+    }
+  }
+
+  submit(count: number): void {
+    for (const end = this.#submitted + count; this.#submitted < end; this.#submitted++) {
+      for (const [language, { child }] of this.#producers)
+        child.stdin.write(`${language}-${this.#submitted}\n`)
+    }
+  }
+
+  /** Waits until every program has handled records that are submitted from now on. */
+  async waitForProgress(situation: string): Promise<void> {
+    const first = this.#submitted
+    await this.#until(`progress ${situation}`, (program) => program.countFrom(first) >= minProgress)
+  }
+
+  /** Lets every program handle every record, and ends it as a user would. */
+  async finish(): Promise<void> {
+    clearInterval(this.#timer)
+    await this.#until('all records', (program) => {
+      const sources = program.role === 'produce' ? 1 : this.#producers.size
+      return program.countFrom(0) >= sources * this.#submitted
+    })
+    for (const { role, child } of this.programs) {
+      if (role === 'produce') child.stdin.end()
+      else child.kill('SIGINT')
+    }
+    for (const { name, closed } of this.programs) await within(timeoutMs, `${name} exits`, closed)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    clearInterval(this.#timer)
+    for (const { child } of this.programs) child.kill('SIGKILL')
+    await Promise.all(this.programs.map(({ closed }) => closed))
+  }
+
+  async #until(goal: string, isDone: (program: Program) => boolean): Promise<void> {
+    const describe = () => {
+      const late = this.programs.filter((program) => !isDone(program))
+      const states = late.map((each) => `${each.name} has ${each.countFrom(0)}:\n${each.stderr}`)
+      return [`${goal}, with ${this.#submitted} records per producer`, ...states].join('\n')
+    }
+    const check = () => {
+      for (const { name, exit, stderr } of this.programs)
+        if (exit !== null) throw new Error(`${name} exited with ${exit} before ${goal}:\n${stderr}`)
+      return this.programs.every(isDone) || undefined
+    }
+    await eventually(describe, check, timeoutMs)
+  }
+}
