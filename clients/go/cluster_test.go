@@ -132,16 +132,26 @@ func (s *stream) match(got proto.Message, want string) {
 	}
 }
 
+// receive skips the client's idle frames.
+func (s *stream) receive(frame proto.Message) error {
+	idle := s.method.Input().Fields().ByName("idle")
+	for {
+		if err := s.RecvMsg(frame); err != nil || idle == nil || !frame.ProtoReflect().Has(idle) {
+			return err
+		}
+	}
+}
+
 func (s *stream) expect(want string) {
 	s.t.Helper()
 	got := s.parse(s.method.Input(), "")
-	equal(s.t, s.RecvMsg(got), nil)
+	equal(s.t, s.receive(got), nil)
 	s.match(got, want)
 }
 
 func (s *stream) expectHalfClose() {
 	s.t.Helper()
-	equal(s.t, s.RecvMsg(s.parse(s.method.Input(), "")), io.EOF)
+	equal(s.t, s.receive(s.parse(s.method.Input(), "")), io.EOF)
 	synctest.Wait()
 }
 

@@ -47,6 +47,8 @@ func (c *Client) Consume(
 				select {
 				case frame := <-frames:
 					m.apply(frame)
+				case <-time.After(idleInterval):
+					stream.Send(&narupb.ConsumeRequest{Frame: &narupb.ConsumeRequest_Idle{}})
 				case <-ctx.Done():
 				}
 			} else if handlerErr = m.processNext(ctx, handle); handlerErr != nil {

@@ -24,6 +24,8 @@ const (
 	firstFrameTimeout = 3 * time.Second
 	silenceTimeout    = 8 * time.Second
 	leaveTimeout      = 5 * time.Second
+	// Traefik withholds the end of a stream until the client sends its next message.
+	idleInterval = time.Second
 )
 
 var (

@@ -89,6 +89,8 @@ func work(ctx context.Context, a *attempt, start *narupb.ReceiveStart, handle Ha
 		case ack := <-acks:
 			running--
 			stream.Send(ack)
+		case <-time.After(idleInterval):
+			stream.Send(&narupb.ReceiveRequest{Frame: &narupb.ReceiveRequest_Idle{}})
 		case <-stopping:
 			stopping, overdue = nil, time.After(drainTimeout)
 			stream.Send(&narupb.ReceiveRequest{Frame: &narupb.ReceiveRequest_Drain{}})

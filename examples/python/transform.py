@@ -60,7 +60,7 @@ class Stream:
         return self
 
     def __exit__(self, kind, error, traceback):
-        # Cancelling keeps the member's partitions for the next stream. A half-close gives them up.
+        # A failed broker would not respond to a half-close.
         if kind is Restart:
             self._call.cancel()
         self.send(None)

@@ -67,10 +67,13 @@ export function follow<Frame>(method: string, reader: Reader<Frame>): Promise<vo
     const ended = new Promise((resolve) => stream.on('error', resolve).on('status', resolve))
     stream.on('metadata', noteResponse).write(reader.start())
     if (!requestStream) stream.end()
+    // Traefik withholds the end of a stream until the client sends its next message.
+    const keepalive = setInterval(() => stream.writable && stream.write({ idle: {} }), 1_000)
     try {
       for await (const frame of framesOf(stream))
         await reader.handle(frame as Frame, (message) => stream.write(message))
     } finally {
+      clearInterval(keepalive)
       if (requestStream && stream.writable) {
         // After a half-close, the broker commits and leaves the group at once.
         stream.end(reader.last).resume()
@@ -88,20 +91,14 @@ export function follow<Frame>(method: string, reader: Reader<Frame>): Promise<vo
 async function* framesOf(stream: ClientDuplexStream<object, object>): AsyncGenerator<object> {
   const fail = (message: string) =>
     stream.emit('error', Object.assign(new Error(message), { code: status.UNAVAILABLE }))
-  let isSilent = false
-  const onSilence = () => {
-    isSilent = true
-    // Traefik withholds a status, such as NOT_FOUND, until the client sends or half-closes.
-    stream.end()
-    watchdog = setTimeout(fail, 500, 'The stream is silent')
-  }
+  const onSilence = () => fail('The stream is silent')
   stream.on('end', () => fail('The stream has ended')).on('error', () => stream.destroy())
   let watchdog = setTimeout(onSilence, stretched(3_000))
   let count = 0
   try {
     for await (const [frame] of on(stream, 'data', { signal: stopping, highWaterMark: 1 })) {
       // The next stream delivers these records again.
-      if (isSilent || stream.destroyed || stopping.aborted) continue
+      if (stream.destroyed || stopping.aborted) continue
       // The first frame arrives even on a stream that is about to fail.
       if (++count > 1) noteProgress()
       // Processing time is not silence.

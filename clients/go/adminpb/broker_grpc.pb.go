@@ -40,7 +40,7 @@ type BrokerServiceClient interface {
 	// Checks whether all partitions would remain writable if a broker stopped.
 	CheckSafeToStop(ctx context.Context, in *CheckSafeToStopRequest, opts ...grpc.CallOption) (*CheckSafeToStopResponse, error)
 	// Moves a broker's leaderships to the other in-sync replicas, and keeps it out of the ISRs that
-	// can spare it, until ReinstateBroker. Idempotent. Requires `naru.version` 11.
+	// can spare it, until ReinstateBroker. Idempotent.
 	DemoteBroker(ctx context.Context, in *DemoteBrokerRequest, opts ...grpc.CallOption) (*DemoteBrokerResponse, error)
 	// Ends the demotion by DemoteBroker, but no automatic one. Elects no leaders. Idempotent.
 	ReinstateBroker(ctx context.Context, in *ReinstateBrokerRequest, opts ...grpc.CallOption) (*ReinstateBrokerResponse, error)
@@ -130,7 +130,7 @@ type BrokerServiceServer interface {
 	// Checks whether all partitions would remain writable if a broker stopped.
 	CheckSafeToStop(context.Context, *CheckSafeToStopRequest) (*CheckSafeToStopResponse, error)
 	// Moves a broker's leaderships to the other in-sync replicas, and keeps it out of the ISRs that
-	// can spare it, until ReinstateBroker. Idempotent. Requires `naru.version` 11.
+	// can spare it, until ReinstateBroker. Idempotent.
 	DemoteBroker(context.Context, *DemoteBrokerRequest) (*DemoteBrokerResponse, error)
 	// Ends the demotion by DemoteBroker, but no automatic one. Elects no leaders. Idempotent.
 	ReinstateBroker(context.Context, *ReinstateBrokerRequest) (*ReinstateBrokerResponse, error)

@@ -76,7 +76,7 @@ type GetStorageStatusResponse struct {
 	Problems []string `protobuf:"bytes,2,rep,name=problems,proto3" json:"problems,omitempty"`
 	// The requests of all brokers to the store, whichever topic is selected.
 	Requests []*StoreRequests `protobuf:"bytes,3,rep,name=requests,proto3" json:"requests,omitempty"`
-	// Node ids of the brokers that `requests` omits, because they are down or of an older version.
+	// Node ids of the brokers that `requests` omits, because they are down.
 	UncountedBrokerIds []int32 `protobuf:"varint,4,rep,packed,name=uncounted_broker_ids,json=uncountedBrokerIds,proto3" json:"uncounted_broker_ids,omitempty"`
 	// The topics that are neither tiered nor compacted, which a restore from the store brings back
 	// empty. Sorted. Empty if a topic is selected, or if the cluster has no store.

@@ -291,10 +291,10 @@ func (x *TailRequest) GetCursor() string {
 // Response message for Tail.
 type TailResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Records of one partition. Unset in the first message, which only reports the start, and in the
-	// keepalives that follow three seconds without other messages.
+	// Records of one partition. Unset in messages that only report the cursor: at the start, after
+	// transaction markers, and at least every three seconds as a keepalive.
 	Batch *PartitionRecords `protobuf:"bytes,1,opt,name=batch,proto3" json:"batch,omitempty"`
-	// The position after this message, in all partitions. Opaque.
+	// The position after this message, in all partitions. Opaque. Empty until the start is known.
 	Cursor        string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -358,6 +358,7 @@ type ConsumeRequest struct {
 	//	*ConsumeRequest_Resume
 	//	*ConsumeRequest_Seek
 	//	*ConsumeRequest_Released
+	//	*ConsumeRequest_Idle
 	Frame         isConsumeRequest_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -463,6 +464,15 @@ func (x *ConsumeRequest) GetReleased() *Released {
 	return nil
 }
 
+func (x *ConsumeRequest) GetIdle() *Idle {
+	if x != nil {
+		if x, ok := x.Frame.(*ConsumeRequest_Idle); ok {
+			return x.Idle
+		}
+	}
+	return nil
+}
+
 type isConsumeRequest_Frame interface {
 	isConsumeRequest_Frame()
 }
@@ -502,6 +512,11 @@ type ConsumeRequest_Released struct {
 	Released *Released `protobuf:"bytes,7,opt,name=released,proto3,oneof"`
 }
 
+type ConsumeRequest_Idle struct {
+	// Has no effect on the broker.
+	Idle *Idle `protobuf:"bytes,8,opt,name=idle,proto3,oneof"`
+}
+
 func (*ConsumeRequest_Start) isConsumeRequest_Frame() {}
 
 func (*ConsumeRequest_Processed) isConsumeRequest_Frame() {}
@@ -515,6 +530,8 @@ func (*ConsumeRequest_Resume) isConsumeRequest_Frame() {}
 func (*ConsumeRequest_Seek) isConsumeRequest_Frame() {}
 
 func (*ConsumeRequest_Released) isConsumeRequest_Frame() {}
+
+func (*ConsumeRequest_Idle) isConsumeRequest_Frame() {}
 
 // Joins a group.
 type ConsumeStart struct {
@@ -1346,6 +1363,9 @@ func (*Committed) Descriptor() ([]byte, []int) {
 
 // A keepalive on an idle stream. A client that receives no frame for several intervals should open
 // a new stream on another broker: a proxy can hide a failed broker from HTTP/2 pings.
+//
+// A client should also send one for each second that it waits. Some proxies, such as Traefik,
+// withhold the end of a stream until the client sends its next message.
 type Idle struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1504,7 +1524,7 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\x06cursor\x18\a \x01(\tR\x06cursor\"W\n" +
 	"\fTailResponse\x12/\n" +
 	"\x05batch\x18\x01 \x01(\v2\x19.naru.v1.PartitionRecordsR\x05batch\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"\xd0\x02\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"\xf5\x02\n" +
 	"\x0eConsumeRequest\x12-\n" +
 	"\x05start\x18\x01 \x01(\v2\x15.naru.v1.ConsumeStartH\x00R\x05start\x122\n" +
 	"\tprocessed\x18\x02 \x01(\v2\x12.naru.v1.ProcessedH\x00R\tprocessed\x12)\n" +
@@ -1512,7 +1532,8 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\x05pause\x18\x04 \x01(\v2\x0e.naru.v1.PauseH\x00R\x05pause\x12)\n" +
 	"\x06resume\x18\x05 \x01(\v2\x0f.naru.v1.ResumeH\x00R\x06resume\x12#\n" +
 	"\x04seek\x18\x06 \x01(\v2\r.naru.v1.SeekH\x00R\x04seek\x12/\n" +
-	"\breleased\x18\a \x01(\v2\x11.naru.v1.ReleasedH\x00R\breleasedB\a\n" +
+	"\breleased\x18\a \x01(\v2\x11.naru.v1.ReleasedH\x00R\breleased\x12#\n" +
+	"\x04idle\x18\b \x01(\v2\r.naru.v1.IdleH\x00R\x04idleB\a\n" +
 	"\x05frame\"\xa5\x03\n" +
 	"\fConsumeStart\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
@@ -1643,41 +1664,42 @@ var file_naru_v1_consumer_proto_depIdxs = []int32{
 	9,  // 10: naru.v1.ConsumeRequest.resume:type_name -> naru.v1.Resume
 	10, // 11: naru.v1.ConsumeRequest.seek:type_name -> naru.v1.Seek
 	11, // 12: naru.v1.ConsumeRequest.released:type_name -> naru.v1.Released
-	24, // 13: naru.v1.ConsumeStart.auto_offset_reset:type_name -> naru.v1.Position
-	22, // 14: naru.v1.ConsumeStart.isolation_level:type_name -> naru.v1.IsolationLevel
-	21, // 15: naru.v1.ConsumeStart.processing_timeout:type_name -> google.protobuf.Duration
-	26, // 16: naru.v1.Processed.offsets:type_name -> naru.v1.PartitionOffset
-	27, // 17: naru.v1.Pause.partitions:type_name -> naru.v1.TopicPartition
-	27, // 18: naru.v1.Resume.partitions:type_name -> naru.v1.TopicPartition
-	27, // 19: naru.v1.Seek.partition:type_name -> naru.v1.TopicPartition
-	24, // 20: naru.v1.Seek.to:type_name -> naru.v1.Position
-	27, // 21: naru.v1.Released.partitions:type_name -> naru.v1.TopicPartition
-	13, // 22: naru.v1.ConsumeResponse.assigned:type_name -> naru.v1.Assigned
-	14, // 23: naru.v1.ConsumeResponse.batch:type_name -> naru.v1.ConsumedBatch
-	15, // 24: naru.v1.ConsumeResponse.revoking:type_name -> naru.v1.Revoking
-	16, // 25: naru.v1.ConsumeResponse.revoked:type_name -> naru.v1.Revoked
-	17, // 26: naru.v1.ConsumeResponse.committed:type_name -> naru.v1.Committed
-	18, // 27: naru.v1.ConsumeResponse.idle:type_name -> naru.v1.Idle
-	26, // 28: naru.v1.Assigned.partitions:type_name -> naru.v1.PartitionOffset
-	23, // 29: naru.v1.ConsumedBatch.records:type_name -> naru.v1.Record
-	28, // 30: naru.v1.ConsumedBatch.member:type_name -> naru.v1.MemberEpoch
-	27, // 31: naru.v1.Revoking.partitions:type_name -> naru.v1.TopicPartition
-	29, // 32: naru.v1.Revoking.deadline:type_name -> google.protobuf.Timestamp
-	27, // 33: naru.v1.Revoked.partitions:type_name -> naru.v1.TopicPartition
-	26, // 34: naru.v1.CommitOffsetsRequest.offsets:type_name -> naru.v1.PartitionOffset
-	0,  // 35: naru.v1.ConsumerService.Fetch:input_type -> naru.v1.FetchRequest
-	2,  // 36: naru.v1.ConsumerService.Tail:input_type -> naru.v1.TailRequest
-	4,  // 37: naru.v1.ConsumerService.Consume:input_type -> naru.v1.ConsumeRequest
-	19, // 38: naru.v1.ConsumerService.CommitOffsets:input_type -> naru.v1.CommitOffsetsRequest
-	1,  // 39: naru.v1.ConsumerService.Fetch:output_type -> naru.v1.FetchResponse
-	3,  // 40: naru.v1.ConsumerService.Tail:output_type -> naru.v1.TailResponse
-	12, // 41: naru.v1.ConsumerService.Consume:output_type -> naru.v1.ConsumeResponse
-	20, // 42: naru.v1.ConsumerService.CommitOffsets:output_type -> naru.v1.CommitOffsetsResponse
-	39, // [39:43] is the sub-list for method output_type
-	35, // [35:39] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	18, // 13: naru.v1.ConsumeRequest.idle:type_name -> naru.v1.Idle
+	24, // 14: naru.v1.ConsumeStart.auto_offset_reset:type_name -> naru.v1.Position
+	22, // 15: naru.v1.ConsumeStart.isolation_level:type_name -> naru.v1.IsolationLevel
+	21, // 16: naru.v1.ConsumeStart.processing_timeout:type_name -> google.protobuf.Duration
+	26, // 17: naru.v1.Processed.offsets:type_name -> naru.v1.PartitionOffset
+	27, // 18: naru.v1.Pause.partitions:type_name -> naru.v1.TopicPartition
+	27, // 19: naru.v1.Resume.partitions:type_name -> naru.v1.TopicPartition
+	27, // 20: naru.v1.Seek.partition:type_name -> naru.v1.TopicPartition
+	24, // 21: naru.v1.Seek.to:type_name -> naru.v1.Position
+	27, // 22: naru.v1.Released.partitions:type_name -> naru.v1.TopicPartition
+	13, // 23: naru.v1.ConsumeResponse.assigned:type_name -> naru.v1.Assigned
+	14, // 24: naru.v1.ConsumeResponse.batch:type_name -> naru.v1.ConsumedBatch
+	15, // 25: naru.v1.ConsumeResponse.revoking:type_name -> naru.v1.Revoking
+	16, // 26: naru.v1.ConsumeResponse.revoked:type_name -> naru.v1.Revoked
+	17, // 27: naru.v1.ConsumeResponse.committed:type_name -> naru.v1.Committed
+	18, // 28: naru.v1.ConsumeResponse.idle:type_name -> naru.v1.Idle
+	26, // 29: naru.v1.Assigned.partitions:type_name -> naru.v1.PartitionOffset
+	23, // 30: naru.v1.ConsumedBatch.records:type_name -> naru.v1.Record
+	28, // 31: naru.v1.ConsumedBatch.member:type_name -> naru.v1.MemberEpoch
+	27, // 32: naru.v1.Revoking.partitions:type_name -> naru.v1.TopicPartition
+	29, // 33: naru.v1.Revoking.deadline:type_name -> google.protobuf.Timestamp
+	27, // 34: naru.v1.Revoked.partitions:type_name -> naru.v1.TopicPartition
+	26, // 35: naru.v1.CommitOffsetsRequest.offsets:type_name -> naru.v1.PartitionOffset
+	0,  // 36: naru.v1.ConsumerService.Fetch:input_type -> naru.v1.FetchRequest
+	2,  // 37: naru.v1.ConsumerService.Tail:input_type -> naru.v1.TailRequest
+	4,  // 38: naru.v1.ConsumerService.Consume:input_type -> naru.v1.ConsumeRequest
+	19, // 39: naru.v1.ConsumerService.CommitOffsets:input_type -> naru.v1.CommitOffsetsRequest
+	1,  // 40: naru.v1.ConsumerService.Fetch:output_type -> naru.v1.FetchResponse
+	3,  // 41: naru.v1.ConsumerService.Tail:output_type -> naru.v1.TailResponse
+	12, // 42: naru.v1.ConsumerService.Consume:output_type -> naru.v1.ConsumeResponse
+	20, // 43: naru.v1.ConsumerService.CommitOffsets:output_type -> naru.v1.CommitOffsetsResponse
+	40, // [40:44] is the sub-list for method output_type
+	36, // [36:40] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_naru_v1_consumer_proto_init() }
@@ -1694,6 +1716,7 @@ func file_naru_v1_consumer_proto_init() {
 		(*ConsumeRequest_Resume)(nil),
 		(*ConsumeRequest_Seek)(nil),
 		(*ConsumeRequest_Released)(nil),
+		(*ConsumeRequest_Idle)(nil),
 	}
 	file_naru_v1_consumer_proto_msgTypes[12].OneofWrappers = []any{
 		(*ConsumeResponse_Assigned)(nil),

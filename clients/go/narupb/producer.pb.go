@@ -203,10 +203,10 @@ type ProduceRequest struct {
 	// The records. Those of one partition must fit in `max.message.bytes` together. A Produce call
 	// that partitions by key may have at most 10,000, so that its PartialWrite fits in a status.
 	Records []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
-	// A client-generated key of up to 128 bytes, such as a UUID. A retry with the same key and
-	// records within two minutes, on any broker, returns the original response without writing
-	// duplicates. Keys are scoped to the principal and topic, and must not be reused with other
-	// records. Beyond 50,000 keys per partition or the broker's limit, the oldest may expire early.
+	// A client-generated key of up to 128 bytes, such as a UUID. An unchanged retry within two
+	// minutes, on any broker, returns the original response without writing duplicates. Keys are
+	// scoped to the principal and topic, and must not be reused for another request. Beyond 50,000
+	// keys per partition or the broker's limit, the oldest may expire early.
 	IdempotencyKey string `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
 	// Acknowledgement level.
 	Acks Acks `protobuf:"varint,5,opt,name=acks,proto3,enum=naru.v1.Acks" json:"acks,omitempty"`

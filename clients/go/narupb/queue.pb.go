@@ -89,6 +89,7 @@ type ReceiveRequest struct {
 	//	*ReceiveRequest_Start
 	//	*ReceiveRequest_Acknowledge
 	//	*ReceiveRequest_Drain
+	//	*ReceiveRequest_Idle
 	Frame         isReceiveRequest_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -158,6 +159,15 @@ func (x *ReceiveRequest) GetDrain() *Drain {
 	return nil
 }
 
+func (x *ReceiveRequest) GetIdle() *Idle {
+	if x != nil {
+		if x, ok := x.Frame.(*ReceiveRequest_Idle); ok {
+			return x.Idle
+		}
+	}
+	return nil
+}
+
 type isReceiveRequest_Frame interface {
 	isReceiveRequest_Frame()
 }
@@ -177,11 +187,18 @@ type ReceiveRequest_Drain struct {
 	Drain *Drain `protobuf:"bytes,3,opt,name=drain,proto3,oneof"`
 }
 
+type ReceiveRequest_Idle struct {
+	// Has no effect on the broker.
+	Idle *Idle `protobuf:"bytes,4,opt,name=idle,proto3,oneof"`
+}
+
 func (*ReceiveRequest_Start) isReceiveRequest_Frame() {}
 
 func (*ReceiveRequest_Acknowledge) isReceiveRequest_Frame() {}
 
 func (*ReceiveRequest_Drain) isReceiveRequest_Frame() {}
+
+func (*ReceiveRequest_Idle) isReceiveRequest_Frame() {}
 
 // Joins a share group. A new group starts at the first record, retries with a backoff, and keeps
 // its failed records in the topic dlq.GROUP. The group's configs change that.
@@ -862,11 +879,12 @@ var File_naru_v1_queue_proto protoreflect.FileDescriptor
 
 const file_naru_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x13naru/v1/queue.proto\x12\anaru.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x16naru/v1/consumer.proto\x1a\x14naru/v1/record.proto\"\xaa\x01\n" +
+	"\x13naru/v1/queue.proto\x12\anaru.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x16naru/v1/consumer.proto\x1a\x14naru/v1/record.proto\"\xcf\x01\n" +
 	"\x0eReceiveRequest\x12-\n" +
 	"\x05start\x18\x01 \x01(\v2\x15.naru.v1.ReceiveStartH\x00R\x05start\x128\n" +
 	"\vacknowledge\x18\x02 \x01(\v2\x14.naru.v1.AcknowledgeH\x00R\vacknowledge\x12&\n" +
-	"\x05drain\x18\x03 \x01(\v2\x0e.naru.v1.DrainH\x00R\x05drainB\a\n" +
+	"\x05drain\x18\x03 \x01(\v2\x0e.naru.v1.DrainH\x00R\x05drain\x12#\n" +
+	"\x04idle\x18\x04 \x01(\v2\r.naru.v1.IdleH\x00R\x04idleB\a\n" +
 	"\x05frame\"\xad\x01\n" +
 	"\fReceiveStart\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
@@ -948,31 +966,32 @@ var file_naru_v1_queue_proto_goTypes = []any{
 	(*Acknowledged)(nil),        // 9: naru.v1.Acknowledged
 	(*AcknowledgeFailure)(nil),  // 10: naru.v1.AcknowledgeFailure
 	(*Drained)(nil),             // 11: naru.v1.Drained
-	(*durationpb.Duration)(nil), // 12: google.protobuf.Duration
-	(*Idle)(nil),                // 13: naru.v1.Idle
+	(*Idle)(nil),                // 12: naru.v1.Idle
+	(*durationpb.Duration)(nil), // 13: google.protobuf.Duration
 	(*Record)(nil),              // 14: naru.v1.Record
 }
 var file_naru_v1_queue_proto_depIdxs = []int32{
 	2,  // 0: naru.v1.ReceiveRequest.start:type_name -> naru.v1.ReceiveStart
 	3,  // 1: naru.v1.ReceiveRequest.acknowledge:type_name -> naru.v1.Acknowledge
 	4,  // 2: naru.v1.ReceiveRequest.drain:type_name -> naru.v1.Drain
-	12, // 3: naru.v1.ReceiveStart.processing_timeout:type_name -> google.protobuf.Duration
-	0,  // 4: naru.v1.Acknowledge.type:type_name -> naru.v1.AcknowledgeType
-	7,  // 5: naru.v1.ReceiveResponse.batch:type_name -> naru.v1.Deliveries
-	9,  // 6: naru.v1.ReceiveResponse.acknowledged:type_name -> naru.v1.Acknowledged
-	11, // 7: naru.v1.ReceiveResponse.drained:type_name -> naru.v1.Drained
-	13, // 8: naru.v1.ReceiveResponse.idle:type_name -> naru.v1.Idle
-	6,  // 9: naru.v1.ReceiveResponse.started:type_name -> naru.v1.ReceiveStarted
-	8,  // 10: naru.v1.Deliveries.deliveries:type_name -> naru.v1.Delivery
-	14, // 11: naru.v1.Delivery.record:type_name -> naru.v1.Record
-	10, // 12: naru.v1.Acknowledged.failures:type_name -> naru.v1.AcknowledgeFailure
-	1,  // 13: naru.v1.QueueService.Receive:input_type -> naru.v1.ReceiveRequest
-	5,  // 14: naru.v1.QueueService.Receive:output_type -> naru.v1.ReceiveResponse
-	14, // [14:15] is the sub-list for method output_type
-	13, // [13:14] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	12, // 3: naru.v1.ReceiveRequest.idle:type_name -> naru.v1.Idle
+	13, // 4: naru.v1.ReceiveStart.processing_timeout:type_name -> google.protobuf.Duration
+	0,  // 5: naru.v1.Acknowledge.type:type_name -> naru.v1.AcknowledgeType
+	7,  // 6: naru.v1.ReceiveResponse.batch:type_name -> naru.v1.Deliveries
+	9,  // 7: naru.v1.ReceiveResponse.acknowledged:type_name -> naru.v1.Acknowledged
+	11, // 8: naru.v1.ReceiveResponse.drained:type_name -> naru.v1.Drained
+	12, // 9: naru.v1.ReceiveResponse.idle:type_name -> naru.v1.Idle
+	6,  // 10: naru.v1.ReceiveResponse.started:type_name -> naru.v1.ReceiveStarted
+	8,  // 11: naru.v1.Deliveries.deliveries:type_name -> naru.v1.Delivery
+	14, // 12: naru.v1.Delivery.record:type_name -> naru.v1.Record
+	10, // 13: naru.v1.Acknowledged.failures:type_name -> naru.v1.AcknowledgeFailure
+	1,  // 14: naru.v1.QueueService.Receive:input_type -> naru.v1.ReceiveRequest
+	5,  // 15: naru.v1.QueueService.Receive:output_type -> naru.v1.ReceiveResponse
+	15, // [15:16] is the sub-list for method output_type
+	14, // [14:15] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_naru_v1_queue_proto_init() }
@@ -986,6 +1005,7 @@ func file_naru_v1_queue_proto_init() {
 		(*ReceiveRequest_Start)(nil),
 		(*ReceiveRequest_Acknowledge)(nil),
 		(*ReceiveRequest_Drain)(nil),
+		(*ReceiveRequest_Idle)(nil),
 	}
 	file_naru_v1_queue_proto_msgTypes[2].OneofWrappers = []any{}
 	file_naru_v1_queue_proto_msgTypes[4].OneofWrappers = []any{

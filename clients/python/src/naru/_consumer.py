@@ -12,6 +12,7 @@ from naru.v1.consumer_pb2_grpc import ConsumerServiceStub
 from naru.v1.record_pb2 import PartitionOffset, TopicPartition
 
 REPORT_INTERVAL = 0.1
+_IDLE = pb.ConsumeRequest(idle={})
 
 
 def tail(cluster: Cluster, request: pb.TailRequest) -> Generator[Record, None, None]:
@@ -42,7 +43,7 @@ def consume(cluster: Cluster, start: pb.ConsumeStart) -> Generator[Record, None,
     while not cluster.closed.is_set():
         with (
             retry.attempt() as channel,
-            Stream(ConsumerServiceStub(channel).Consume, retry) as stream,
+            Stream(ConsumerServiceStub(channel).Consume, retry, idle=_IDLE) as stream,
         ):
             stream.send(pb.ConsumeRequest(start=start))
             session = _Session(stream)

@@ -1,5 +1,6 @@
 """A streaming call with a watchdog. Durations are in seconds."""
 
+import math
 import threading
 from collections.abc import Callable, Iterator
 from queue import Empty, SimpleQueue
@@ -14,6 +15,8 @@ from naru._errors import Error, TransientError, classify
 FIRST_FRAME_TIMEOUT = 3.0
 SILENCE_TIMEOUT = 8.0
 FINISH_TIMEOUT = 3.0
+# Traefik withholds the end of a stream until the client sends its next message.
+IDLE_INTERVAL = 1.0
 
 _Request = TypeVar("_Request")
 _Frame_co = TypeVar("_Frame_co", covariant=True)
@@ -32,16 +35,22 @@ class EndOfStream(TransientError):
 
 
 class Stream(Generic[_Request, _Frame_co]):
-    """Reads up to `read_ahead` frames in a thread, because gRPC has no timeout for one read."""
+    """Reads up to `read_ahead` frames in a thread, because gRPC has no timeout for one read.
+
+    While `receive` waits, it periodically sends the request `idle`, if there is one.
+    """
 
     def __init__(
         self,
         method: Callable[[Iterator[_Request]], Call[_Frame_co]],
         retry: Retry,
+        *,
+        idle: _Request | None = None,
         read_ahead: int = 10_000,
     ) -> None:
         self.ended = threading.Event()
         self._retry = retry
+        self._idle = idle
         self._timeout = retry.timeout(FIRST_FRAME_TIMEOUT)
         self._requests = SimpleQueue[_Request | None]()
         self._frames = SimpleQueue[_Frame_co | Error | None]()
@@ -67,11 +76,7 @@ class Stream(Generic[_Request, _Frame_co]):
 
     def receive(self) -> _Frame_co | None:
         """Wait for a frame. Return None if interrupted, and raise at the end of the stream."""
-        try:
-            frame = self._frames.get(timeout=self._timeout)
-        except Empty:
-            message = f"the broker was silent for {self._timeout:g} s"
-            frame = TransientError(message, grpc.StatusCode.DEADLINE_EXCEEDED)
+        frame = self._next_frame()
         if isinstance(frame, Error):
             self.cancel()
             raise frame
@@ -94,11 +99,21 @@ class Stream(Generic[_Request, _Frame_co]):
         self.cancel()
 
     def cancel(self) -> None:
-        # Cancel first: to the broker, a half-close would mean that the member leaves its group.
         self._call.cancel()
         self._requests.put(None)
         self._received.put(None)
         self.ended.set()
+
+    def _next_frame(self) -> _Frame_co | Error | None:
+        intervals = math.ceil(self._timeout / IDLE_INTERVAL)
+        for _ in range(intervals):
+            try:
+                return self._frames.get(timeout=self._timeout / intervals)
+            except Empty:
+                if self._idle is not None:
+                    self.send(self._idle)
+        message = f"the broker was silent for {self._timeout:g} s"
+        return TransientError(message, grpc.StatusCode.DEADLINE_EXCEEDED)
 
     def _read(self) -> None:
         count = 0

@@ -16,6 +16,7 @@ Handler: TypeAlias = Callable[[Delivery], object]
 _Stream: TypeAlias = Stream[pb.ReceiveRequest, pb.ReceiveResponse]
 
 MAX_ERROR_LENGTH = 1024
+_IDLE = pb.ReceiveRequest(idle={})
 
 
 def work(cluster: Cluster, start: pb.ReceiveStart, handler: Handler) -> None:
@@ -25,7 +26,7 @@ def work(cluster: Cluster, start: pb.ReceiveStart, handler: Handler) -> None:
         while not cluster.closed.is_set():
             with (
                 retry.attempt() as channel,
-                Stream(QueueServiceStub(channel).Receive, retry) as stream,
+                Stream(QueueServiceStub(channel).Receive, retry, idle=_IDLE) as stream,
                 cluster.reader(stream.interrupt),
             ):
                 stream.send(pb.ReceiveRequest(start=start))

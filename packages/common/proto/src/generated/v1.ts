@@ -81,6 +81,7 @@ export interface ConsumeRequest {
   readonly resume?: Resume | undefined
   readonly seek?: Seek | undefined
   readonly released?: Released | undefined
+  readonly idle?: Idle | undefined
 }
 
 export interface ConsumeResponse {
@@ -384,6 +385,7 @@ export interface ReceiveRequest {
   readonly start?: ReceiveStart | undefined
   readonly acknowledge?: Acknowledge | undefined
   readonly drain?: Drain | undefined
+  readonly idle?: Idle | undefined
 }
 
 export interface ReceiveResponse {

@@ -106,12 +106,13 @@ export class QueueMember {
   }
 
   async #receiveFrames(): Promise<KafkaError | undefined> {
-    for await (const { acknowledge, drain } of this.#stream.frames) {
+    for await (const { acknowledge, drain, idle } of this.#stream.frames) {
       if (acknowledge !== undefined) {
         const rejection = this.#acknowledge(acknowledge)
         if (rejection !== undefined) return rejection
       } else if (drain !== undefined && !this.#isDraining) void this.#drain()
-      else return invalidField('frame', 'Expected acknowledge frames and one drain after start')
+      else if (idle === undefined)
+        return invalidField('frame', 'Expected acknowledge frames and one drain after start')
     }
     return undefined
   }

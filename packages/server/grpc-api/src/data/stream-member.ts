@@ -167,7 +167,7 @@ export class StreamMember {
   }
 
   async #handleFrame(frame: ConsumeRequest): Promise<KafkaError | undefined> {
-    const { processed, commit, pause, resume, seek, released } = frame
+    const { processed, commit, pause, resume, seek, released, idle } = frame
     const { owned } = this.#session
     if (processed !== undefined) this.#markProcessed(processed)
     else if (commit !== undefined) {
@@ -177,10 +177,10 @@ export class StreamMember {
     else if (resume !== undefined) this.#resume(this.#cursorsOf(resume.partitions))
     else if (released !== undefined) owned.release(released.partitions)
     else if (seek !== undefined) return this.#seek(seek)
-    else
+    else if (idle === undefined)
       return invalidField(
         'frame',
-        'Expected a processed, commit, pause, resume, seek or released frame after start',
+        'Expected a processed, commit, pause, resume, seek, released or idle frame after start',
       )
     return undefined
   }
