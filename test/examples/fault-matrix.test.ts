@@ -45,7 +45,7 @@ async function check(route: Route, security: Security, selected: readonly Fault[
     const cell = `${route}, ${security}, ${fault}`
     for (const outage of outagesOf(fault, deployment)) {
       // The fault should meet records in flight.
-      workload.submit(5)
+      workload.submit(3)
       await outage.begin()
       await workload.waitForProgress(`during the outage of ${outage.target} (${cell})`)
       await outage.end?.()

@@ -32,7 +32,7 @@ export function startProxy(name: ProxyName, brokerPorts: readonly number[], pki?
     pki?.write('proxy.pem', pki.broker.cert)
     pki?.write('proxy.key', pki.broker.key)
     const command = await { nginx, traefik }[name](directory, pki ? 'tls' : 'plain')
-    await server.launch({ commands: [command], isReady: () => forwards(port, pki) })
+    await server.launch({ commands: [command], isReady: () => servesGrpc(port, pki) })
     return { port }
   })
 }
@@ -51,7 +51,7 @@ async function traefik(directory: string, variant: string): Promise<Command> {
   return [join(await installTraefik(), 'bin', 'traefik'), `--configFile=${directory}/traefik.yml`]
 }
 
-async function forwards(port: number, pki: TestPki | undefined): Promise<boolean> {
+export async function servesGrpc(port: number, pki: TestPki | undefined): Promise<boolean> {
   const url = `${pki ? 'https' : 'http'}://127.0.0.1:${port}`
   const session = http2.connect(url, { ca: pki?.authority.cert }).on('error', () => {})
   const request = session.request({ 'content-type': 'application/grpc' })

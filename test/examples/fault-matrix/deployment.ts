@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { TcpProxy } from '@naru/fakes'
 import type { ClusterBroker } from '../../support/cluster-broker.ts'
 import { eventually } from '../../support/eventually.ts'
-import { type ProxyName, startProxy } from '../../support/grpc-proxies.ts'
+import { type ProxyName, servesGrpc, startProxy } from '../../support/grpc-proxies.ts'
 import { TestCluster } from '../../support/test-cluster.ts'
 import { TestPki } from '../../support/test-pki.ts'
 
@@ -47,6 +47,8 @@ export async function deploy(route: Route, security: Security): Promise<Deployme
     stack.use(await TcpProxy.start({ host: '127.0.0.1', port }))
   const brokerRelays = await Promise.all(cluster.brokers.map(({ grpcPort }) => relayTo(grpcPort)))
   const ports = brokerRelays.map(({ port }) => port)
+  // A broker loads gRPC on its first connection, and a new client waits for only ten seconds.
+  await Promise.all(ports.map((port) => servesGrpc(port, pki)))
   const proxy = route === 'direct' ? undefined : stack.use(await startProxy(route, ports, pki))
   const proxyRelay = proxy && (await relayTo(proxy.port))
   const addresses = (proxyRelay ? [proxyRelay.port] : ports)

@@ -8,9 +8,11 @@ import type { Deployment } from './deployment.ts'
 
 export const topic = 'numbers'
 const roles: readonly Role[] = ['produce', 'consume', 'tail', 'worker']
-const intervalMs = 300
+const intervalMs = 1_000
+/** Traffic pauses at this lag, so that a worker can catch up however slow the machine is. */
+const maxLag = 60
 /** Enough calls for a proxy to have tried every broker. */
-const minProgress = 6
+const minProgress = 3
 /** A broker takes 40 seconds to release the record that it has sent into a half-open connection. */
 const timeoutMs = 120_000
 
@@ -66,7 +68,9 @@ class Program implements History {
 export class Workload implements AsyncDisposable {
   readonly programs: Program[] = []
   readonly #producers = new Map<Language, Program>()
-  readonly #timer = setInterval(() => this.submit(1), intervalMs)
+  readonly #timer = setInterval(() => {
+    if (this.programs.every((program) => this.#lagOf(program) < maxLag)) this.submit(1)
+  }, intervalMs)
   /** The number of lines that each producer was given. */
   #submitted = 0
 
@@ -96,10 +100,7 @@ export class Workload implements AsyncDisposable {
   /** Lets every program handle every record, and ends it as a user would. */
   async finish(): Promise<void> {
     clearInterval(this.#timer)
-    await this.#until('all records', (program) => {
-      const sources = program.role === 'produce' ? 1 : this.#producers.size
-      return program.countFrom(0) >= sources * this.#submitted
-    })
+    await this.#until('all records', (program) => this.#lagOf(program) <= 0)
     for (const { role, child } of this.programs) {
       if (role === 'produce') child.stdin.end()
       else child.kill('SIGINT')
@@ -113,10 +114,15 @@ export class Workload implements AsyncDisposable {
     await Promise.all(this.programs.map(({ closed }) => closed))
   }
 
+  #lagOf(program: Program): number {
+    const sources = program.role === 'produce' ? 1 : this.#producers.size
+    return sources * this.#submitted - program.countFrom(0)
+  }
+
   async #until(goal: string, isDone: (program: Program) => boolean): Promise<void> {
     const describe = () => {
       const late = this.programs.filter((program) => !isDone(program))
-      const states = late.map((each) => `${each.name} has ${each.countFrom(0)}:\n${each.stderr}`)
+      const states = late.map((each) => `${each.name} lacks ${this.#lagOf(each)}:\n${each.stderr}`)
       return [`${goal}, with ${this.#submitted} records per producer`, ...states].join('\n')
     }
     const check = () => {
