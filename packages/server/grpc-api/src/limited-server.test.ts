@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import http2 from 'node:http2'
 import net from 'node:net'
+import { duplexPair } from 'node:stream'
 import { gzipSync } from 'node:zlib'
 import { MemoryPool, silentLogger } from '@naru/base'
 import { RequestPipeline } from '@naru/pipeline'
@@ -39,7 +40,7 @@ async function connect(settings: http2.Settings = {}) {
     const stream = session.request({ ...target, 'content-type': 'application/grpc', ...headers })
     return stream.on('error', () => {}).resume()
   }
-  return { session, open, health, claim }
+  return { session, open, health, claim, inject }
 }
 
 function frame(message = Buffer.alloc(0), { isCompressed = false } = {}): Buffer {
@@ -103,3 +104,28 @@ it('retires a connection with many cancellations, and keeps serving its other ca
     await once(bystander, 'data')
   }
 })
+
+it.each([
+  ['an unknown method', '/unknown', 'application/grpc'],
+  ['another content type', '/', 'text/plain'],
+  ['a known method', '/grpc.health.v1.Health/Watch', 'application/grpc'],
+])(
+  'ignores a call with %s that is reset before its connection is served',
+  async (_, path, type) => {
+    const { inject, claim } = await connect()
+    const [near, far] = duplexPair()
+    const early = http2.connect('http://broker', { createConnection: () => near })
+    onTestFinished(() => early.destroy())
+    const sent: Buffer[] = []
+    far.on('data', (chunk) => sent.push(chunk))
+    const stream = early.request({ ':method': 'POST', ':path': path, 'content-type': type })
+    await expect.poll(() => sent.length).toBeGreaterThan(0)
+    await new Promise<void>((closed) => stream.close(NGHTTP2_CANCEL, closed))
+    await using listener = net.createServer((socket) =>
+      socket.once('readable', () => inject(socket)),
+    )
+    const socket = net.connect(await listenOn(listener, { host: '127.0.0.1', port: 0 }))
+    await once(socket.end(Buffer.concat(sent)).resume(), 'close')
+    expect(claim).not.toHaveBeenCalled()
+  },
+)

@@ -1,8 +1,8 @@
 /** A grpc-js server with limits on the resources that clients can consume. */
 import type { Socket } from 'node:net'
-import { Server, ServerCredentials, type ServerInterceptor } from '@grpc/grpc-js'
+import { Server, type ServerInterceptor } from '@grpc/grpc-js'
 import { type Clock, type Logger, type MemoryPool, type Random, TimeSlicer } from '@naru/base'
-import { withWindow } from '@naru/rpc'
+import { createInjector, withWindow } from '@naru/rpc'
 import { limitCalls } from './calls/call-limit.ts'
 import { limitCancellations } from './calls/cancellation-limit.ts'
 import { limitHealthChecks } from './calls/health-checks.ts'
@@ -59,6 +59,6 @@ export function limitedServer(
       admission,
     ],
   })
-  const injector = server.createConnectionInjector(ServerCredentials.createInsecure())
+  const injector = createInjector(server)
   return { server, inject: (socket) => injector.injectConnection(socket) }
 }

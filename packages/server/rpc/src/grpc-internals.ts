@@ -6,7 +6,10 @@ import type { Readable } from 'node:stream'
 import {
   CallCredentials,
   ChannelCredentials,
+  type ConnectionInjector,
   type experimental,
+  type Server,
+  ServerCredentials,
   type ServerInterceptingCallInterface,
 } from '@grpc/grpc-js'
 
@@ -18,6 +21,27 @@ interface CallInternals {
 
 export function internalsOf(call: ServerInterceptingCallInterface): CallInternals {
   return call as unknown as CallInternals
+}
+
+interface ServerInternals {
+  _streamHandler(interceptors: unknown, stream: ServerHttp2Stream, headers: unknown): void
+}
+
+/**
+ * Lets a server without channelz serve accepted sockets.
+ *
+ * Node parses all that a socket has buffered before it announces the first stream, which may have
+ * been reset by then. grpc-js rejects an unknown method or content type ahead of any interceptor,
+ * and its response to such a stream would throw an uncaught exception.
+ */
+export function createInjector(server: Server): ConnectionInjector {
+  const internals = server as unknown as ServerInternals
+  const handle = internals._streamHandler.bind(server)
+  internals._streamHandler = (interceptors, stream, headers) => {
+    if (stream.destroyed || stream.closed) stream.on('error', () => {}).destroy()
+    else handle(interceptors, stream, headers)
+  }
+  return server.createConnectionInjector(ServerCredentials.createInsecure())
 }
 
 /** Whether a request message is incomplete. grpc-js pauses the stream when it has a whole one. */

@@ -1,4 +1,10 @@
-export { internalsOf, isReceivingMessage, readWhenFlowing, resetStream } from './grpc-internals.ts'
+export {
+  createInjector,
+  internalsOf,
+  isReceivingMessage,
+  readWhenFlowing,
+  resetStream,
+} from './grpc-internals.ts'
 export { createGrpcNetwork } from './grpc-network.ts'
 export { withWindow } from './server-window.ts'
 export type { Message } from './wire/message-codec.ts'

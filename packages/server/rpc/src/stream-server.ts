@@ -3,7 +3,6 @@ import {
   type ConnectionInjector,
   Metadata,
   Server,
-  ServerCredentials,
   type ServerDuplexStream,
   status,
 } from '@grpc/grpc-js'
@@ -17,6 +16,7 @@ import {
   type StreamService,
 } from '@naru/base'
 import { listenOn } from '@naru/platform'
+import { createInjector } from './grpc-internals.ts'
 import { GrpcStream } from './grpc-stream.ts'
 import { limitInbound } from './inbound-limits.ts'
 import { screenConnection } from './kafka-clients.ts'
@@ -79,7 +79,7 @@ export class StreamServer implements MessageServer {
     this.#clock = clock
     this.#accept = accept
     this.#quota = quota
-    this.#injector = this.#grpc.createConnectionInjector(ServerCredentials.createInsecure())
+    this.#injector = createInjector(this.#grpc)
     const raw = (bytes: Buffer) => bytes
     for (const service of ['peer', 'replication'] as const) {
       const handler = (call: Call) => this.#handleCall(call, service)
