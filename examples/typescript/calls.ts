@@ -75,8 +75,9 @@ export function follow<Frame>(method: string, reader: Reader<Frame>): Promise<vo
     } finally {
       clearInterval(keepalive)
       if (requestStream && stream.writable) {
+        if (reader.last) stream.write(reader.last)
         // After a half-close, the broker commits and leaves the group at once.
-        stream.end(reader.last).resume()
+        stream.end().resume()
         await Promise.race([ended, sleep(3_000, undefined, { ref: false })])
       }
       stream.cancel()
