@@ -91,9 +91,12 @@ describe('documentation snippets', () => {
   })
 
   it('the commands of examples/grpcurl', () => {
-    const output = bash(
-      `PATH='${grpcurl}/bin':$PATH\n${codeOf('examples/grpcurl/README.md', 'sh')}`,
-    )
+    const file = join(cluster.directory, 'grpcurl.out')
+    // The group member stays until it has the record, however long a new cluster takes for that.
+    const wait = `timeout 60 sh -c 'until [ $(grep -c aGVsbG8= ${file}) = 2 ]; do sleep 0.1; done'`
+    const code = codeOf('examples/grpcurl/README.md', 'sh').replace('sleep 3', wait)
+    bash(`PATH='${grpcurl}/bin':$PATH\nexec > ${file}\n${code}`)
+    const output = readFileSync(file, 'utf8')
     expect(output).toContain('naru.v1.ProducerService')
     // Produced once, consumed twice.
     expect(output.split('"value": "aGVsbG8="')).toHaveLength(3)

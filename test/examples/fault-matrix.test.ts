@@ -57,7 +57,9 @@ async function check(route: Route, security: Security, selected: readonly Fault[
   await workload.finish()
   const log = await readLog(deployment.cluster.bootstrap, topic)
   expect(violationsOf(log, programs), security).toEqual([])
-  for (const { name, exit, stderr } of programs) expect(exit, `${name}: ${stderr}`).toBe(0)
+  // A tail has nothing to finish, so it need not handle Ctrl-C.
+  for (const { name, role, exit, stderr } of programs)
+    if (role !== 'tail') expect(exit, `${name}: ${stderr}`).toBe(0)
 }
 
 // Each record is written as its offset and its value.
