@@ -20,7 +20,7 @@ if (NARU_GRPC_USERNAME) {
 const stop = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => stop.abort())
 /** Aborted by the first Ctrl-C. The second one ends the process at once. */
-export const stopping = stop.signal
+export const stopping: AbortSignal = stop.signal
 
 const retriable = [
   status.UNAVAILABLE,

@@ -140,6 +140,7 @@ export {
   remoteStorageKey,
   schemaRegistryKey,
 } from './settings/static-configs.ts'
+export { formerPartitionCounts, tracksExpansions } from './topics/expansions.ts'
 export { mirrorStateOf, mirrorTruncationOf, validateMirrorState } from './topics/mirror-state.ts'
 export { placeReplicas } from './topics/placement.ts'
 export { remoteLogIdOf } from './topics/remote-logs.ts'
@@ -151,4 +152,3 @@ export {
 } from './topics/retention-holds.ts'
 export type { NewTopic } from './topics/topics.ts'
 export { maxPartitionsPerRequest, tooManyPartitions } from './topics/topics.ts'
-export { formerPartitionCounts, tracksExpansions } from './topics/expansions.ts'

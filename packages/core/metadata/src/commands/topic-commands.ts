@@ -13,9 +13,9 @@ import {
 import type { ControllerSettings } from '../controller-settings.ts'
 import type { TopicImage } from '../image.ts'
 import { retentionHold } from '../records/records.ts'
-import { expansionRecords } from '../topics/expansions.ts'
 import { validateNotHeld } from '../restore/cluster-restore.ts'
 import { validateDeletion } from '../topics/coordinator-topics.ts'
+import { expansionRecords } from '../topics/expansions.ts'
 import { raiseRetentionHold } from '../topics/retention-holds.ts'
 import {
   decideCreatePartitions,

@@ -9,8 +9,8 @@ import { produceStream } from './produce-stream.ts'
 import { producerCodecs } from './record-codecs.ts'
 import { SharedProducers } from './shared-producers.ts'
 import { type StreamLimits, StreamQuota } from './stream-quota.ts'
-import { transact } from './transact.ts'
 import type { WritePorts } from './topic-write.ts'
+import { transact } from './transact.ts'
 import { reserveWrite, writeBytesOf } from './write-memory.ts'
 
 /** Bounds the unacknowledged bytes of produce streams. */
