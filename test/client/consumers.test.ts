@@ -101,11 +101,12 @@ describeOnNaruAndKafka((broker) => {
     await reader[Symbol.asyncDispose]()
     const expected = [
       'group-join',
+      // The start position of the other partition.
+      'commit',
       'partitions-assigned',
       'offset-reset',
       'fetch',
       'partitions-revoked',
-      'commit',
     ]
     expect([...types].filter((type) => expected.includes(type))).toEqual(expected)
     expect(await nonMember.committed([{ topic, partition: 0 }])).toMatchObject([

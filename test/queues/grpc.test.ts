@@ -202,7 +202,8 @@ it.each([
   ['acknowledge.retry_at_ms', {}, [{ acknowledge: { type: 1, retryAtMs: 1 } }]],
   ['frame', {}, [{ drain: {} }, { drain: {} }]],
 ])('an invalid %s ends the stream', async (field, start, frames) => {
-  const { stream } = new Worker('invalid', start)
+  await createQueue(field, [])
+  const { stream } = new Worker(field, start)
   stream.send(...frames)
   expect(await stream.ended).toMatchObject({ code: 3, field })
 })
