@@ -1,5 +1,5 @@
 // Data and clusters below the baseline level. This build plays the older versions, by other ranges.
-import { rmSync } from 'node:fs'
+import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from '@naru/client'
 import { baselineCommit, baselineLevel } from '@naru/metadata'
@@ -56,6 +56,27 @@ it.each(['stop', 'kill'] as const)(
     expect(snapshotTree(broker.dataDirectory)).toEqual(before)
   },
 )
+
+it('reports a damaged log as such, although what remains of it is at an older level', async () => {
+  await using cluster = await prepareCluster({ size: 1 })
+  const broker = cluster.broker(1)
+  broker.entryPoint = older
+  await broker.start()
+  await broker.stop()
+  broker.entryPoint = baseline
+  await broker.start()
+  await naru(['cluster', 'upgrade', '--yes', '-b', broker.bootstrap])
+  await broker.stop()
+  removeMarker(broker)
+  // LevelDB's write-ahead log has the entries since the last start.
+  for (const file of globSync(join(broker.dataDirectory, '__cluster_metadata/*.log')))
+    writeFileSync(file, readFileSync(file).fill('X', 30, 38))
+  broker.entryPoint = undefined
+  broker.launch()
+  expect(await broker.waitForExit()).not.toBe(0)
+  expect(broker.process.tail).toMatch(/corrupt|lost/)
+  expect(broker.process.tail).not.toMatch(remedy)
+})
 
 it('refuses to join an older cluster, and replays its log once that is upgraded', async () => {
   await using cluster = await prepareCluster({ size: 1 })

@@ -26,12 +26,15 @@ export async function assertBaselineData(config: BrokerConfig): Promise<void> {
   const hasJoined = meta?.clusterId !== undefined || (hasLogs && manifest === undefined)
   if (!hasMetadataLog || !hasJoined) return
   const { metadataDir } = config
-  const { image } = await readLogCopy(
+  const log = await readLogCopy(
     { fileSystem, createScratch: () => createScratch(metadataDir) },
     `${metadataDir}/${metadataLogName}`,
-  )
-  const level = naruLevelOf(image)
-  if (image.clusterId === '' || level >= baselineLevel) return
+  ).catch(() => undefined)
+  // A damaged log may have lost the entry that raised the level. The node reports the damage or
+  // repairs it from its peers, and checks the level afterwards.
+  if (log === undefined || log.isRecovering) return
+  const level = naruLevelOf(log.image)
+  if (log.image.clusterId === '' || level >= baselineLevel) return
   const message = `The data in ${metadataDir} is at ${naruVersion} ${level}, but this version requires ${baselineLevel}`
   throw new DirectoryValidationError('UNSUPPORTED_DIRECTORY', message, upgradeHint)
 }
