@@ -121,8 +121,8 @@ it('refuses a moved directory with an absolute log directory until that is made 
 
   renameSync(original, moved)
   const before = snapshotTree(root.path)
-  const rejection = await naru(['dev', '--no-console'], { env: { INIT_CWD: moved } })
-  expect(rejection).toMatchObject({ code: 2, stderr: expect.stringContaining('naru.base.dir=.') })
+  const rejection = await naru(['dev', '-n', '3', '--tiered'], { env: { INIT_CWD: moved } })
+  expect(rejection).toMatchObject({ code: 2, stderr: expect.stringContaining('UPGRADES.md') })
   expect(snapshotTree(root.path)).toEqual(before)
 
   editConfig(moved, (text) => `${text.replace(`${home}/data`, 'data')}naru.base.dir=.\n`)

@@ -6,6 +6,7 @@ import {
   brokerExitFailure,
   type ControlServer,
   checkExits,
+  checkDirectoryFormat,
   checkNotRunning,
   checkStoragePaths,
   controllerCount,
@@ -91,6 +92,7 @@ command.action(async (options) => {
   const elapsedMs = () => performance.now() - startedAt
   const directory = resolveUserPath(options.directory)
   const existing = findBrokers(directory)
+  checkDirectoryFormat(directory, existing)
   const count = brokerCount(directory, existing, options.brokers)
   const controllers = controllerCount(directory, existing, options.controllers)
   await checkNotRunning(existing, options.port)

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { writeFiles } from './broker-specs.ts'
-import { configPath } from './existing-brokers.ts'
-import { checkStoragePaths } from './storage-paths.ts'
+import { configPath, findBrokers } from './existing-brokers.ts'
+import { checkDirectoryFormat, checkStoragePaths } from './storage-paths.ts'
 
 /** `~` stands for the cluster's directory. */
 function check(...config: string[]): string[] {
@@ -12,6 +12,7 @@ function check(...config: string[]): string[] {
   const lines = config.map((line) => line.replace('~', directory.path))
   const nodes = [{ nodeId: 1, file: configPath(directory.path, 1), lines, settings: [] }]
   writeFiles(nodes)
+  checkDirectoryFormat(directory.path, findBrokers(directory.path))
   return checkStoragePaths(directory.path, nodes)
 }
 

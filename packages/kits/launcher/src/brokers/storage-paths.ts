@@ -1,9 +1,26 @@
 /** Keeps the directory of a cluster independent of its location, so it can be moved or copied. */
-import { basename, dirname, isAbsolute, relative, resolve } from 'node:path'
+import { dirname, isAbsolute, relative, resolve } from 'node:path'
 import { usageError } from '@naru/cli-kit'
 import { listOf } from '@naru/model'
 import type { BrokerSpec } from './broker-specs.ts'
-import { readProperties } from './existing-brokers.ts'
+import { configPath, type ExistingBroker, readProperties } from './existing-brokers.ts'
+
+/**
+ * Rejects a cluster from before `naru.base.dir`, whose files may name a location that the directory
+ * has since left. Must precede all writes to the directory.
+ */
+export function checkDirectoryFormat(directory: string, brokers: readonly ExistingBroker[]): void {
+  for (const { nodeId, get } of brokers) {
+    const isGenerated = (path: string) =>
+      isAbsolute(path) && path.endsWith(`/broker-${nodeId}/data`)
+    if (get('naru.base.dir') !== undefined || !listOf(get('log.dirs') ?? '').some(isGenerated))
+      continue
+    throw usageError(
+      `${configPath(directory, nodeId)} is from an earlier version: it has an absolute log.dirs, but no naru.base.dir`,
+      'Upgrade it as "Earlier versions" in docs/guides/UPGRADES.md describes, or use another --directory',
+    )
+  }
+}
 
 /**
  * Rejects an absolute path into the cluster's `directory`: after a move the node would start empty
@@ -20,13 +37,6 @@ export function checkStoragePaths(directory: string, nodes: readonly BrokerSpec[
       ...(logDirs ? listOf(logDirs) : [get('log.dir') ?? '']),
     ].filter((path) => isAbsolute(path))
     for (const path of paths) {
-      // A file from before `naru.base.dir` may name a location that the directory has since left.
-      if (base === undefined && path.endsWith(`/${basename(home)}/data`)) {
-        throw usageError(
-          `${file} has the absolute path ${path}, but no naru.base.dir`,
-          'Add naru.base.dir=. to the file. If the data lies beside the file, also replace the path with "data"',
-        )
-      }
       if (base !== '' && path.startsWith(`${directory}/`)) {
         throw usageError(
           `A path into ${directory} must be relative, got ${path} in ${file}`,
