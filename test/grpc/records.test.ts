@@ -285,26 +285,30 @@ describe('a write', () => {
     },
   )
 
-  it('with a key never overtakes one that has failed on its stream', async () => {
-    const topic = 'stopped'
-    await client.admin.createTopic(topic, { partitions: 1, configs })
-    const { code, responses } = await streamAll(
-      1,
-      [keyed[1], tooLarge, keyed[2], keyed[3]].map((record, n) => ({
-        topic,
-        idempotencyKey: `${n}`,
-        records: [record],
-      })),
-    )
-    expect([code, await valuesOf(topic)]).toEqual([3, ['1']])
-    expect(responses.slice(0, 2)).toMatchObject([
-      { records: [{ offset: '0' }], errors: [] },
-      {
-        records: [{ offset: '-1' }],
-        errors: [{ reason: 'MESSAGE_TOO_LARGE', isRetriable: false }],
-      },
-    ])
-  })
+  it.each([0, undefined])(
+    'with a key never overtakes a failed one (partition %s)',
+    async (partition) => {
+      const topic = `stopped-${partition}`
+      await client.admin.createTopic(topic, { partitions: 5, configs })
+      const { code, responses } = await streamAll(
+        1,
+        [keyed[1], tooLarge, keyed[2], keyed[3]].map((record, n) => ({
+          topic,
+          partition,
+          idempotencyKey: `${n}`,
+          records: [record],
+        })),
+      )
+      expect([code, await valuesOf(topic)]).toEqual([3, ['1']])
+      expect(responses.slice(0, 2)).toMatchObject([
+        { records: [{ offset: '0' }], errors: [] },
+        {
+          records: [{ offset: '-1' }],
+          errors: [{ reason: 'MESSAGE_TOO_LARGE', isRetriable: false }],
+        },
+      ])
+    },
+  )
 
   it('keeps the order of a stream whose requests differ in keys and options', async () => {
     await client.admin.createTopic('mixed', { partitions: 1 })

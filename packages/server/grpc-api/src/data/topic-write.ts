@@ -56,63 +56,64 @@ export async function prepareWrite(
   if (invalid !== undefined) return invalid
   const options = parseWriteOptions(request)
   if (isError(options)) return options
-  const view = await ports.client.topic(request.topic)
-  // The client's view is cached, so it can be older than the image.
-  const { partitions } = ports.image.topics.get(request.topic) ?? view
+  const { partitions } = await ports.client.topic(request.topic)
   return new TopicWrite(request, options, partitions.length, ports)
 }
 
 export class TopicWrite {
   readonly #request: ProduceRequest
   readonly #options: WriteOptions
-  /** 0 if the request names its partition. */
-  readonly #partitionCount: number
-  /** The counts by which an earlier attempt may have divided the request, in ascending order. */
-  readonly #formerCounts: readonly number[] = []
+  /** From the client's cache, for a topic that the image does not have yet. */
+  readonly #cachedCount: number
   readonly #ports: WritePorts
   readonly #keyed: KeyedWrite | undefined
 
   constructor(
     request: ProduceRequest,
     options: WriteOptions,
-    partitionCount: number,
+    cachedCount: number,
     ports: WritePorts,
   ) {
     this.#request = request
     this.#options = options
-    this.#partitionCount = request.partition === undefined ? partitionCount : 0
+    this.#cachedCount = cachedCount
     this.#ports = ports
-    if (request.idempotencyKey === '') return
-    this.#keyed = new KeyedWrite(request, ports.principal, ports.recentKeys)
-    if (request.partition === undefined)
-      this.#formerCounts = formerPartitionCounts(ports.image, request.topic, ports.clock.now())
+    if (request.idempotencyKey !== '')
+      this.#keyed = new KeyedWrite(request, ports.principal, ports.recentKeys)
   }
 
   /**
-   * Identifies how the batches reach their leaders. Concurrent writes keep the order of their `run`
-   * calls only if their paths are the same. A write that takes several rounds shares none.
+   * Identifies how the batches reach their leaders. Writes may run concurrently only if their paths
+   * are the same. A keyed write that names no partition shares none: if the topic grows, its retry
+   * can go to other partitions, where a later request must not have arrived first.
    */
   get path(): unknown {
     if (this.#keyed === undefined) return this.#ports.producers.with(this.#options)
-    return this.#formerCounts.length === 0 ? 'keyed' : this
+    return this.#request.partition === undefined ? this : 'sequencer'
   }
 
   async run(inOrder: Sequencer = (_, write) => write()): Promise<BatchResult[]> {
-    const { producers, image } = this.#ports
-    const [keyed, partitionCount] = [this.#keyed, this.#partitionCount]
+    const { producers, image, clock } = this.#ports
+    const { topic, partition } = this.#request
+    const keyed = this.#keyed
+    const partitionCount = image.topics.get(topic)?.partitions.length ?? this.#cachedCount
     const batches = this.#partition(partitionCount)
     if (keyed === undefined) {
       const producer = producers.with(this.#options)
       return this.#writeAll(batches, (target, records) => producer.sendBatch(target, records))
     }
-    for (const formerCount of this.#formerCounts) {
+    if (partition !== undefined) {
+      const write = this.#writerOf(keyed, { partitionCount: 0, isConditional: false })
+      return this.#writeAll(batches, (target, records) =>
+        inOrder(target, () => write(target, records)),
+      )
+    }
+    for (const formerCount of formerPartitionCounts(image, topic, clock.now())) {
       const results = await this.#resume(keyed, formerCount)
       if (results !== undefined) return results
     }
-    const write = this.#writerOf(keyed, { partitionCount, isConditional: tracksExpansions(image) })
-    return this.#writeAll(batches, (target, records) =>
-      inOrder(target, () => write(target, records)),
-    )
+    const isConditional = tracksExpansions(image)
+    return this.#writeAll(batches, this.#writerOf(keyed, { partitionCount, isConditional }))
   }
 
   /**
