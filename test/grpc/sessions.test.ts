@@ -104,6 +104,51 @@ it('reads a partition that is added later from its first record', async () => {
   await member.until('the records of the new partition', () => member.values.length === 2)
 })
 
+it('reads a partition that was added between two streams, unless the group is new', async () => {
+  const topic = await topicWith(1)
+  using first = join(topic, latest)
+  await first.stream.waitFor('assigned')
+  await first.leave()
+  await client.admin.createPartitions(topic, 2)
+  await append(topic, 1, 2)
+  using second = join(topic, latest)
+  await second.until('the records of the new partition', () => second.values.length === 2)
+  using newcomer = join(topic, { ...latest, group: `${topic}-new` })
+  await newcomer.until('both partitions', () => newcomer.partitions.length === 2)
+  expect((await committed(`${topic}-new`)).sort()).toEqual([1n, 2n])
+})
+
+it('fails when its topic is recreated, and commits no offset of the old one', async () => {
+  const topic = await topicWith(5)
+  using member = join(topic)
+  await member.until('the records', () => member.values.length === 5)
+  await client.admin.deleteTopic(topic)
+  await client.admin.createTopic(topic, { partitions: 1 })
+  await append(topic, 0, 8)
+  for (const batch of member.batches) member.process(batch)
+  member.stream.send({ commit: {} })
+  expect(await member.stream.ended).toMatchObject({
+    code: 5,
+    details: `Topic ${topic} was deleted`,
+  })
+  using successor = join(topic)
+  await successor.until('all new records', () => successor.values.length === 8)
+})
+
+it('ends a stream whose position is reset while it has records', async () => {
+  const topic = await topicWith(1)
+  const partitions = [{ topic, partition: 0 }]
+  using member = join(topic)
+  await member.stream.waitFor('batch')
+  member.stream.send({ pause: { partitions } }, { commit: {} })
+  await member.stream.waitFor('committed')
+  await append(topic, 0, 4)
+  await client.admin.deleteRecords(topic, new Map([[0, 3n]]))
+  member.stream.send({ resume: { partitions } })
+  expect(await member.stream.ended).toMatchObject({ code: 10 })
+  expect(await committed(topic)).toEqual([3n])
+})
+
 it('keeps a member that needs longer for its window than processing_timeout', async () => {
   const topic = await topicWith(200)
   using member = join(topic, { creditRecords: 200, processingTimeout: { seconds: 5 } })

@@ -538,16 +538,17 @@ type ConsumeStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Group id.
 	Group string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	// Topic names. If one does not exist, the stream fails with NOT_FOUND.
+	// Topic names. If one does not exist or is deleted, the stream fails with NOT_FOUND.
 	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
 	// Start position in partitions without a valid committed offset (`auto.offset.reset`). The broker
-	// commits it before it sends Assigned, also with `manual_commit`. A partition that is added while
-	// the stream is open starts at its first record. Default: latest.
+	// commits it before it sends Assigned, also with `manual_commit`. With `latest`, a partition that
+	// is added to an existing group's topic starts at its first record, if a stream is open then or
+	// opens within three minutes. Default: latest.
 	AutoOffsetReset *Position `protobuf:"bytes,3,opt,name=auto_offset_reset,json=autoOffsetReset,proto3" json:"auto_offset_reset,omitempty"`
 	// Flow-control window: the maximum number of records per partition that are delivered but not yet
 	// processed. By default, the broker adapts it to what the member processes in about a second. Set
 	// it if the member collects records before it processes them. A window is also full at 8 MiB
-	// divided by the number of assigned partitions.
+	// divided by the number of assigned partitions, or at less on a broker with many streams.
 	CreditRecords int32 `protobuf:"varint,4,opt,name=credit_records,json=creditRecords,proto3" json:"credit_records,omitempty"`
 	// `group.instance.id`. Identifies the session in place of `member_id`, and keeps its assignment
 	// for the session timeout even if the client ends the stream, as for a restart (KIP-345).
@@ -556,9 +557,8 @@ type ConsumeStart struct {
 	Rack string `protobuf:"bytes,6,opt,name=rack,proto3" json:"rack,omitempty"`
 	// Isolation level.
 	IsolationLevel IsolationLevel `protobuf:"varint,7,opt,name=isolation_level,json=isolationLevel,proto3,enum=naru.v1.IsolationLevel" json:"isolation_level,omitempty"`
-	// How long the member may make no progress on its oldest unprocessed batch before it is removed
-	// from the group (`max.poll.interval.ms`). Time in which a batch waits behind earlier ones, or
-	// its partition is paused, does not count. Default: 5 minutes.
+	// How long the member may hold records without processing any before it is removed from the group
+	// (`max.poll.interval.ms`). Records of paused partitions do not count. Default: 5 minutes.
 	ProcessingTimeout *durationpb.Duration `protobuf:"bytes,8,opt,name=processing_timeout,json=processingTimeout,proto3" json:"processing_timeout,omitempty"`
 	// Disables auto-commit; offsets are committed only by Commit.
 	ManualCommit bool `protobuf:"varint,9,opt,name=manual_commit,json=manualCommit,proto3" json:"manual_commit,omitempty"`

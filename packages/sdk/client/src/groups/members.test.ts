@@ -356,6 +356,7 @@ describe('consumer (KIP-848)', () => {
   const hostThat = (expectsSuccessor: boolean): MemberHost => ({
     expectsSuccessor: () => expectsSuccessor,
     isNewPartition: () => false,
+    requireSameTopics() {},
   })
 
   it.each([

@@ -150,7 +150,7 @@ export class OwnedPartitions {
   advance(delivery: Delivery, offset: bigint, leaderEpoch: number): void {
     delivery.offset = offset
     delivery.leaderEpoch = leaderEpoch
-    if (delivery === this.#oldestBatch) this.#restartBatchTimeout()
+    if (this.#isTimed(delivery)) this.#restartBatchTimeout()
   }
 
   /** The batches of a paused partition do not time out. */
@@ -183,7 +183,7 @@ export class OwnedPartitions {
 
   /** Marks a delivery as fully processed. */
   end(delivery: Delivery): void {
-    if (delivery === this.#oldestBatch) this.#restartBatchTimeout()
+    if (this.#isTimed(delivery)) this.#restartBatchTimeout()
     this.#batches.delete(delivery)
     this.#inFlight.delete(delivery)
     this.#deliveryEnded.notify()
@@ -308,6 +308,11 @@ export class OwnedPartitions {
     return undefined
   }
 
+  /** The client of a hosted member may take turns among its partitions, so any progress counts. */
+  #isTimed(delivery: Delivery): boolean {
+    return this.#options.host ? this.#batches.has(delivery) : delivery === this.#oldestBatch
+  }
+
   #restartBatchTimeout(): void {
     this.#batchProgressMs = this.#cluster.clock.monotonic()
   }
@@ -384,6 +389,7 @@ export class OwnedPartitions {
     await this.#coordinator.inOrder(async () => {
       if (selectPoints().length === 0) return
       const connection = await this.#coordinator.connection()
+      this.#options.host?.requireSameTopics()
       // Selected again, so that the offsets belong to the generation that commits them.
       const offsets = new Map(
         selectPoints().map(([cursor, { offset, leaderEpoch = -1, metadata }]) => [

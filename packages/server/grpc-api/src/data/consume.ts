@@ -11,15 +11,11 @@ import type { BidiStream } from '../calls/duplex-call.ts'
 import { KeepaliveSender } from '../calls/keepalive-sender.ts'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
-import { shutdownError } from '../calls/stream-call.ts'
 import type { ConsumeRequest, ConsumeResponse } from './codec-types.ts'
+import { createMemberHost } from './member-host.ts'
 import { parseIsolation, parsePosition } from './position.ts'
 import { StreamMember } from './stream-member.ts'
-import {
-  lookupPartitionCounts,
-  processingTimeoutMsOf,
-  validateSubscription,
-} from './subscription.ts'
+import { lookupSubscription, processingTimeoutMsOf, validateSubscription } from './subscription.ts'
 
 const maxCreditRecords = 1_000_000
 /** After a broker failure, the records of up to this interval are delivered again. */
@@ -48,20 +44,25 @@ export async function consume(
   const { caller, signal, budget } = stream
   using sender = new KeepaliveSender(stream, clock, { idle: {} }).start()
   await sender.send({ idle: {} })
-  const partitionCounts = await lookupPartitionCounts(metadata, start.topics)
-  if (isError(partitionCounts)) return partitionCounts
+  const topics = await lookupSubscription(metadata, start.topics)
+  if (isError(topics)) return topics
+  const host = await createMemberHost(stream, {
+    start,
+    autoOffsetReset,
+    topics,
+    image: metadata.image,
+    clock,
+  })
   if (signal.aborted) return undefined
   const member = new StreamMember(caller.client, {
     clock,
     stream: { ...stream, send: (frame) => sender.send(frame) },
     topics: start.topics,
     creditRecords: start.creditRecords || undefined,
+    windowBytes: 4 * fetchMaxBytes,
     queueBytes: fetchMaxBytes / 2,
     consumer: { ...optionsFrom(start), autoOffsetReset, isolationLevel, fetchMaxBytes, budget },
-    host: {
-      expectsSuccessor: () => start.instanceId !== '' || signal.reason === shutdownError,
-      isNewPartition: ({ topic, partition }) => partition >= (partitionCounts.get(topic) ?? 0),
-    },
+    host,
   })
   return await member.run()
 }

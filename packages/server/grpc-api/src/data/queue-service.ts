@@ -6,11 +6,7 @@ import type { Service } from '../calls/service.ts'
 import { QueueMember } from './queue-member.ts'
 import { queueCodecs } from './record-codecs.ts'
 import { type StreamLimits, StreamQuota } from './stream-quota.ts'
-import {
-  lookupPartitionCounts,
-  processingTimeoutMsOf,
-  validateSubscription,
-} from './subscription.ts'
+import { lookupSubscription, processingTimeoutMsOf, validateSubscription } from './subscription.ts'
 
 /** Bounds the fetched bytes that stalled members can buffer, per source broker. */
 const memberBytes = { totalBytes: 64 << 20, maxBytes: 1 << 20 }
@@ -34,7 +30,7 @@ export function queueService(
         if (start === undefined)
           return invalidField('start', 'The first message of the stream must be start')
         const join = async (fetchMaxBytes: number) => {
-          const found = await lookupPartitionCounts(metadata, start.topics)
+          const found = await lookupSubscription(metadata, start.topics)
           if (isError(found)) return found
           const affordable = Math.max(1, Math.floor(fetchMaxBytes / deliveryBytes))
           const member = new QueueMember(stream, {

@@ -7,6 +7,7 @@ import { SendWindow } from './send-window.ts'
 function partitionOf(partitionCount: number, creditRecords?: number) {
   const window = new SendWindow({
     creditRecords,
+    windowBytes: 8 << 20,
     queueBytes: 1 << 20,
     partitionCount: () => partitionCount,
   })

@@ -4,7 +4,7 @@
  * A client reads frames in order, so whatever it has not processed yet delays the frames behind it:
  * a revocation, or the records of another partition. The window therefore holds about one second of
  * work, measured from the client's acknowledgements. That is ten records for a client that needs
- * 100 ms for each, and megabytes for one that needs microseconds.
+ * 100 ms for each, and thousands for one that needs microseconds.
  *
  * Behind the window is a bounded queue. Without it, the broker would have to fetch and decode a
  * whole batch again for every few records that a slow client takes.
@@ -17,6 +17,7 @@ import { chunkBytes } from './record-chunks.ts'
 export interface WindowLimits {
   /** A fixed window per partition. Undefined for an adaptive one. */
   readonly creditRecords: number | undefined
+  readonly windowBytes: number
   readonly queueBytes: number
   partitionCount(): number
 }
@@ -26,7 +27,8 @@ const targetMs = 1_000
 const initialRecords = 16
 /** Keeps a few records that happen to be quick from opening the window wide. */
 const maxGrowth = 4
-const streamWindowBytes = 8 << 20
+/** Bounds the backlog of a fast client that suddenly slows down. */
+const maxAdaptiveRecords = 2_000
 /** The bookkeeping that is counted for each batch and record, besides the encoded bytes. */
 const overheadBytes = { batch: 1_024, record: 32 }
 
@@ -140,7 +142,7 @@ export class SendWindow {
   #resize(count: number, elapsedMs: number): void {
     if (this.#limits.creditRecords !== undefined) return
     const measured = Math.ceil((count * targetMs) / elapsedMs)
-    this.#size = Math.min(measured, Math.max(this.#size, maxGrowth * count))
+    this.#size = Math.min(measured, Math.max(this.#size, maxGrowth * count), maxAdaptiveRecords)
   }
 
   get #freeRecords(): number {
@@ -148,7 +150,7 @@ export class SendWindow {
   }
 
   get #freeBytes(): number {
-    return this.#shareOf(streamWindowBytes) - this.#unprocessedBytes
+    return this.#shareOf(this.#limits.windowBytes) - this.#unprocessedBytes
   }
 
   #shareOf(total: number): number {

@@ -3,9 +3,15 @@
  * handles control frames.
  */
 
-import type { Clock } from '@naru/base'
-import type { GroupConsumerOptions, SubscribeOptions, TopicPartition } from '@naru/client'
+import { type Clock, sleep } from '@naru/base'
 import {
+  formatPartition,
+  type GroupConsumerOptions,
+  type SubscribeOptions,
+  type TopicPartition,
+} from '@naru/client'
+import {
+  brokerError,
   type Cursor,
   type ForwardingClient,
   type GroupSession,
@@ -26,6 +32,7 @@ import { SendWindow, type WindowLimits } from './send-window.ts'
  * is dropped, and fetched again when the queue is empty. A fast client empties the queue in time.
  */
 const maxQueueWaitMs = 100
+const topicCheckIntervalMs = 1_000
 
 const partitionsLost = kafkaErrors.UNKNOWN_MEMBER_ID.withMessage(
   'The member has not completed a revocation within processing_timeout, and has left the group',
@@ -47,6 +54,8 @@ export class StreamMember {
    * a new cursor, so the records that are queued for the former position are never sent.
    */
   readonly #windows = new WeakMap<Cursor, SendWindow>()
+  /** The partitions of which records were sent since their start was announced. */
+  readonly #delivering = new Set<string>()
   readonly #leaving = new AbortController()
   readonly #lost = Promise.withResolvers<KafkaError>()
   /** Resolves when the transport can take another batch. */
@@ -79,10 +88,24 @@ export class StreamMember {
    */
   async run(): Promise<KafkaError | undefined> {
     try {
-      return await Promise.race([this.#receiveFrames(), this.#deliverAll(), this.#lost.promise])
+      return await Promise.race([
+        this.#receiveFrames(),
+        this.#deliverAll(),
+        this.#watchTopics(),
+        this.#lost.promise,
+      ])
     } finally {
       this.#leaving.abort()
       await this.#session.leave()
+    }
+  }
+
+  async #watchTopics(): Promise<undefined> {
+    const { clock, host } = this.#options
+    const { signal } = this.#leaving
+    while (!signal.aborted) {
+      host.requireSameTopics()
+      await sleep(clock, topicCheckIntervalMs, signal)
     }
   }
 
@@ -97,7 +120,9 @@ export class StreamMember {
     const pending = await session.next()
     if (pending === undefined || !isReadable(pending.cursor)) return
     const { cursor, records } = pending
-    await this.#announce([cursor])
+    this.#options.host.requireSameTopics()
+    if (!this.#windows.has(cursor)) await this.#announceReset(cursor)
+    this.#delivering.add(formatPartition(cursor))
     const window = this.#windows.get(cursor) as SendWindow
     let from = 0
     while (from < records.length && isReadable(cursor) && !session.isStopping) {
@@ -145,13 +170,28 @@ export class StreamMember {
     return { memberId, epoch }
   }
 
+  /**
+   * A position that the log no longer has was reset. If the client has records from before, the
+   * stream ends: after a truncation, their late acknowledgement would be taken for that of the new
+   * records at the same offsets.
+   */
+  #announceReset(cursor: Cursor): Promise<void> {
+    const name = formatPartition(cursor)
+    if (!this.#delivering.has(name)) return this.#announce([cursor])
+    const message = `records were deleted or truncated, so a new stream continues at offset ${cursor.offset}`
+    throw brokerError(kafkaErrors.FENCED_MEMBER_EPOCH, `keep the position in ${name}`, { message })
+  }
+
   /** Sends the start offsets of the cursors that are new to the client. */
   async #announce(cursors: readonly Cursor[]): Promise<void> {
     const added = cursors.filter((cursor) => !this.#windows.has(cursor))
     if (added.length === 0) return
     const { assignment } = this.#session.owned
     const limits = { ...this.#options, partitionCount: () => assignment.size }
-    for (const cursor of added) this.#windows.set(cursor, new SendWindow(limits))
+    for (const cursor of added) {
+      this.#windows.set(cursor, new SendWindow(limits))
+      this.#delivering.delete(formatPartition(cursor))
+    }
     const partitions = added.map(({ topic, partition, offset }) => {
       return { topic, partition, offset: String(offset) }
     })

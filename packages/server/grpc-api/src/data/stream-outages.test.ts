@@ -55,8 +55,9 @@ it('Consume ends when its broker cannot reach the coordinator', async () => {
     stream: { frames, signal, send: async () => {} } as never,
     topics: ['t'],
     consumer: { groupId: 'g' },
-    host: { expectsSuccessor: () => false, isNewPartition: () => false },
+    host: { expectsSuccessor: () => false, isNewPartition: () => false, requireSameTopics() {} },
     creditRecords: undefined,
+    windowBytes: 8 << 20,
     queueBytes: 1 << 20,
   })
   await expect(endOf(member.run())).rejects.toMatchObject({

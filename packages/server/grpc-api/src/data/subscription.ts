@@ -1,5 +1,6 @@
 /** What the `start` frames of `Consume` and `Receive` have in common. */
-import { isError, type KafkaError, kafkaErrors, type Result, validateTopicName } from '@naru/model'
+import type { TopicImage } from '@naru/metadata'
+import { type KafkaError, kafkaErrors, type Result, validateTopicName } from '@naru/model'
 import type { ReceiveStart } from '@naru/proto/v1'
 import { type LocalMetadata, lookupTopics } from '../calls/local-metadata.ts'
 import { millisecondsOf } from '../calls/proto-time.ts'
@@ -35,19 +36,17 @@ export function processingTimeoutMsOf(timeout: ReceiveStart['processingTimeout']
 }
 
 /**
- * Returns the partition count of each topic. A topic that does not exist is an error, because a
+ * Returns the subscribed topics. A topic that does not exist is an error, because a
  * member with a misspelled topic would look merely idle.
  */
-export async function lookupPartitionCounts(
+export async function lookupSubscription(
   { image, isCurrent }: LocalMetadata,
   names: readonly string[],
-): Promise<Result<Map<string, number>>> {
+): Promise<Result<readonly TopicImage[]>> {
   // The topic may just have been created through another broker.
   if (names.some((name) => !image.topics.has(name)) && !(await isCurrent()))
     return kafkaErrors.BROKER_NOT_AVAILABLE.withMessage(
       'Cannot look up the topics: no controller responds',
     )
-  const topics = lookupTopics(image, names, 'start.topics')
-  if (isError(topics)) return topics
-  return new Map(topics.map(({ name, partitions }) => [name, partitions.length]))
+  return lookupTopics(image, [...new Set(names)], 'start.topics')
 }
