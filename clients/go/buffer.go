@@ -55,10 +55,9 @@ func (c *Client) enqueue(
 	if buf.size >= maxBufferBytes {
 		return buf.freed, nil
 	}
-	var b *batch
 	queue := buf.queues[request.Topic]
-	if n := len(queue); n > 1 && queue[n-1].accepts(request.Partition, size) {
-		b = queue[n-1]
+	b := lastWaiting(queue, request.Partition)
+	if b != nil && b.accepts(request.Partition, size) {
 		b.request.Records = append(b.request.Records, request.Records...)
 	} else {
 		b = &batch{request: request, done: make(chan struct{})}
@@ -73,6 +72,17 @@ func (c *Client) enqueue(
 	return nil, nil
 }
 
+// lastWaiting returns the last unsent batch that may have records of the partition. A new record
+// can pass those after it without changing the order of any partition.
+func lastWaiting(queue []*batch, partition *int32) *batch {
+	for i := len(queue) - 1; i > 0; i-- {
+		if own := queue[i].request.Partition; own == nil || partition == nil || *own == *partition {
+			return queue[i]
+		}
+	}
+	return nil
+}
+
 func (b *batch) accepts(partition *int32, size int) bool {
 	own := b.request.Partition
 	samePartition := own == partition || own != nil && partition != nil && *own == *partition
@@ -84,7 +94,7 @@ func (c *Client) sendQueue(b *batch) {
 	for ; b != nil; b = c.buffer.pop(b) {
 		outcomes := slices.Repeat([]outcome{{err: b.aborted}}, len(b.callbacks))
 		if b.aborted == nil {
-			if err := c.send(b.request, outcomes); err != nil {
+			if err := c.write(b.request, outcomes); err != nil {
 				c.buffer.abort(b.request.Topic, err)
 			}
 		}

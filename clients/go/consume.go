@@ -37,7 +37,7 @@ func (c *Client) Consume(
 		}
 		a.detach()
 		stream.Send(&narupb.ConsumeRequest{Frame: &narupb.ConsumeRequest_Start{Start: start}})
-		m := &member{stream: stream, reported: time.Now()}
+		m := &member{stream: stream, turn: time.Now()}
 		frames := receiveAll(a, stream.Recv)
 		defer leave(a, stream, frames, func(*narupb.ConsumeResponse) {})
 		defer m.report()
@@ -68,7 +68,7 @@ type member struct {
 	stream   narupb.ConsumerService_ConsumeClient
 	queue    []*narupb.ConsumedBatch // unprocessed records; no batch is empty
 	progress *narupb.PartitionOffset // unreported progress in the first batch, or nil
-	reported time.Time
+	turn     time.Time               // when the current turn began
 }
 
 func (m *member) apply(response *narupb.ConsumeResponse) {
@@ -111,10 +111,27 @@ func (m *member) processNext(ctx context.Context, handle Handler) error {
 	if b.Records = b.Records[1:]; len(b.Records) == 0 {
 		m.queue = slices.Delete(m.queue, 0, 1)
 	}
-	if len(b.Records) == 0 || time.Since(m.reported) >= progressInterval {
+	turnOver := time.Since(m.turn) >= progressInterval
+	if len(b.Records) == 0 || turnOver {
 		m.report()
 	}
+	if turnOver {
+		m.endTurn(r.Topic, r.Partition)
+	}
 	return nil
+}
+
+// endTurn moves a partition's batches behind the others, which need not wait for its backlog.
+func (m *member) endTurn(topic string, partition int32) {
+	var others, served []*narupb.ConsumedBatch
+	for _, b := range m.queue {
+		if b.Topic == topic && b.Partition == partition {
+			served = append(served, b)
+		} else {
+			others = append(others, b)
+		}
+	}
+	m.queue, m.turn = append(others, served...), time.Now()
 }
 
 func (m *member) report() {
@@ -124,5 +141,5 @@ func (m *member) report() {
 	m.stream.Send(&narupb.ConsumeRequest{Frame: &narupb.ConsumeRequest_Processed{
 		Processed: &narupb.Processed{Offsets: []*narupb.PartitionOffset{m.progress}},
 	}})
-	m.progress, m.reported = nil, time.Now()
+	m.progress = nil
 }

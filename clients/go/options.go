@@ -26,8 +26,7 @@ type ReadOption interface {
 	TailOption
 }
 
-// ToPartition is a [ProduceOption] that chooses the partition, whatever the key. Only consecutive
-// records with the same choice share a request.
+// ToPartition is a [ProduceOption] that chooses the partition, whatever the key.
 type ToPartition int32
 
 func (p ToPartition) produce(r *narupb.ProduceRequest) { r.Partition = new(int32(p)) }

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -60,12 +61,15 @@ func (c *Client) Produce(ctx context.Context, r Record, opts ...ProduceOption) (
 // Each partition is written in the order of the calls. When a record fails, so do those that are
 // waiting behind it for the same topic, rather than overtake it.
 //
-// Unless ProduceAsync returns an error, done receives the result. The callbacks of a topic run in
-// order and delay its next request, so they must not block or call the client. If done is nil, a
+// Unless ProduceAsync returns an error, done receives the result. The callbacks of a partition run
+// in order and delay the next request, so they must not block or call the client. If done is nil, a
 // failure is returned by [Client.Flush] or [Client.Close].
 func (c *Client) ProduceAsync(
 	ctx context.Context, r Record, done func(Metadata, error), opts ...ProduceOption,
 ) error {
+	if !utf8.ValidString(r.Topic) {
+		return fmt.Errorf("naru: topic must be UTF-8, got %q", r.Topic)
+	}
 	for _, h := range r.Headers {
 		if !utf8.ValidString(h.Name) {
 			return fmt.Errorf("naru: header name must be UTF-8, got %q", h.Name)
@@ -120,6 +124,38 @@ type outcome struct {
 	Metadata
 	err              error
 	written, unknown bool
+}
+
+// write is like send, but halves the records that are too large for the topic together.
+func (c *Client) write(request *narupb.ProduceRequest, outcomes []outcome) error {
+	err := c.send(request, outcomes)
+	var rest []int
+	for i, o := range outcomes {
+		cause, ok := errors.AsType[*PartitionError](o.err)
+		if ok && cause.Reason == "MESSAGE_TOO_LARGE" && !o.unknown {
+			rest = append(rest, i)
+		} else if !o.written {
+			return err
+		}
+	}
+	if len(rest) < 2 {
+		return err
+	}
+	for half := range slices.Chunk(rest, (len(rest)+1)/2) {
+		part := &narupb.ProduceRequest{Topic: request.Topic, Partition: request.Partition}
+		for _, i := range half {
+			part.Records = append(part.Records, request.Records[i])
+		}
+		results := make([]outcome, len(half))
+		err := c.write(part, results)
+		for j, i := range half {
+			outcomes[i] = results[j]
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // send retries a request until all outcomes are final, and returns the first failure.

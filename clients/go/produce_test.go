@@ -69,6 +69,24 @@ func TestBatching(t *testing.T) {
 		d.matchRequest("partition: 0 records {value: 'd'} records {value: 'e'}")
 		equal(t, a.request().IdempotencyKey == b.request().IdempotencyKey, false)
 	})
+	script(t, "batches alternating partitions", func(t *testing.T, c *cluster) {
+		for i, value := range []string{"first", "a", "b", "c"} {
+			c.produce(value, naru.ToPartition(i%2))
+		}
+		c.accept().acknowledge()
+		c.accept().acknowledge().matchRequest("partition: 1 records {value: 'a'} records {value: 'c'}")
+		c.accept().acknowledge().matchRequest("partition: 0 records {value: 'b'}")
+	})
+	script(t, "halves the records that are too large together", func(t *testing.T, c *cluster) {
+		c.produce("first")
+		a, _, b := c.produce("a"), c.produce("fits"), c.produce("b")
+		c.accept().acknowledge()
+		c.accept(`records [{offset: -1}, {partition: 1}, {offset: -1}]
+			errors {reason: 'MESSAGE_TOO_LARGE'}`).end(codes.InvalidArgument)
+		c.accept().acknowledge().matchRequest("records {value: 'a'}")
+		c.accept().acknowledge().matchRequest("records {value: 'b'}")
+		equal(t, errors.Join(c.Flush(t.Context()), a.err, b.err), nil)
+	})
 	script(t, "keeps requests within the broker's limits", func(t *testing.T, c *cluster) {
 		for _, size := range []int{0, 200} {
 			for range 12_000 {

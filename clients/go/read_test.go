@@ -233,3 +233,27 @@ func TestWork(t *testing.T) {
 		equal(t, strings.Contains(c.log.String(), "cannot leave"), true)
 	})
 }
+
+func TestLatency(t *testing.T) {
+	script(t, "a consumer takes turns among its partitions", func(t *testing.T, c *cluster) {
+		r := c.consume()
+		s := c.accept("batch {records [{offset: 0}, {offset: 1}, {offset: 2}]}")
+		s.send("batch {partition: 1 records {offset: 10}}")
+		for _, offset := range []int64{0, 1, 10, 2} {
+			time.Sleep(200 * time.Millisecond)
+			r.finish(offset, nil)
+		}
+		s.end(codes.NotFound)
+		fails(t, <-r.done, "scripted")
+	})
+	script(t, "the watchdog is as quick at every freeze", func(t *testing.T, c *cluster) {
+		r := c.consume()
+		start := time.Now()
+		for range 3 {
+			c.accept("idle {}", "idle {}")
+		}
+		c.accept().end(codes.NotFound)
+		equal(t, time.Since(start).Truncate(time.Second), 3*8*time.Second)
+		fails(t, <-r.done, "scripted")
+	})
+}

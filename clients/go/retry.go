@@ -184,10 +184,12 @@ func receive[T any](a *attempt, recv func() (*T, error)) (*T, error) {
 	if err != nil {
 		return nil, cmp.Or(context.Cause(a.ctx), err)
 	}
-	// The first frames prove little: a stream that always fails after them must still back off.
-	if a.established.Swap(true) && time.Since(a.start) >= silenceTimeout {
-		a.failures.Store(0)
+	if a.established.Swap(true) {
 		a.timeouts.Store(0)
+	}
+	// The first frames prove little: a stream that always fails after them must still back off.
+	if time.Since(a.start) >= silenceTimeout {
+		a.failures.Store(0)
 	}
 	return frame, nil
 }

@@ -39,6 +39,12 @@ class ConsumeTest(ScriptedTest):
         while not stream.ready:
             time.sleep(0.001)
 
+    def test_takes_turns_among_partitions(self) -> None:
+        self.configure("_consumer", REPORT_INTERVAL=0)
+        self.call.send(batch=batch(1, 10, 11))
+        self.wait_for_arrival()
+        self.assertEqual([self.next_offset() for _ in range(4)], [1, 10, 2, 11])
+
     def test_starts_a_resumable_session_at_the_first_record(self) -> None:
         self.assertTrue(self.start.member_id)
         self.assertTrue(self.start.auto_offset_reset.HasField("earliest"))

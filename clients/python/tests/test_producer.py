@@ -1,5 +1,6 @@
 from concurrent.futures import Future, wait
 from datetime import UTC, datetime
+from unittest.mock import patch
 
 from grpc import StatusCode
 from scripted import TIMEOUT, Call, ScriptedTest
@@ -70,6 +71,31 @@ class ProducerTest(ScriptedTest):
         self.assertEqual(sizes[:2], [1, 1])
         self.assertEqual(sum(sizes), 10_003)
         self.client.flush()
+
+    def test_halves_the_records_that_are_too_large_together(self) -> None:
+        futures = self.queue("a", "b", "c", "d")
+        call = self.accept()
+        call.receive()
+        call.send(
+            records=[{"offset": -1}, {"partition": 1, "offset": 7}, {"offset": -1}, {"offset": -1}],
+            errors=[{"reason": "MESSAGE_TOO_LARGE"}],
+        )
+        call.end(StatusCode.INVALID_ARGUMENT)
+        self.assertEqual([acknowledge(self.accept()) for _ in range(2)], [[b"a"], [b"c", b"d"]])
+        self.assertEqual([future.result(TIMEOUT).offset for future in futures], [0, 7, 0, 1])
+
+    def test_batches_alternating_partitions_but_never_past_a_hashed_record(self) -> None:
+        self.client.produce("t", "first")
+        call = self.accept()
+        for value, partition in zip("abcde", (0, 1, 0, None, 0), strict=True):
+            self.client.produce("t", value, partition=partition)
+        acknowledge(call)
+        requests = [b"".join(acknowledge(self.accept())) for _ in range(4)]
+        self.assertEqual(requests, [b"ac", b"b", b"d", b"e"])
+
+    def test_rejects_its_use_in_a_forked_process(self) -> None:
+        with patch("os.getpid", return_value=-1), self.assertRaisesRegex(RuntimeError, "fork"):
+            self.client.produce("t", "a")
 
     def test_blocks_while_the_buffer_is_full(self) -> None:
         self.configure("_producer", MAX_BUFFERED_BYTES=1)

@@ -78,8 +78,7 @@ class Client:
     ) -> Future[RecordMetadata]:
         """Queue a record, and return a future of its location. Blocks while the buffer is full.
 
-        Strings are encoded as UTF-8. By default, the key selects the partition. Consecutive records
-        with the same `partition` argument share a request.
+        Strings are encoded as UTF-8. By default, the key selects the partition.
 
         Retries neither duplicate nor reorder records. If the broker rejects a record, or 100
         seconds of retries do not succeed, its future fails with ProduceError, and so do those of
@@ -89,6 +88,7 @@ class Client:
         Raises:
             ProduceError: 100,000 failures are waiting for `flush` to report them.
         """
+        self._cluster.check_process()
         return self._producer.produce(topic, partition, encode(key, value, headers, timestamp))
 
     def flush(self) -> None:
@@ -98,6 +98,7 @@ class Client:
             ProduceError: A record has failed, and the application has called neither `result` nor
                 `exception` on its future.
         """
+        self._cluster.check_process()
         self._producer.flush()
 
     def consume(
@@ -221,8 +222,9 @@ class Client:
         finished its current record, but `close` does not wait for that.
         """
         atexit.unregister(self.close)
-        self._cluster.close()
-        self.flush()
+        if not self._cluster.inherited:
+            self._cluster.close()
+            self.flush()
 
 
 def _listed(names: str | Iterable[str]) -> list[str]:

@@ -2,6 +2,7 @@
 
 import logging
 import math
+import os
 import random
 import threading
 import time
@@ -42,6 +43,7 @@ class Cluster:
         self.addresses = addresses
         self.reached = False
         self.closed = threading.Event()
+        self._pid = os.getpid()
         self._credentials = credentials
         self._index = random.randrange(len(addresses))
         self._lock = threading.RLock()
@@ -90,8 +92,18 @@ class Cluster:
         finally:
             self._readers.remove(stop)
 
+    @property
+    def inherited(self) -> bool:
+        """Whether this process is a fork, which has the client's records but not its threads."""
+        return os.getpid() != self._pid
+
+    def check_process(self) -> None:
+        if self.inherited:
+            raise RuntimeError("a client cannot be used after fork: create it in the child process")
+
     def check_open(self) -> None:
         """Raise after `close`, unless a reader is still finishing its records."""
+        self.check_process()
         if self.closed.is_set() and not self._readers:
             raise RuntimeError("the client is closed")
 

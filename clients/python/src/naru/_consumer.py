@@ -62,7 +62,7 @@ class _Session:
         # Each batch with the index of its next record.
         self._batches = deque[tuple[pb.ConsumedBatch, int]]()
         self._unreported: Record | None = None
-        self._reported_at = time.monotonic()
+        self._turn_began = time.monotonic()
 
     def __iter__(self) -> Iterator[Record]:
         while True:
@@ -78,8 +78,11 @@ class _Session:
             record = decode(Record, batch.topic, batch.partition, batch.records[index])
             yield record
             self._unreported = record
-            if is_last or time.monotonic() - self._reported_at >= REPORT_INTERVAL:
+            is_turn_over = time.monotonic() - self._turn_began >= REPORT_INTERVAL
+            if is_last or is_turn_over:
                 self._report()
+            if is_turn_over:
+                self._end_turn(record)
 
     def leave(self) -> None:
         """Commit and leave the group, from any thread. Has no effect after a stream failure."""
@@ -98,6 +101,14 @@ class _Session:
                 released = pb.Released(partitions=frame.revoking.partitions)
                 self._stream.send(pb.ConsumeRequest(released=released))
 
+    def _end_turn(self, last: Record) -> None:
+        """Move a partition's batches behind the others, which need not wait for its backlog."""
+        served = (last.topic, last.partition)
+        self._batches = deque(
+            sorted(self._batches, key=lambda entry: (entry[0].topic, entry[0].partition) == served)
+        )
+        self._turn_began = time.monotonic()
+
     def _drop(self, partitions: Iterable[TopicPartition | PartitionOffset]) -> None:
         self._report()
         dropped = {(entry.topic, entry.partition) for entry in partitions}
@@ -114,4 +125,3 @@ class _Session:
             )
             self._stream.send(pb.ConsumeRequest(processed=pb.Processed(offsets=[offset])))
             self._unreported = None
-            self._reported_at = time.monotonic()

@@ -74,6 +74,25 @@ class _Batch:
         return fits and not self.sealed and partition == self.partition
 
     def write(self, cluster: Cluster) -> Error | None:
+        """Like `_send`, but halve the records that are too large for the topic together."""
+        error = self._send(cluster)
+        rest = [index for index in range(len(self.records)) if index not in self._written]
+        too_large = all(self._rejections.get(i, "").startswith("MESSAGE_TOO_LARGE") for i in rest)
+        if len(rest) < 2 or not too_large or self._unknown.intersection(rest):
+            return error
+        self._rejections.clear()
+        for half in (rest[: len(rest) // 2], rest[len(rest) // 2 :]):
+            part = _Batch(self.request.topic, self.partition)
+            part.records = [self.records[index] for index in half]
+            error = part.write(cluster)
+            self._written |= {half[i]: location for i, location in part._written.items()}
+            self._rejections |= {half[i]: reason for i, reason in part._rejections.items()}
+            self._unknown |= {half[i] for i in part._unknown}
+            if error:
+                break
+        return error
+
+    def _send(self, cluster: Cluster) -> Error | None:
         """Send the request until all records are written, or return why some are not."""
         retry = Retry(cluster, f"produce to {self.request.topic}", DELIVERY_TIMEOUT)
         self.request.records.extend(record for record, _ in self.records)
@@ -132,6 +151,10 @@ class _Batch:
             raise (TransientError if cause.is_retriable else Error)(cause.message, ending.code)
 
 
+class _Sender(threading.Thread):
+    """Sends the batches of one topic, and runs the callbacks of their futures."""
+
+
 class Producer:
     """Each topic with a backlog has one thread. Sending one batch at a time keeps the order."""
 
@@ -156,17 +179,25 @@ class Producer:
             if backlog is None:
                 backlog = deque()
                 # Not a daemon: a program that exits without `close` still writes its records.
-                threading.Thread(target=self._send, args=(topic, backlog), daemon=False).start()
+                _Sender(target=self._send, args=(topic, backlog), daemon=False).start()
                 self._backlogs[topic] = backlog
-            if not (backlog and backlog[-1].accepts(partition, size)):
-                backlog.append(_Batch(topic, partition))
-            batch = backlog[-1]
+            # A record may pass only the batches that name another partition.
+            ahead = (
+                b
+                for b in reversed(backlog)
+                if partition is None or b.partition in (partition, None)
+            )
+            batch = next(ahead, None)
+            if batch is None or not batch.accepts(partition, size):
+                backlog.append(batch := _Batch(topic, partition))
             batch.size += size
             self._buffered_bytes += size
             batch.records.append((record, result))
         return result
 
     def flush(self) -> None:
+        if isinstance(threading.current_thread(), _Sender):
+            raise RuntimeError("a callback must not flush: it would wait for itself")
         with self._space:
             batches = [backlog[-1] for backlog in self._backlogs.values() if backlog]
         for batch in batches:
@@ -194,7 +225,8 @@ class Producer:
             with self._space:
                 # The records behind a failed one fail too, so that they do not overtake it.
                 done = list(backlog) if error else [batch]
-                done[-1].sealed = True
+                for finished in done:
+                    finished.sealed = True
                 self._buffered_bytes -= sum(batch.size for batch in done)
                 self._space.notify_all()
             # Futures run their callbacks here, so the lock must not be held.

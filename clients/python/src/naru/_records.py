@@ -7,7 +7,7 @@ from typing import Literal, NamedTuple, TypeAlias, TypeVar
 
 from naru.v1 import record_pb2 as pb
 
-Data: TypeAlias = str | bytes | None
+Data: TypeAlias = str | bytes | bytearray | memoryview | None
 Headers: TypeAlias = Mapping[str, Data] | Iterable[tuple[str, Data]]
 Start: TypeAlias = Literal["earliest", "latest"] | datetime
 
@@ -59,7 +59,9 @@ def decode(kind: type[_R], topic: str, partition: int, record: pb.Record, **extr
 
 
 def encode(key: Data, value: Data, headers: Headers, timestamp: datetime | None) -> pb.Record:
-    pairs = headers.items() if isinstance(headers, Mapping) else headers
+    pairs = list(headers.items() if isinstance(headers, Mapping) else headers)
+    if not all(isinstance(pair, tuple | list) for pair in pairs):
+        raise TypeError(f"headers must be a mapping or (name, value) pairs, got {headers!r}")
     return pb.Record(
         key=_bytes(key),
         value=_bytes(value),
@@ -84,6 +86,8 @@ def _value(message: pb.Record | pb.Header) -> bytes | None:
 
 
 def _bytes(data: Data) -> bytes | None:
+    if isinstance(data, bytearray | memoryview):
+        return bytes(data)
     return data.encode() if isinstance(data, str) else data
 
 
