@@ -2,8 +2,11 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import http2 from 'node:http2'
+import net from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { listenOn } from '@naru/platform'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { exampleEnvironment, isPrepared } from '../support/example-programs.ts'
 import { run } from '../support/run.ts'
@@ -17,6 +20,48 @@ it.skipIf(!isPrepared('python'))('passes its tests against a scripted server', a
   const args = ['-m', 'unittest', 'discover', '--verbose', join(library, 'tests')]
   await run('python', args, { env: exampleEnvironment(''), timeoutMs: 240_000 })
 })
+
+/** Acknowledges one write per connection, refuses the next, and then resets one connection. */
+function restartingServer(): net.Server {
+  const oneRecordWritten = Buffer.of(0, 0, 0, 0, 2, 0x0a, 0)
+  const sockets = new DisposableStack()
+  onTestFinished(() => sockets.dispose())
+  let isDown = false
+  const server = http2.createServer().on('stream', (stream: http2.ServerHttp2Stream) => {
+    stream.on('error', () => {}).resume()
+    if (stream.closed) return
+    if (stream.id === 1) {
+      stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true })
+      stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }))
+      stream.end(oneRecordWritten)
+    } else {
+      isDown = true
+      stream.session?.goaway(http2.constants.NGHTTP2_NO_ERROR, 1)
+    }
+  })
+  return net.createServer((socket) => {
+    sockets.defer(() => socket.destroy())
+    if (isDown) socket.resetAndDestroy()
+    else server.emit('connection', socket)
+    isDown = false
+  })
+}
+
+it.skipIf(!isPrepared('python'))(
+  'does not hang on a write that a stopping broker refuses',
+  async () => {
+    const server = restartingServer()
+    onTestFinished(() => void server.close())
+    const { port } = await listenOn(server, { host: '127.0.0.1', port: 0 })
+    const program = `import naru
+with naru.Client() as client:
+    for _ in range(50): client.produce("t", "x").result()`
+    await run('python', ['-c', program], {
+      env: exampleEnvironment(`127.0.0.1:${port}`),
+      timeoutMs: 60_000,
+    })
+  },
+)
 
 describe.skipIf(!isPrepared('python'))('on a cluster with TLS and login', () => {
   const readme = readFileSync(join(library, 'README.md'), 'utf8')

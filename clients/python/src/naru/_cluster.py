@@ -31,6 +31,9 @@ _CHANNEL_OPTIONS = (
     ("grpc.http2.max_pings_without_data", 0),
     # By default, a new channel would reuse the possibly half-open connection of the old one.
     ("grpc.use_local_subchannel_pool", 1),
+    # If grpcio 1.86 itself retries a stream that a stopping broker has refused, the call can hang
+    # beyond its deadline.
+    ("grpc.enable_retries", 0),
 )
 
 
