@@ -12,6 +12,8 @@ import {
   int32,
   int32Kind,
   int64,
+  int64Size,
+  type Kind,
   type Message,
   optional,
   repeated,
@@ -41,8 +43,23 @@ const produceError = encoder<types.ProduceError>({
   partition: int32(6),
 })
 
+/** Written without the generic field table, because a response has one for each record. */
+const recordMetadata: Kind<types.RecordMetadata, unknown> = {
+  ...encoder<types.RecordMetadata>({ partition: int32(1), offset: int64(2) }),
+  // The length and the two tags take one byte each.
+  size: ({ partition, offset }) => 3 + int32Kind.size(partition) + int64Size(offset),
+  write(writer, { partition, offset }) {
+    const { position: end } = writer
+    writer.int64(offset)
+    writer.tag(2, int32Kind.wireType)
+    writer.int32(partition)
+    writer.tag(1, int32Kind.wireType)
+    writer.length(end)
+  },
+}
+
 const produceResponse = encoder<types.ProduceResponse>({
-  records: repeated(1, encoder<types.RecordMetadata>({ partition: int32(1), offset: int64(2) })),
+  records: repeated(1, recordMetadata),
   errors: repeated(2, produceError),
 })
 

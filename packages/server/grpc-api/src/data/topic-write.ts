@@ -147,12 +147,13 @@ export class TopicWrite {
   /** Deterministic for a request with an idempotency key, so that its retries are recognized. */
   #partition(count: number): PartitionBatch[] {
     const { records, partition: explicit, idempotencyKey } = this.#request
-    if (explicit !== undefined) return [{ partition: explicit, indexes: [...records.keys()] }]
+    const all = records.map((_, index) => index)
+    if (explicit !== undefined) return [{ partition: explicit, indexes: all }]
     const keyless =
       idempotencyKey === ''
         ? this.#ports.producers.nextRoundRobin() % count
         : partitionForKey(Buffer.from(idempotencyKey), count)
-    const groups = Map.groupBy(records.keys(), (index) => {
+    const groups = Map.groupBy(all, (index) => {
       const { key } = records[index] as ProducerRecord
       return key === null ? keyless : partitionForKey(key, count)
     })
