@@ -5,8 +5,8 @@ import {
   brokerCount,
   brokerExitFailure,
   type ControlServer,
-  checkExits,
   checkDirectoryFormat,
+  checkExits,
   checkNotRunning,
   checkStoragePaths,
   controllerCount,
@@ -88,8 +88,7 @@ export const command = new Command('dev')
 
 /** Runs brokers as child processes until shutdown is requested. */
 command.action(async (options) => {
-  const startedAt = performance.now()
-  const elapsedMs = () => performance.now() - startedAt
+  const elapsedMs = startStopwatch()
   const directory = resolveUserPath(options.directory)
   const existing = findBrokers(directory)
   checkDirectoryFormat(directory, existing)
@@ -176,6 +175,11 @@ function prepareNodes(directory: string, nodes: readonly BrokerSpec[]) {
   const shared = checkStoragePaths(directory, nodes)
   if (shared.length > 0) warn(`a copy of ${directory} shares the data in ${shared.join(', ')}`)
   return pinPeerAddresses(nodes)
+}
+
+function startStopwatch(): () => number {
+  const startedAt = performance.now()
+  return () => performance.now() - startedAt
 }
 
 function reportFor(isJson = !process.stdout.isTTY) {
