@@ -140,7 +140,8 @@ export const brokerResources: Readonly<Record<string, Resource>> = {
       () => ({ start: { group: uniqueName(), topics: [topic] } }),
       { limit: streams },
     ),
-    call('/naru.v1.ProducerService/ProduceStream', () => ({ topic, records: [{}] }), {
+    // A record in the readers' topic would end their long polls.
+    call('/naru.v1.ProducerService/ProduceStream', () => ({ topic: 'written', records: [{}] }), {
       limit: streams,
     }),
     call(
