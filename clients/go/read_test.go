@@ -202,7 +202,9 @@ func TestWork(t *testing.T) {
 	script(t, "runs handlers concurrently, until their stream fails", func(t *testing.T, c *cluster) {
 		r := c.work(naru.Concurrency(2), naru.ProcessingTimeout(time.Second))
 		s := c.accept(delivery(1), delivery(2))
-		s.match(s.first, "start {group: 'g' topics: 't' credit_records: 2 processing_timeout {seconds: 1}}")
+		id := s.first.(*narupb.ReceiveRequest).GetStart().MemberId
+		equal(t, id != "", true)
+		s.match(s.first, "start {group: 'g' topics: 't' credit_records: 2 processing_timeout {seconds: 1} member_id: '"+id+"'}")
 		<-r.records
 		<-r.records
 		s.end(codes.Unavailable)

@@ -2,6 +2,7 @@ package naru
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
@@ -37,7 +38,9 @@ func (r rejection) Unwrap() error { return r.error }
 func (c *Client) Work(
 	ctx context.Context, group string, topics []string, handle Handler, opts ...WorkOption,
 ) error {
-	start := &narupb.ReceiveStart{Group: group, Topics: topics, CreditRecords: 1}
+	start := &narupb.ReceiveStart{
+		Group: group, Topics: topics, CreditRecords: 1, MemberId: rand.Text(),
+	}
 	for _, opt := range opts {
 		opt.work(start)
 	}

@@ -1,4 +1,5 @@
 /** Processes a topic as a queue, one record at a time: node worker.ts TOPIC GROUP */
+import { randomUUID } from 'node:crypto'
 import { follow, type StoredRecord } from './calls.ts'
 
 interface Delivery {
@@ -8,9 +9,11 @@ interface Delivery {
 }
 
 const [topic, group] = process.argv.slice(2)
+// With the same member id, a new stream frees the records that the failed one still holds.
+const start = { group, topics: [topic], memberId: randomUUID() }
 
 await follow<{ batch?: { deliveries: Delivery[] } }>('naru.v1.QueueService/Receive', {
-  start: () => ({ start: { group, topics: [topic] } }),
+  start: () => ({ start }),
   handle({ batch }, send) {
     for (const { id, partition, record } of batch?.deliveries ?? []) {
       const deliveryIds = [id]

@@ -1,5 +1,6 @@
 // QueueService on three brokers, with the share state and the dead letters behind it.
 import { createInterface } from 'node:readline'
+import { status } from '@grpc/grpc-js'
 import { type Client, connect } from '@naru/client'
 import { shareGroupStateTopic } from '@naru/model'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
@@ -154,6 +155,15 @@ it.each([
   if (how === 'drain') first.stream.send({ drain: {} })
   first.stream.call[how === 'cancel' ? how : 'end']()
   expect(await new Worker(how, {}, 3).delivery(0)).toMatchObject({ deliveryCount })
+})
+
+it('a stream with the same member id ends the former one, and gets its records', async () => {
+  await createQueue('reopened', ['held'])
+  const former = new Worker('reopened', { memberId: 'worker' })
+  await former.delivery(0)
+  const next = new Worker('reopened', { memberId: 'worker' }, 2)
+  expect(await former.stream.ended).toMatchObject({ code: status.ABORTED })
+  await next.confirm('ACCEPT', await next.delivery(0))
 })
 
 it('a retry at a time costs no attempt, and a dead letter has the error', async () => {

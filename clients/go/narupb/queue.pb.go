@@ -215,8 +215,12 @@ type ReceiveStart struct {
 	// acknowledged, because the record may have waited for it. The record is then released, but its
 	// delivery uses credit until it is acknowledged. Default: 5 minutes; maximum: 24 hours.
 	ProcessingTimeout *durationpb.Duration `protobuf:"bytes,4,opt,name=processing_timeout,json=processingTimeout,proto3" json:"processing_timeout,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// A client-generated id, such as a UUID. A new stream with the same id, on any broker, replaces
+	// this one. Within the group's heartbeat interval, this stream then fails with ABORTED, and its
+	// records are released.
+	MemberId      string `protobuf:"bytes,5,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReceiveStart) Reset() {
@@ -275,6 +279,13 @@ func (x *ReceiveStart) GetProcessingTimeout() *durationpb.Duration {
 		return x.ProcessingTimeout
 	}
 	return nil
+}
+
+func (x *ReceiveStart) GetMemberId() string {
+	if x != nil {
+		return x.MemberId
+	}
+	return ""
 }
 
 // Acknowledges deliveries, in any order. The broker responds with Acknowledged.
@@ -885,12 +896,13 @@ const file_naru_v1_queue_proto_rawDesc = "" +
 	"\vacknowledge\x18\x02 \x01(\v2\x14.naru.v1.AcknowledgeH\x00R\vacknowledge\x12&\n" +
 	"\x05drain\x18\x03 \x01(\v2\x0e.naru.v1.DrainH\x00R\x05drain\x12#\n" +
 	"\x04idle\x18\x04 \x01(\v2\r.naru.v1.IdleH\x00R\x04idleB\a\n" +
-	"\x05frame\"\xad\x01\n" +
+	"\x05frame\"\xca\x01\n" +
 	"\fReceiveStart\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12%\n" +
 	"\x0ecredit_records\x18\x03 \x01(\x05R\rcreditRecords\x12H\n" +
-	"\x12processing_timeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x11processingTimeout\"\xa9\x01\n" +
+	"\x12processing_timeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x11processingTimeout\x12\x1b\n" +
+	"\tmember_id\x18\x05 \x01(\tR\bmemberId\"\xa9\x01\n" +
 	"\vAcknowledge\x12,\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x18.naru.v1.AcknowledgeTypeR\x04type\x12!\n" +
 	"\fdelivery_ids\x18\x02 \x03(\x03R\vdeliveryIds\x12\x14\n" +

@@ -21,7 +21,10 @@ class WorkerTest(ScriptedTest):
             self.client.work, "t", handler, group="g", concurrency=concurrency
         )
         call = self.accept()
-        call.expect(start={"group": "g", "topics": ["t"], "credit_records": concurrency})
+        start = call.receive().start
+        self.assertEqual((start.group, start.topics), ("g", ["t"]))
+        self.assertEqual(start.credit_records, concurrency)
+        self.assertTrue(start.member_id)
         return call
 
     def test_accepts_rejects_and_releases(self) -> None:

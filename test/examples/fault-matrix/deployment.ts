@@ -64,9 +64,7 @@ export function outagesOf(
 ): Outage[] {
   if (fault === 'half-open') {
     const brokers = { target: 'all brokers', begin: () => dropConnections(brokerRelays) }
-    // The proxy sees these connections end. Otherwise it would keep a worker's stream alive, and
-    // the record in flight would be delivered again only after the processing timeout.
-    const proxy = { target: 'the proxy', begin: () => proxyRelay?.makeHalfOpen('target') }
+    const proxy = { target: 'the proxy', begin: () => proxyRelay?.dropConnections() }
     return proxyRelay ? [brokers, proxy] : [brokers]
   }
   const action = ({ killed: 'kill', frozen: 'pause', restarted: 'stop' } as const)[fault]

@@ -191,6 +191,7 @@ class Client:
         request = ReceiveStart(
             group=group,
             topics=_listed(topics),
+            member_id=str(uuid.uuid4()),
             credit_records=concurrency,
             processing_timeout=processing_timeout,
         )

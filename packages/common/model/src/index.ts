@@ -111,6 +111,7 @@ export {
   type SubjectNameStrategy,
   schemaValidationSwitches,
 } from './schema-validation.ts'
+export { instanceIdOfShareMember, staticShareMemberId } from './share-member-id.ts'
 export type {
   CompactionConfig,
   TopicConfig,

@@ -401,6 +401,7 @@ export interface ReceiveStart {
   readonly topics: readonly string[]
   readonly creditRecords: number
   readonly processingTimeout?: google.Duration | null | undefined
+  readonly memberId: string
 }
 
 export interface ReceiveStarted {

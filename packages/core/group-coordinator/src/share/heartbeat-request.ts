@@ -1,4 +1,4 @@
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { instanceIdOfShareMember, type KafkaError, kafkaErrors } from '@naru/model'
 import { type ConsumerHeartbeat, joinEpoch, leaveEpoch, noPartitions } from '../consumer/index.ts'
 
 /** A ShareGroupHeartbeat request. Null fields mean unchanged. */
@@ -24,7 +24,8 @@ export function validateHeartbeat(request: ShareHeartbeat): KafkaError | undefin
 export function toConsumerHeartbeat(request: ShareHeartbeat): ConsumerHeartbeat {
   return {
     ...request,
-    instanceId: null,
+    instanceId: instanceIdOfShareMember(request.memberId),
+    fencesInstance: true,
     rebalanceTimeoutMs: 0,
     topicPattern: null,
     assignor: null,

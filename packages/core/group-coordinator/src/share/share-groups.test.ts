@@ -1,4 +1,4 @@
-import { isError, type Result } from '@naru/model'
+import { isError, type Result, staticShareMemberId } from '@naru/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
@@ -92,6 +92,19 @@ class ShareHarness extends CoordinatorHarness {
     ).result
   }
 }
+
+it('a static member replaces and fences its predecessor, also across failovers', () => {
+  const harness = new ShareHarness({ maxMembers: 1 })
+  const idOf = (nonce: number) => staticShareMemberId(Buffer.alloc(32), Buffer.alloc(16, nonce))
+  const [former, next] = [idOf(1), idOf(2)]
+  harness.send({ memberId: former })
+  harness.failOver()
+  expect(harness.send({ memberId: next })).toMatchObject({ memberEpoch: 2, assigned: jobs(0, 1) })
+  harness.failOver()
+  expect(nameOf(harness.beat(former, 2))).toBe('FENCED_INSTANCE_ID')
+  expect(nameOf(harness.beat(former, -1))).toBe('FENCED_INSTANCE_ID')
+  expect(nameOf(harness.beat(next, 2))).toBe('ok')
+})
 
 describe('a topic is new to a share group', () => {
   const recreatedId = topicIdOf('other')

@@ -1,4 +1,5 @@
 /** Records of share groups in Apache Kafka's formats. */
+import { instanceIdOfShareMember } from '@naru/model'
 import type { StoredGroupRecord } from '@naru/protocol'
 import {
   type ConsumerRecord,
@@ -58,7 +59,8 @@ function toConsumerRecord(stored: StoredGroupRecord): ConsumerRecord | undefined
     case 'shareGroupMemberMetadata': {
       if (stored.value === null) return { type: 'consumerMember', ...stored.key, value: null }
       const { subscribedTopicNames: topicNames, ...client } = stored.value
-      const value = { ...emptySubscription, ...client, topicNames }
+      const instanceId = instanceIdOfShareMember(stored.key.memberId)
+      const value = { ...emptySubscription, ...client, instanceId, topicNames }
       return { type: 'consumerMember', ...stored.key, value }
     }
     case 'shareGroupCurrentMemberAssignment': {

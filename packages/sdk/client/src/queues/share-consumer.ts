@@ -1,7 +1,8 @@
 /** A member of a share group (KIP-932) that acquires records against credit. */
+import { createHash } from 'node:crypto'
 import { unlessAborted } from '@naru/async'
-import { randomId, type Timer } from '@naru/base'
-import { kafkaErrors } from '@naru/model'
+import { type Random, randomId, type Timer } from '@naru/base'
+import { kafkaErrors, staticShareMemberId } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import { Condition } from '../consumer/condition.ts'
 import { closedError, hasKafkaError, NaruError } from '../errors.ts'
@@ -19,6 +20,8 @@ export interface ShareConsumerOptions {
   /** Names, or a pattern that is tested against all non-internal topics. */
   readonly topics: readonly string[] | RegExp
   readonly rack?: string | undefined
+  /** On Naru, replaces the member with the same id, which fails at its next heartbeat. */
+  readonly instanceId?: string | undefined
   /** The size of one response. A larger batch is still returned. Default: 1 MiB. */
   readonly fetchMaxBytes?: number | undefined
   /** The longest poll of an idle consumer, which `stop` may have to wait for. Default: 500. */
@@ -81,7 +84,7 @@ export class ShareConsumer {
   constructor(cluster: Cluster, options: ShareConsumerOptions) {
     this.#cluster = cluster
     this.#options = options
-    this.memberId = randomId(cluster.random)
+    this.memberId = newMemberId(cluster.random, options.instanceId)
     this.#leaders = new ShareLeaders(cluster, {
       onLeaders: (leaders, leaderIds) => this.#route(leaders, leaderIds),
       onError: (error, failingForMs) => this.#onError(error, failingForMs),
@@ -292,6 +295,11 @@ export class ShareConsumer {
     })
     this.#timer = { atMs, timer }
   }
+}
+
+function newMemberId(random: Random, instanceId: string | undefined): string {
+  if (instanceId === undefined) return randomId(random)
+  return staticShareMemberId(createHash('sha256').update(instanceId).digest(), random.bytes(16))
 }
 
 function canRetry(error: unknown): error is NaruError {

@@ -13,6 +13,7 @@ export type ShareAssignment = NonNullable<
 
 export interface ShareMemberOptions extends TopicWatchOptions {
   readonly memberId: string
+  readonly instanceId?: string | undefined
   readonly rack?: string | undefined
   /** Also called when the group has changed otherwise, as when a topic has more partitions. */
   onAssignment(assignment: ShareAssignment, topics: readonly string[]): void
@@ -94,7 +95,7 @@ export class ShareMember {
       subscribedTopicNames: isFull ? topics : null,
       createsQueue: true,
     })
-    if (this.#epoch !== joinEpoch && removalCodes.includes(response.errorCode)) {
+    if (this.#epoch !== joinEpoch && this.#shouldRejoin(response.errorCode)) {
       this.#epoch = joinEpoch
       this.#hasSentFullState = false
       this.#heartbeats = 0
@@ -111,6 +112,15 @@ export class ShareMember {
     this.#options.onHeartbeat(response.queue !== undefined)
     if (hasChanged) this.#options.onAssignment(this.#assignment, topics)
     return this.#nextIntervalMs(response.heartbeatIntervalMs)
+  }
+
+  /**
+   * A static member that the group does not know may have been replaced by one that has left since.
+   * If it rejoined, it would take records for a worker that no longer exists.
+   */
+  #shouldRejoin(errorCode: number): boolean {
+    if (errorCode === UNKNOWN_MEMBER_ID.code) return this.#options.instanceId === undefined
+    return removalCodes.includes(errorCode)
   }
 
   #warn(warning: string | null): void {

@@ -21,6 +21,8 @@ export interface QueueMemberOptions {
   readonly clock: Clock
   readonly memory: MemoryPool
   readonly groupId: string
+  /** The client's `member_id`, which its streams have in common. */
+  readonly instanceId: string | undefined
   readonly topics: readonly string[]
   readonly creditRecords: number
   readonly processingTimeoutMs: number
@@ -61,7 +63,7 @@ export class QueueMember {
   #isClosing = false
 
   constructor(stream: BidiStream<ReceiveRequest, ReceiveResponse>, options: QueueMemberOptions) {
-    const { clock, groupId, topics, fetchMaxBytes } = options
+    const { clock, groupId, instanceId, topics, fetchMaxBytes } = options
     this.#stream = stream
     this.#options = options
     this.#sender = new KeepaliveSender(stream, clock, { idle: {} })
@@ -71,6 +73,7 @@ export class QueueMember {
     })
     this.#consumer = stream.caller.client.shareConsumer({
       groupId,
+      instanceId,
       topics,
       fetchMaxBytes,
       onRecords: () => {},

@@ -37,6 +37,7 @@ export function queueService(
             clock,
             memory,
             groupId: start.group,
+            instanceId: start.memberId || undefined,
             topics: start.topics,
             creditRecords: Math.min(start.creditRecords || 1, affordable),
             processingTimeoutMs: processingTimeoutMsOf(start.processingTimeout),
