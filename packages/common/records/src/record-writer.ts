@@ -24,8 +24,8 @@ export interface SizedRecords {
 export function sizeRecords(records: readonly Record[], baseTimestamp: bigint): SizedRecords {
   const sizes: number[] = []
   let bytes = 0
-  for (const [index, record] of records.entries()) {
-    const size = sizeOf(record, index, record.timestamp - baseTimestamp)
+  for (const record of records) {
+    const size = sizeOf(record, sizes.length, record.timestamp - baseTimestamp)
     sizes.push(size)
     bytes += varintSize(size) + size
   }
@@ -40,7 +40,8 @@ export function writeRecords(
   { sizes, baseTimestamp }: { readonly sizes: readonly number[]; readonly baseTimestamp: bigint },
 ): void {
   const output: Target = { bytes, position: from }
-  for (const [index, { key, value, headers, timestamp }] of records.entries()) {
+  for (let index = 0; index < records.length; index++) {
+    const { key, value, headers, timestamp } = records[index] as Record
     writeVarint(output, sizes[index] as number)
     // Record attributes are unused.
     bytes[output.position++] = 0
@@ -79,8 +80,13 @@ function varintSize(value: number): number {
   return unsignedVarintSize(zigzag(value))
 }
 
+/** Converting a bigint is slow, and the records of a batch often have the same timestamp. */
+function numberOf(delta: bigint): number {
+  return delta === 0n ? 0 : Number(delta)
+}
+
 function varlongSize(value: bigint): number {
-  const number = Number(value)
+  const number = numberOf(value)
   if (Math.abs(number) <= maxSmallDelta) return varintSize(number)
   let size = 1
   for (let rest = zigzag64(value); rest > 0x7fn; rest >>= 7n) size++
@@ -98,7 +104,7 @@ function writeVarint(output: Target, value: number): void {
 }
 
 function writeVarlong(output: Target, value: bigint): void {
-  const number = Number(value)
+  const number = numberOf(value)
   if (Math.abs(number) <= maxSmallDelta) {
     writeVarint(output, number)
     return
@@ -110,5 +116,7 @@ function writeVarlong(output: Target, value: bigint): void {
 
 function writeNullable(output: Target, value: Buffer | null): void {
   writeVarint(output, value === null ? -1 : value.length)
-  if (value !== null) output.position += value.copy(output.bytes, output.position)
+  if (value === null) return
+  output.bytes.set(value, output.position)
+  output.position += value.length
 }
