@@ -1,11 +1,6 @@
 import { mapConcurrently } from '@naru/async'
 import type { MetadataRuntime } from '@naru/consensus'
-import {
-  LogDirectory,
-  OpenFiles,
-  type RecoveryProgress,
-  topicPartitionOfDirectory,
-} from '@naru/log'
+import { LogDirectory, OpenFiles, type RecoveryProgress, topicPartitionOfLog } from '@naru/log'
 import { cordonedDirectories } from '@naru/metadata'
 import { isAssignedLog, type TopicConfigs } from '@naru/replicas'
 import type { BrokerContext } from './context.ts'
@@ -61,7 +56,7 @@ export async function openLogDirectories(
       reserve: options.diskReserves.get(path),
       disk: options.diskQueues.get(path),
       journal: journalSize(options),
-      configOf: (name) => topicConfigs.of(topicPartitionOfDirectory(name)?.topic ?? ''),
+      configOf: (name) => topicConfigs.of(topicPartitionOfLog(name)?.topic ?? ''),
       isAssigned: (name, topicId) =>
         isAssignedLog(image, { nodeId, name, topicId, otherDirectories }),
       onRecovering,

@@ -37,8 +37,8 @@ export function offsetOfFileName(name: string, suffix: SegmentSuffix): bigint | 
   return /^\d{20}$/.test(digits) ? BigInt(digits) : undefined
 }
 
-/** Parses a directory name such as `orders-3`. Returns undefined for any other format. */
-export function topicPartitionOfDirectory(
+/** Parses a log name such as `orders-3`. Returns undefined for any other format. */
+export function topicPartitionOfLog(
   name: string,
 ): { topic: string; partition: number } | undefined {
   const match = /^([a-zA-Z0-9._-]{1,249})-(\d{1,9})$/.exec(name)

@@ -1,7 +1,7 @@
 /** `naru quorum recover`: makes a stopped broker the only voter of its cluster. */
 import { max } from '@naru/base'
 import { installRecovery, lockDirectory } from '@naru/consensus'
-import { type LogEnd, readLogEnd, topicPartitionOfDirectory } from '@naru/log'
+import { type LogEnd, readLogEnd, topicPartitionOfLog } from '@naru/log'
 import {
   type MetadataImage,
   planRecovery,
@@ -150,7 +150,7 @@ async function findLogs({ config, fileSystem }: OfflineOptions, image: MetadataI
   const unknownLogs: string[] = []
   for (const directory of config.logDirs) {
     for (const name of (await fileSystem.list(directory).catch(skipFailedDisk)) ?? []) {
-      const { topic: topicName = '', partition } = topicPartitionOfDirectory(name) ?? {}
+      const { topic: topicName = '', partition } = topicPartitionOfLog(name) ?? {}
       if (partition === undefined) continue
       const path = `${directory}/${name}`
       const end = await readLogEnd(fileSystem, path).catch(skipFailedDisk)

@@ -5,7 +5,7 @@ import {
   DiskQueue,
   DiskReserve,
   retryingFileSystem,
-  topicPartitionOfDirectory,
+  topicPartitionOfLog,
 } from '@naru/log'
 import { isInternalTopic, parseConnectionOverrides } from '@naru/model'
 import { ConnectionQuotas } from '@naru/network'
@@ -105,8 +105,7 @@ function createConnectionQuotas(
 function createDiskReserves(options: ResourceOptions): DiskReserve[] {
   const { config } = options
   const reservedBytes = config.get('naru.log.dir.reserved.bytes')
-  const isPrivileged = (name: string) =>
-    isInternalTopic(topicPartitionOfDirectory(name)?.topic ?? '')
+  const isPrivileged = (name: string) => isInternalTopic(topicPartitionOfLog(name)?.topic ?? '')
   const paths = new Set([config.metadataDir, ...config.logDirs])
   return [...paths].map(
     (path) => new DiskReserve({ ...options, path, reservedBytes, isPrivileged }),

@@ -1,6 +1,6 @@
 import { mapConcurrently } from '@naru/async'
 import { type FileSystem, FileSystemError } from '@naru/base'
-import { topicPartitionOfDirectory } from '../file-names.ts'
+import { topicPartitionOfLog } from '../file-names.ts'
 import {
   checkpointName,
   type DirectoryCheckpoint,
@@ -30,7 +30,7 @@ export async function findMovedLogs(
   )
   const moved: MovedLog[] = []
   for (const { path, names, owns } of directories) {
-    const logNames = [...names].filter((name) => topicPartitionOfDirectory(name) !== undefined)
+    const logNames = [...names].filter((name) => topicPartitionOfLog(name) !== undefined)
     await mapConcurrently(logNames, 16, async (name) => {
       const identity = await readIdentity(fileSystem, join(path, name)).catch(ignoreUnreadable)
       if (identity === undefined || (identity.name ?? name) !== name || owns(identity)) return

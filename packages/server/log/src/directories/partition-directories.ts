@@ -2,7 +2,7 @@
 
 import { mapConcurrently } from '@naru/async'
 import { type FileSystem, FileSystemError } from '@naru/base'
-import { identityName, topicPartitionOfDirectory } from '../file-names.ts'
+import { identityName, topicPartitionOfLog } from '../file-names.ts'
 import { join } from '../paths.ts'
 import { listLogFiles, readIdentity } from './log-files.ts'
 import type { LogIdentity } from './log-identity.ts'
@@ -58,7 +58,7 @@ export async function listPartitions(
   const quarantined = new Set<string>()
   let accessError: FileSystemError | undefined
   const entries = await fileSystem.list(path)
-  const names = entries.filter((name) => topicPartitionOfDirectory(name) !== undefined)
+  const names = entries.filter((name) => topicPartitionOfLog(name) !== undefined)
   const suffixed = entries.filter((name) => isQuarantined(name) || isFuturePath(name))
   await mapConcurrently([...names, ...suffixed], 16, async (name) => {
     const directory = join(path, name)

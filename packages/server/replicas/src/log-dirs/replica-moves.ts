@@ -5,7 +5,7 @@ import {
   type FutureLog,
   type LogDirectory,
   LogDirectoryError,
-  topicPartitionOfDirectory,
+  topicPartitionOfLog,
 } from '@naru/log'
 import { type KafkaError, kafkaErrors, type TopicPartition, topicPartitionKey } from '@naru/model'
 import type { LocalReplica } from '../partitions/local-replica.ts'
@@ -103,7 +103,7 @@ export class ReplicaMoves {
   describe(directory: LogDirectory): DescribedReplica[] {
     const replicas: DescribedReplica[] = []
     for (const log of directory.logs.values()) {
-      const key = topicPartitionOfDirectory(log.name)
+      const key = topicPartitionOfLog(log.name)
       if (key === undefined) continue
       // During a handover, both directories have the log.
       const current = this.#options.partitions.get(key.topic, key.partition)
@@ -163,7 +163,7 @@ export class ReplicaMoves {
     if (assignedId !== undefined && (assigned === undefined || assigned.offline !== undefined))
       return kafkaErrors.KAFKA_STORAGE_ERROR
     const name = topicPartitionKey(topic, partition)
-    if (topicPartitionOfDirectory(name)?.topic === topic) this.#preferences.set(name, path)
+    if (topicPartitionOfLog(name)?.topic === topic) this.#preferences.set(name, path)
     const [oldest = ''] = this.#preferences.keys()
     if (this.#preferences.size > maxPreferences) this.#preferences.delete(oldest)
     return state === undefined
@@ -172,7 +172,7 @@ export class ReplicaMoves {
   }
 
   async #resume(target: LogDirectory, future: FutureLog): Promise<void> {
-    const key = topicPartitionOfDirectory(future.name)
+    const key = topicPartitionOfLog(future.name)
     const replica = key && this.#options.partitions.get(key.topic, key.partition)
     const isMovable = replica?.topicId === future.topicId && replica.directory !== target
     if (isMovable && !this.#moves.has(future.name)) this.#add(replica, target, future)

@@ -2,12 +2,7 @@
 
 import { mapConcurrently } from '@naru/async'
 import type { Logger } from '@naru/base'
-import {
-  type Log,
-  type LogDirectory,
-  LogDirectoryError,
-  topicPartitionOfDirectory,
-} from '@naru/log'
+import { type Log, type LogDirectory, LogDirectoryError, topicPartitionOfLog } from '@naru/log'
 import { directoryOf, type MetadataImage, type PartitionImage } from '@naru/metadata'
 import {
   type NodeId,
@@ -97,7 +92,7 @@ export async function removeMisplacedLogs(local: LocalLogs): Promise<Uncommitted
       const suffix = (isTarget || isSource) && isComplete ? 'delete' : 'stray'
       if (suffix === 'stray') logger.error('stray-log', { log: log.path })
       await ignoreDirectoryFailure(() => directory.deleteLog(log, { suffix }))
-      const key = topicPartitionOfDirectory(log.name)
+      const key = topicPartitionOfLog(log.name)
       if (isTarget && key !== undefined) uncommitted.push({ ...key, path: directory.path })
     })
   }
@@ -133,8 +128,7 @@ export function isAssignedLog(
   const deleted = image.deletedTopics.get(topicId)
   if (deleted !== undefined)
     return (
-      deleted.name === topicPartitionOfDirectory(name)?.topic &&
-      deleted.pendingBrokers.includes(nodeId)
+      deleted.name === topicPartitionOfLog(name)?.topic && deleted.pendingBrokers.includes(nodeId)
     )
   const partition = partitionOf(image, name, topicId)
   if (partition === undefined) return false
@@ -150,7 +144,7 @@ function partitionOf(
   topicId: TopicId,
 ): PartitionImage | undefined {
   const topic = image.topicsById.get(topicId)
-  const index = topicPartitionOfDirectory(name)?.partition ?? -1
+  const index = topicPartitionOfLog(name)?.partition ?? -1
   return topic && topicPartitionKey(topic.name, index) === name
     ? topic.partitions[index]
     : undefined
