@@ -23,6 +23,13 @@ export type { ConnectionQuota, TrackedConnection } from './connection-quota.ts'
 export { admitSocket, unlimitedConnections } from './connection-quota.ts'
 export { crc32c } from './crc32c.ts'
 export type { Cryptography, HashAlgorithm } from './cryptography.ts'
+export {
+  escapeFileName,
+  hashedFileName,
+  isHashedFileName,
+  maxFileNameBytes,
+  unescapeFileName,
+} from './file-names.ts'
 export type { DirectFile, File, FileSystem } from './file-system.ts'
 export { FileSystemError } from './file-system.ts'
 export { formatBytes } from './format-bytes.ts'
