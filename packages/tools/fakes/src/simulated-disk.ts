@@ -25,7 +25,7 @@ const maxRecentWrites = 4
 export class SimulatedDisk implements FileSystem {
   readonly #clock: DiskClock
   readonly #random: SeededRandom
-  readonly #root = new SimulatedDirectory()
+  readonly #root: SimulatedDirectory
   /** Incremented at each crash, so that the crashed process's operations never complete. */
   #incarnation = 0
   readonly #directWrites = new Set<{ file: SimulatedFile; position: number; bytes: Buffer }>()
@@ -40,7 +40,9 @@ export class SimulatedDisk implements FileSystem {
   /** The most recent direct writes, oldest first. */
   readonly recentWrites: { path: string; position: number; lengthBytes: number }[] = []
 
-  constructor(clock: DiskClock, random: SeededRandom) {
+  /** With `foldsCase`, names that differ in case or Unicode form denote one entry, as on macOS. */
+  constructor(clock: DiskClock, random: SeededRandom, { foldsCase = false } = {}) {
+    this.#root = new SimulatedDirectory({ foldsCase })
     this.#clock = clock
     this.#random = random
   }
@@ -146,7 +148,7 @@ export class SimulatedDisk implements FileSystem {
       for (const [index, name] of parts.entries()) {
         if (requiresParent && index < parts.length - 1 && !directory.names.has(name))
           throw new FileSystemError('ENOENT', 'make directory', path)
-        const created = new SimulatedDirectory()
+        const created = new SimulatedDirectory(directory)
         if (!directory.names.has(name)) directory.change((names) => names.set(name, created))
         directory = directory.names.get(name) as SimulatedDirectory
       }
@@ -244,7 +246,7 @@ export class SimulatedDisk implements FileSystem {
   #installDirectory(path: string): SimulatedDirectory {
     let directory = this.#root
     for (const name of path.split('/').slice(1)) {
-      const child = directory.names.get(name) ?? new SimulatedDirectory()
+      const child = directory.names.get(name) ?? new SimulatedDirectory(directory)
       directory.change((names) => names.set(name, child))
       directory.sync()
       directory = child as SimulatedDirectory
