@@ -36,7 +36,7 @@ export interface LogDirectoryOptions {
   readonly snapshotLimits?: SnapshotLimits
   /** Pending appends of at least this size are written in place instead of through the journal. */
   readonly minInPlaceBytes?: number
-  /** Returns the configuration of a recovered log, given its directory name. */
+  /** Returns the configuration of a recovered log, given its name. */
   readonly configOf: (name: string) => LogConfig
   /**
    * Whether the cluster metadata places a log in this directory, or has its deletion pending.

@@ -13,7 +13,7 @@ import {
   createEmptyLog,
   createFutureDirectory,
   type NewLog,
-  reserveName,
+  reserveDirectory,
   type SealedLog,
 } from './directories/log-creation.ts'
 import type { QuarantineSuffix } from './directories/quarantine.ts'
@@ -28,7 +28,6 @@ import { LogDeletion } from './log-deletion.ts'
 import type { LogDirectoryOptions } from './log-directory-options.ts'
 import { loadLog } from './log-loader.ts'
 import type { LogOptions } from './log-options.ts'
-import { join } from './paths.ts'
 import { openDirectory } from './recovery/open-directory.ts'
 import type { RecoveredDirectory } from './recovery/recovery.ts'
 import { DiskQueue, diskQueueDepth } from './resources/disk-queue.ts'
@@ -66,6 +65,7 @@ export class LogDirectory implements AsyncDisposable {
   readonly #logs = new Map<string, Log>()
   readonly #states = new Map<Log, LogState>()
   readonly #mutations = new KeyedQueue<Log>()
+  readonly #nameChanges = new KeyedQueue<string>()
   readonly #limitLoads = pLimit(maxConcurrentLoads)
   readonly #health: DirectoryHealth
   readonly #deletion: LogDeletion
@@ -146,7 +146,7 @@ export class LogDirectory implements AsyncDisposable {
     return new LogDirectory(options, journal, recovered)
   }
 
-  /** Logs by directory name, e.g. `orders-3`. */
+  /** Logs by name, e.g. `orders-3`. */
   get logs(): ReadonlyMap<string, Log> {
     return this.#logs
   }
@@ -174,18 +174,15 @@ export class LogDirectory implements AsyncDisposable {
   async createLog(request: NewLog): Promise<Log> {
     this.#health.assertOnline()
     const { name, topicId } = request
-    if (this.#logs.has(name)) {
-      throw new LogDirectoryError(
-        'LOG_EXISTS',
-        this.path,
-        `Cannot create ${name}: the log already exists`,
-      )
-    }
-    const runId = this.#pipeline.journal.runId.toString('hex')
-    return this.#add(
-      await createEmptyLog(this.#options, this.#health, { ...request, runId }),
-      topicId,
-    )
+    return this.#withNameLock(name, async () => {
+      if (this.#logs.has(name)) {
+        const message = `Cannot create ${name}: the log already exists`
+        throw new LogDirectoryError('LOG_EXISTS', this.path, message)
+      }
+      const runId = this.#pipeline.journal.runId.toString('hex')
+      const created = await createEmptyLog(this.#options, this.#health, { ...request, runId })
+      return this.#add(created, topicId)
+    })
   }
 
   /** Creates the target of a move. Throws LOG_DIRECTORY_FULL if the source does not fit. */
@@ -208,17 +205,19 @@ export class LogDirectory implements AsyncDisposable {
     const { name, topicId } = future
     const existing = this.#logs.get(name)
     if (existing !== undefined) await this.deleteLog(existing, { suffix: 'stray' })
-    await reserveName(this.#options, name).catch((error: unknown) => {
-      throw this.#health.handleFailure(error)
+    return this.#withNameLock(name, async () => {
+      const path = await reserveDirectory(this.#options, name).catch((error: unknown) => {
+        throw this.#health.handleFailure(error)
+      })
+      const { fileSystem } = this.#options
+      const log = this.#add({ ...sealed, path }, topicId)
+      await this.#runExclusive(log, async () => {
+        await this.checkpoint()
+        await this.#health.guard(fileSystem.rename(future.path, log.path))
+        await this.#health.guard(fileSystem.syncDirectory(this.path))
+      })
+      return log
     })
-    const { fileSystem } = this.#options
-    const log = this.#add({ ...sealed, path: join(this.path, name) }, topicId)
-    await this.#runExclusive(log, async () => {
-      await this.checkpoint()
-      await this.#health.guard(fileSystem.rename(future.path, log.path))
-      await this.#health.guard(fileSystem.syncDirectory(this.path))
-    })
-    return log
   }
 
   async deleteFuture(future: FutureLog): Promise<void> {
@@ -266,10 +265,12 @@ export class LogDirectory implements AsyncDisposable {
    */
   deleteLog(log: Log, { suffix = 'delete' }: { suffix?: QuarantineSuffix } = {}): Promise<void> {
     return this.#runExclusive(log, () =>
-      this.#deletion.deleteLog(log, suffix, () => {
-        this.#logs.delete(log.name)
-        this.#states.delete(log)
-      }),
+      this.#withNameLock(log.name, () =>
+        this.#deletion.deleteLog(log, suffix, () => {
+          this.#logs.delete(log.name)
+          this.#states.delete(log)
+        }),
+      ),
     )
   }
 
@@ -380,6 +381,14 @@ export class LogDirectory implements AsyncDisposable {
     })
     result.catch(crashOnAssertion)
     await result
+  }
+
+  /** Serializes the creation and deletion of logs whose names a file system may take for one. */
+  #withNameLock<T>(name: string, change: () => Promise<T>): Promise<T> {
+    return this.#nameChanges.run(name.toLowerCase(), () => {
+      this.#health.assertOnline()
+      return change()
+    })
   }
 
   /**

@@ -6,3 +6,7 @@ export function join(directory: string, name: string): string {
 export function dirname(path: string): string {
   return path.slice(0, path.lastIndexOf('/'))
 }
+
+export function basename(path: string): string {
+  return path.slice(path.lastIndexOf('/') + 1)
+}

@@ -1,5 +1,5 @@
 import { readdir } from 'node:fs/promises'
-import { topicPartitionOfLog } from '@naru/log'
+import { isPartitionDirectoryName } from '@naru/log'
 import { ConfigError } from '@naru/model'
 import type { BrokerConfig } from '../config/config.ts'
 import { nodeIdOf, shardDirectory, shardIdOfDirectory } from '../shards/shard-layout.ts'
@@ -18,7 +18,7 @@ export async function assertShardsMatch(config: BrokerConfig, isSupervised: bool
       const shardId = shardIdOfDirectory(name)
       if (shardId === undefined || shardId < count) continue
       const entries = await list(shardDirectory(logDir, shardId))
-      if (entries.some((entry) => topicPartitionOfLog(entry))) dropped.add(shardId)
+      if (entries.some(isPartitionDirectoryName)) dropped.add(shardId)
     }
   }
   if (dropped.size === 0) return

@@ -1,7 +1,7 @@
 /** `naru quorum recover`: makes a stopped broker the only voter of its cluster. */
 import { max } from '@naru/base'
 import { installRecovery, lockDirectory } from '@naru/consensus'
-import { type LogEnd, readLogEnd, topicPartitionOfLog } from '@naru/log'
+import { isPartitionDirectoryName, type LogEnd, readLogEnd, topicPartitionOfLog } from '@naru/log'
 import {
   type MetadataImage,
   planRecovery,
@@ -9,7 +9,7 @@ import {
   type RecoveryPlan,
   remoteStorageKey,
 } from '@naru/metadata'
-import { type NodeId, topicPartitionKey } from '@naru/model'
+import { type NodeId, type TopicPartition, topicPartitionKey } from '@naru/model'
 import { isDiskFailure } from '../storage/inspection.ts'
 import { DirectoryValidationError } from '../storage/validation.ts'
 import { markUnstarted } from './first-start.ts'
@@ -149,12 +149,13 @@ async function findLogs({ config, fileSystem }: OfflineOptions, image: MetadataI
   const assigned = new Map<string, LogEnd>()
   const unknownLogs: string[] = []
   for (const directory of config.logDirs) {
-    for (const name of (await fileSystem.list(directory).catch(skipFailedDisk)) ?? []) {
-      const { topic: topicName = '', partition } = topicPartitionOfLog(name) ?? {}
-      if (partition === undefined) continue
-      const path = `${directory}/${name}`
+    const entries = (await fileSystem.list(directory).catch(skipFailedDisk)) ?? []
+    for (const entry of entries.filter(isPartitionDirectoryName)) {
+      const path = `${directory}/${entry}`
       const end = await readLogEnd(fileSystem, path).catch(skipFailedDisk)
       if (end === undefined || image.deletedTopics.has(end.topicId)) continue
+      const { name } = end
+      const { topic: topicName, partition } = topicPartitionOfLog(name) as TopicPartition
       const topic = image.topics.get(topicName)
       const state = topic?.topicId === end.topicId ? topic.partitions[partition] : undefined
       if (state?.removedReplicas.includes(config.nodeId)) continue

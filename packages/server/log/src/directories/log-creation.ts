@@ -5,7 +5,8 @@ import { LogDirectoryError } from '../errors.ts'
 import { identityName } from '../file-names.ts'
 import type { LogDirectoryOptions } from '../log-directory-options.ts'
 import type { LogOptions } from '../log-options.ts'
-import { join } from '../paths.ts'
+import { dirname, join } from '../paths.ts'
+import { directoryNamesOf } from './directory-names.ts'
 import { encodeIdentity, type LogIdentity } from './log-identity.ts'
 import { classifyEntry, type FutureDirectory } from './partition-directories.ts'
 import { quarantinePath } from './quarantine.ts'
@@ -31,16 +32,12 @@ export async function createEmptyLog(
     const message = `Cannot create ${name}: log directory ${options.path} is full`
     throw new LogDirectoryError('LOG_DIRECTORY_FULL', options.path, message)
   }
-  await reserveName(options, name).catch((error: unknown) => {
+  const path = await reserveDirectory(options, name).catch((error: unknown) => {
     throw health.handleFailure(error)
   })
   const logId = options.random.bytes(16)
-  const path = await health.guard(
-    makeLogDirectory(options.fileSystem, options.path, {
-      name,
-      identity: { topicId, logId: logId.toString('hex'), firstOffset, flushMode, name, runId },
-    }),
-  )
+  const identity = { topicId, logId: logId.toString('hex'), firstOffset, flushMode, name, runId }
+  await health.guard(makeLogDirectory(options.fileSystem, path, identity))
   return {
     name,
     path,
@@ -64,19 +61,38 @@ export async function createFutureDirectory(
   const unique = random.bytes(16).toString('hex')
   const path = quarantinePath(join(parent, name), { suffix: 'future', nowMs: clock.now(), unique })
   const identity = { topicId, name, logId: unique, firstOffset: 0n, flushMode: 'ack' } as const
-  await makeLogDirectory(fileSystem, parent, { name: path.slice(parent.length + 1), identity })
+  await makeLogDirectory(fileSystem, path, identity)
   return { name, topicId, path }
 }
 
 /**
- * Frees the name of a new log. A valid log of another origin is renamed to `-stray`, as in Kafka.
- * Anything else stays and causes LOG_UNIDENTIFIED: it is either not ours, or acknowledged data
- * that an empty log would hide.
+ * Returns the path for a new log. Frees every directory name of the log, so that a restart cannot
+ * find two. Until the directory exists, the caller must hold back the creation and deletion of
+ * logs whose names differ only in case.
  */
-export async function reserveName(options: LogDirectoryOptions, name: string): Promise<void> {
+export async function reserveDirectory(
+  options: LogDirectoryOptions,
+  name: string,
+): Promise<string> {
+  let reserved: string | undefined
+  for (const entry of directoryNamesOf(name)) {
+    const path = join(options.path, entry)
+    if (await vacate(options, name, path)) reserved ??= path
+  }
+  if (reserved !== undefined) return reserved
+  const message = `Cannot create ${name}: entries of ${options.path} that differ only in case occupy ${directoryNamesOf(name).join(' and ')}. Move the last one away, then restart the broker.`
+  throw new LogDirectoryError('LOG_UNIDENTIFIED', options.path, message)
+}
+
+/**
+ * Frees `path` for the log `name`, or returns false if it leads to an entry of another name. A
+ * valid log of another origin is renamed to `-stray`, as in Kafka. Anything else stays and causes
+ * LOG_UNIDENTIFIED: it is either not ours, or acknowledged data that an empty log would hide.
+ */
+async function vacate(options: LogDirectoryOptions, name: string, path: string): Promise<boolean> {
   const { fileSystem, clock, random, logger } = options
-  const path = join(options.path, name)
   const existing = await classifyEntry(fileSystem, path)
+  if (existing === 'alias') return false
   if (existing === 'unidentified') {
     const message = `Cannot create ${name}: ${path} exists, but has no valid ${identityName}. Restore that file or move the entry away, then restart the broker.`
     throw new LogDirectoryError('LOG_UNIDENTIFIED', options.path, message)
@@ -85,8 +101,12 @@ export async function reserveName(options: LogDirectoryOptions, name: string): P
     const unique = random.bytes(16).toString('hex')
     const renamedTo = quarantinePath(path, { suffix: 'stray', nowMs: clock.now(), unique })
     await fileSystem.rename(path, renamedTo)
+    await fileSystem.syncDirectory(options.path)
     logger.error('stray-log', { log: path, renamedTo })
   }
+  // A late read of a deleted `orders-0` may have cached a file of `ORDERS-0` under this path.
+  await options.openFiles.evictDirectory(path)
+  return true
 }
 
 /**
@@ -95,14 +115,12 @@ export async function reserveName(options: LogDirectoryOptions, name: string): P
  */
 async function makeLogDirectory(
   fileSystem: FileSystem,
-  parent: string,
-  { name, identity }: { name: string; identity: LogIdentity },
-): Promise<string> {
-  const path = join(parent, name)
+  path: string,
+  identity: LogIdentity,
+): Promise<void> {
   await fileSystem.makeDirectory(path)
   await replaceIdentity(fileSystem, path, identity)
-  await fileSystem.syncDirectory(parent)
-  return path
+  await fileSystem.syncDirectory(dirname(path))
 }
 
 /** Replaces the identity atomically and durably. */

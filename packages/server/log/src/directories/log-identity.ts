@@ -14,7 +14,7 @@ export interface LogIdentity {
   readonly firstOffset: bigint
   readonly flushMode: FlushMode
   /**
-   * The directory name, which distinguishes the log from a copy. Absent in logs that were
+   * The name of the log, which tells its directory from a copy. Absent in logs that were
    * created long before the baseline.
    */
   readonly name?: string | undefined

@@ -1,12 +1,12 @@
 import { mapConcurrently } from '@naru/async'
 import { type FileSystem, FileSystemError } from '@naru/base'
-import { topicPartitionOfLog } from '../file-names.ts'
 import {
   checkpointName,
   type DirectoryCheckpoint,
   decodeCheckpoint,
 } from '../journal/checkpoint.ts'
 import { join } from '../paths.ts'
+import { isPartitionDirectoryName, logNameOf } from './directory-names.ts'
 import { readIdentity } from './log-files.ts'
 import type { LogIdentity } from './log-identity.ts'
 
@@ -30,10 +30,10 @@ export async function findMovedLogs(
   )
   const moved: MovedLog[] = []
   for (const { path, names, owns } of directories) {
-    const logNames = [...names].filter((name) => topicPartitionOfLog(name) !== undefined)
-    await mapConcurrently(logNames, 16, async (name) => {
+    await mapConcurrently([...names].filter(isPartitionDirectoryName), 16, async (name) => {
       const identity = await readIdentity(fileSystem, join(path, name)).catch(ignoreUnreadable)
-      if (identity === undefined || (identity.name ?? name) !== name || owns(identity)) return
+      if (identity === undefined || logNameOf(name, identity) === undefined || owns(identity))
+        return
       const origin = directories.find((other) => other.owns(identity) && !other.names.has(name))
       if (origin !== undefined) moved.push({ from: join(origin.path, name), to: join(path, name) })
     })

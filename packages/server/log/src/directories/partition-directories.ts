@@ -2,14 +2,15 @@
 
 import { mapConcurrently } from '@naru/async'
 import { type FileSystem, FileSystemError } from '@naru/base'
-import { identityName, topicPartitionOfLog } from '../file-names.ts'
-import { join } from '../paths.ts'
+import { identityName } from '../file-names.ts'
+import { basename, dirname, join } from '../paths.ts'
+import { isPartitionDirectoryName, logNameOf } from './directory-names.ts'
 import { listLogFiles, readIdentity } from './log-files.ts'
 import type { LogIdentity } from './log-identity.ts'
 import { isFuturePath, isQuarantined } from './quarantine.ts'
 
 export interface PartitionDirectory {
-  /** The directory name, e.g. `orders-3`. */
+  /** The name of the log, e.g. `orders-3`. */
   readonly name: string
   readonly path: string
   readonly identity: LogIdentity
@@ -58,7 +59,7 @@ export async function listPartitions(
   const quarantined = new Set<string>()
   let accessError: FileSystemError | undefined
   const entries = await fileSystem.list(path)
-  const names = entries.filter((name) => topicPartitionOfLog(name) !== undefined)
+  const names = entries.filter(isPartitionDirectoryName)
   const suffixed = entries.filter((name) => isQuarantined(name) || isFuturePath(name))
   await mapConcurrently([...names, ...suffixed], 16, async (name) => {
     const directory = join(path, name)
@@ -72,8 +73,10 @@ export async function listPartitions(
         quarantined.add(identity.logId)
         futures.push({ name: identity.name ?? name, topicId: identity.topicId, path: directory })
       } else {
+        const logName = logNameOf(name, identity)
+        if (logName === undefined) return
         const fileNames = await listLogFiles(fileSystem, directory)
-        candidates.push({ name, path: directory, identity, fileNames })
+        candidates.push({ name: logName, path: directory, identity, fileNames })
       }
     } catch (error) {
       if (!isForeignEntry(error)) throw error
@@ -81,7 +84,7 @@ export async function listPartitions(
     }
   })
   const partitions = ownedLogs(candidates, ownership).sort((a, b) => (a.name < b.name ? -1 : 1))
-  const owned = new Set(partitions.map(({ name }) => name))
+  const owned = new Set(partitions.map((log) => basename(log.path)))
   return {
     partitions,
     futures,
@@ -99,24 +102,33 @@ function ownedLogs(
   const owned = candidates.filter(({ name, identity }) => {
     // Without a name in the identity, only cluster metadata distinguishes a log from its copy.
     if (identity.name === undefined) return isAssigned(name, identity.topicId)
-    if (identity.name !== name) return false
     return isCheckpointed(identity.logId) || isAssigned(name, identity.topicId)
   })
+  // A restore by hand can fill both directories of one name. The checkpoint tells which is ours.
+  const unrivaled = new Set(withUniqueKey(owned, ({ name }) => name))
+  const current = owned.filter((log) => unrivaled.has(log) || isCheckpointed(log.identity.logId))
   // Journal entries address a log by its id, so an ambiguous id cannot be recovered.
-  const byLogId = Map.groupBy(owned, ({ identity }) => identity.logId)
-  return owned.filter(({ identity }) => byLogId.get(identity.logId)?.length === 1)
+  return withUniqueKey(current, ({ identity }) => identity.logId)
+}
+
+function withUniqueKey<T>(items: readonly T[], keyOf: (item: T) => string): T[] {
+  return [...Map.groupBy(items, keyOf).values()].filter(({ length }) => length === 1).flat()
 }
 
 /**
  * Classifies the entry at the path of a new log. `nothing` includes leftovers of an interrupted
- * creation; `log` is a valid log that the directory does not own, such as a copy.
+ * creation; `log` is a valid log that the directory does not own, such as a copy; `alias` is an
+ * entry of another name, to which the file system resolves the path because it folds case.
  */
 export async function classifyEntry(
   fileSystem: FileSystem,
   path: string,
-): Promise<'nothing' | 'log' | 'unidentified'> {
+): Promise<'nothing' | 'alias' | 'log' | 'unidentified'> {
   const entry = await fileSystem.lstat(path)
   if (entry === undefined) return 'nothing'
+  // The listing decides, because the entry may have no identity. If `ORDERS-0` took over the empty
+  // `orders-0` that a crash left, the next startup would ignore it as a copy.
+  if (!(await fileSystem.list(dirname(path))).includes(basename(path))) return 'alias'
   try {
     if ((await readIdentity(fileSystem, path)) !== undefined) return 'log'
     if (entry.kind !== 'directory') return 'unidentified'

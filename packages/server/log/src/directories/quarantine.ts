@@ -1,6 +1,6 @@
 /** Naming and retention of quarantined partition directories. */
-import type { FileSystem } from '@naru/base'
-import { dirname, join } from '../paths.ts'
+import { type FileSystem, maxFileNameBytes } from '@naru/base'
+import { basename, dirname, join } from '../paths.ts'
 import { readIdentity } from './log-files.ts'
 
 /**
@@ -11,8 +11,6 @@ import { readIdentity } from './log-files.ts'
  */
 export type QuarantineSuffix = 'delete' | 'stray' | 'damaged'
 
-/** The file system's NAME_MAX. */
-const maxNameBytes = 255
 /** The number of corrupt logs retained for analysis. */
 const maxCorruptLogs = 4
 
@@ -26,9 +24,7 @@ export function quarantinePath(
   // The timestamp lets retention find the oldest corrupt logs.
   const timestamp = suffix === 'damaged' ? String(nowMs).padStart(15, '0') : ''
   const tail = `.${timestamp}${unique}-${suffix}`
-  const directory = dirname(path)
-  const name = path.slice(directory.length + 1)
-  return join(directory, name.slice(0, maxNameBytes - tail.length) + tail)
+  return join(dirname(path), basename(path).slice(0, maxFileNameBytes - tail.length) + tail)
 }
 
 /** Whether a path is, or is in, the directory of a future log (KIP-113). */

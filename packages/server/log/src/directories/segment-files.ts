@@ -4,10 +4,13 @@ import type { BatchHeader } from '@naru/records'
 import { copyFile, makeDurableDirectory, readFileIfPresent } from '../atomic-file.ts'
 import { offsetOfFileName, segmentFileName } from '../file-names.ts'
 import { scanHeaders } from '../header-scan.ts'
-import { join } from '../paths.ts'
+import { basename, join } from '../paths.ts'
+import { logNameOf } from './directory-names.ts'
 import { readIdentity } from './log-files.ts'
 
 export interface LogEnd {
+  /** The name of the log, e.g. `orders-3`. */
+  readonly name: string
   readonly topicId: string
   /** The leader epoch of the last batch; -1 if there is none. */
   readonly lastEpoch: number
@@ -23,7 +26,8 @@ export async function readLogEnd(
   path: string,
 ): Promise<LogEnd | undefined> {
   const identity = await readIdentity(fileSystem, path)
-  if (identity === undefined) return undefined
+  const name = identity && logNameOf(basename(path), identity)
+  if (identity === undefined || name === undefined) return undefined
   const { topicId, firstOffset } = identity
   const baseOffsets = await listBaseOffsets(fileSystem, path)
   for (const baseOffset of baseOffsets.toReversed()) {
@@ -38,10 +42,10 @@ export async function readLogEnd(
     for (const from of new Set([indexed, 0])) {
       const { last } = await scanSegment(fileSystem, segment, { from })
       if (last !== undefined)
-        return { topicId, lastEpoch: last.leaderEpoch, endOffset: last.lastOffset + 1n }
+        return { name, topicId, lastEpoch: last.leaderEpoch, endOffset: last.lastOffset + 1n }
     }
   }
-  return { topicId, lastEpoch: -1, endOffset: baseOffsets.at(-1) ?? firstOffset }
+  return { name, topicId, lastEpoch: -1, endOffset: baseOffsets.at(-1) ?? firstOffset }
 }
 
 /**

@@ -50,9 +50,12 @@ export class LogEnvironment {
   readonly #maxKeyBytes: number
   #serial = 0
 
-  constructor(seed: number, sizes: Partial<Sizes> = {}) {
+  constructor(
+    seed: number,
+    { foldsCase = false, ...sizes }: Partial<Sizes & { foldsCase: boolean }> = {},
+  ) {
     this.random = new SeededRandom(seed)
-    this.disk = new SimulatedDisk(this.clock, this.random.split())
+    this.disk = new SimulatedDisk(this.clock, this.random.split(), { foldsCase })
     this.#sizes = { ...randomSizes(this.random), ...sizes }
     this.#inputs = new RandomInputs(this.random)
     this.#maxKeyBytes = this.random.pick([12_600, 1 << 20])

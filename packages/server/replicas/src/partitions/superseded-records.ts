@@ -2,7 +2,7 @@
  * Saves the records that a replica must truncate because a new history went on without them. The
  * abandoned one may have acknowledged them, and this may be their last copy.
  */
-import { type FileSystem, FileSystemError, type Logger } from '@naru/base'
+import { escapeFileName, type FileSystem, FileSystemError, type Logger } from '@naru/base'
 import { copyLogTail, type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
 import type { MetadataImage } from '@naru/metadata'
 import type { NodeId } from '@naru/model'
@@ -37,7 +37,7 @@ export function saveSupersededRecords(
 ): Promise<void> | undefined {
   const isSuperseded = isRejoining || lastEpoch < (image.history?.firstLeaderEpoch ?? -1)
   if (!isSuperseded || log.logEndOffset <= endOffset) return undefined
-  const to = `${directory.path}/superseded/${log.name}/epoch-${lastEpoch}`
+  const to = `${directory.path}/superseded/${escapeFileName(log.name)}/epoch-${lastEpoch}`
   const fields = { log: log.name, from: endOffset, until: log.logEndOffset, directory: to }
   return copyLogTail(fileSystem, log.path, { offset: endOffset, to }).then(
     () => logger.warn('superseded-records-saved', fields),

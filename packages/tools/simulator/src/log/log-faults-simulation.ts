@@ -5,17 +5,16 @@
  */
 
 import type { SeededRandom, SimulatedDisk, SimulatedFile } from '@naru/fakes'
-import { segmentOf } from '@naru/log'
-import { batchPositions, LogEnvironment, type LossTolerance } from '@naru/log/testing'
+import { type Log, segmentOf } from '@naru/log'
+import { batchPositions, type LogEnvironment, type LossTolerance } from '@naru/log/testing'
 import { batchHeaderBytes } from '@naru/records'
-import { interrupt, runWorkload } from './log-simulation.ts'
+import { environmentOf, interrupt, runWorkload } from './log-simulation.ts'
 
 const incarnations = 3
 
 /** Throws if an invariant is violated. */
 export async function simulateLogFaults(seed: number): Promise<void> {
-  const env = new LogEnvironment(seed)
-  if (seed % 2 === 1) env.pauseBetweenLogs()
+  const env = environmentOf(seed)
   await env.open()
   for (let incarnation = 1; incarnation <= incarnations; incarnation++) {
     await runWorkload(env)
@@ -117,6 +116,7 @@ async function truncateSegmentFile(env: LogEnvironment): Promise<Corruption> {
 
 async function flipBit(env: LogEnvironment): Promise<Corruption> {
   const { random, disk } = env
+  const { logs } = env.directory
   const isJournaled = new Set(
     [...env.directory.logs.keys()].filter((name) => env.isJournaled(name)),
   )
@@ -132,15 +132,16 @@ async function flipBit(env: LogEnvironment): Promise<Corruption> {
   disk.file(path)?.flipBit(position, bit)
   return {
     description: `bit ${bit} of byte ${position} of ${path} after ${witness}`,
-    tolerance: (name) => toleranceFor(path, name, isClosed || isJournaled.has(name)),
+    tolerance: (name) =>
+      toleranceFor(path, logs.get(name) as Log, isClosed || isJournaled.has(name)),
   }
 }
 
 /** Corrupting a file may lose the data in it, provided that the loss is reported. */
-function toleranceFor(path: string, name: string, isDurable: boolean): LossTolerance {
+function toleranceFor(path: string, log: Log, isDurable: boolean): LossTolerance {
   if (path.endsWith('/naru-checkpoint')) return 'flagged loss'
   if (path.includes('/.journal/')) return isDurable ? 'reported loss' : 'nothing'
-  if (!path.startsWith(`/data/${name}/`)) return 'nothing'
+  if (!path.startsWith(`${log.path}/`)) return 'nothing'
   if (path.endsWith('/partition.metadata')) return 'any loss'
   return isDurable ? 'reported loss' : 'any loss'
 }

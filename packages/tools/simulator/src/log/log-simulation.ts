@@ -9,8 +9,7 @@ const incarnations = 5
 
 /** Throws if an invariant is violated. */
 export async function simulateLog(seed: number): Promise<void> {
-  const env = new LogEnvironment(seed)
-  if (seed % 2 === 1) env.pauseBetweenLogs()
+  const env = environmentOf(seed)
   await env.open()
   for (let incarnation = 1; incarnation <= incarnations; incarnation++) {
     await runWorkload(env)
@@ -20,6 +19,12 @@ export async function simulateLog(seed: number): Promise<void> {
     if (violations.length > 0)
       throw new Error(`after incarnation ${incarnation}: ${violations.join('; ')}`)
   }
+}
+
+export function environmentOf(seed: number): LogEnvironment {
+  const env = new LogEnvironment(seed, { foldsCase: seed % 3 === 0 })
+  if (seed % 2 === 1) env.pauseBetweenLogs()
+  return env
 }
 
 type Action = (env: LogEnvironment, name: string) => void | Promise<void>
@@ -41,7 +46,7 @@ const actions: readonly (readonly [weight: number, action: Action])[] = [
   [1, (env) => env.idle()],
 ]
 /** With nine logs, the entry table of a round spans more than one sector. */
-const allNames = ['a-0', 'b-0', 'c-0', 'd-0', 'e-0', 'f-0', 'g-0', 'h-0', 'i-0']
+const allNames = ['ab-0', 'AB-0', 'Ab-0', 'c-0', 'C-0', 'd-0', 'e-0', 'f-0', 'g-0']
 const totalWeight = actions.reduce((sum, [weight]) => sum + weight, 0)
 
 /** Runs random actions at a random pace, which may exceed the speed of the disk. */
@@ -90,7 +95,7 @@ const crashPoints: readonly (readonly [operation: string, path: RegExp])[] = [
   ['rename', /\.swap$/],
   ['rename', /\.index/],
   ['rename', /\.snapshot/],
-  ['rename', /-0$/],
+  ['rename', /-0(~\w+)?$/],
   ['rename', /partition\.metadata/],
   ['remove', /\.log$/],
   ['truncate', /\.log$/],

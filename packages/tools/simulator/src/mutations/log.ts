@@ -66,7 +66,7 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a log has a durable identity before its first append',
     file: log('directories/log-creation'),
-    from: '  await fileSystem.syncDirectory(parent)\n',
+    from: '  await fileSystem.syncDirectory(dirname(path))\n',
     to: '',
   },
   {
