@@ -1,4 +1,4 @@
-import { cp, mkdtempDisposable } from 'node:fs/promises'
+import { cp, mkdtempDisposable, readdir } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -52,6 +52,19 @@ it('empties only the keyspaces that are invalid, of another origin or long unuse
     'kept',
     undefined,
   ])
+})
+
+it('gives each application its own directory in stateDir, also where case is folded', async () => {
+  await using parent = await mkdtempDisposable(join(tmpdir(), 'naru-streams-'))
+  const stateDir = join(parent.path, 'state')
+  const ids = ['orders', 'ORDERS', 'orders/0', '..']
+  for (const applicationId of ids) {
+    await using directory = await StateDirectory.open(
+      resolveConfig({ applicationId, bootstrap: '', stateDir }),
+    )
+    await fill(directory, 'a')
+  }
+  expect(new Set((await readdir(stateDir)).map((name) => name.toLowerCase())).size).toBe(ids.length)
 })
 
 it('gives a copy of a directory the same state but another process ID', async () => {

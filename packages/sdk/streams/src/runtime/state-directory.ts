@@ -3,7 +3,7 @@ import { mkdir, realpath } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { SerialQueue } from '@naru/async'
-import { type Clock, randomId } from '@naru/base'
+import { type Clock, escapeFileName, randomId } from '@naru/base'
 import type { Level } from 'level'
 import { StateStoreError } from '../errors.ts'
 import { int32, toBuffer } from '../state/binary.ts'
@@ -86,7 +86,7 @@ export class StateDirectory implements AsyncDisposable {
 
   /** Locks the first `<stateDir>/<applicationId>/<n>` that no other instance is using. */
   static async open(config: StreamsConfig): Promise<StateDirectory> {
-    const parent = join(config.stateDir, config.applicationId)
+    const parent = join(config.stateDir, escapeFileName(config.applicationId))
     await mkdir(parent, { recursive: true, mode: 0o700 })
     for (let slot = 0; slot < maxInstancesPerDirectory; slot++) {
       const database = await openUnlessLocked(join(await realpath(parent), String(slot)))

@@ -1,7 +1,7 @@
 /** The life cycle of the Streams applications that run queries. */
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { sleep } from '@naru/base'
+import { escapeFileName, sleep, unescapeFileName } from '@naru/base'
 import { NaruError } from '@naru/client'
 import { isError, kafkaErrors } from '@naru/model'
 import { resetApplication } from '@naru/streams'
@@ -73,8 +73,9 @@ export class Applications {
       .filter(({ name }) => name.endsWith(manifestSuffix))
       .map(({ name }) => name.slice(0, -manifestSuffix.length))
     const directories = await readdir(this.#stateDir).catch(() => [])
+    const local = directories.flatMap((name) => unescapeFileName(name) ?? [])
     const live = await findLive()
-    for (const id of new Set([...manifests, ...directories]).difference(live)) {
+    for (const id of new Set([...manifests, ...local]).difference(live)) {
       const createdAt = Number.parseInt(id.split('.').at(-2) ?? '', 36)
       if (!id.startsWith(this.#prefix) || !(clock.now() - createdAt > minOrphanAgeMs)) continue
       // The group of another server's push query is not empty, so this fails.
@@ -89,6 +90,6 @@ export class Applications {
     }
     await resetApplication(client, applicationId).catch(ignoreMissing)
     await client.admin.groups.delete(applicationId).catch(ignoreMissing)
-    await rm(join(this.#stateDir, applicationId), { recursive: true, force: true })
+    await rm(join(this.#stateDir, escapeFileName(applicationId)), { recursive: true, force: true })
   }
 }
