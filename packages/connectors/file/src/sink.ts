@@ -1,4 +1,5 @@
-import { constants, type FileHandle, open } from 'node:fs/promises'
+import { constants, type FileHandle, open, readdir } from 'node:fs/promises'
+import { basename, dirname } from 'node:path'
 import { ConnectError, defineSink, type SinkRecord } from '@naru/connect-api'
 import { jsonWriter } from '@naru/data'
 
@@ -19,6 +20,7 @@ export const fileSink = defineSink({
 
   async start({ config, resolvePath, resources }) {
     const file = resources.use(await openForAppend(await resolvePath(config.file)))
+    await validateSpelling(config.file)
     await endLastLine(file)
     return {
       async put(records) {
@@ -37,6 +39,24 @@ function openForAppend(path: string): Promise<FileHandle> {
     throw new ConnectError(`Cannot write ${path}: ${error.message}`, {
       hint: 'Check that the directory exists, and that the user of the worker may write to it',
     })
+  })
+}
+
+/**
+ * Where the file system folds case or Unicode forms, the sinks of `orders.txt` and `ORDERS.txt`
+ * would mix their records in one file. Readers expect the configured name, so it cannot be escaped.
+ * The check follows the open, so that it also catches two sinks that start together.
+ */
+async function validateSpelling(path: string): Promise<void> {
+  const name = basename(path)
+  // A directory may be writable without being readable.
+  const entries = await readdir(dirname(path)).catch((): string[] => [])
+  if (entries.includes(name)) return
+  const fold = (text: string) => text.normalize().toUpperCase()
+  const existing = entries.find((entry) => fold(entry) === fold(name))
+  if (existing === undefined) return
+  throw new ConnectError(`Cannot write ${path}: the file system takes it for ${existing}`, {
+    hint: `Choose another name, or spell it ${existing} to append to that file`,
   })
 }
 
