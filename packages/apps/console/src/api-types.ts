@@ -443,3 +443,21 @@ export interface User {
   readonly name: string
   readonly mechanisms: readonly string[]
 }
+
+export const sampleTopic = 'sample-orders'
+export const sampleGroup = 'sample-shipping'
+
+/** The current or latest run of the sample traffic. */
+export interface SampleProgress {
+  readonly isRunning: boolean
+  /** Acknowledged records. */
+  readonly produced: number
+  readonly consumed: number
+  /** The error that has ended the run. */
+  readonly failure?: string | undefined
+}
+
+export interface SampleTraffic extends SampleProgress {
+  /** The user may run it, and the cluster has either the sample topic or no user topic. */
+  readonly isOffered: boolean
+}

@@ -30,7 +30,7 @@ export interface Supervisor {
 export interface ConsoleContext
   extends Pick<
     ServiceContext<typeof consoleKeys>,
-    'anonymousFetch' | 'app' | 'config' | 'clock' | 'resources'
+    'anonymousFetch' | 'app' | 'config' | 'clock' | 'random' | 'resources'
   > {
   readonly site: Pick<Site, 'cluster' | 'clusters'>
   /** Covers the whole cluster, so a route must filter it by the caller's permissions. */

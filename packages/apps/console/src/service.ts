@@ -56,7 +56,7 @@ async function addCluster(
   name: string | undefined,
   cluster: Pick<ConsoleContext, 'site' | 'supervisor'>,
 ): Promise<Logins> {
-  const { anonymousFetch, app, config, clock, resources, signal } = service
+  const { anonymousFetch, app, config, clock, random, resources, signal } = service
   const logins = new Logins(service, name === undefined)
   const memory = new RecordMemory(clock, {
     capacity: service.memoryBounds['records'],
@@ -69,6 +69,7 @@ async function addCluster(
     anonymousFetch,
     config,
     clock,
+    random,
     resources,
     history: startHistory(service),
     memory,

@@ -1,5 +1,6 @@
 import type { GroupListing } from '@naru/client'
 import { isInternalTopic, schemasTopic } from '@naru/model'
+import type { ClusterState } from '@naru/monitoring'
 import type { ConnectFacts } from './facts.ts'
 
 /** The default names of the services' stores. */
@@ -21,6 +22,13 @@ const reservedPrefixes = ['_naru-', '_confluent-', '__debezium-heartbeat.']
 const serviceProtocols = new Set(['connect', 'mirror', 'sr'])
 
 const hasReservedPrefix = (name: string) => reservedPrefixes.some((it) => name.startsWith(it))
+
+export function withoutInternalTopics<State extends Pick<ClusterState, 'topics'>>(
+  state: State,
+): State {
+  const internal = new InternalNames(undefined)
+  return { ...state, topics: state.topics.filter(({ name }) => !internal.hasTopic(name)) }
+}
 
 /**
  * The topics and groups that the pages hide by default. A name counts only if it is reserved, or a

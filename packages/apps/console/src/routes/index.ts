@@ -7,6 +7,7 @@ import { addGroupRoutes } from './group-routes.ts'
 import { addHistoryRoutes } from './history-routes.ts'
 import { addPartitionRoutes } from './partition-routes.ts'
 import { addRecordRoutes } from './record-routes.ts'
+import { addSampleTrafficRoutes } from './sample-traffic-routes.ts'
 import { addSecurityRoutes } from './security-routes.ts'
 import { addServiceRoutes } from './service-routes.ts'
 import { addSessionRoutes } from './session-routes.ts'
@@ -24,6 +25,7 @@ export function addApi(context: ConsoleContext, logins: Logins): void {
   addRecordRoutes(context)
   addGroupRoutes(context, sources)
   addFlowRoutes(context, sources)
+  addSampleTrafficRoutes(context)
   addSecurityRoutes(context)
   addServiceRoutes(context)
 }

@@ -4,6 +4,7 @@ import type { ClusterHistory } from '../../../src/history-types.ts'
 import { History, HistoryRange, ThroughputCharts } from '../../components/history.tsx'
 import { Card, Page, Stats } from '../../components/layout.tsx'
 import { Quantity } from '../../components/quantity.tsx'
+import { SampleTrafficControl } from '../../components/sample-traffic.tsx'
 import { Loaded, Notice, toneOf } from '../../components/status.tsx'
 import { ClusterContext } from '../../lib/contexts.ts'
 import { formatBytes, formatCompact, formatCount, formatName, perSecond } from '../../lib/format.ts'
@@ -23,6 +24,7 @@ export function Overview() {
         {(cluster) => (
           <>
             <Health cluster={cluster} />
+            <SampleTrafficControl />
             <Stats
               items={{
                 'Brokers alive': <BrokersAlive cluster={cluster} />,

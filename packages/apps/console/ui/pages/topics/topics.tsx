@@ -4,6 +4,7 @@ import { Field, InternalToggle, Search } from '../../components/controls.tsx'
 import { type Fields, FormButton, parsePairs } from '../../components/dialog.tsx'
 import { Empty, Page } from '../../components/layout.tsx'
 import { measureColumn } from '../../components/quantity.tsx'
+import { SampleTrafficControl } from '../../components/sample-traffic.tsx'
 import { Loaded, State } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
 import { path } from '../../lib/api.ts'
@@ -55,6 +56,7 @@ export function Topics() {
       description="Open a topic to browse its messages."
       actions={<CreateTopic />}
     >
+      <SampleTrafficControl />
       <div class="card">
         <header>
           <Search label="Filter topics" />
