@@ -125,6 +125,7 @@ export interface Cluster {
   readonly hosts: readonly Host[]
   /** Empty if the state of the quorum is unknown. */
   readonly controllers: readonly Controller[]
+  /** This and the following totals leave out internal topics. */
   readonly topics: number
   readonly partitions: number
   readonly underReplicated: number

@@ -45,10 +45,14 @@ export interface ClusterSnapshot {
   readonly logs: readonly PartitionLog[]
 }
 
-/** Without an earlier sample, the rates are unknown. */
+/**
+ * Without an earlier sample, the rates are unknown.
+ * @param isCounted Selects the topics in the partition counts and the rate of each broker.
+ */
 export function clusterSnapshot(
   before: ClusterSample | undefined,
   now: ClusterSample,
+  isCounted: (topic: string) => boolean = () => true,
 ): ClusterSnapshot {
   const logs = partitionLogs(now)
   const seconds = (now.nowMs - (before ?? now).nowMs) / 1000
@@ -57,9 +61,13 @@ export function clusterSnapshot(
   )
   const rateOf = (subset: readonly PartitionLog[]) =>
     totalRate(subset.map((log) => partitionRate(previous.get(log.id), log, seconds)))
-  const ledBy = Map.groupBy(logs, ({ leader }) => leader)
+  const ledBy = Map.groupBy(
+    logs.filter(({ topic }) => isCounted(topic)),
+    ({ leader }) => leader,
+  )
   const byTopic = Map.groupBy(logs, ({ topic }) => topic)
-  const brokers = brokerRows(now.cluster, now.topics, now.unreachable).map((broker) => {
+  const counted = now.topics.filter(({ name }) => isCounted(name))
+  const brokers = brokerRows(now.cluster, counted, now.unreachable).map((broker) => {
     const { nodeId } = broker
     const directories = now.directories.get(nodeId)
     return {

@@ -1,8 +1,12 @@
 import { capitalize, pluralize } from '@naru/base'
-import { isUnderReplicated } from '@naru/client'
+import { isUnderReplicated, type TopicView } from '@naru/client'
 import { brokerFaults, type ClusterState, groupOutages, healthChecks } from '@naru/monitoring'
 import { type Broker, type Cluster, isRunning } from '../api-types.ts'
+import { withoutInternalTopics } from '../internal-names.ts'
 
+type Partition = TopicView['partitions'][number]
+
+const verb = (count: number) => (count === 1 ? 'is' : 'are')
 const conjunction = new Intl.ListFormat('en-GB')
 
 /** Restates the checks of `naru cluster health` as one sentence, with the cause first. */
@@ -10,15 +14,14 @@ export function healthOf(
   state: ClusterState,
   brokers: readonly Pick<Broker, 'nodeId' | 'state'>[],
 ): Pick<Cluster, 'health' | 'summary'> {
-  const { quorum, topics } = state
+  const { quorum } = state
   // The other checks would describe outdated metadata.
   if ('reason' in quorum ? quorum.isFailure : quorum.leader < 0) {
     const reason = 'reason' in quorum ? quorum.reason : 'no leader'
     const summary = `The quorum is unavailable (${reason}), so failed leaders cannot be replaced.`
     return { health: 'critical', summary }
   }
-  const partitions = topics.flatMap((topic) => topic.partitions)
-  const total = pluralize(partitions.length, 'partition')
+  const total = pluralize(partitionsOf(withoutInternalTopics(state)).length, 'partition')
   const checks = healthChecks(state)
   const failing = checks.filter(({ status }) => status === 'failing')
   if (failing.length === 0) {
@@ -31,11 +34,7 @@ export function healthOf(
   }
   const down = brokers.filter((broker) => !isRunning(broker)).map(({ nodeId }) => nodeId)
   const { hostIds, nodeIds } = groupOutages(state.cluster.brokers, down)
-  const offline = partitions.filter(({ leader }) => leader < 0).length
-  const lagging = partitions.filter(
-    (partition) => partition.leader >= 0 && isUnderReplicated(partition),
-  ).length
-  const verb = (count: number) => (count === 1 ? 'is' : 'are')
+  const offline = describePartitions(state, 'offline', ({ leader }) => leader < 0)
   const outage = (kind: string, names: readonly string[]) =>
     names.length > 0 &&
     `${kind}${names.length === 1 ? '' : 's'} ${conjunction.format(names)} ${verb(names.length)} down`
@@ -43,14 +42,38 @@ export function healthOf(
     outage('Host', hostIds),
     outage('Broker', nodeIds.map(String)),
     ...brokerFaults(state.cluster).map(capitalize),
-    offline > 0 && `${offline} of ${total} ${verb(offline)} offline`,
-    lagging > 0 && `${lagging} of ${total} ${verb(lagging)} under-replicated`,
+    offline,
+    describePartitions(state, 'under-replicated', isLagging),
     ...failing.flatMap(({ check, detail }) =>
       check === 'tiered-storage' ? [`Tiered storage is failing: ${detail}`] : [],
     ),
   ].filter((problem) => problem !== false)
   return {
-    health: offline > 0 ? 'critical' : 'degraded',
+    health: offline ? 'critical' : 'degraded',
     summary: `${problems.join('; ') || 'A voter of the quorum has not caught up'}.`,
   }
+}
+
+function partitionsOf({ topics }: ClusterState): Partition[] {
+  return topics.flatMap(({ partitions }) => partitions)
+}
+
+function isLagging(partition: Partition): boolean {
+  return partition.leader >= 0 && isUnderReplicated(partition)
+}
+
+/** For example, `1 of 6 partitions and 2 internal partitions are offline`. False if none is. */
+function describePartitions(
+  state: ClusterState,
+  condition: string,
+  isAffected: (partition: Partition) => boolean,
+): string | false {
+  const counted = partitionsOf(withoutInternalTopics(state))
+  const all = partitionsOf(state).filter(isAffected).length
+  const ofUsers = counted.filter(isAffected).length
+  const subjects = [
+    ofUsers > 0 && `${ofUsers} of ${pluralize(counted.length, 'partition')}`,
+    all > ofUsers && pluralize(all - ofUsers, 'internal partition'),
+  ].filter((subject) => subject !== false)
+  return all > 0 && `${subjects.join(' and ')} ${verb(all)} ${condition}`
 }

@@ -7,6 +7,7 @@ import {
   sampleCluster,
 } from '@naru/monitoring'
 import type { Caller } from '@naru/service-kit'
+import { isUserTopic } from '../internal-names.ts'
 
 const minIntervalMs = 1000
 /** A request waits this long for a sample, and then gets the previous one. */
@@ -64,7 +65,9 @@ export class Monitor {
     ])
     waiting.abort()
     const { sample } = latest
-    return fresh ?? { sample, snapshot: clusterSnapshot(undefined, sample), isStale: true }
+    return (
+      fresh ?? { sample, snapshot: clusterSnapshot(undefined, sample, isUserTopic), isStale: true }
+    )
   }
 
   /** Makes the next observation reflect a change that the caller has just made. */
@@ -76,7 +79,7 @@ export class Monitor {
     const sample = await sampleCluster(this.#client, this.#clock)
     const previous = this.latest?.sample
     const isRecent = previous !== undefined && sample.nowMs - previous.nowMs <= maxRateSpanMs
-    const snapshot = clusterSnapshot(isRecent ? previous : undefined, sample)
+    const snapshot = clusterSnapshot(isRecent ? previous : undefined, sample, isUserTopic)
     this.#expiresAtMs = this.#clock.monotonic() + minIntervalMs
     this.latest = { sample, snapshot, isStale: false }
     return this.latest

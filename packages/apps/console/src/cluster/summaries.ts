@@ -11,15 +11,12 @@ import {
   sumOf,
   totalRate,
 } from '@naru/monitoring'
-import { type Cluster, type Host, isRunning, type Rate, type TopicSummary } from '../api-types.ts'
+import { type Cluster, type Host, isRunning, type TopicSummary } from '../api-types.ts'
+import { isUserTopic, withoutInternalTopics } from '../internal-names.ts'
 import { healthOf } from './health.ts'
 
 export function sum<T>(items: readonly T[], valueFor: (item: T) => number): number {
   return items.reduce((total, item) => total + valueFor(item), 0)
-}
-
-function clusterRate({ topics }: ClusterSnapshot): Rate {
-  return totalRate(topics.map(({ rate }) => rate))
 }
 
 function countUnderReplicated(topics: readonly TopicView[]): number {
@@ -30,6 +27,8 @@ export function clusterSummary(
   sample: ClusterSample,
   snapshot: ClusterSnapshot,
 ): Omit<Cluster, 'isStale'> {
+  const { topics } = withoutInternalTopics(sample)
+  const stats = snapshot.topics.filter(({ topic }) => isUserTopic(topic))
   return {
     clusterId: sample.cluster.clusterId,
     ...healthOf(sample, snapshot.brokers),
@@ -59,11 +58,11 @@ export function clusterSummary(
     }),
     hosts: hostSummaries(snapshot),
     controllers: controllerSummaries(sample),
-    topics: sample.topics.length,
-    partitions: sum(sample.topics, ({ partitions }) => partitions.length),
-    underReplicated: countUnderReplicated(sample.topics),
-    sizeBytes: sumOf(snapshot.topics.map(({ sizeBytes }) => sizeBytes)),
-    rate: clusterRate(snapshot),
+    topics: topics.length,
+    partitions: sum(topics, ({ partitions }) => partitions.length),
+    underReplicated: countUnderReplicated(topics),
+    sizeBytes: sumOf(stats.map(({ sizeBytes }) => sizeBytes)),
+    rate: totalRate(stats.map(({ rate }) => rate)),
   }
 }
 

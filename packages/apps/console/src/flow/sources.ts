@@ -7,7 +7,7 @@ import type { Absence, Flow, SourceName } from '../flow-types.ts'
 import { urlKeys } from '../routes/service-routes.ts'
 import type { Facts } from './facts.ts'
 import { readGroups } from './group-facts.ts'
-import { InternalNames } from './internal-names.ts'
+import { InternalNames } from '../internal-names.ts'
 import { Latest } from './latest.ts'
 import {
   readConnect,

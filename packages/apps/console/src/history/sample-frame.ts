@@ -8,6 +8,7 @@ import {
   type Rate,
 } from '@naru/monitoring'
 import { healthOf } from '../cluster/health.ts'
+import { withoutInternalTopics } from '../internal-names.ts'
 import { type Frame, fine, maxSummaryLength, type Row } from './frame.ts'
 
 /** An average over a longer time would fill the gap before it. */
@@ -24,11 +25,15 @@ export interface TimedSample {
 /** The frame has no lags yet. */
 export function sampleFrame(atMs: number, last: TimedSample | undefined, now: TimedSample): Frame {
   const before = last && givesRate(last, now) ? last : undefined
-  const sample = before ? withoutNewPartitions(now.sample, before.sample) : now.sample
-  const snapshot = clusterSnapshot(before && { ...before.sample, nowMs: before.takenMs }, {
-    ...sample,
-    nowMs: now.takenMs,
-  })
+  const counted = withoutInternalTopics(now.sample)
+  const sample = before ? withoutNewPartitions(counted, before.sample) : counted
+  const snapshot = clusterSnapshot(
+    before && { ...withoutInternalTopics(before.sample), nowMs: before.takenMs },
+    {
+      ...sample,
+      nowMs: now.takenMs,
+    },
+  )
   const row = (name: string, { records, bytes }: Rate): Row =>
     before ? [name, exactValue(records) ?? null, exactValue(bytes) ?? null] : [name, null, null]
   const { health, summary } = healthOf(now.sample, snapshot.brokers)
@@ -49,7 +54,7 @@ export function sampleFrame(atMs: number, last: TimedSample | undefined, now: Ti
 
 /** The partitions that were empty and reported no end offset, and have since been written to. */
 export function firstWritten(before: ClusterSample, now: ClusterSample): TopicView[] {
-  const unused = partitionLogs(before).filter(
+  const unused = partitionLogs(withoutInternalTopics(before)).filter(
     (log) => log.end === undefined && log.sizeBytes?.value === 0,
   )
   if (unused.length === 0) return []

@@ -12,6 +12,7 @@ import {
   type Line,
   type Throughput,
 } from '../history-types.ts'
+import { isUserTopic } from '../internal-names.ts'
 import { groupParams } from './group-routes.ts'
 import { topicParams } from './topic-routes.ts'
 
@@ -44,7 +45,7 @@ export function addHistoryRoutes({ app, clock, history }: ConsoleContext): void 
       ])
       const view = viewOf(query)
       const health = seesCluster && { health: view.health() }
-      // The series of a broker covers all topics.
+      // The series of a broker covers all user topics.
       if (seesCluster && names.every((name) => allowed.has(name))) {
         const nodeIds = brokers.names().sort((a, b) => Number(a) - Number(b))
         const records = nodeIds.map((id) => view.line(`Broker ${id}`, brokers, id))
@@ -64,7 +65,11 @@ export function addHistoryRoutes({ app, clock, history }: ConsoleContext): void 
       const view = viewOf(query)
       const omitted = history.omitted.topics.has(topic)
       return {
-        ...periodOf(view, omitted && `This topic is not recorded, because ${topicLimit}.`),
+        ...periodOf(
+          view,
+          omitted && `This topic is not recorded, because ${topicLimit}.`,
+          !isUserTopic(topic) && 'The throughput of internal topics is not recorded.',
+        ),
         records: [view.line(topic, topics, topic, 0)],
         bytes: [view.line(topic, topics, topic, 1)],
       }

@@ -1,7 +1,7 @@
 import { type Caller, HttpError } from '@naru/service-kit'
 import { type SampleProgress, type SampleTraffic, sampleGroup, sampleTopic } from '../api-types.ts'
 import { type ConsoleContext, requires } from '../context.ts'
-import { withoutInternalTopics } from '../flow/internal-names.ts'
+import { withoutInternalTopics } from '../internal-names.ts'
 import { ownsSampleTopic } from '../sample-traffic/sample-topic.ts'
 import { TrafficGenerator } from '../sample-traffic/traffic-generator.ts'
 

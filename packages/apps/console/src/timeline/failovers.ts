@@ -8,6 +8,7 @@ import { cleanRestartCause } from '@naru/model'
 import { findEvent } from '@naru/monitoring'
 import type { BrokerTrack, Failover, FailoverStep } from '../api-types.ts'
 import type { BrokerExit } from '../context.ts'
+import { isUserTopic } from '../internal-names.ts'
 import type { TimedEvent } from './tracks.ts'
 
 type Fencing = TimedEvent & { readonly type: 'brokerFenced' }
@@ -65,7 +66,9 @@ function failoverOf(
     // The failure of a follower can raise the epoch without changing the leader.
     return isCaused && isHandover && event.leaderId !== nodeId ? [event] : []
   })
-  const moved = elections.filter(({ leaderId }) => leaderId !== undefined)
+  const moved = elections.filter(
+    ({ topic, leaderId }) => leaderId !== undefined && isUserTopic(topic),
+  )
   const { kind, atMs } = isPlanned
     ? requestOf(fencing, session)
     : originOf(fencing, before, session, exits)
@@ -102,7 +105,7 @@ function failoverOf(
     startMs,
     durationMs: failover.at(-1)?.elapsedMs ?? 0,
     movedLeaders: moved.length,
-    offlinePartitions: elections.length - moved.length,
+    offlinePartitions: elections.filter(({ leaderId }) => leaderId === undefined).length,
     isRecovered: recovery.inSyncMs !== undefined,
     isInterrupted: recovery.inSyncMs === undefined && next >= 0,
     steps: [
@@ -188,7 +191,7 @@ function recoveryOf(nodeId: number, before: readonly TimedEvent[], after: readon
       for (const [key, topic] of missing) if (topic === event.topic) missing.delete(key)
   }
   for (const event of before) apply(event)
-  const replicas = missing.size
+  const replicas = [...missing.values()].filter(isUserTopic).length
   const inSyncMs = after.find((event) => {
     apply(event)
     return missing.size === 0 && unfenced !== undefined && event.index >= unfenced.index

@@ -58,6 +58,22 @@ it('breaks a failover down from the exit of the process to the full ISR', () => 
   ])
 })
 
+it('neither counts nor lists internal topics, but reports their outage', () => {
+  const schemas = { topic: '_schemas', topicId: 'other', partition: 0 }
+  const topics = [...state.topics, { name: '_schemas', topicId: 'other', partitions }]
+  const events = [...failure, ...recovery]
+  const doubled = events.flatMap((each) =>
+    'topic' in each ? [each, { ...each, ...schemas }] : each,
+  )
+  expect(buildTimeline({ ...state, topics }, doubled, exits)).toEqual(
+    buildTimeline(state, events, exits),
+  )
+  const outage = event(1100, 'leaderElected', { ...schemas, previousLeaderId: 1, cause })
+  expect(buildTimeline(state, failure.toSpliced(3, 0, outage), exits).failovers).toMatchObject([
+    { movedLeaders: 1, offlinePartitions: 1 },
+  ])
+})
+
 it('counts from the detection if the time of the failure is unknown', () => {
   expect(buildTimeline(state, failure, []).failovers).toMatchObject([
     { kind: 'failure', startMs: 1100, durationMs: 0, isRecovered: false },

@@ -5,6 +5,7 @@ import type { Caller } from '@naru/service-kit'
 import type { Timeline, TimelineFrame } from '../api-types.ts'
 import type { Monitor } from '../cluster/monitor.ts'
 import type { BrokerExit, Supervisor } from '../context.ts'
+import { isUserTopic } from '../internal-names.ts'
 import { failoversOf } from './failovers.ts'
 import { plannedEvents } from './planned-stops.ts'
 import { countsOf, phasesOf, type TimedEvent } from './tracks.ts'
@@ -23,7 +24,7 @@ export function buildTimeline(
   const planned = plannedEvents(events)
   const counts = countsOf(
     cluster.brokers.map(({ nodeId }) => nodeId),
-    topics,
+    topics.filter(({ name }) => isUserTopic(name)),
     timed,
   )
   const controllers = timed.flatMap((event) =>
@@ -39,6 +40,7 @@ export function buildTimeline(
     controllers: controllers.length > 0 ? controllers : [{ atMs: 0, nodeId: cluster.controller }],
     failovers: failoversOf(timed, exits, tracks, planned),
     events: events
+      .filter(isListed)
       .slice(-maxListedEvents)
       .reverse()
       .map((event) => ({
@@ -50,6 +52,11 @@ export function buildTimeline(
         isPlanned: planned.has(event),
       })),
   }
+}
+
+/** An unclean election may have lost records, which matters in an internal topic too. */
+function isListed(event: ClusterEvent): boolean {
+  return !('topic' in event) || isUserTopic(event.topic) || event.type === 'uncleanElection'
 }
 
 interface Sources {

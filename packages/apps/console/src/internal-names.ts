@@ -1,7 +1,7 @@
 import type { GroupListing } from '@naru/client'
 import { isInternalTopic, schemasTopic } from '@naru/model'
 import type { ClusterState } from '@naru/monitoring'
-import type { ConnectFacts } from './facts.ts'
+import type { ConnectFacts } from './flow/facts.ts'
 
 /** The default names of the services' stores. */
 const reservedTopics = new Set([
@@ -23,11 +23,15 @@ const serviceProtocols = new Set(['connect', 'mirror', 'sr'])
 
 const hasReservedPrefix = (name: string) => reservedPrefixes.some((it) => name.startsWith(it))
 
+/** Whether counts, rates and the timeline cover the topic. Health covers every topic. */
+export function isUserTopic(name: string): boolean {
+  return !(isInternalTopic(name) || reservedTopics.has(name) || hasReservedPrefix(name))
+}
+
 export function withoutInternalTopics<State extends Pick<ClusterState, 'topics'>>(
   state: State,
 ): State {
-  const internal = new InternalNames(undefined)
-  return { ...state, topics: state.topics.filter(({ name }) => !internal.hasTopic(name)) }
+  return { ...state, topics: state.topics.filter(({ name }) => isUserTopic(name)) }
 }
 
 /**
@@ -44,8 +48,7 @@ export class InternalNames {
   }
 
   hasTopic(name: string): boolean {
-    const isReserved = isInternalTopic(name) || reservedTopics.has(name) || hasReservedPrefix(name)
-    return isReserved || this.#topics.has(name)
+    return !isUserTopic(name) || this.#topics.has(name)
   }
 
   hasGroup({ groupId, protocolType }: Pick<GroupListing, 'groupId' | 'protocolType'>): boolean {
