@@ -114,9 +114,9 @@ export interface Cluster {
   readonly clusterId: string
   /**
    * `critical`: partitions are offline, or the quorum has no leader. `unknown`: no check fails, but
-   * some could not be run.
+   * some could not be run. `starting`: live brokers are creating replicas or catching up.
    */
-  readonly health: 'healthy' | 'unknown' | 'degraded' | 'critical'
+  readonly health: 'healthy' | 'starting' | 'unknown' | 'degraded' | 'critical'
   readonly summary: string
   /** The brokers have not responded in time, so this is the last known state. */
   readonly isStale: boolean

@@ -23,14 +23,18 @@ export async function fetchClusterState(
 
 /**
  * A broker reports no leader for a new partition until it has created its replica, which is not an
- * outage. A partition that has lost its leader has a higher epoch, and is reported at once.
+ * outage. A partition that has lost its leader has a higher epoch.
  */
+export function isBeingCreated({ leader, leaderEpoch }: TopicView['partitions'][number]): boolean {
+  return leader < 0 && leaderEpoch === 0
+}
+
+/** Waits briefly for the partitions that are being created. */
 export async function listSettledTopics({ admin }: Client, clock: Clock) {
-  const isBeingCreated = ({ partitions }: TopicView) =>
-    partitions.some(({ leader, leaderEpoch }) => leader < 0 && leaderEpoch === 0)
+  const isNew = ({ partitions }: TopicView) => partitions.some(isBeingCreated)
   for (let polls = 0; ; polls++) {
     const topics = await admin.listTopics()
-    if (polls === maxCreationPolls || !topics.some(isBeingCreated)) return topics
+    if (polls === maxCreationPolls || !topics.some(isNew)) return topics
     await sleep(clock, creationPollMs)
   }
 }

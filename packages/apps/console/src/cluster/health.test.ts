@@ -1,6 +1,7 @@
+import type { Clock } from '@naru/base'
 import type { ClusterState } from '@naru/monitoring'
 import { expect, it } from 'vitest'
-import { healthOf } from './health.ts'
+import { HealthTracker, healthOf, startupGraceMs } from './health.ts'
 
 const leading = { leader: 1, voters: [], observers: [], impairedVoters: [] }
 
@@ -56,4 +57,47 @@ it('does not count a replica that a reassignment is adding', () => {
       ],
     ),
   ).toContain('1 of 2 partitions is under-replicated')
+})
+
+/** Assesses two brokers with one internal partition, at a time since the start of the console. */
+function tracking() {
+  let nowMs = 0
+  const tracker = new HealthTracker({ monotonic: () => nowMs } as Clock)
+  return (atMs: number, partition: object, broker: object = {}, quorum: object = leading) => {
+    nowMs = atMs
+    const brokers = [
+      { nodeId: 1, state: 'alive' },
+      { nodeId: 2, state: 'alive', ...broker },
+    ] as const
+    const partitions = [{ leader: 1, leaderEpoch: 0, replicas: [1, 2], isr: [1, 2], ...partition }]
+    const topics = [{ name: '_schemas', topicId: 'id', partitions }]
+    const state = { cluster: { brokers }, topics, quorum, nowMs } as unknown as ClusterState
+    return Object.values(tracker.assess(state, brokers)).join(': ')
+  }
+}
+
+it('gives a new partition a limited time to get its leader, whenever it is created', () => {
+  const assess = tracking()
+  expect(assess(1e6, { leader: -1 })).toBe('starting: 1 internal partition is being created.')
+  expect(assess(1e6 + startupGraceMs, { leader: -1 })).toBe(
+    'critical: 1 internal partition is offline.',
+  )
+})
+
+it('gives replicas and voters a limited time to catch up after the start', () => {
+  const assess = tracking()
+  const lagging = { ...leading, voters: [{ nodeId: 1 }, { nodeId: 2 }] }
+  expect(assess(0, { isr: [1] })).toBe('starting: 1 internal partition is under-replicated.')
+  expect(assess(0, {}, {}, lagging)).toMatch(/^starting: A voter/)
+  expect(assess(startupGraceMs, { isr: [1] })).toMatch(/^degraded/)
+  expect(assess(startupGraceMs, {}, {}, lagging)).toMatch(/^degraded/)
+})
+
+it('reports an outage during the start at once', () => {
+  const assess = tracking()
+  expect(assess(0, { leader: -1, leaderEpoch: 1 })).toMatch(/^critical/)
+  expect(assess(0, {}, {}, { ...leading, leader: -1 })).toMatch(/^critical/)
+  expect(assess(0, {}, {}, { reason: 'no leader', isFailure: true })).toMatch(/^critical/)
+  for (const broker of [{ state: 'fenced', isFenced: true }, { state: 'unreachable' }])
+    expect(assess(0, { isr: [1] }, broker)).toMatch(/^degraded: Broker 2 is down/)
 })

@@ -1,19 +1,83 @@
-import { capitalize, pluralize } from '@naru/base'
+import { type Clock, capitalize, pluralize } from '@naru/base'
 import { isUnderReplicated, type TopicView } from '@naru/client'
-import { brokerFaults, type ClusterState, groupOutages, healthChecks } from '@naru/monitoring'
+import {
+  brokerFaults,
+  type ClusterState,
+  groupOutages,
+  type HealthCheck,
+  healthChecks,
+  isBeingCreated,
+} from '@naru/monitoring'
 import { type Broker, type Cluster, isRunning } from '../api-types.ts'
 import { withoutInternalTopics } from '../internal-names.ts'
 
+export type Health = Pick<Cluster, 'health' | 'summary'>
+type Brokers = readonly Pick<Broker, 'nodeId' | 'state'>[]
 type Partition = TopicView['partitions'][number]
 
 const verb = (count: number) => (count === 1 ? 'is' : 'are')
+const laggingVoter = 'A voter of the quorum has not caught up'
 const conjunction = new Intl.ListFormat('en-GB')
 
+/** A start that takes longer is reported as a fault. */
+export const startupGraceMs = 120_000
+
+/**
+ * Tells a start from a fault, in the successive samples of one observer. Two normal steps fail the
+ * health checks, for many seconds on a slow machine:
+ *
+ * - A broker lists a new partition without a leader until it has created the log.
+ * - Restarted brokers are ready, and so the console starts, before their replicas have caught up.
+ *
+ * A broker that is down or sick, a lost leader and a lost quorum are faults at any time.
+ */
+export class HealthTracker {
+  readonly #clock: Clock
+  readonly #startedMs: number
+  /** When each topic that is being created was first seen, by topic id. */
+  #creations = new Map<string, number>()
+
+  /** @param startedMs The monotonic time at which the console started. */
+  constructor(clock: Clock, startedMs = clock.monotonic()) {
+    this.#clock = clock
+    this.#startedMs = startedMs
+  }
+
+  assess(state: ClusterState, brokers: Brokers): Health {
+    const nowMs = this.#clock.monotonic()
+    const isRecent = (sinceMs: number) => nowMs - sinceMs < startupGraceMs
+    this.#creations = new Map(
+      state.topics
+        .filter(({ partitions }) => partitions.some(isBeingCreated))
+        .map(({ topicId }) => [topicId, this.#creations.get(topicId) ?? nowMs]),
+    )
+    const { quorum } = state
+    const isQuorumIntact =
+      'reason' in quorum
+        ? !quorum.isFailure
+        : quorum.leader >= 0 && quorum.impairedVoters.length === 0
+    const isExpected: Partial<Record<HealthCheck['check'], boolean>> = {
+      quorum: isQuorumIntact && isRecent(this.#startedMs),
+      'under-replicated-partitions': isRecent(this.#startedMs),
+      'offline-partitions':
+        this.#creations.values().every(isRecent) &&
+        partitionsOf(state).every(
+          (partition) => partition.leader >= 0 || isBeingCreated(partition),
+        ),
+    }
+    const failing = healthChecks(state).filter(({ status }) => status === 'failing')
+    const isStarting = failing.length > 0 && failing.every(({ check }) => isExpected[check])
+    if (!isStarting || !brokers.every(isRunning)) return healthOf(state, brokers)
+    const steps = [
+      describePartitions(state, 'being created', isBeingCreated),
+      describePartitions(state, 'under-replicated', isLagging),
+    ].filter((step) => step !== false)
+    return { health: 'starting', summary: `${steps.join('; ') || laggingVoter}.` }
+  }
+}
+
 /** Restates the checks of `naru cluster health` as one sentence, with the cause first. */
-export function healthOf(
-  state: ClusterState,
-  brokers: readonly Pick<Broker, 'nodeId' | 'state'>[],
-): Pick<Cluster, 'health' | 'summary'> {
+export function healthOf(state: ClusterState, brokers: Brokers): Health {
   const { quorum } = state
   // The other checks would describe outdated metadata.
   if ('reason' in quorum ? quorum.isFailure : quorum.leader < 0) {
@@ -50,7 +114,7 @@ export function healthOf(
   ].filter((problem) => problem !== false)
   return {
     health: offline ? 'critical' : 'degraded',
-    summary: `${problems.join('; ') || 'A voter of the quorum has not caught up'}.`,
+    summary: `${problems.join('; ') || laggingVoter}.`,
   }
 }
 

@@ -8,6 +8,7 @@ import {
 } from '@naru/monitoring'
 import type { Caller } from '@naru/service-kit'
 import { isUserTopic } from '../internal-names.ts'
+import { type Health, HealthTracker } from './health.ts'
 
 const minIntervalMs = 1000
 /** A request waits this long for a sample, and then gets the previous one. */
@@ -18,6 +19,7 @@ const maxRateSpanMs = 30_000
 export interface Observation {
   readonly sample: ClusterSample
   readonly snapshot: ClusterSnapshot
+  readonly health: Health
   readonly isStale: boolean
 }
 
@@ -25,13 +27,16 @@ export interface Observation {
 export class Monitors {
   readonly #monitors = new WeakMap<Caller, Monitor>()
   readonly #clock: Clock
+  readonly #startedMs: number
 
   constructor(clock: Clock) {
     this.#clock = clock
+    this.#startedMs = clock.monotonic()
   }
 
   of(caller: Caller): Monitor {
-    const monitor = this.#monitors.get(caller) ?? new Monitor(caller.client, this.#clock)
+    const monitor =
+      this.#monitors.get(caller) ?? new Monitor(caller.client, this.#clock, this.#startedMs)
     this.#monitors.set(caller, monitor)
     return monitor
   }
@@ -42,10 +47,12 @@ export class Monitor {
   latest: Observation | undefined
   readonly #client: Client
   readonly #clock: Clock
+  readonly #health: HealthTracker
   #sampling: Promise<Observation> | undefined
   #expiresAtMs = 0
 
-  constructor(client: Client, clock: Clock) {
+  constructor(client: Client, clock: Clock, startedMs: number) {
+    this.#health = new HealthTracker(clock, startedMs)
     this.#client = client
     this.#clock = clock
   }
@@ -64,9 +71,14 @@ export class Monitor {
       sleep(this.#clock, maxWaitMs, waiting.signal),
     ])
     waiting.abort()
-    const { sample } = latest
+    const { sample, health } = latest
     return (
-      fresh ?? { sample, snapshot: clusterSnapshot(undefined, sample, isUserTopic), isStale: true }
+      fresh ?? {
+        sample,
+        health,
+        snapshot: clusterSnapshot(undefined, sample, isUserTopic),
+        isStale: true,
+      }
     )
   }
 
@@ -81,7 +93,8 @@ export class Monitor {
     const isRecent = previous !== undefined && sample.nowMs - previous.nowMs <= maxRateSpanMs
     const snapshot = clusterSnapshot(isRecent ? previous : undefined, sample, isUserTopic)
     this.#expiresAtMs = this.#clock.monotonic() + minIntervalMs
-    this.latest = { sample, snapshot, isStale: false }
+    const health = this.#health.assess(sample, snapshot.brokers)
+    this.latest = { sample, snapshot, health, isStale: false }
     return this.latest
   }
 }

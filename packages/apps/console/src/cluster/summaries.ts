@@ -13,7 +13,7 @@ import {
 } from '@naru/monitoring'
 import { type Cluster, type Host, isRunning, type TopicSummary } from '../api-types.ts'
 import { isUserTopic, withoutInternalTopics } from '../internal-names.ts'
-import { healthOf } from './health.ts'
+import type { Observation } from './monitor.ts'
 
 export function sum<T>(items: readonly T[], valueFor: (item: T) => number): number {
   return items.reduce((total, item) => total + valueFor(item), 0)
@@ -23,15 +23,13 @@ function countUnderReplicated(topics: readonly TopicView[]): number {
   return sum(topics, ({ partitions }) => partitions.filter(isUnderReplicated).length)
 }
 
-export function clusterSummary(
-  sample: ClusterSample,
-  snapshot: ClusterSnapshot,
-): Omit<Cluster, 'isStale'> {
+export function clusterSummary({ sample, snapshot, health, isStale }: Observation): Cluster {
   const { topics } = withoutInternalTopics(sample)
   const stats = snapshot.topics.filter(({ topic }) => isUserTopic(topic))
   return {
     clusterId: sample.cluster.clusterId,
-    ...healthOf(sample, snapshot.brokers),
+    ...health,
+    isStale,
     brokers: snapshot.brokers.map((broker) => {
       const { nodeId, rack, hostId, shardId, state, quorum, leaders, replicas, inSync } = broker
       const { rate, lag, diskBytes } = broker

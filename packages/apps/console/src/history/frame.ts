@@ -18,6 +18,7 @@ export const maxSummaryLength = 500
 /** From the best to the worst. */
 export const healthStates = [
   'healthy',
+  'starting',
   'unknown',
   'degraded',
   'unresponsive',

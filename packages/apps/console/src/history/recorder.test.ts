@@ -17,6 +17,7 @@ class World {
   log: { key: string; value: string }[] = []
   state: 'up' | 'down' | 'hung' | 'denied' = 'up'
   topic = { topicId: 'first', sinceMs: 0 }
+  partition = { partition: 0, leader: 1, leaderEpoch: 0, replicas: [1], isr: [1] }
   isEmpty = false
   isLogLoaded = true
   skewMs = 0
@@ -93,7 +94,7 @@ class World {
 
   #sample(): ClusterSample {
     const logEnd = Math.round((this.clock.monotonic() - this.topic.sinceMs) / 200)
-    const partitions = [{ partition: 0, leader: 1, replicas: [1], isr: [1] }]
+    const partitions = [{ ...this.partition }]
     const progress = { topic: 'orders', partition: 0, followers: new Map() }
     const replicas = [{ topic: 'orders', partition: 0, sizeBytes: 0n }]
     return {
@@ -255,6 +256,15 @@ it.each([
   world.state = 'up'
   await world.pass(minute)
   expect(recorder.notes).toEqual([])
+})
+
+it('records no outage while a broker is slow to create a partition', async () => {
+  world.partition.leader = -1
+  const { health } = world.startConsole()
+  await world.pass(minute)
+  world.partition.leader = 1
+  await world.pass(minute)
+  expect(states(health('1h'))).toEqual(['starting', 'healthy'])
 })
 
 it('records no outage for a slow first sample', async () => {

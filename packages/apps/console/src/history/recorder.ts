@@ -1,6 +1,7 @@
 import { type Clock, type Logger, sleep } from '@naru/base'
 import { NaruError, type TopicPartition, type TopicView } from '@naru/client'
 import type { ClusterSample } from '@naru/monitoring'
+import { HealthTracker } from '../cluster/health.ts'
 import { decodeFrame, encodeFrame, fine, outageFrame, type Row, stepStart } from './frame.ts'
 import { HistoryStore, type Omissions } from './history-store.ts'
 import { firstWritten, sampleFrame, type TimedSample } from './sample-frame.ts'
@@ -61,6 +62,7 @@ export class Recorder implements History {
   readonly #archive: Archive | undefined
   readonly #clock: Clock
   readonly #logger: Logger
+  readonly #health: HealthTracker
   readonly #problems = new Map<'sampling' | 'saving', string>()
   #last: TimedSample | undefined
   /** Until then, a failure may as well be a wrong address, so it is not recorded as an outage. */
@@ -76,6 +78,7 @@ export class Recorder implements History {
     this.#archive = archive
     this.#clock = env.clock
     this.#logger = env.logger
+    this.#health = new HealthTracker(env.clock)
   }
 
   get notes(): string[] {
@@ -140,7 +143,7 @@ export class Recorder implements History {
       last && this.#withUnusedLogs(last, now.sample, deadline),
       this.#readLags(now.sample.topics, deadline),
     ])
-    const frame = sampleFrame(atMs, baseline, now)
+    const frame = sampleFrame(atMs, baseline, now, this.#health)
     const idsWith = (state: LagReading['rows']) =>
       new Set(readings.filter(({ rows }) => rows === state).map(({ groupId }) => groupId))
     const lags = readings.flatMap(({ rows }) => (typeof rows === 'string' ? [] : rows))

@@ -7,7 +7,7 @@ import {
   partitionLogs,
   type Rate,
 } from '@naru/monitoring'
-import { healthOf } from '../cluster/health.ts'
+import type { HealthTracker } from '../cluster/health.ts'
 import { withoutInternalTopics } from '../internal-names.ts'
 import { type Frame, fine, maxSummaryLength, type Row } from './frame.ts'
 
@@ -23,7 +23,12 @@ export interface TimedSample {
 }
 
 /** The frame has no lags yet. */
-export function sampleFrame(atMs: number, last: TimedSample | undefined, now: TimedSample): Frame {
+export function sampleFrame(
+  atMs: number,
+  last: TimedSample | undefined,
+  now: TimedSample,
+  tracker: HealthTracker,
+): Frame {
   const before = last && givesRate(last, now) ? last : undefined
   const counted = withoutInternalTopics(now.sample)
   const sample = before ? withoutNewPartitions(counted, before.sample) : counted
@@ -36,7 +41,7 @@ export function sampleFrame(atMs: number, last: TimedSample | undefined, now: Ti
   )
   const row = (name: string, { records, bytes }: Rate): Row =>
     before ? [name, exactValue(records) ?? null, exactValue(bytes) ?? null] : [name, null, null]
-  const { health, summary } = healthOf(now.sample, snapshot.brokers)
+  const { health, summary } = tracker.assess(now.sample, snapshot.brokers)
   return {
     version: 1,
     stepMs: fine.stepMs,

@@ -8,8 +8,7 @@ export const brokerParams = Type.Object({ nodeId: Type.Integer({ minimum: 0 }) }
 
 export function addClusterRoutes({ app, monitors }: ConsoleContext): void {
   app.get('/api/cluster', { config: requires.user }, async ({ caller }): Promise<Cluster> => {
-    const { sample, snapshot, isStale } = await monitors.of(caller).observe()
-    return { ...clusterSummary(sample, snapshot), isStale }
+    return clusterSummary(await monitors.of(caller).observe())
   })
 
   app.get(

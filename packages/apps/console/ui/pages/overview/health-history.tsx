@@ -5,6 +5,7 @@ import { formatDuration, formatStep, plural } from '../../lib/format.ts'
 
 const states: Readonly<Record<HealthSpan['health'], { label: string; tone: Tone }>> = {
   healthy: { label: 'Healthy', tone: 'good' },
+  starting: { label: 'Starting', tone: 'info' },
   unknown: { label: 'Unknown', tone: 'neutral' },
   degraded: { label: 'Degraded', tone: 'warn' },
   unresponsive: { label: 'No response', tone: 'bad' },
@@ -19,7 +20,7 @@ export function HealthHistory({ history }: { history: ClusterHistory }) {
   const percent = (ms: number) => `${(ms / (toMs - fromMs)) * 100}%`
   const timeOf = (span: HealthSpan) =>
     `${formatStep(span.fromMs, stepMs)} – ${formatStep(span.toMs, stepMs)}`
-  const incidents = spans.filter(({ health }) => health !== 'healthy' && health !== 'unknown')
+  const incidents = spans.filter(({ health }) => ['warn', 'bad'].includes(states[health].tone))
   // A rolling restart must not push an earlier outage off the list.
   const isOutage = ({ health }: HealthSpan) => Number(states[health].tone === 'bad')
   const listed = [...incidents]
