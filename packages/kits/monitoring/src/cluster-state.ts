@@ -39,10 +39,15 @@ export async function listSettledTopics({ admin }: Client, clock: Clock) {
   }
 }
 
-export async function sampleCluster(client: Client, clock = systemClock): Promise<ClusterSample> {
+/** @param known A state that the caller has just fetched. */
+export async function sampleCluster(
+  client: Client,
+  clock = systemClock,
+  known?: ClusterState,
+): Promise<ClusterSample> {
   const { admin } = client
   const [state, progress] = await Promise.all([
-    fetchClusterState(client, clock),
+    known ?? fetchClusterState(client, clock),
     admin.partitions.progress().catch(undefinedOnClientError),
   ])
   // Naru omits idle logs from its progress, and asking for their offsets would load them all.
@@ -55,7 +60,7 @@ export async function sampleCluster(client: Client, clock = systemClock): Promis
   return { ...state, progress: progress ?? [], endOffsets, directories, unreachable }
 }
 
-async function fetchDirectories(
+export async function fetchDirectories(
   { admin }: Client,
   { cluster }: ClusterState,
 ): Promise<ClusterSample['directories']> {

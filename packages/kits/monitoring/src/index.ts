@@ -7,7 +7,12 @@ export {
   type TopicStats,
   totalRate,
 } from './cluster-snapshot.ts'
-export { fetchClusterState, isBeingCreated, sampleCluster } from './cluster-state.ts'
+export {
+  fetchClusterState,
+  fetchDirectories,
+  isBeingCreated,
+  sampleCluster,
+} from './cluster-state.ts'
 export { eventCause, eventSubject, eventText } from './event-text.ts'
 export { failoverTimeline, findEvent, recoveryTime } from './failover-phases.ts'
 export {

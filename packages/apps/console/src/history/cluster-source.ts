@@ -1,8 +1,10 @@
 import type { Clock } from '@naru/base'
 import { type Client, type GroupListing, NaruError, type TopicView } from '@naru/client'
-import { type ClusterSample, exactValue, sampleCluster } from '@naru/monitoring'
+import { type ClusterSample, exactValue } from '@naru/monitoring'
 import { totalLag } from '../groups/group-reader.ts'
+import { isUserTopic } from '../internal-names.ts'
 import { lagName, type Row } from './frame.ts'
+import { IdleSampler } from './idle-sampler.ts'
 import type { LagReading, Source } from './recorder.ts'
 
 export const maxGroups = 1000
@@ -15,11 +17,11 @@ const consumingProtocols = ['', 'consumer', 'share', 'streams']
 /** Samples a cluster with the console's own credentials. */
 export class ClusterSource implements Source {
   readonly #client: Client
-  readonly #clock: Clock
+  readonly #sampler: IdleSampler
 
   constructor(client: Client, clock: Clock) {
     this.#client = client
-    this.#clock = clock
+    this.#sampler = new IdleSampler(clock)
   }
 
   async sample(signal: AbortSignal): Promise<ClusterSample | 'denied'> {
@@ -32,7 +34,7 @@ export class ClusterSource implements Source {
     ])
     if (!onCluster.includes('DESCRIBE') || !onTopics.get(probeTopic)?.includes('DESCRIBE'))
       return 'denied'
-    return sampleCluster(client, this.#clock)
+    return this.#sampler.sample(client)
   }
 
   startOffsets(topics: readonly TopicView[], signal: AbortSignal) {
@@ -40,6 +42,7 @@ export class ClusterSource implements Source {
   }
 
   async *lags(views: readonly TopicView[], signal: AbortSignal): AsyncGenerator<LagReading> {
+    if (!views.some(({ name }) => isUserTopic(name))) return
     const { groups } = this.#client.withSignal(signal).admin
     const topics = new Map(views.map((view) => [view.name, view]))
     const isEmpty = ({ state }: GroupListing) => Number(state === 'Empty')
