@@ -451,8 +451,7 @@ export const sampleGroup = 'sample-shipping'
 /** The current or latest run of the sample traffic. */
 export interface SampleProgress {
   readonly isRunning: boolean
-  /** Acknowledged records. */
-  readonly produced: number
+  /** The records that the group has read. */
   readonly consumed: number
   /** The error that has ended the run. */
   readonly failure?: string | undefined

@@ -7,7 +7,7 @@ import { TrafficGenerator } from '../sample-traffic/traffic-generator.ts'
 
 const url = '/api/sample-traffic'
 const topicOperations = ['CREATE', 'DESCRIBE_CONFIGS', 'READ', 'WRITE'] as const
-const hidden = { isOffered: false, isRunning: false, produced: 0, consumed: 0 }
+const hidden = { isOffered: false, isRunning: false, consumed: 0 }
 
 export function addSampleTrafficRoutes(context: ConsoleContext): void {
   const { app, clock, monitors, random, resources } = context

@@ -15,7 +15,7 @@ export class TrafficGenerator implements AsyncDisposable {
   readonly #clock: Clock
   readonly #random: Random
   #run: { readonly stopping: AbortController; readonly ended: Promise<void> } | undefined
-  #counts = { produced: 0, consumed: 0 }
+  #consumed = 0
   #failure: string | undefined
 
   constructor(clock: Clock, random: Random) {
@@ -24,7 +24,7 @@ export class TrafficGenerator implements AsyncDisposable {
   }
 
   get progress(): SampleProgress {
-    return { isRunning: this.#run !== undefined, ...this.#counts, failure: this.#failure }
+    return { isRunning: this.#run !== undefined, consumed: this.#consumed, failure: this.#failure }
   }
 
   /** Resolves once the topic exists. Traffic that is already running continues. */
@@ -32,7 +32,7 @@ export class TrafficGenerator implements AsyncDisposable {
     const { topicId } = await ensureSampleTopic(caller.client)
     if (this.#run?.stopping.signal.aborted) await this.#run.ended
     if (this.#run !== undefined) return
-    this.#counts = { produced: 0, consumed: 0 }
+    this.#consumed = 0
     this.#failure = undefined
     const stopping = new AbortController()
     const ended = this.#generate(caller, topicId, stopping)
@@ -71,15 +71,16 @@ export class TrafficGenerator implements AsyncDisposable {
   }
 
   async #produce(client: Client, topicId: string, signal: AbortSignal): Promise<void> {
-    const producer = client.producer({ allowAutoTopicCreation: false })
+    // A retry would look the topic up by name, and could reach one that has replaced it.
+    const withoutRetries = client.withSignal(AbortSignal.abort())
+    const producer = withoutRetries.producer({ allowAutoTopicCreation: false })
     const order = () => sampleOrder(this.#random, this.#clock.now())
     while (!signal.aborted) {
       try {
         await requireSameTopic(client, topicId)
         await producer.sendAll(Array.from({ length: ordersPerBatch }, order))
-        this.#counts.produced += ordersPerBatch
       } catch (error) {
-        // An outage may last longer than the client retries.
+        // The orders are random, so the next batch replaces one that a failover has interrupted.
         if (!NaruError.is(error) || !error.isRetriable) throw error
       }
       await sleep(this.#clock, batchIntervalMs, signal)
@@ -89,7 +90,7 @@ export class TrafficGenerator implements AsyncDisposable {
   async #consume(client: Client): Promise<void> {
     const consumer = client.consumer({ groupId: sampleGroup, autoCommitIntervalMs: 1000 })
     for await (const _ of consumer.subscribe(sampleTopic, { autoOffsetReset: 'earliest' }))
-      this.#counts.consumed++
+      this.#consumed++
   }
 }
 

@@ -11,7 +11,7 @@ export function SampleTrafficControl() {
   const [isPending, setPending] = useState(false)
   const [rejection, setRejection] = useState('')
   if (!data?.isOffered) return null
-  const { isRunning, produced, consumed, failure } = data
+  const { isRunning, consumed, failure } = data
   const toggle = () => {
     setPending(true)
     setRejection('')
@@ -25,9 +25,9 @@ export function SampleTrafficControl() {
         {isRunning && <State value="running" />}
         {isRunning ? (
           <p>
-            {formatCount(produced)} orders written to{' '}
-            <a href={`#/topics/${sampleTopic}`}>{sampleTopic}</a>, and {formatCount(consumed)} read
-            by <a href={`#/groups/${sampleGroup}`}>{sampleGroup}</a>.
+            {formatCount(consumed)} orders have passed through{' '}
+            <a href={`#/topics/${sampleTopic}`}>{sampleTopic}</a> to the group{' '}
+            <a href={`#/groups/${sampleGroup}`}>{sampleGroup}</a>.
           </p>
         ) : (
           <p>
