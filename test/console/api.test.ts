@@ -70,6 +70,21 @@ it('accepts the host name that it advertises', async () => {
   expect(response.resume().statusCode).toBe(200)
 })
 
+it('keeps sample traffic from a user who may only read', async () => {
+  const send = (method: string, user: string) =>
+    fetch(`${origin}/api/sample-traffic`, { method, headers: basicAuth(user) })
+  const status = async (user: string) => (await send('GET', user)).json()
+  expect((await send('POST', 'alice')).status).toBe(403)
+  expect(await client.admin.findTopic('sample-orders')).toBeUndefined()
+  // The cluster is not empty.
+  expect(await status(superUser)).toMatchObject({ isOffered: false })
+  await send('POST', superUser)
+  await expect.poll(() => status(superUser), { timeout: 60_000 }).not.toMatchObject({ consumed: 0 })
+  expect(await status('alice')).toMatchObject({ isOffered: false, consumed: 0 })
+  expect((await send('DELETE', 'alice')).status).toBe(403)
+  expect(await (await send('DELETE', superUser)).json()).toMatchObject({ isRunning: false })
+})
+
 it('does not renew a cookie that expires during a login request', async () => {
   const url = `${origin}/api/session`
   const login = await fetch(url, { method: 'POST', headers: basicAuth('alice') })

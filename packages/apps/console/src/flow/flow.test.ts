@@ -1,9 +1,9 @@
 import { measured } from '@naru/monitoring'
 import { describe, expect, it } from 'vitest'
 import type { FlowGraph } from '../flow-types.ts'
+import { InternalNames } from '../internal-names.ts'
 import type { Facts, GroupFact } from './facts.ts'
 import { buildGraph } from './graph.ts'
-import { InternalNames } from '../internal-names.ts'
 import { maxEdges, maxNodes, type Selection, viewOf } from './view.ts'
 
 const topics = (names: readonly string[], rate = 1) =>

@@ -7,8 +7,8 @@ import {
   type NodeRole,
   nodeId,
 } from '../flow-types.ts'
-import type { Facts, GroupFact, ProcessorFact } from './facts.ts'
 import { InternalNames } from '../internal-names.ts'
+import type { Facts, GroupFact, ProcessorFact } from './facts.ts'
 
 type Lags = Iterable<readonly [topic: string, lag: Measure | undefined]>
 

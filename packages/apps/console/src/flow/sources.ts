@@ -4,10 +4,10 @@ import { type Caller, HttpError, withCredentials } from '@naru/service-kit'
 import type { ServiceName } from '../api-types.ts'
 import type { ConsoleContext } from '../context.ts'
 import type { Absence, Flow, SourceName } from '../flow-types.ts'
+import { InternalNames } from '../internal-names.ts'
 import { urlKeys } from '../routes/service-routes.ts'
 import type { Facts } from './facts.ts'
 import { readGroups } from './group-facts.ts'
-import { InternalNames } from '../internal-names.ts'
 import { Latest } from './latest.ts'
 import {
   readConnect,

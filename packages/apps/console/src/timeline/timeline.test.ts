@@ -62,7 +62,7 @@ it('neither counts nor lists internal topics, but reports their outage', () => {
   const schemas = { topic: '_schemas', topicId: 'other', partition: 0 }
   const topics = [...state.topics, { name: '_schemas', topicId: 'other', partitions }]
   const events = [...failure, ...recovery]
-  const doubled = events.flatMap((each) =>
+  const doubled = events.flatMap<ClusterEvent>((each) =>
     'topic' in each ? [each, { ...each, ...schemas }] : each,
   )
   expect(buildTimeline({ ...state, topics }, doubled, exits)).toEqual(
