@@ -6,7 +6,7 @@ import { sampleTopic } from '../api-types.ts'
 
 /**
  * A topic has no labels, so these configs also mark it as the console's. The size is one that
- * nobody would choose by coincidence.
+ * no user would choose by coincidence.
  */
 const configs = {
   'retention.ms': '3600000',
