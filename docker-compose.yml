@@ -139,7 +139,7 @@ services:
     ports: ['127.0.0.1:9090:9090']
     volumes:
       - ./deploy/monitoring:/etc/prometheus:ro
-      # The target of the link alerts.yml.
+      # prometheus.yml shares the rules of the Helm chart.
       - ./deploy/helm/naru/alerts.yml:/etc/helm/naru/alerts.yml:ro
 
   grafana:

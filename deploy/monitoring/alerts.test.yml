@@ -1,5 +1,5 @@
 # Each case compares the complete set of firing alerts.
-rule_files: [alerts.yml]
+rule_files: [../helm/naru/alerts.yml]
 
 tests:
   - name: a rolling restart fires nothing, and a lost broker does

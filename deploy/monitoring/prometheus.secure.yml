@@ -3,7 +3,7 @@ global:
   scrape_interval: 10s
   evaluation_interval: 10s
 
-rule_files: [alerts.yml]
+rule_files: [../helm/naru/alerts.yml]
 
 scrape_configs:
   - job_name: naru

@@ -78,8 +78,11 @@ it('Prometheus scrapes the secured brokers, and otherwise has its usual configur
     text.replace(/^#.*\n| +(scheme|tls_config|basic_auth):.*\n/gm, '')
   expect(common(secure)).toBe(common(read('prometheus.yml')))
   await using prometheus = await startPrometheus({
-    'prometheus.yml': compose.localize('prometheus', secure).replaceAll('10s', '2s'),
-    'alerts.yml': read('alerts.yml'),
+    'prometheus.yml': compose
+      .localize('prometheus', secure)
+      .replaceAll('10s', '2s')
+      .replace('../helm/naru/', ''),
+    'alerts.yml': read('../helm/naru/alerts.yml'),
   })
   await expect.poll(() => prometheus.query('up{job="naru"} == 1'), poll).toHaveLength(3)
 })

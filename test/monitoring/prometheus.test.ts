@@ -77,7 +77,7 @@ beforeAll(async () => {
     ],
   }
   // Only the durations differ from the shipped rules.
-  const rules = read('alerts.yml')
+  const rules = read('../helm/naru/alerts.yml')
     .replace(/for: \w+/g, 'for: 2s')
     .replace('[2m]', '[8s]')
   const files = { 'prometheus.yml': JSON.stringify(config), 'alerts.yml': rules }
@@ -118,7 +118,7 @@ it('promtool accepts the metrics of the brokers and services, and the rules name
   for (const page of pages) await promtool(['check', 'metrics'], page)
   // A labeled metric may have no series yet, only a type.
   const exported = new Set(pages.join('\n').match(/(?<=^|^# TYPE )\w+/gm))
-  const named = read('alerts.yml').match(/\b(naru|kafka)_\w+/g) ?? []
+  const named = read('../helm/naru/alerts.yml').match(/\b(naru|kafka)_\w+/g) ?? []
   expect(named.filter((name) => !exported.has(name))).toEqual([])
 })
 

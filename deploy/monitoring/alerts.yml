@@ -1,1 +1,0 @@
-../helm/naru/alerts.yml
