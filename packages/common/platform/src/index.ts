@@ -1,4 +1,5 @@
 export { bootId } from './boot-id.ts'
+export { joinBufferedChunks } from './buffered-chunks.ts'
 export { type MemoryUsage, memoryLimitBytes, memoryUsageReader } from './container-memory.ts'
 export { HostLookups, hostLookups } from './host-lookups.ts'
 export { keepAlive } from './keep-alive.ts'

@@ -1,6 +1,6 @@
 import net from 'node:net'
 import { type Address, admitSocket, type ConnectionQuota, sleep } from '@naru/base'
-import { listenOn } from '@naru/platform'
+import { joinBufferedChunks, listenOn } from '@naru/platform'
 import type { TlsAcceptor } from '@naru/platform/tls'
 import type { ApiPorts, ApiServer } from './api-server.ts'
 import { ConnectionOwners } from './connection-owners.ts'
@@ -43,7 +43,9 @@ export async function createGrpcApi(options: GrpcApiOptions): Promise<GrpcApi> {
     server.then(
       ({ inject }) => {
         // The socket may have been evicted while gRPC was loading.
-        if (!socket.destroyed) inject(socket)
+        if (socket.destroyed) return
+        joinBufferedChunks(socket)
+        inject(socket)
       },
       (error: unknown) => {
         options.logger.error('grpc-failed', { err: error })

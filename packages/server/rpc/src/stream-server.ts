@@ -15,7 +15,7 @@ import {
   type MessageServer,
   type StreamService,
 } from '@naru/base'
-import { listenOn } from '@naru/platform'
+import { joinBufferedChunks, listenOn } from '@naru/platform'
 import { createInjector } from './grpc-internals.ts'
 import { GrpcStream } from './grpc-stream.ts'
 import { limitInbound } from './inbound-limits.ts'
@@ -128,6 +128,7 @@ export class StreamServer implements MessageServer {
     if (peerLogin !== undefined) {
       if (!(await peerLogin.accept(socket))) return
     } else if (tls === undefined && !(await screenConnection(socket))) return
+    joinBufferedChunks(socket)
     this.#injector.injectConnection(socket)
   }
 
