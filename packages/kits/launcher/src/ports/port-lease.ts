@@ -56,8 +56,11 @@ async function tryLease(basePort: number, brokers: number): Promise<PortLease | 
     if (lock === undefined) return undefined
     locks.defer(() => lock.close())
     for (const port of Object.values(ports)) {
-      await using probe = await tryListen(port)
-      if (probe === undefined) return undefined
+      // On macOS, the wildcard address does not conflict with a listener on a specific one.
+      for (const host of [undefined, '127.0.0.1']) {
+        await using probe = await tryListen(port, host)
+        if (probe === undefined) return undefined
+      }
     }
   }
   return Object.assign(locks.move(), { basePort })
