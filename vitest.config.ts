@@ -4,6 +4,7 @@ import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config
 import { type Component, components } from './test/components.ts'
 // Workers inherit the location of the cache.
 import './test/support/compile-cache.ts'
+import { hostFeatures } from './test/support/host-features.ts'
 import { isExtended } from './test/support/run-length.ts'
 import { Sequencer } from './test/support/sequencer.ts'
 import { componentTests, mutationTests, simulationTests } from './test/support/test-patterns.ts'
@@ -31,6 +32,7 @@ function project(options: TestProjectInlineConfiguration['test'], { canMockModul
       experimental: { viteModuleRunner: false, nodeLoader: canMockModules },
       execArgv: isMutated ? ['--import', mutationHook] : [],
       setupFiles,
+      tags: hostFeatures,
       // The default of one second would make each `expect.poll` a timed assertion.
       expect: { poll: { timeout: 20_000 } },
       ...options,

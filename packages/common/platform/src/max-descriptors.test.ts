@@ -4,7 +4,7 @@ import { limitFromReport, maxDescriptors } from './max-descriptors.ts'
 
 const soft = execFileSync('sh', ['-c', 'ulimit -n'], { encoding: 'utf8' }).trim()
 
-it.skipIf(process.platform === 'darwin')('equals the limit that a child process inherits', () => {
+it('equals the limit that a child process inherits', { tags: 'procfs' }, () => {
   expect(maxDescriptors()).toBe(soft === 'unlimited' ? Number.MAX_SAFE_INTEGER : Number(soft))
 })
 

@@ -47,7 +47,9 @@ it('does not call onFlushed if the connection closes first', async () => {
   end()
 })
 
-it('accepts many connections between two slices of a saturated event loop', async () => {
+it('accepts many connections between two slices of a saturated event loop', {
+  tags: 'linux-tcp',
+}, async () => {
   let nowMs = 0
   using _time = vi.spyOn(systemClock, 'monotonic').mockImplementation(() => nowMs)
   const accepted: ByteSocket[] = []

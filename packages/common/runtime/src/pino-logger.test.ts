@@ -1,9 +1,8 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { expect, it } from 'vitest'
 
-it.skipIf(!existsSync('/dev/full'))('logging to a full disk does not end the process', async () => {
+it('logging to a full disk does not end the process', { tags: 'dev-full' }, async () => {
   const program = `
     import { createPinoLogger } from '${new URL('./pino-logger.ts', import.meta.url)}'
     for (const isPretty of [false, true]) {

@@ -25,7 +25,7 @@ function run(args: readonly string[], options: SpawnSyncOptions = {}) {
   return { pid, state: JSON.parse(String(stdout)) }
 }
 
-it('relaunches with the flags, keeping the pid and the arguments', () => {
+it('relaunches with the flags, keeping the pid and the arguments', { tags: 'node-24' }, () => {
   const { pid, state } = run([script, 'a b', ''])
   expect(throughputFlags).not.toEqual([])
   expect(state).toEqual({ pid, flags: throughputFlags, args: ['a b', ''] })
@@ -38,7 +38,7 @@ it('does not override flags from the command line or NODE_OPTIONS', () => {
   expect(flags.join()).not.toMatch(/semi-space|no-concurrent/)
 })
 
-it.runIf(process.platform === 'linux')('enlarges a thread pool that is running already', () => {
+it('enlarges a thread pool that is running already', { tags: 'procfs' }, () => {
   const source = `import fs from 'node:fs/promises'
     import { brokerVariables, relaunchWithFlags } from '${new URL('./v8-flags.ts', import.meta.url)}'
     await fs.stat('/')

@@ -143,7 +143,9 @@ describe('connection failures', () => {
     silent.close()
   })
 
-  it("a blackholed address closes the stream as 'lost' and leaks no socket", async () => {
+  it("a blackholed address closes the stream as 'lost' and leaks no socket", {
+    tags: 'linux-tcp',
+  }, async () => {
     // The listener never accepts. Once its backlog is full, the kernel drops further SYNs.
     const blocked = await spawnPeer('no-accept')
     const port = Number(blocked.line)

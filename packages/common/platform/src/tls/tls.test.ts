@@ -82,21 +82,17 @@ describe('TlsAcceptor', () => {
     for (const other of stalled) other.destroy()
   })
 
-  // Only Linux routes all of 127.0.0.0/8 by default.
-  it.runIf(process.platform === 'linux')(
-    'serves a client while another address stalls',
-    async () => {
-      const address = await listen(echo, server, 600_000)
-      const stalled = Array.from({ length: 20 }, () =>
-        net.connect({ ...address, localAddress: '127.0.0.2' }).on('error', () => {}),
-      )
-      await Promise.all(stalled.map((socket) => new Promise((sent) => socket.write('\x16', sent))))
-      const socket = await tlsConnector({ context, checkHostname: true }).connect(address, 25_000)
-      expect(stalled.filter(({ destroyed }) => destroyed)).toEqual([])
-      socket.reset()
-      for (const other of stalled) other.destroy()
-    },
-  )
+  it('serves a client while another address stalls', { tags: 'loopback-range' }, async () => {
+    const address = await listen(echo, server, 600_000)
+    const stalled = Array.from({ length: 20 }, () =>
+      net.connect({ ...address, localAddress: '127.0.0.2' }).on('error', () => {}),
+    )
+    await Promise.all(stalled.map((socket) => new Promise((sent) => socket.write('\x16', sent))))
+    const socket = await tlsConnector({ context, checkHostname: true }).connect(address, 25_000)
+    expect(stalled.filter(({ destroyed }) => destroyed)).toEqual([])
+    socket.reset()
+    for (const other of stalled) other.destroy()
+  })
 
   it('has a client that rejects an expired certificate, another host and another subject', async () => {
     const issue = (hosts: string[], validDays = 1) =>

@@ -94,7 +94,9 @@ it.each(['kill', 'stop'] as const)('keeps one broker despite concurrent %s calls
   ])
 })
 
-it('resumes a paused broker on disposal, when the client dies, and at shutdown', async () => {
+it('resumes a paused broker on disposal, when the client dies, and at shutdown', {
+  tags: 'ps',
+}, async () => {
   const { client, server, isPaused } = await launch(9092)
   const pause = await client.pause(1)
   await expect.poll(isPaused, polling).toBe(true)

@@ -21,7 +21,8 @@ const program = `
   }
 `
 
-it('written batches are reclaimed by minor GC', () => {
+// On Linux, `process.memoryUsage` reads /proc.
+it('written batches are reclaimed by minor GC', { tags: 'procfs' }, () => {
   const options = ['--expose-gc', '--input-type=module', '-e', program]
   const output = execFileSync(process.execPath, options, { env: { NO_COLOR: '1' } })
   expect(Math.max(...output.toString().split('\n').map(Number))).toBeLessThan(20)
