@@ -12,7 +12,6 @@ RUN find packages -type f ! -name package.json -delete
 FROM node:24-bookworm-slim AS dependencies
 WORKDIR /source
 COPY --from=manifests /source ./
-# Without scripts, the package "node" does not download a second Node.
 RUN npm ci --ignore-scripts --no-audit --no-fund
 
 FROM dependencies AS build

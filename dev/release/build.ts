@@ -72,9 +72,10 @@ function compile(workspaces: readonly Workspace[], outDir: string): void {
   // The compiler may skip a module that it first reaches through a workspace link in node_modules,
   // so every module has to be a root file.
   const files = workspaces.flatMap(({ path, bin = {} }) =>
-    [...fs.globSync('src/**/*.ts', { cwd: join(root, path), exclude }), ...Object.values(bin)].map(
-      (file) => join(root, path, file),
-    ),
+    [
+      ...fs.globSync('src/**/*.{js,ts}', { cwd: join(root, path), exclude }),
+      ...Object.values(bin),
+    ].map((file) => join(root, path, file)),
   )
   writeJson(join(outDir, 'tsconfig.json'), {
     extends: join(root, 'tsconfig.json'),
@@ -84,7 +85,6 @@ function compile(workspaces: readonly Workspace[], outDir: string): void {
       rootDir: root,
       outDir,
       typeRoots: [join(root, 'node_modules/@types')],
-      allowJs: true,
       // Type checking is left to `npm run check`.
       noCheck: true,
       noEmit: false,

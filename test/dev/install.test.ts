@@ -7,7 +7,9 @@ import {
   mkdirSync,
   mkdtempSync,
   readFileSync,
+  realpathSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -46,13 +48,19 @@ function npm(cwd: string, ...args: string[]): void {
 function checkOut(directory: string, version: string): void {
   const source = join(scratch, `source-${version}`)
   if (!existsSync(source)) {
-    const dependencies = { node: pack('node', '24.0.0'), library: pack('library', version) }
+    const dependencies = { library: pack('library', version) }
     const devDependencies = { tool: pack('tool', version) }
     const allowScripts = Object.fromEntries(
       Object.values({ ...dependencies, ...devDependencies }).map((spec) => [spec, true]),
     )
     const workspaces = ['packages/*']
-    write(join(source, 'package.json'), { workspaces, dependencies, devDependencies, allowScripts })
+    write(join(source, 'package.json'), {
+      type: 'module',
+      workspaces,
+      dependencies,
+      devDependencies,
+      allowScripts,
+    })
     for (const name of ['cli', 'testing'])
       write(join(source, 'packages', name, 'package.json'), { name: `@naru/${name}` })
     npm(source, 'install', '--package-lock-only')
@@ -89,7 +97,9 @@ const crash = 'rm version; kill -9 0'
 
 beforeAll(() => {
   checkOut(template, '1.0.0')
-  cpSync(join(root, 'dev/install'), join(template, 'dev/install'))
+  const finder = 'packages/kits/launcher/src/processes/server-node.js'
+  for (const file of ['dev/install', 'dev/link-node.js', finder])
+    cpSync(join(root, file), join(template, file))
 })
 
 beforeEach(() => {
@@ -176,4 +186,17 @@ it('keeps what was installed by hand, and restores what was pruned by hand', asy
   npm(checkout, 'prune', '--omit=dev')
   await install('all')
   expect(installed()).toEqual(all)
+})
+
+it("links the user's Node, and links again if that is removed or changes its version", async () => {
+  const link = join(checkout, 'node_modules/.bin/node')
+  await install('runtime')
+  expect(realpathSync(link)).toBe(process.execPath)
+  write(join(scratch, 'downgraded'), '#!/bin/sh\necho v20.19.0\n')
+  for (const target of ['removed', 'downgraded']) {
+    rmSync(link)
+    symlinkSync(join(scratch, target), link)
+    expect(await install('runtime')).toEqual(nothingToDo)
+    expect(realpathSync(link)).toBe(process.execPath)
+  }
 })

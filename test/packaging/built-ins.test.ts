@@ -1,6 +1,4 @@
 // Compares what the release build supplies to older runtimes with the built-ins of this one.
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import * as builtIns from '../../dev/release/built-ins/index.ts'
@@ -9,8 +7,6 @@ import { iteratorHelpers, setMethods } from '../../dev/release/built-ins/methods
 import * as stacks from '../../dev/release/built-ins/stacks.ts'
 import * as statics from '../../dev/release/built-ins/statics.ts'
 import { lowerBuiltIns } from '../../dev/release/lowering.ts'
-import { root } from '../../dev/release/workspaces.ts'
-import { downloadedVersion } from '../../packages/kits/launcher/src/processes/server-node.ts'
 
 const numbers = fc.array(fc.nat(6), { maxLength: 6 })
 const call = (target: object, name: string, ...args: unknown[]) =>
@@ -141,9 +137,4 @@ describe('lowering', () => {
     expect(lowered).toContain('__builtIns.withMethod')
     expect(run(`${lowered}; return main()`)(builtIns)).toEqual(run(code)())
   })
-})
-
-it('the Node that a test cluster downloads is that of the checkout', () => {
-  const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-  expect(downloadedVersion).toBe(dependencies.node)
 })

@@ -1,11 +1,11 @@
 #!/usr/bin/env node
 // CLI entry point. Plain JavaScript, so that an old Node version can parse it. A checkout then
-// delegates to its own Node binary; an installed package reports the version it requires.
+// delegates to the Node that it has linked; an installed package reports the version it requires.
 import { spawn, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import module from 'node:module'
 import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..', '..')
 const node24 = join(root, 'node_modules', '.bin', 'node')
@@ -14,8 +14,12 @@ const [major, minor] = process.versions.node.split('.').map(Number)
 // Node 24.4 adds `fs.mkdtempDisposable`.
 const isSupportedNode = major > 24 || (major === 24 && minor >= 4)
 
-// A forked server runs on the installation that its launcher has checked.
-if (isCheckout && !process.connected) {
+if (isCheckout && process.platform === 'win32') {
+  // The installer is a shell script. After `npm ci`, the client's commands work without it.
+  const isUsable = isSupportedNode && existsSync(join(root, 'node_modules'))
+  if (!isUsable) await import(pathToFileURL(join(root, 'dev', 'check-platform.js')).href)
+} else if (isCheckout && !process.connected) {
+  // A forked server skips this check, which its launcher has made.
   const install = spawnSync(join(root, 'dev', 'install'), ['--runtime'], {
     stdio: ['ignore', 'ignore', 'inherit'],
   })

@@ -1,5 +1,6 @@
 import { parseArgs } from 'node:util'
 import { services } from '@naru/launcher/services'
+import { exitUnlessBrokerPlatform } from '@naru/platform/broker-platform'
 import {
   brokerVariables,
   relaunchWithFlags,
@@ -8,6 +9,7 @@ import {
 } from '@naru/runtime/v8-flags'
 
 const { positionals } = parseArgs({ options: { color: { type: 'string' } }, strict: false })
+if (['start', 'dev', 'demo'].includes(positionals[0] ?? '')) exitUnlessBrokerPlatform()
 if (positionals[0] === 'start') relaunchWithFlags(throughputFlags, brokerVariables)
 const isService = services.some(({ name }) => name === positionals[0])
 if (isService && positionals[1] === 'start') relaunchWithFlags(serviceFlags)

@@ -75,6 +75,9 @@ export const nodeFileSystem: FileSystem = {
   },
 
   async openDirect(path) {
+    // Windows lacks the flag. `O_RDWR | undefined` would open the file for buffered writes, which
+    // the caller would acknowledge as durable.
+    if (O_DSYNC === undefined) throw new FileSystemError('ENOTSUP', 'open with O_DSYNC', path)
     const open = (flags: number) =>
       operate<number>('open', path, (done) => fs.open(path, O_RDWR | O_DSYNC | flags, done))
     try {

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import type { Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
-import type { NodeRuntime } from './server-node.ts'
+import type { NodeRuntime } from './server-node.js'
 
 export interface ServerCommand {
   readonly args: readonly string[]

@@ -1,6 +1,7 @@
 /** The throwaway cluster behind `naru demo` and `@naru/testing`. */
 
 import { dirname, join } from 'node:path'
+import { assertBrokerPlatform } from '@naru/platform/broker-platform'
 import { brokerExitFailure } from '../brokers/broker-exit.ts'
 import { planBrokers, writeFiles } from '../brokers/broker-specs.ts'
 import { logFileName } from '../brokers/local-broker.ts'
@@ -8,7 +9,7 @@ import { LocalCluster } from '../brokers/local-cluster.ts'
 import { portsOf } from '../ports/port-layout.ts'
 import { leasePorts } from '../ports/port-lease.ts'
 import { isolatedEnv } from '../processes/forked-server.ts'
-import { findServerNode } from '../processes/server-node.ts'
+import { findServerNode } from '../processes/server-node.js'
 import { type DevSecurity, prepareSecurity } from '../security/dev-security.ts'
 import { createTemporaryDirectory } from './temporary-directory.ts'
 import { TemporaryServices } from './temporary-services.ts'
@@ -58,6 +59,7 @@ export async function launchTemporaryCluster({
   startupTimeoutMs = 60_000,
   isSecure = false,
 }: TemporaryClusterOptions): Promise<TemporaryCluster> {
+  assertBrokerPlatform()
   const node = await findServerNode()
   await using stack = new AsyncDisposableStack()
   const { basePort } = stack.use(await leasePorts(count))

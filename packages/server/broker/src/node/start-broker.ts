@@ -9,6 +9,7 @@ import {
   systemRandom,
   tcpTransport,
 } from '@naru/platform'
+import { assertBrokerPlatform } from '@naru/platform/broker-platform'
 import { type Broker, createBroker } from '../broker.ts'
 import type { BrokerOptions } from '../context.ts'
 import { SecretWatch } from '../security/secret-watch.ts'
@@ -35,6 +36,7 @@ export interface NodeBrokerOptions
  * @throws StartupError or ConfigError if the cause is one that an operator can fix.
  */
 export async function startBroker(options: NodeBrokerOptions): Promise<Broker> {
+  assertBrokerPlatform()
   const { config, features = supportedFeatures } = options
   try {
     await assertShardsMatch(config, options.supervisor !== undefined)

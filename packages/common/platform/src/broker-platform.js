@@ -1,0 +1,19 @@
+/**
+ * Keeps brokers off native Windows, where Node has no `O_DSYNC` and cannot flush a directory. This
+ * module is JavaScript without dependencies, because a fresh checkout runs it on Node 20.
+ */
+
+const message =
+  "Naru's brokers do not run on native Windows: use WSL 2, or Docker (docker compose up --wait)"
+
+/** Throws if a broker cannot run on this operating system. */
+export function assertBrokerPlatform() {
+  if (process.platform === 'win32') throw new Error(message)
+}
+
+/** Like `assertBrokerPlatform`, for a command: prints one line, and exits with status 1. */
+export function exitUnlessBrokerPlatform() {
+  if (process.platform !== 'win32') return
+  console.error(message)
+  process.exit(1)
+}
