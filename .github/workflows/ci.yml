@@ -30,3 +30,50 @@ jobs:
       # Every shard has the same unit tests, so only one measures their coverage.
       - name: npm test, npm run check and the slow tests
         run: .ci/run --shard ${{ matrix.shard }} ${{ matrix.shard == 1 && '--coverage' || '' }}
+
+  smoke:
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-15, ubuntu-24.04-arm]
+        # With 22 the checkout downloads its Node, and with 24 it uses the runner's.
+        node: [22, 24]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: ${{ matrix.node }}
+      - run: npx naru demo failover
+      - run: npm test
+
+  smoke-windows:
+    runs-on: windows-2025
+    timeout-minutes: 30
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - name: The checkout has no CRLF
+        run: if git ls-files --eol | grep w/crlf; then exit 1; fi
+      - run: npm ci
+      - name: Brokers refuse to start
+        run: |
+          refuses() { ! "$@" > output.log 2>&1 && grep 'use WSL 2, or Docker' output.log; }
+          refuses npm start
+          refuses npm test
+          refuses npx naru dev
+          refuses npx naru start
+          refuses node --eval "import('@naru/testing').then((testing) => testing.startCluster())"
+      # The runner cannot start Linux containers, so there is no broker to connect to.
+      - name: The client's unit tests
+        run: npx vitest run --project unit packages/sdk/client packages/common/records
