@@ -11,10 +11,14 @@ const { path, version } = await findServerNode().catch((error) => {
   console.error(`✗ ${error.message}`)
   process.exit(1)
 })
-const bin = new URL('../node_modules/.bin/', import.meta.url)
-const temporary = new URL(`node.${process.pid}`, bin)
-mkdirSync(bin, { recursive: true })
-symlinkSync(realpathSync(path), temporary)
-// The rename is atomic, so a concurrent command never finds the link missing.
-renameSync(temporary, new URL('node', bin))
-writeFileSync(new URL('../.linked-node', bin), `v${version}\n`)
+const modules = new URL('../node_modules/', import.meta.url)
+// The first path is that of the npm package `node`, so a script that compares commits finds the
+// runtime in the same place as in a checkout of the baseline.
+for (const name of ['node/bin/node', '.bin/node']) {
+  const temporary = new URL(`${name}.${process.pid}`, modules)
+  mkdirSync(new URL('.', temporary), { recursive: true })
+  symlinkSync(realpathSync(path), temporary)
+  // The rename is atomic, so a concurrent command never finds the link missing.
+  renameSync(temporary, new URL(name, modules))
+}
+writeFileSync(new URL('.linked-node', modules), `v${version}\n`)
