@@ -1,5 +1,5 @@
 # Runs a broker by default, or any CLI command:
-#   docker run --rm naru topic list --bootstrap broker-1:9092
+#   docker run --rm naru topic list --bootstrap broker-1:9092,broker-2:9092,broker-3:9092
 # The target `dev` replaces Kafka's images in compose files and Testcontainers:
 #   docker build -f deploy/Dockerfile --target dev -t naru-dev .
 FROM node:24-bookworm-slim AS manifests

@@ -21,7 +21,7 @@ const pages = filesWith('md').filter(({ path }) => path !== 'CHANGELOG.md')
 function filesWith(extension: string): TextFile[] {
   const exclude = (path: string) => /(^|\/)(node_modules|dist|google)$/.test(path)
   const patterns = [
-    `*.${extension}`,
+    `{.,site}/*.${extension}`,
     `{clients,deploy,docs,examples,packages,proto,test}/**/*.${extension}`,
   ]
   return globSync(patterns, { cwd: root, exclude }).map((path) => ({
@@ -130,6 +130,18 @@ it('tells the reader of each guide that runs a bare naru how to get that command
       /^ *(\$ )?(.* \| )?naru [a-z]/m.test(text) && !text.includes('INSTALL.md#the-naru-command'),
   )
   expect(unexplained.map(({ path }) => path)).toEqual([])
+})
+
+it('names all brokers in each example, which must also work while the first one is down', () => {
+  // Listeners (`NAME://host:port`), ranges and a broker's line of the banner do not bootstrap.
+  const loneAddress = /(?<![\w/]|kafka )(localhost|[a-z]+-1):9092\b(?!['`]?, ?['`]?[\w-]+:9|` to )/
+  const examples = [
+    // The image of that guide runs a single broker.
+    ...pages.filter(({ path }) => path !== 'docs/guides/REPLACING-KAFKA.md'),
+    ...handwritten.filter(({ path }) => /^(examples|packages\/sdk)\/(?!.*\.test\.)/.test(path)),
+  ]
+  expect("connect('localhost:9092', options)").toMatch(loneAddress)
+  expect(linesOf(examples, (line) => loneAddress.test(line))).toEqual([])
 })
 
 it.each([

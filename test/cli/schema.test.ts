@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from '@naru/client'
+import { defaultBootstrap } from '@naru/model'
 import { SchemaRegistryClient } from '@naru/serdes'
 import { startCluster } from '@naru/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -52,7 +53,7 @@ describe('the serdes guide', () => {
   it.each(blocks('ts'))('has a program %# that prints what its comments show', async (source) => {
     const input = source
       .replace('http://localhost:8081', env.SCHEMA_REGISTRY_URL)
-      .replace('localhost:9092', env.NARU_BOOTSTRAP)
+      .replace(defaultBootstrap, env.NARU_BOOTSTRAP)
     const stdout = await run(process.execPath, ['--input-type=module-typescript'], { input })
     expect(stdout.trimEnd().split('\n')).toEqual(source.match(/(?<= \/\/ ).*/g))
   })

@@ -1,6 +1,7 @@
 // Type-checks and runs the examples of the client guide as one program.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { defaultBootstrap } from '@naru/model'
 import { expect, it, onTestFinished } from 'vitest'
 import { describeOnNaruAndKafka, uniqueName } from '../support/naru-and-kafka.ts'
 import { run } from '../support/run.ts'
@@ -28,7 +29,7 @@ it('the examples compile', async () => {
 describeOnNaruAndKafka((broker) => {
   it('the examples print what the guide says, and exit', async () => {
     const code = program
-      .replaceAll('localhost:9092', broker.bootstrap)
+      .replaceAll(defaultBootstrap, broker.bootstrap)
       .replaceAll('shop', uniqueName('shop'))
     const output = await run(process.execPath, [join(createProject(code), 'main.ts')])
     expect(output.trimEnd().split('\n')).toEqual(program.match(/(?<=\/\/ prints ).*/g))

@@ -1,6 +1,7 @@
 // Runs the guides whose examples form one program, and compares its output with their comments.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { defaultBootstrap } from '@naru/model'
 import { startCluster } from '@naru/testing'
 import { expect, it } from 'vitest'
 import { run } from '../support/run.ts'
@@ -25,7 +26,7 @@ it('the examples of ADMIN.md print what the guide says', async () => {
     'super.users': 'User:ANONYMOUS',
   }
   await using cluster = await startCluster({ config })
-  await expectOutput(programOf('docs/guides/ADMIN.md').replace('localhost:9092', cluster.bootstrap))
+  await expectOutput(programOf('docs/guides/ADMIN.md').replace(defaultBootstrap, cluster.bootstrap))
 })
 
 it('the examples of TYPED-TOPICS.md print what the guide says', async () => {
@@ -33,7 +34,7 @@ it('the examples of TYPED-TOPICS.md print what the guide says', async () => {
   const registry = await cluster.startService('registry')
   await expectOutput(
     programOf('docs/guides/TYPED-TOPICS.md')
-      .replace('localhost:9092', cluster.bootstrap)
+      .replace(defaultBootstrap, cluster.bootstrap)
       .replace('http://localhost:8081', registry.url),
   )
 })

@@ -27,7 +27,7 @@ describeOnNaruAndKafka((broker) => {
   it.concurrent('the example of the guide prints what the guide says', async () => {
     const input = programOf('docs/guides/KAFKAJS.md')
       .replace("'kafkajs'", "'@naru/kafkajs'")
-      .replace('localhost:9092', broker.bootstrap)
+      .replace(/localhost:909\d/g, broker.bootstrap)
       .replaceAll('guide-', uniqueName('guide'))
     const output = await run(process.execPath, ['--input-type=module'], { input, timeoutMs })
     expect(output.trimEnd().split('\n')).toEqual(input.match(/(?<=\/\/ prints ).*/g))

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from '@naru/client'
+import { defaultBootstrap } from '@naru/model'
 import { expect, it, onTestFinished } from 'vitest'
 import { codeBlocksOf, scratchDirectory } from '../docs/programs.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
@@ -18,7 +19,7 @@ it('the examples of QUEUES.md print what the guide says', async () => {
   expect(programs).toHaveLength(3)
   const runs = programs.map(async (program, index) => {
     const file = join(directory.path, `${index}.ts`)
-    writeFileSync(file, program.replace('localhost:9092', broker.bootstrap))
+    writeFileSync(file, program.replace(defaultBootstrap, broker.bootstrap))
     const child = spawn(process.execPath, [file])
     onTestFinished(() => void child.kill('SIGKILL'))
     const exited = once(child, 'close')
@@ -45,7 +46,7 @@ it("the first worker's process outlives an outage of all brokers", async () => {
   await using broker = await BrokerProcess.start()
   using directory = scratchDirectory()
   const file = join(directory.path, 'worker.ts')
-  writeFileSync(file, String(programs[0]).replace('localhost:9092', broker.bootstrap))
+  writeFileSync(file, String(programs[0]).replace(defaultBootstrap, broker.bootstrap))
   const child = spawn(process.execPath, [file])
   onTestFinished(() => void child.kill('SIGKILL'))
   let output = ''

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { connect, partitionForKey, serdes } from '@naru/client'
+import { defaultBootstrap } from '@naru/model'
 import {
   KafkaStreams,
   type KStream,
@@ -89,7 +90,7 @@ describeOnNaruAndKafka((broker) => {
     const program = /```ts\n(.*?)```/s.exec(guide)![1]!
     const cwd = temporaryDirectory()
     symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'))
-    writeFileSync(join(cwd, 'word-count.ts'), program.replace('localhost:9092', broker.bootstrap))
+    writeFileSync(join(cwd, 'word-count.ts'), program.replace(defaultBootstrap, broker.bootstrap))
     for (const [, input, command] of guide.matchAll(/^(?:echo '(.*)' \| )?naru (.* lines.*)$/gm)) {
       expect(await cli(command!.split(' '), input)).toMatchObject({ code: 0 })
     }

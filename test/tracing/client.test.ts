@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Client, connect, defineTopic } from '@naru/client'
+import { defaultBootstrap } from '@naru/model'
 import { context, propagation, SpanKind, SpanStatusCode } from '@opentelemetry/api'
 import fc from 'fast-check'
 import * as v from 'valibot'
@@ -349,7 +350,7 @@ it('sends and consumes where the OpenTelemetry API is not installed', async () =
 it('the examples of the guide print what it says, and export their spans', async () => {
   await using collector = await startCollector()
   using directory = scratchDirectory()
-  const program = programOf('docs/guides/TRACING.md').replace('localhost:9092', broker.bootstrap)
+  const program = programOf('docs/guides/TRACING.md').replace(defaultBootstrap, broker.bootstrap)
   const file = join(directory.path, 'main.ts')
   writeFileSync(file, program)
   const printed = await run(process.execPath, [file], { env: { ...process.env, ...collector.env } })

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Client, connect, type IsolationLevel } from '@naru/client'
+import { defaultBootstrap } from '@naru/model'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { exampleEnvironment, isPrepared, startExample } from '../support/example-programs.ts'
 import { GrpcStub, type Message, type ServiceName } from '../support/grpc-stub.ts'
@@ -60,8 +61,8 @@ describe('docs/guides/TRANSACTIONS.md', () => {
   const snippet = (heading: string) =>
     /```\w+\n(.*?)```/s
       .exec(guide.split(`## ${heading}\n`)[1]!)![1]!
-      .replace('localhost:9092', cluster.bootstrap)
-      .replace('localhost:9192', grpcAddresses[0]!)
+      .replace(defaultBootstrap, cluster.bootstrap)
+      .replace(/(?<=ipv4:)[^"]+/, grpcAddresses.join())
       .replaceAll('npx naru', `"${process.execPath}" packages/apps/cli/bin/naru.js`)
   const run = (program: string, ...args: string[]) => {
     const env = { ...exampleEnvironment(''), NARU_BOOTSTRAP: cluster.bootstrap }

@@ -27,6 +27,7 @@ export {
   wildcardPrincipal,
 } from './acl.ts'
 export { joinBaseDir, stripBaseDir } from './base-dir.ts'
+export { defaultBootstrap } from './bootstrap.ts'
 export { acceptedKeyGroups, acceptedKeys } from './broker-keys/accepted-keys.ts'
 export { listenerSecurityKeys } from './broker-keys/authentication-keys.ts'
 export { standardAuthorizer } from './broker-keys/authorization-keys.ts'

@@ -3,6 +3,7 @@ import {
   ConfigError,
   type ConfigKey,
   type ConfigValuesOf,
+  defaultBootstrap,
   isServiceLink,
   keyOfVariable,
   nearestName,
@@ -29,7 +30,7 @@ export type ServiceConfig<Keys = unknown> = ConfigValuesOf<typeof commonKeys> & 
 export const commonKeys = {
   'bootstrap.servers': {
     type: 'string',
-    default: 'localhost:9092',
+    default: defaultBootstrap,
     documentation: 'Brokers to connect to, as `host:port,host:port`.',
   },
   listeners: {

@@ -59,7 +59,7 @@ const isConsumed = is.rule('a consumed record or batch', (value) => {
  * ```ts
  * import { connect, serdes } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * const options = { from: 'earliest', untilEnd: true, valueDeserializer: serdes.string } as const
  * for await (const { partition, offset, value } of client.consume('orders', options)) {
  *   console.log(partition, offset, value)
@@ -233,7 +233,7 @@ export class Client implements AsyncDisposable {
    * ```ts
    * import { connect } from '@naru/client'
    *
-   * await using client = await connect('localhost:9092')
+   * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
    * const producer = client.producer()
    * for await (const record of client.consumer({ groupId: 'billing' }).subscribe('orders')) {
    *   await client.withSpan(record, () => producer.send({ topic: 'copies', value: record.value }))

@@ -38,7 +38,7 @@ export type NaruErrorCode =
  * ```ts
  * import { connect, NaruError } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * try {
  *   await client.admin.createTopic('orders')
  * } catch (error) {

@@ -8,7 +8,7 @@
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * await client.producer().send({ topic: 'greetings', value: 'hello' })
  * for await (const record of client.consume('greetings', { from: 'earliest', untilEnd: true })) {
  *   console.log(record.offset, String(record.value))

@@ -74,7 +74,7 @@ const bytes: SyncSerde<Buffer> = { serialize: (value) => value, deserialize: (da
  * ```ts
  * import { connect, serdes } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * const valueSerializer = serdes.json<{ total: number }>()
  * const producer = client.producer({ keySerializer: serdes.int64, valueSerializer })
  * await producer.send({ topic: 'orders', key: 7n, value: { total: 5 } })

@@ -6,7 +6,8 @@
  * ```ts
  * import { Kafka } from '@naru/kafkajs'
  *
- * const consumer = new Kafka({ brokers: ['localhost:9092'] }).consumer({ groupId: 'shipping' })
+ * const brokers = ['localhost:9092', 'localhost:9093', 'localhost:9094']
+ * const consumer = new Kafka({ brokers }).consumer({ groupId: 'shipping' })
  * await consumer.connect()
  * await consumer.subscribe({ topics: ['orders'], fromBeginning: true })
  * await consumer.run({ eachMessage: async ({ message }) => console.log(String(message.value)) })

@@ -35,7 +35,8 @@ interface Internals {
  * ```ts
  * import { Kafka } from '@naru/kafkajs'
  *
- * const producer = new Kafka({ clientId: 'shop', brokers: ['localhost:9092'] }).producer()
+ * const brokers = ['localhost:9092', 'localhost:9093', 'localhost:9094']
+ * const producer = new Kafka({ clientId: 'shop', brokers }).producer()
  * await producer.connect()
  * await producer.send({ topic: 'orders', messages: [{ key: 'ada', value: 'tea' }] })
  * await producer.disconnect()

@@ -25,7 +25,7 @@ export interface DeserializerOptions {
  *
  * const registry = new SchemaRegistryClient({ urls: 'http://localhost:8081' })
  * const valueDeserializer = new SchemaDeserializer(registry)
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * const records = client.consume('orders', { from: 'earliest', valueDeserializer })
  * for await (const { value } of records) console.log(value)
  * ```

@@ -11,7 +11,7 @@
  *
  * const registry = new SchemaRegistryClient({ urls: 'http://localhost:8081' })
  * const valueSerializer = schemaSerde<bigint>(registry, { schema: { schema: '"long"' } })
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * await client.producer({ valueSerializer }).send({ topic: 'counts', value: 7n })
  * ```
  *

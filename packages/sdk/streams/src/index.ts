@@ -10,7 +10,8 @@
  *
  * const builder = new StreamsBuilder()
  * builder.stream('clicks').groupByKey().count().toStream().to('click-counts')
- * const options = { applicationId: 'click-counter', bootstrap: 'localhost:9092' }
+ * const bootstrap = 'localhost:9092,localhost:9093,localhost:9094'
+ * const options = { applicationId: 'click-counter', bootstrap }
  * await new KafkaStreams(builder.build(), options).start()
  * ```
  *

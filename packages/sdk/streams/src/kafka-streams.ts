@@ -61,7 +61,7 @@ export interface StreamsEvents {
  * builder.stream('clicks').groupByKey().count({ store: 'counts' })
  * const streams = new KafkaStreams(builder.build(), {
  *   applicationId: 'click-counter',
- *   bootstrap: 'localhost:9092',
+ *   bootstrap: 'localhost:9092,localhost:9093,localhost:9094',
  *   processingGuarantee: 'exactly_once',
  * })
  * streams.on('error', (error) => console.error(error))

@@ -1,6 +1,7 @@
 import { resolveUserPath, shellWord } from '@naru/cli-kit'
 import { Command, examples } from '@naru/cli-kit/program'
 import { clientCommands, ensureSecurityFiles, securityFiles } from '@naru/launcher'
+import { defaultBootstrap } from '@naru/model'
 
 export const command = new Command('init')
   .description('generate a CA, a broker certificate, an admin, and settings that use them')
@@ -12,7 +13,9 @@ export const command = new Command('init')
 command.action(async (path, { host, compose }) => {
   const directory = resolveUserPath(path)
   await ensureSecurityFiles(directory, host)
-  const { naru, kcat, java } = clientCommands(compose ? 'security' : directory, 'localhost:9092')
+  const { naru, kcat, java } = compose
+    ? clientCommands('security', defaultBootstrap)
+    : clientCommands(directory, 'localhost:9092')
   const first = compose
     ? 'Copy    docker compose cp broker-1:/security .'
     : `Broker  naru start -c ${shellWord(securityFiles(directory).server)} --set listeners=SASL_SSL://localhost:9092`

@@ -14,7 +14,10 @@ export function startCommand(service: ServiceEntry) {
     .addOption(setOption())
     .addHelpText(
       'after',
-      examples(`naru ${name} start`, `naru ${name} start -b broker-1:9092 --host 0.0.0.0`),
+      examples(
+        `naru ${name} start`,
+        `naru ${name} start -b broker-1:9092,broker-2:9092,broker-3:9092 --host 0.0.0.0`,
+      ),
     )
     .action(async (options) => {
       const { runService } = await import('../services/run-service.ts')

@@ -31,7 +31,7 @@ export const command = new Command('shell')
   .option('--no-catalog', "ignore the SQL server's streams and tables")
   .option('-o, --output <file>', 'write the last result to a .parquet or .csv file')
   .option('--memory <MiB>', 'memory for DuckDB before it spills', integer('--memory', 128), 256)
-  .option('-b, --bootstrap <address>', 'brokers to connect to (default: localhost:9092)')
+  .option('-b, --bootstrap <address>', 'brokers to connect to (default: localhost:9092 to 9094)')
   .addOption(registryOption())
   .addOption(timeoutOption())
   .addHelpText(

@@ -43,6 +43,15 @@ describe('readyText()', () => {
     ])
   })
 
+  it('names every broker, so that its addresses work while one broker is down', () => {
+    const lines = linesOf([broker(1), broker(2), broker(3)])
+    expect(lines).toContain('  Bootstrap    localhost:9092,localhost:9093,localhost:9094')
+    expect(lines).toContain(
+      '  Or           kcat -b localhost:9092,localhost:9093,localhost:9094 -L',
+    )
+    expect(lines).toContain('  Try          npx naru topic create orders -p 3')
+  })
+
   it('adds -b to the example commands on a non-default port', () => {
     const listeners = [{ listener: 'PLAINTEXT', host: 'localhost', port: 19092 }]
     expect(linesOf([broker(1, { listeners })]).join('\n')).toContain(

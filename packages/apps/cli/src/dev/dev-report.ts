@@ -164,8 +164,8 @@ export function readyText(
   for (const { name, url } of services)
     if (name !== 'console') lines.push(`  ${check} ${name.padEnd(10)} ${url}`)
   const consoleUrl = services.find(({ name }) => name === 'console')?.url
-  const bootstrap = bootstrapOf(brokers[0])
-  const bootstrapFlag = bootstrap === `localhost:${defaultPort}` ? '' : ` -b ${bootstrap}`
+  const bootstrap = brokers.map(bootstrapOf).join(',')
+  const bootstrapFlag = brokers[0]?.listeners[0]?.port === defaultPort ? '' : ` -b ${bootstrap}`
   const secure = securityDirectory && clientCommands(securityDirectory, bootstrap)
   const login = secure ? ` (SASL_SSL)\n  Log in       ${secure.naru}` : ''
   const others = secure

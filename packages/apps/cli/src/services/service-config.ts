@@ -33,7 +33,7 @@ export function serviceConfigReader(
 ) {
   const file = readConfigFile(options)
   const settings = [
-    { name: 'bootstrap.servers', value: bootstrapOf({}).addresses, where: 'default' },
+    { name: 'bootstrap.servers', value: bootstrapOf({}).text, where: 'default' },
     { name: 'listeners', value: `http://127.0.0.1:${defaultPort}`, where: 'default' },
     ...memorySettings(definition, memoryLimitBytes()),
     ...clientConfig({}).securitySettings,

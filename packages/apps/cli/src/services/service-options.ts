@@ -4,7 +4,7 @@ import { integer, Option, type OptionsOf } from '@naru/cli-kit/program'
 export function bootstrapOption() {
   return new Option(
     '-b, --bootstrap <host:port>',
-    'brokers to connect to (default: localhost:9092)',
+    'brokers to connect to (default: localhost:9092 to 9094)',
   )
 }
 

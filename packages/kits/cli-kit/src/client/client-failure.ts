@@ -63,7 +63,7 @@ export const defaultSource = 'the default'
 
 function connectionRefusedHint({ source }: Bootstrap): string {
   return source === defaultSource
-    ? '`naru dev` starts a cluster at localhost:9092; use -b HOST:PORT for another cluster'
+    ? '`naru dev` starts a cluster at these addresses; use -b HOST:PORT for another cluster'
     : 'Start the brokers, or correct the address. A broker listens only once it has found a controller; its log says what it waits for'
 }
 

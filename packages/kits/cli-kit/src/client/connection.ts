@@ -1,7 +1,7 @@
 import { TransportError } from '@naru/base'
 import { type Client, type ConnectOptions, connect, NaruError, type TopicView } from '@naru/client'
 import { brokerError, textErrorLog } from '@naru/client/internal'
-import { kafkaErrors } from '@naru/model'
+import { defaultBootstrap, kafkaErrors } from '@naru/model'
 import { keepAlive } from '@naru/platform'
 import { warn } from '../output/style.ts'
 import type { OptionsOf } from '../program/options.ts'
@@ -40,7 +40,7 @@ export async function withClient<T>(
   const { timeout, requestMs = timeout } = options
   using _ = keepAlive()
   try {
-    await using client = await connectWithin(timeout, bootstrap.addresses, {
+    await using client = await connectWithin(timeout, bootstrap.text, {
       ...clientConfig(options).security(),
       clientId: 'naru-cli',
       onError: warnOfError,
@@ -109,21 +109,17 @@ export function unknownTopicHint(name: string, names: readonly string[]): string
   )
 }
 
-/** All default `naru dev` brokers, since any one of them may be down. */
-const defaultAddresses = 'localhost:9092,localhost:9093,localhost:9094'
-
 /** Resolves the bootstrap addresses, along with their source for error messages. */
 export function bootstrapOf(
   options: Pick<ConnectionOptions, 'bootstrap' | 'bootstrapServer'> & ClientConfigOptions,
-): Bootstrap & { readonly addresses: string } {
+): Bootstrap {
   const explicit = options.bootstrap ?? options.bootstrapServer
-  if (explicit !== undefined)
-    return { text: explicit, addresses: explicit, source: 'from the command line' }
+  if (explicit !== undefined) return { text: explicit, source: 'from the command line' }
   const { bootstrap, file } = clientConfig(options)
-  if (bootstrap) return { text: bootstrap, addresses: bootstrap, source: `from ${file}` }
+  if (bootstrap) return { text: bootstrap, source: `from ${file}` }
   for (const name of ['NARU_BOOTSTRAP', 'KAFKA_BOOTSTRAP_SERVERS']) {
     const text = process.env[name] ?? ''
-    if (text !== '') return { text, addresses: text, source: `from ${name}` }
+    if (text !== '') return { text, source: `from ${name}` }
   }
-  return { text: 'localhost:9092', addresses: defaultAddresses, source: defaultSource }
+  return { text: defaultBootstrap, source: defaultSource }
 }

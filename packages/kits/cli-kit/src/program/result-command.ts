@@ -24,7 +24,7 @@ export function clientCommand<Row>(name: string, view: View<Row>, allowed?: read
       .addOption(profileOption())
       .option(
         '-b, --bootstrap <address>',
-        'comma-separated host:port list (default: NARU_BOOTSTRAP, KAFKA_BOOTSTRAP_SERVERS, localhost:9092)',
+        'comma-separated host:port list (default: NARU_BOOTSTRAP, KAFKA_BOOTSTRAP_SERVERS, localhost:9092 to 9094)',
       )
       .option('--bootstrap-server <address>', 'alias for --bootstrap')
       .addOption(timeoutOption()),

@@ -68,7 +68,7 @@ const filterFields = (filter: AclFilter) =>
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * const orders = { resourceType: 'TOPIC', resourceName: 'orders', patternType: 'LITERAL' } as const
  * await client.admin.acls.create([
  *   { ...orders, principal: 'User:ada', host: '*', operation: 'READ', permission: 'ALLOW' },

@@ -47,7 +47,7 @@ export interface TopicConfigEntry {
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * await client.admin.createTopic('orders', { partitions: 6, replicas: 3 })
  * for (const { name, partitions } of await client.admin.listTopics()) {
  *   console.log(name, partitions.length)

@@ -53,7 +53,7 @@ const isFeatureUpdate = is.shape({
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * const { brokers, controller } = await client.admin.cluster.describe()
  * console.log(`${brokers.length} brokers, controller ${controller}`)
  * ```

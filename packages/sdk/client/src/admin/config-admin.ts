@@ -51,7 +51,7 @@ export interface ConfigView {
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * const orders = { kind: 'topic', name: 'orders' } as const
  * await client.admin.configs.alter(orders, { 'retention.ms': '3600000' })
  * console.log(await client.admin.configs.describe(orders, ['retention.ms']))

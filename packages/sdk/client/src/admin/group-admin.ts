@@ -53,7 +53,7 @@ export type { PartitionLag }
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * for (const { topic, partition, lag } of await client.admin.groups.lag('billing')) {
  *   console.log(topic, partition, lag)
  * }

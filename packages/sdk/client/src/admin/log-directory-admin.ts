@@ -50,7 +50,7 @@ const configOperations = { set: 0, delete: 1, append: 2, subtract: 3 }
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * await client.admin.logDirectories.drain(1, '/disk2/naru', { bytesPerSecond: 50_000_000 })
  * ```
  */

@@ -40,7 +40,7 @@ type Page = ResponseOf<typeof apis.describeTopicPartitions>
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * await client.admin.partitions.reassign({ topic: 'orders', partition: 0 }, [2, 3, 4])
  * console.log(await client.admin.partitions.reassignments())
  * ```

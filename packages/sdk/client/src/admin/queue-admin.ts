@@ -68,7 +68,7 @@ const concurrentAges = 16
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * const { partitions } = await client.admin.queues.describe('mailers')
  * for (const { topic, partition, lag, ageMs } of partitions) {
  *   console.log(topic, partition, lag, ageMs)

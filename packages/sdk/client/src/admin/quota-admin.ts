@@ -22,7 +22,7 @@ const isQuota = is.nullable(is.rule('a number', Number.isFinite))
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * await client.admin.quotas.alter({ user: 'ada' }, { producer_byte_rate: 1_048_576 })
  * console.log(await client.admin.quotas.list({ user: 'ada' }))
  * ```

@@ -113,7 +113,7 @@ export interface StorageRepair extends TopicPartition {
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * const { partitions, problems } = await client.admin.storage.status()
  * console.log(`${partitions.length} tiered partitions`, problems)
  * ```

@@ -56,7 +56,7 @@ export interface ProducerView extends ProducerIdentity {
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * const open = await client.admin.transactions.list({ states: ['Ongoing'] })
  * console.log(open.map(({ transactionalId }) => transactionalId))
  * ```

@@ -35,7 +35,7 @@ export interface PasswordOptions {
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * await client.admin.users.setPassword('ada', 'secret', { mechanisms: ['SCRAM-SHA-512'] })
  * ```
  */

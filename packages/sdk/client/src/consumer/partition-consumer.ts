@@ -91,7 +91,7 @@ const isStart = is.shape({
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * await using consumer = client.partitionConsumer({ groupId: 'audit' })
  * await consumer.assign([{ topic: 'orders', partition: 0, offset: 'earliest' }])
  * for (const { records } of await consumer.poll({ timeoutMs: 1000 })) console.log(records.length)

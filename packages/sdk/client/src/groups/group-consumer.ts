@@ -61,7 +61,7 @@ const drainShares = {
  * ```ts
  * import { connect, serdes } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * const consumer = client.consumer({ groupId: 'shipping', valueDeserializer: serdes.string })
  * for await (const record of consumer.subscribe('orders', { autoOffsetReset: 'earliest' })) {
  *   console.log(record.value) // Counts as processed when the loop requests the next record.

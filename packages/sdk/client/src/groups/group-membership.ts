@@ -55,7 +55,7 @@ const { REBALANCE_IN_PROGRESS } = kafkaErrors
  *   assign: ({ leaderId }) => new Map([[leaderId, Buffer.from('primary')]]),
  *   onAssigned: ({ assignment }) => console.log(assignment.length > 0 ? 'primary' : 'standby'),
  * }
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * await client.groupMembership({ groupId: 'scheduler' }, election).run()
  * ```
  */

@@ -20,7 +20,7 @@ import { TransactionalSession } from './transactional-session.ts'
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * await using producer = client.producer({ compression: 'lz4' })
  * const { partition, offset } = await producer.send({ topic: 'orders', key: 'ada', value: 'tea' })
  * ```

@@ -20,7 +20,7 @@ import { WaitGroup } from './wait-group.ts'
  * ```ts
  * import { connect } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * await using producer = client.producer({ transactionalId: 'transfers-1' })
  * await using transaction = await producer.beginTransaction()
  * await transaction.send({ topic: 'debits', key: 'ada', value: '5' })

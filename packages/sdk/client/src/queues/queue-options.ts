@@ -88,7 +88,7 @@ export interface QueueContext {
  * ```ts
  * import { connect, RejectError } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * await client.queue('mailers').process('emails', ({ value }) => {
  *   if (!value?.includes('@')) throw new RejectError('The address has no domain')
  *   console.log(`Sending to ${value}`)
@@ -108,7 +108,7 @@ export class RejectError extends Error {
  * ```ts
  * import { connect, RetryError } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * await client.queue('senders').process('webhooks', async ({ value: body }) => {
  *   const { status } = await fetch('https://example.com/', { method: 'POST', body })
  *   if (status === 429) throw new RetryError({ retryAtMs: Date.now() + 60_000 })

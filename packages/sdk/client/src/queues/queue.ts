@@ -24,7 +24,7 @@ import { type QueueHandler, QueueWorker } from './queue-worker.ts'
  * ```ts
  * import { connect, serdes } from '@naru/client'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * const queue = client.queue('senders', { valueDeserializer: serdes.string })
  * await queue.process(
  *   'webhooks',

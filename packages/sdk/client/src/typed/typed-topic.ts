@@ -70,7 +70,7 @@ export interface TypedTopic<
  * import { z } from 'zod'
  *
  * const orders = defineTopic('orders', { value: z.object({ total: z.number() }) })
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * await client.producer().send({ topic: orders, value: { total: 5 } })
  * for await (const { value } of client.consume(orders, { from: 'earliest' })) {
  *   console.log(value?.total)

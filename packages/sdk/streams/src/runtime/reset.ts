@@ -29,7 +29,7 @@ export interface ApplicationReset {
  * import { connect } from '@naru/client'
  * import { resetApplication } from '@naru/streams'
  *
- * await using client = await connect('localhost:9092')
+ * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * const { deletedTopics } = await resetApplication(client, 'click-counter', { dryRun: true })
  * ```
  */

@@ -32,7 +32,7 @@ export const command = resultCommand('failover', stallView, ['table', 'json', 't
     'after',
     examples(
       'npm run bench -- failover --rounds 20',
-      'npm run bench -- failover -b localhost:9092 --duration 5m',
+      'npm run bench -- failover -b localhost:9092,localhost:9093,localhost:9094 --duration 5m',
     ),
   )
 

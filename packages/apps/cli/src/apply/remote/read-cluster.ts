@@ -160,7 +160,7 @@ export async function matchesPassword(
   let matches: boolean | undefined
   for (const mechanism of mechanisms) {
     try {
-      await using _ = await connect(bootstrapOf(options).addresses, {
+      await using _ = await connect(bootstrapOf(options).text, {
         ssl,
         sasl: { mechanism, username, password },
         clientId: 'naru-cli',

@@ -41,7 +41,7 @@ export function CreateMirror() {
           <input name="name" autocomplete="off" required />
         </Field>
         <Field label="Source bootstrap servers">
-          <input name="source" placeholder="host:9092" required />
+          <input name="source" placeholder="host-1:9092,host-2:9092,host-3:9092" required />
         </Field>
       </div>
       <TopicsField />
