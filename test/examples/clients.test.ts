@@ -14,6 +14,7 @@ import {
   startExample,
 } from '../support/example-programs.ts'
 import { startProxy } from '../support/grpc-proxies.ts'
+import { startNaru } from '../support/naru.ts'
 import { createReplicated } from '../support/replicated-topic.ts'
 import { root } from '../support/sources.ts'
 import { TestCluster } from '../support/test-cluster.ts'
@@ -39,6 +40,23 @@ it.skipIf(!isPrepared('go'))('the latency example produces each record once', as
   expect(await text(stdout)).toMatch(/^100 writes: p50 \d+\.\d\d ms, /)
   // Plus one warm-up record per partition.
   expect((await numbersIn('timed')).size).toBe(100 + partitions)
+})
+
+it.each([
+  ['passes after Ctrl-C', [], 0, '✓'],
+  ['fails if a record is stored twice', ['0'], 1, '✗'],
+])('the check of the failover example %s', async (_, extraValues, expectedCode, mark) => {
+  const script = join(root, 'examples/typescript/failover.ts')
+  const example = startNaru([], { script, env: { NARU_GRPC: brokers }, timeoutMs: 120_000 })
+  await example.until('is the leader')
+  const [topic] = /numbers-\w+/.exec(example.output.stdout)!
+  await using client = await connect(cluster.bootstrap)
+  await using producer = client.producer()
+  for (const value of extraValues) await producer.send({ topic, value })
+  example.child.kill('SIGINT')
+  const { code, stdout, stderr } = await example.exited
+  expect(stdout + stderr).toContain(mark)
+  expect(code).toBe(expectedCode)
 })
 
 describe('behind Traefik, which withholds the status of an open stream', () => {
