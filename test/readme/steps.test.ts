@@ -4,12 +4,13 @@ import { stepsOf } from './steps.ts'
 const block = (language: string, ...lines: string[]) =>
   ['', `\`\`\`${language}`, ...lines, '```', ''].join('\n')
 
-it('reads commands, transcripts, files and keys in the order of the page', () => {
+it('reads commands, transcripts, files, keys and clicks in the order of the page', () => {
   const page = [
     block('sh', '# Comment', 'one \\', '  --flag', 'two'),
     'Save this\nas `a.ts`, with `await`:',
     block('ts', 'const text = `npm test`'),
     'Press `k` to kill a broker. Press `r` in the first terminal.',
+    'Open **Topics**, which is **empty**, and press\n**Create**.',
     block('console', '$ three', '', '$ four', 'a', '', 'b'),
   ]
   expect(stepsOf(page.join('\n'))).toEqual([
@@ -17,6 +18,8 @@ it('reads commands, transcripts, files and keys in the order of the page', () =>
     { kind: 'run', command: 'two' },
     { kind: 'save', file: 'a.ts', content: 'const text = `npm test`\n' },
     { kind: 'press', key: 'r' },
+    { kind: 'open', link: 'Topics' },
+    { kind: 'click', button: 'Create' },
     { kind: 'run', command: 'three', output: '' },
     { kind: 'run', command: 'four', output: 'a\n\nb' },
   ])

@@ -5,15 +5,18 @@ export type Step =
   | { readonly kind: 'run'; readonly command: string; readonly output?: string }
   | { readonly kind: 'save'; readonly file: string; readonly content: string }
   | { readonly kind: 'press'; readonly key: string }
+  | { readonly kind: 'open'; readonly link: string }
+  | { readonly kind: 'click'; readonly button: string }
 
-/** A code block, or a span of code with the words that make it a step. */
+/** A code block, or a span of code or bold text with the words that make it a step. */
 const tokens =
-  /^```(?<language>\w*)\n(?<block>.*?)^```$|Save\sthis\sas\s`(?<file>[^`]+)`|Press\s`(?<key>\w)`\sin\sthe\sfirst\sterminal|`(?<span>[^`]+)`/gms
+  /^```(?<language>\w*)\n(?<block>.*?)^```$|Save\sthis\sas\s`(?<file>[^`]+)`|Press\s`(?<key>\w)`\sin\sthe\sfirst\sterminal|[Oo]pen\s\*\*(?<link>[^*]+)\*\*|[Pp]ress\s\*\*(?<button>[^*]+)\*\*|`(?<span>[^`]+)`/gms
 const inlineCommand = /^(cd|curl|docker|export|kcat|naru|node|npm|npx)\s/
 
 /**
  * Returns a page's steps in order: the lines of `sh` blocks, the `$` lines of `console` blocks, the
- * blocks that follow "Save this as `FILE`", and each "Press `KEY` in the first terminal".
+ * blocks that follow "Save this as `FILE`", each "Press `KEY` in the first terminal", and each
+ * "open **LINK**" and "press **BUTTON**" in the console.
  *
  * @throws Error for any other block, and for a command in running text. Neither would be tested.
  */
@@ -21,10 +24,12 @@ export function stepsOf(markdown: string): Step[] {
   const steps: Step[] = []
   let nextFile: string | undefined
   for (const { groups = {} } of markdown.matchAll(tokens)) {
-    const { language, block, file, key, span } = groups
+    const { language, block, file, key, link, button, span } = groups
     if (span !== undefined && inlineCommand.test(span))
       throw new Error(`A command must be in a code block, got \`${span}\``)
     if (key !== undefined) steps.push({ kind: 'press', key })
+    if (link !== undefined) steps.push({ kind: 'open', link })
+    if (button !== undefined) steps.push({ kind: 'click', button })
     nextFile = file ?? nextFile
     if (block === undefined) continue
     if (nextFile === undefined) steps.push(...commandsOf(language, block))

@@ -1,4 +1,4 @@
-/** The two terminals of a reader: one runs the cluster, and the other everything else. */
+/** The terminals of a reader: for the cluster, for a running client, and for everything else. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
@@ -65,6 +65,18 @@ export class Shell extends Terminal {
     this.child.stdin.write(`{ ${command}\n} < /dev/null 2>&1; echo "${marker}$?"\n`)
     const output = (await this.readUntil(marker)).slice(0, -marker.length)
     return { status: Number(await this.readUntil('\n')), output }
+  }
+}
+
+/** A command that keeps running while the reader takes the next steps. */
+export class Job extends Terminal {
+  constructor(command: string, options: TerminalOptions) {
+    super('sh', ['-c', command], options)
+  }
+
+  /** Waits for the exit, and returns its status. */
+  async status(): Promise<unknown> {
+    return (await this.closed)[0]
   }
 }
 
