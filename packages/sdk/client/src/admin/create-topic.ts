@@ -20,7 +20,8 @@ export interface CreateTopicOptions {
   readonly replicas?: number
   /**
    * Instead of `replicas`: this many, or one per host in a smaller cluster. Brokers that are down
-   * count, so an outage does not lower the replication factor.
+   * count, so an outage does not lower the replication factor. Nor is it lowered while the cluster
+   * has too few brokers for its own default, as when they are still starting.
    */
   readonly maxReplicas?: number
   /** The replicas of each partition, instead of `partitions` and `replicas`. */
@@ -47,6 +48,11 @@ const rules: Rules<CreateTopicOptions> = {
   validateOnly: is.boolean,
 }
 
+const { INVALID_REPLICATION_FACTOR, REPLICA_NOT_AVAILABLE } = kafkaErrors
+
+const lacksBrokers = (errorCode: number | undefined) =>
+  errorCode === INVALID_REPLICATION_FACTOR.code || errorCode === REPLICA_NOT_AVAILABLE.code
+
 export async function createTopic(
   cluster: Cluster,
   name: string,
@@ -60,12 +66,19 @@ export async function createTopic(
   let replicas = maxReplicas ?? options.replicas ?? -1
   // Only rejections are retried: after a lost response, the topic may or may not be this call's.
   for (let retries = 0; ; ) {
-    const created = await send(cluster, name, { ...options, replicas })
+    let created = await send(cluster, name, { ...options, replicas })
+    if (maxReplicas !== undefined && created?.errorCode === INVALID_REPLICATION_FACTOR.code) {
+      // Only the default replication factor tells a small cluster from one whose brokers are late.
+      const byDefault = await send(cluster, name, { validateOnly: true })
+      if (lacksBrokers(byDefault?.errorCode)) created = byDefault
+      else if (await exceedsCluster(cluster, replicas, byDefault?.replicationFactor)) {
+        replicas--
+        continue
+      }
+    }
     const { errorCode = -1, errorMessage: message } = created ?? {}
-    if (errorCode === kafkaErrors.REPLICA_NOT_AVAILABLE.code && cluster.mayRetry(deadlineMs))
+    if (errorCode === REPLICA_NOT_AVAILABLE.code && cluster.mayRetry(deadlineMs))
       await cluster.backOff(retries++)
-    else if (maxReplicas !== undefined && (await exceedsCluster(cluster, errorCode, replicas)))
-      replicas--
     else {
       checkErrorCode(errorCode, `create topic ${name}`, { message })
       return {
@@ -80,10 +93,9 @@ export async function createTopic(
  * The list of brokers alone cannot tell, because it omits those that have not registered. Nor can
  * the error, which cordoned brokers cause too.
  */
-async function exceedsCluster(cluster: Cluster, errorCode: number, replicas: number) {
-  if (errorCode !== kafkaErrors.INVALID_REPLICATION_FACTOR.code) return false
+async function exceedsCluster(cluster: Cluster, replicas: number, defaultReplicas = 1) {
   const { brokers } = await new ClusterAdmin(cluster).describe()
-  return replicas > Math.max(1, countHosts(brokers))
+  return replicas > Math.max(1, defaultReplicas, countHosts(brokers))
 }
 
 async function send(cluster: Cluster, name: string, options: CreateTopicOptions) {
