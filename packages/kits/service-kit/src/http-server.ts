@@ -122,8 +122,8 @@ function serverOptions({ config, tls }: HttpServerOptions): { http: ServerOption
 
 function addMetrics(app: HttpApp, clock: Clock): Registry {
   const metrics = new Registry()
-  const sampling = addProcessMetrics(metrics, clock)
-  app.addHook('onClose', async () => sampling[Symbol.dispose]())
+  let sampling: Disposable | undefined
+  app.addHook('onClose', async () => sampling?.[Symbol.dispose]())
   const durations = new Histogram({
     name: 'naru_http_request_duration_seconds',
     help: 'Time from the start of a request to the end of its response.',
@@ -137,6 +137,8 @@ function addMetrics(app: HttpApp, clock: Clock): Registry {
     done()
   })
   app.get('/metrics', operational, (_, reply) => {
+    // Sampling wakes the process ten times a second, which is wasted if nobody scrapes it.
+    sampling ??= addProcessMetrics(metrics, clock)
     void reply.type(metrics.contentType)
     return metrics.metrics()
   })

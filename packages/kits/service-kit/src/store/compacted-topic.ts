@@ -38,6 +38,11 @@ type Context = Pick<ServiceContext, 'client' | 'clock' | 'logger'>
 
 const isolationLevel = 'read_committed'
 const retryBackoffMs = 1000
+/**
+ * A store is mostly idle, and a new record ends the wait at once. A longer wait would cost more
+ * requests: after 2 s, the client begins to ask other brokers whether the leader has been replaced.
+ */
+const fetchMaxWaitMs = 1800
 
 /** Replays a compacted topic into the caller's state, and keeps following it. */
 export class CompactedTopic implements AsyncDisposable {
@@ -63,6 +68,7 @@ export class CompactedTopic implements AsyncDisposable {
     this.#options = options
     this.#consumer = context.client.partitionConsumer({
       isolationLevel,
+      fetchMaxWaitMs,
       autoOffsetReset: 'none',
       tracing: false,
     })
