@@ -180,6 +180,7 @@ export class Store {
   writer!: FencedWriter
   state!: CompactedTopic
   #producer!: Producer
+  #configChange: PromiseWithResolvers<void> | undefined
 
   private constructor() {}
 
@@ -189,6 +190,9 @@ export class Store {
     const open = async (name: string, tables: readonly Pick<Table<TSchema>, 'apply'>[]) => {
       const apply = (record: StoreRecord) => {
         for (const table of tables) table.apply(record)
+        if (name !== configTopic) return
+        store.#configChange?.resolve()
+        store.#configChange = undefined
       }
       // Only closed segments are compacted, and every worker replays the whole topic.
       const configs = { 'segment.bytes': String(16 << 20) }
@@ -210,6 +214,12 @@ export class Store {
     store.writer = new FencedWriter(client, store.configs, { barrier, checkLeadership() {} })
     store.#producer = client.producer({ tracing: false })
     return store
+  }
+
+  /** Resolves when the next record of the config topic has been applied. */
+  nextConfigChange(): Promise<void> {
+    this.#configChange ??= Promise.withResolvers()
+    return this.#configChange.promise
   }
 
   /** Writes to the state topic. The tables change once the record is read back. */

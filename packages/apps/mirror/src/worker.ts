@@ -1,6 +1,6 @@
 /** Runs this process's share of every mirror in the store. */
 
-import { sleep } from '@naru/base'
+import { unlessAborted } from '@naru/async'
 import { GroupMember } from '@naru/service-kit'
 import { Copier } from './copy/copier.ts'
 import { PrefixedCopy } from './copy/prefixed-copy.ts'
@@ -12,7 +12,6 @@ import { shardOf, shardProtocol } from './shards.ts'
 import { synchronize } from './sync/synchronizer.ts'
 
 const groupId = 'naru-mirror'
-const tickMs = 250
 
 interface RunningMirror {
   readonly mirror: Mirror
@@ -65,11 +64,11 @@ export class Worker implements AsyncDisposable {
   }
 
   async #supervise(): Promise<void> {
-    const { store, clock } = this.context
+    const { store } = this.context
     const { signal } = this.#closing
     while (!signal.aborted) {
       for (const definition of store.mirrors.values()) this.mirrorOf(definition)
-      await sleep(clock, tickMs, signal)
+      await unlessAborted(store.nextConfigChange(), signal)
       const ids = new Set(store.mirrors.values().map(({ id }) => id))
       for (const id of this.#running.keys()) if (!ids.has(id)) void this.#stop(id)
     }
