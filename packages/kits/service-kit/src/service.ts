@@ -26,6 +26,7 @@ import {
   type CorsPolicy,
   clientKeysOf,
   clusterSecurity,
+  diagnoseMissingLogin,
   ListenerTls,
   ownHeaders,
   type RequestAudit,
@@ -215,7 +216,11 @@ function clusterAccess(
   const servers = config['bootstrap.servers']
   const callerServers = config['authentication.bootstrap.servers'] || servers
   return {
-    openClient: (clientId: string) => open(servers, { ...own, clientId }),
+    openClient: (clientId: string) =>
+      open(servers, { ...own, clientId }).catch(async (error) => {
+        if (own.sasl !== undefined) throw error
+        throw await diagnoseMissingLogin(error, (login) => open(servers, { ...own, ...login }))
+      }),
     /** A client of the service that connects on its first use. */
     lazyClient: () =>
       createClient(parseAddresses(addresses(servers), defaultBrokerPort), {

@@ -5,8 +5,8 @@ import { flushSpans } from '@naru/client/internal'
 import { installOptionalPackages } from '@naru/launcher/optional-packages'
 import type { ServiceEntry } from '@naru/launcher/services'
 import { ConfigError } from '@naru/model'
-import { memoryLimitBytes } from '@naru/platform'
-import { type ServiceConfig, startService } from '@naru/service-kit'
+import { memoryLimitBytes, systemClock } from '@naru/platform'
+import { type ServiceConfig, startService, waitForCluster } from '@naru/service-kit'
 import { createLogger, stopRequested } from '../server-process.ts'
 import { serviceConfigReader } from './service-config.ts'
 import { serviceLoaders } from './service-loaders.ts'
@@ -35,7 +35,13 @@ async function run(entry: ServiceEntry, options: ServiceStartOptions): Promise<v
   const config = await reread()
   const logger = (await createLogger(config['log.level'], config['log.format'])).child(entry.name)
   const serviceOptions = { config, reread, logger, memoryLimitBytes: memoryLimitBytes() }
-  const starting = startService(definition, serviceOptions).catch((error) => {
+  const starting = waitForCluster(() => startService(definition, serviceOptions), {
+    clock: systemClock,
+    onWaiting({ message: reason, hint }) {
+      logger.warn('waiting-for-cluster', { bootstrap: config['bootstrap.servers'], reason, hint })
+      if (process.connected) process.send?.({ event: 'waiting', reason })
+    },
+  }).catch((error) => {
     throw startupFailure(error, entry, config)
   })
   await using service = await Promise.race([starting, stop.reason.then(() => undefined)])
