@@ -76,7 +76,7 @@ it.each([
   [{ brokers: 0 }, /brokers must be an integer from 1 to 100, got 0/],
   [{ config: { 'log.dirs': '/data' } }, /Cannot set log.dirs=\/data/],
   [{ config: { 'num.partitions': 'many' } }, /Broker 1 exited with code 2\n.*num.partitions/s],
-  [{ startupTimeoutMs: 1 }, /Broker 1 was not ready after 1 ms/],
+  [{ startupTimeoutMs: 1 }, /Broker 1 timed out: it was not ready after \d+ ms/],
 ])('rejects %j', async (options, message) => {
   await expect(startCluster(options)).rejects.toThrow(message)
 })

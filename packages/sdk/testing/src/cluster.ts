@@ -16,7 +16,10 @@ export interface ClusterOptions {
   readonly brokers?: number
   /** Overrides for all brokers, or a function that returns them for each broker. */
   readonly config?: BrokerConfig | ((nodeId: number) => BrokerConfig)
-  /** Time a broker may take to become ready, at startup and on restart. Default: 60 s. */
+  /**
+   * Time that a starting broker or service may spend without progress. Time in which a server runs,
+   * or waits for a CPU, does not count, up to ten times this value in all. Default: 60 s.
+   */
   readonly startupTimeoutMs?: number
 }
 

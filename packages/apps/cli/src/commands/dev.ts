@@ -148,12 +148,13 @@ command.action(async (options) => {
     const hasGrown = existing.length > 0 && count > existing.length && controllers === 0
     const brokers = await (hasGrown ? expandQuorum(outcome.brokers, security) : outcome.brokers)
     control = await openControlSocket(cluster, brokers)
-    outcome = await Promise.race([services.start(brokers, control?.path), stopSignal])
+    const ended = Promise.race([cluster.allExited(), stopSignal])
+    outcome = await Promise.race([services.start(brokers, control?.path), ended])
     if (outcome.state === 'serving') {
       const readyMs = elapsedMs()
       if (report.isInteractive) keys = await bindKeys(cluster, brokers, security)
       report.onClusterReady([...readyControllers, ...brokers], readyMs, outcome.services)
-      outcome = await Promise.race([cluster.allExited(), stopSignal])
+      outcome = await ended
     }
   }
   isStopping = true

@@ -19,18 +19,25 @@ export function errorOutput({ lastLines }: ProcessExit): string {
   return lastLines.slice(Math.max(0, from)).join('\n')
 }
 
+/** Returns `exited with code 1`, for example, or says that the launcher gave up on the process. */
+export function describeEnd(exit: ProcessExit): string {
+  if (exit.timedOutAfterMs === undefined) return `exited ${describeExit(exit)}`
+  return `timed out: it was not ready after ${exit.timedOutAfterMs} ms, and was killed`
+}
+
+export function outputHint(exit: ProcessExit): string {
+  const output = errorOutput(exit)
+  return output === '' ? 'The process wrote no output' : `Last output:\n${output}`
+}
+
 const sigkillHint =
   'The process was killed by a user or the OOM killer; acknowledged records are recovered on restart'
 
 /** `name` identifies the broker in the message. */
 export function brokerExitFailure(exit: BrokerExit, name = `Broker ${exit.nodeId}`): Failure {
-  const output = `Last output:\n${errorOutput(exit)}`
-  if (exit.timedOutAfterMs !== undefined) {
-    const message = `${name} was not ready after ${exit.timedOutAfterMs} ms and was killed`
-    return new Failure('BROKER_EXITED', message, { hint: output })
-  }
-  const hint = exit.signal === 'SIGKILL' ? sigkillHint : output
-  return new Failure('BROKER_EXITED', `${name} exited ${describeExit(exit)}`, { hint })
+  const wasKilled = exit.signal === 'SIGKILL' && exit.timedOutAfterMs === undefined
+  const hint = wasKilled ? sigkillHint : outputHint(exit)
+  return new Failure('BROKER_EXITED', `${name} ${describeEnd(exit)}`, { hint })
 }
 
 export const shutdownTimeoutMs = 30_000

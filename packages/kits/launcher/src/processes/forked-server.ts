@@ -1,7 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import type { Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
+import { systemClock } from '@naru/platform'
 import type { NodeRuntime } from './server-node.js'
+import { isAnyBusy, startupTimeout } from './startup-timeout.ts'
 
 export interface ServerCommand {
   readonly args: readonly string[]
@@ -22,7 +24,7 @@ export interface LaunchOptions {
   readonly env?: NodeJS.ProcessEnv
   /** Held open by the server until it exits. See `createTemporaryDirectory`. */
   readonly reaperPipe?: Writable
-  /** A server that is not ready in time is killed. Unlimited by default. */
+  /** A starting server is killed after this much time without progress. Unlimited by default. */
   readonly startupTimeoutMs?: number
 }
 
@@ -38,6 +40,9 @@ export interface ProcessExit {
 
 const maxTailLines = 20
 const maxTailCharacters = 65_536
+
+/** A starting server may be waiting for any other, so the work of each counts as progress. */
+const runningPids = new Set<number>()
 
 /** A broker or service in a child process, which sends a `Ready` message over IPC. */
 export class ForkedServer<Ready, Identity = object> {
@@ -82,7 +87,7 @@ export class ForkedServer<Ready, Identity = object> {
       })
     })
     this.exited = this.#waitForExit(child, identity)
-    if (startupTimeoutMs !== undefined) this.#killUnlessReady(startupTimeoutMs)
+    if (startupTimeoutMs !== undefined) void this.#killUnlessReady(startupTimeoutMs)
   }
 
   /** Undefined if the process could not be spawned. */
@@ -120,15 +125,16 @@ export class ForkedServer<Ready, Identity = object> {
     this.#process.send(message, socket, (error) => error && socket?.destroy())
   }
 
-  #killUnlessReady(timeoutMs: number): void {
-    const timer = setTimeout(() => {
-      this.#timedOutAfterMs = timeoutMs
-      this.kill()
-    }, timeoutMs)
-    void Promise.race([this.ready, this.exited]).then(() => clearTimeout(timer))
+  async #killUnlessReady(timeoutMs: number): Promise<void> {
+    const starting = new AbortController()
+    void Promise.race([this.ready, this.exited]).then(() => starting.abort())
+    const isBusy = () => isAnyBusy([...runningPids])
+    this.#timedOutAfterMs = await startupTimeout(systemClock, timeoutMs, isBusy, starting.signal)
+    if (this.#timedOutAfterMs !== undefined) this.kill()
   }
 
   async #waitForExit(child: ChildProcess, identity: Identity): Promise<Identity & ProcessExit> {
+    if (child.pid !== undefined) runningPids.add(child.pid)
     const streams = [child.stdout, child.stderr].map(
       (stream) => new Promise((resolve) => stream?.on('close', resolve)),
     )
@@ -139,6 +145,7 @@ export class ForkedServer<Ready, Identity = object> {
         if (child.pid === undefined) resolve([null, null])
       })
     })
+    runningPids.delete(child.pid as number)
     // Output can arrive after `exit`, and the child does not emit `close` once the parent has
     // closed the IPC channel.
     if (child.pid !== undefined) await Promise.all(streams)

@@ -1,6 +1,6 @@
 import { Failure } from '@naru/cli-kit'
 import { serviceFlagsOf } from '@naru/runtime/v8-flags'
-import { describeExit, errorOutput } from '../brokers/broker-exit.ts'
+import { describeEnd, outputHint } from '../brokers/broker-exit.ts'
 import { installOptionalPackages } from '../optional-packages.ts'
 import { ForkedServer, type LaunchOptions, type ProcessExit } from '../processes/forked-server.ts'
 import { RotatingLog } from '../processes/rotating-log.ts'
@@ -19,6 +19,17 @@ export class LocalService extends ForkedServer<{ readonly url: string }> {
       options,
     )
   }
+
+  /** Calls back when the service begins to wait for its cluster, and when the reason changes. */
+  onWaiting(listener: (reason: string) => void): void {
+    let previous: string | undefined
+    this.onMessage((message) => {
+      const { event, reason } = message as { event?: string; reason: string }
+      if (event !== 'waiting' || reason === previous) return
+      previous = reason
+      listener(reason)
+    })
+  }
 }
 
 /**
@@ -34,7 +45,7 @@ export function serviceExitFailure(
   { description }: Pick<ServiceEntry, 'description'>,
   exit: ProcessExit,
 ): Failure {
-  return new Failure('SERVICE_EXITED', `The ${description} exited ${describeExit(exit)}`, {
-    hint: `Last output:\n${errorOutput(exit)}`,
+  return new Failure('SERVICE_EXITED', `The ${description} ${describeEnd(exit)}`, {
+    hint: outputHint(exit),
   })
 }

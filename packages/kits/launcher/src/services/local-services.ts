@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Failure, failureText, readProperties } from '@naru/cli-kit'
+import { type Failure, failureText, readProperties, warn } from '@naru/cli-kit'
 import type { ReadyBroker } from '../brokers/local-broker.ts'
 import { controlSocketVariable } from '../control/control-client.ts'
 import { servicePort } from '../ports/port-layout.ts'
@@ -129,6 +129,7 @@ export class LocalServices {
     }
     const server = new LocalService({ name, flags, logFile }, { executable, env })
     this.#servers.set(name, server)
+    server.onWaiting((reason) => warn(`the ${entry.description} waits for the cluster: ${reason}`))
     void server.exited.then((exit) => {
       if (server.isReady) this.#restart(entry, cluster, exit)
     })
