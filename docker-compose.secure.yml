@@ -60,6 +60,8 @@ services:
   # brokers' key nor the password of another user.
   users:
     <<: *setup
+    # A request may time out on a busy machine, and the command resumes where it stopped.
+    restart: on-failure:10
     command: [security, services, /secrets, --bootstrap, 'broker-1:9092,broker-2:9092,broker-3:9092']
     environment: { NARU_COMMAND_CONFIG: /security/client.properties }
     depends_on:

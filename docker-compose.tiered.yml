@@ -38,8 +38,8 @@ services:
     volumes: ['seaweedfs:/data']
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, 'http://seaweedfs:8333/status']
-      interval: 2s
-      retries: 60
+      interval: 10s
+      start_period: 15m
 
   # SeaweedFS syncs writes only on request, and brokers delete what the store has confirmed.
   bucket:

@@ -54,7 +54,7 @@ RUN mkdir -p /system/tmp node_modules/.cache \
 RUN mkdir /system/secrets && cd /system/secrets \
  && install -d -o 10001 -g 0 -m 700 console registry rest connect mirror sql prometheus
 # Warm the compile cache with a broker and the registry. It is per user, so use the runtime user.
-# The registry loads its code and exits, because the broker has stopped by then. With
+# The registry loads its code and exits, because it rejects the setting. With
 # `--network host`, the default ports could belong to a running cluster.
 USER 10001:0
 ENV NODE_COMPILE_CACHE=/opt/naru/node_modules/.cache/node
@@ -62,7 +62,7 @@ RUN naru start -c deploy/server.properties --set log.dirs=/tmp/data \
       --set listeners=PLAINTEXT://localhost:1092 --set controller.quorum.voters=1@localhost:1292 \
       --set naru.grpc.listeners=:1192 --set naru.http.listeners=:1392 & \
     naru cluster health -b localhost:1092 --until healthy --timeout 2m && kill $! && wait $! \
- && { naru registry start -b localhost:1092 --port 1081 2>&1 | grep -q NARU-NET-; } \
+ && { naru registry start --set log.level=none 2>&1 | grep -q NARU-CFG-; } \
  && chmod -R a-w node_modules/.cache
 
 FROM scratch
@@ -73,7 +73,8 @@ ENV NODE_COMPILE_CACHE=/opt/naru/node_modules/.cache/node
 # The other candidates in server.properties are not declared: they count only if a user mounts them.
 VOLUME /data
 EXPOSE 9092 9192 9292 9392
-HEALTHCHECK --interval=5s --timeout=5s --start-period=5m \
+# A check of a healthy container lasts until the readiness changes, or ten minutes; see probe.js.
+HEALTHCHECK --interval=1s --timeout=11m --start-period=15m \
   CMD ["node", "/opt/naru/deploy/probe.js"]
 ENTRYPOINT ["node", "/opt/naru/node_modules/@naru/cli/bin/naru.js"]
 CMD ["start", "-c", "/opt/naru/deploy/server.properties"]

@@ -1,16 +1,71 @@
-// Readiness probe: exits with 0 if this container's broker is ready, and with 1 otherwise,
-// including on connection errors. Starts faster than the CLI. A service passes its port.
-import { get } from 'node:http'
+// The health check of the image: exits with 0 if this container's broker is ready, and with 1
+// otherwise. A service passes its port.
+//
+// Starting a process in a container costs far more than a request, so frequent checks would use
+// more CPU than the idle server. Rare ones would delay both `docker compose up --wait` and the
+// report of a failure. The check is therefore a long poll: it exits as soon as the readiness
+// differs from the previous result, and Docker starts the next check only after that.
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
 
-const target = `localhost:${process.argv[2] ?? 9392}/healthz/ready`
+const port = process.argv[2] ?? 9392
+const requestTimeoutMs = 5000
+/** `holdMs` must stay below the timeout of the HEALTHCHECK in the Dockerfile. */
+const whileReady = { holdMs: 600_000, pollMs: 5000 }
+const whileUnready = { holdMs: 4000, pollMs: 500 }
+/** The one that responded last comes first. */
+let schemes = ['http', 'https']
 
-function report(response) {
-  response.pipe(process.stdout)
-  process.exitCode = response.statusCode === 200 ? 0 : 1
+/**
+ * This file exists if the previous check succeeded. /dev/shm is writable even in a read-only
+ * container, and the start time of process 1 keeps a result from outliving a restart.
+ */
+function markerPath() {
+  const startTime = readFileSync('/proc/1/stat', 'utf8').split(') ').at(-1).split(' ')[19]
+  return `/dev/shm/naru-ready-${hostname()}-${startTime}-${port}`
 }
 
-get(`http://${target}`, report).on('error', async () => {
-  // The port may use TLS. The probe sends nothing secret, and the certificate may name another host.
-  const https = await import('node:https')
-  https.get(`https://${target}`, { rejectUnauthorized: false }, report)
-})
+/** Returns whether `action` succeeded. Without a marker, checks are correct, but more frequent. */
+function withMarker(action) {
+  try {
+    action(markerPath())
+    return true
+  } catch {
+    return false
+  }
+}
+
+async function request(scheme, signal) {
+  const { get } = process.getBuiltinModule(scheme)
+  // The probe sends nothing secret, and the certificate may name another host.
+  const options = { agent: false, rejectUnauthorized: false, signal }
+  const response = await new Promise((resolve, reject) => {
+    get(`${scheme}://localhost:${port}/healthz/ready`, options, resolve).on('error', reject)
+  })
+  schemes = [...new Set([scheme, ...schemes])]
+  return { isReady: response.statusCode === 200, text: (await response.toArray()).join('') }
+}
+
+function check() {
+  const signal = AbortSignal.timeout(requestTimeoutMs)
+  return request(schemes[0], signal)
+    .catch(() => request(schemes[1], signal))
+    .catch(({ code }) => {
+      const cause = signal.aborted ? `timed out after ${requestTimeoutMs} ms` : code
+      return { isReady: false, text: `No response from port ${port}: ${cause}` }
+    })
+}
+
+// If a shorter timeout kills this check, the next one finds no marker and reports at once.
+const wasReady = withMarker(rmSync)
+const { holdMs, pollMs } = wasReady ? whileReady : whileUnready
+const deadlineMs = performance.now() + holdMs
+let result = await check()
+while (result.isReady === wasReady && performance.now() < deadlineMs) {
+  await sleep(pollMs)
+  result = await check()
+}
+if (result.isReady) withMarker((path) => writeFileSync(path, ''))
+console.log(result.text)
+process.exitCode = result.isReady ? 0 : 1
