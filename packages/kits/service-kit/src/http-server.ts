@@ -137,7 +137,7 @@ function addMetrics(app: HttpApp, clock: Clock): Registry {
     done()
   })
   app.get('/metrics', operational, (_, reply) => {
-    // Sampling wakes the process ten times a second, which is wasted if nobody scrapes it.
+    // Sampling wakes the process ten times a second, which is wasted without a scraper.
     sampling ??= addProcessMetrics(metrics, clock)
     void reply.type(metrics.contentType)
     return metrics.metrics()
