@@ -107,6 +107,10 @@ services:
     <<: *service
     profiles: [connect, all]
     command: [connect, start, --host, 0.0.0.0, --set, 'schema.registry.url=http://registry:8081']
+    environment:
+      NARU_BOOTSTRAP: broker-1:9092,broker-2:9092,broker-3:9092
+      # The image's volume, which is the only writable directory.
+      CONNECT_FILE_ALLOWED_PATHS: /data
     ports: ['127.0.0.1:8083:8083']
     healthcheck:
       test: [CMD, node, /opt/naru/deploy/probe.js, '8083']

@@ -45,7 +45,17 @@ const maxRunMs = 200_000
 const clean = { lost: [], duplicated: [], outOfOrder: [], failed: 0 }
 
 it('kills the combined leader and controller without data loss, and cleans up', async () => {
-  const args = ['demo', 'failover', '--target', 'both', '--rounds', '2', '--format', 'json']
+  const args = [
+    'demo',
+    'failover',
+    '--temporary',
+    '--target',
+    'both',
+    '--rounds',
+    '2',
+    '--format',
+    'json',
+  ]
   const { code, stdout, stderr } = await naru(args, {
     env: { TMPDIR: directory },
     timeoutMs: maxRunMs,
@@ -68,7 +78,17 @@ it('kills the combined leader and controller without data loss, and cleans up', 
 }, 240_000)
 
 it('pauses the combined leader and controller without data loss', async () => {
-  const args = ['demo', 'failover', '--fault', 'pause', '--target', 'both', '--format', 'json']
+  const args = [
+    'demo',
+    'failover',
+    '--temporary',
+    '--fault',
+    'pause',
+    '--target',
+    'both',
+    '--format',
+    'json',
+  ]
   const env = { TMPDIR: directory }
   const { code, stdout, stderr } = await naru(args, { env, timeoutMs: maxRunMs })
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
@@ -92,7 +112,7 @@ it('resumes a paused process even if the demo is killed', async () => {
 }, 240_000)
 
 it('exits and cleans up when interrupted during a broker restart', async () => {
-  const args = ['demo', 'failover', '--rounds', '9']
+  const args = ['demo', 'failover', '--temporary', '--rounds', '9']
   const { child, exited, until } = startNaru(args, {
     env: { TMPDIR: directory },
     timeoutMs: maxRunMs,
@@ -107,22 +127,17 @@ it('exits and cleans up when interrupted during a broker restart', async () => {
   expect(readdirSync(directory)).toEqual([])
 }, 240_000)
 
-it('--compose prints a hint when no container is running', async () => {
-  writeFileSync(join(directory, 'docker'), '#!/bin/sh\n', { mode: 0o755 })
-  const env = { PATH: `${directory}:${process.env['PATH']}` }
-  const { code, stderr } = await naru(['demo', 'failover', '--compose'], { env })
-  expect(code).toBe(1)
-  expect(stderr).toContain('hint: Start the brokers with docker compose up --wait')
-})
-
-it('refuses to kill a broker that was started by hand', async () => {
+it('refuses to kill a broker that was started by hand, and ignores a remote Docker engine', async () => {
   await using broker = await BrokerProcess.start()
+  const script = '#!/bin/sh\necho "$1" >> "$0.calls"; echo unix:///var/run/docker.sock\n'
+  writeFileSync(join(directory, 'docker'), script, { mode: 0o755 })
   const { code, stderr } = await naru(['demo', 'failover', '-b', broker.bootstrap], {
+    env: { PATH: `${directory}:${process.env['PATH']}`, DOCKER_HOST: 'ssh://production' },
     timeoutMs: maxRunMs,
   })
   expect(code).toBe(1)
-  expect(stderr).toContain(`✗ Cannot restart the brokers at ${broker.bootstrap}`)
-  expect(stderr).toContain('hint: Brokers started by hand are not restarted')
+  expect(stderr).toContain(`✗ Cannot run the demo at ${broker.bootstrap}`)
+  expect(readFileSync(join(directory, 'docker.calls'), 'utf8')).toBe('context\n')
 }, 240_000)
 
 describe('against `naru dev`', () => {

@@ -3,7 +3,7 @@ import { naru } from '../support/naru.ts'
 
 async function demo(...args: string[]) {
   const { code, stdout, stderr } = await naru(
-    ['demo', 'exactly-once', '--rounds', '1', '--json', ...args],
+    ['demo', 'exactly-once', '--temporary', '--rounds', '1', '--json', ...args],
     { timeoutMs: 200_000 },
   )
   const { items, errors } = JSON.parse(stdout)

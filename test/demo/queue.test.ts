@@ -3,7 +3,7 @@ import { naru } from '../support/naru.ts'
 
 async function demo(...args: string[]) {
   const { code, stdout, stderr } = await naru(
-    ['demo', 'queue', '--rounds', '1', '--json', ...args],
+    ['demo', 'queue', '--temporary', '--rounds', '1', '--json', ...args],
     {
       timeoutMs: 200_000,
     },

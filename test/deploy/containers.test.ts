@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { buildTimeoutMs, missingDocker } from '../support/docker.ts'
 import { commandsOf, runCommands } from '../support/guide-examples.ts'
 import { isInstalled } from '../support/installed.ts'
+import { naru } from '../support/naru.ts'
 import { run } from '../support/run.ts'
 import { root } from '../support/sources.ts'
 import { SteadySender } from '../support/steady-sender.ts'
@@ -57,6 +58,13 @@ describe.skipIf(reason !== undefined)('three containers', () => {
     const consume = ['consume', 'orders', '-o', 'start', '-n', '2', '-f', '%v\\n']
     expect(await read('orders')).toBe(expectedOutput)
     expect(await inNetwork([...consume, '-b', 'broker-1:9092'])).toBe(expectedOutput)
+  })
+
+  it('are found by naru demo failover, which starts a broker that was killed', async () => {
+    await compose('kill', 'broker-1')
+    const result = await naru(['demo', 'failover', '-b', bootstrap], { timeoutMs: buildTimeoutMs })
+    expect(result, result.stderr).toMatchObject({ code: 0 })
+    expect(result.stdout).toMatch(/^Using the Docker Compose cluster .*:8080\nStarting broker 1/)
   })
 
   it('lose no acknowledged records when the leader is killed and restarted', async () => {

@@ -357,7 +357,7 @@ describe('a project with the required tarballs', () => {
   it('runs naru demo pipeline through a broker kill, and exits with 1 for a changed value', async () => {
     const flags = corrupt('stringify', '"value":{"delay":66,', '"value":{"delay":67,')
     const script = join(project.path, 'node_modules/.bin/naru')
-    const result = await runUseCase(['demo', 'pipeline', '--format', 'json'], {
+    const result = await runUseCase(['demo', 'pipeline', '--temporary', '--format', 'json'], {
       node: flags,
       script,
     })

@@ -61,10 +61,3 @@ it('naru dev --secure prints settings that work, and naru user manages users', a
   expect(await admin('user delete alice --yes')).toMatchObject({ code: 0 })
   expect((await admin('user list')).stdout).toMatch(/^(?!.*alice).*admin/s)
 }, 240_000)
-
-it('naru demo failover --secure loses no records', async () => {
-  const args = ['demo', 'failover', '--secure', '--target', 'both', '--json']
-  const { code, stdout, stderr } = await naru(args, { timeoutMs })
-  expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
-  expect(JSON.parse(stdout).items[0]).toMatchObject({ lost: [], duplicated: [], failed: 0 })
-}, 240_000)

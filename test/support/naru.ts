@@ -1,6 +1,7 @@
 /** Runs the `naru` CLI as a subprocess and captures its exit code and output. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './sources.ts'
 
@@ -36,6 +37,7 @@ export function naru(args: readonly string[], options: NaruOptions = {}): Promis
 /** Starts a long-running or interactive command. */
 export function startNaru(args: readonly string[], options: NaruOptions = {}) {
   const { env = {}, node = [], script = executable, timeoutMs } = options
+  checkDemoCluster(args, env)
   const child = spawn(process.execPath, [...node, script, ...args], {
     env: { ...cleanEnvironment(), ...env },
   })
@@ -47,12 +49,22 @@ export function startNaruOnTerminal(
   args: readonly string[],
   { env = {}, timeoutMs }: NaruOptions = {},
 ) {
+  checkDemoCluster(args, env)
   const quotedArgs = [process.execPath, executable, ...args].map((word) => `'${word}'`)
   // Use exec: dash, the default when SHELL is unset, would remain the parent and die on Ctrl-C.
   const child = spawn('script', ['-qec', `exec ${quotedArgs.join(' ')}`, '/dev/null'], {
     env: { ...cleanEnvironment(), TERM: 'xterm-256color', ...env },
   })
   return monitor(child, timeoutMs)
+}
+
+/** Left to itself, a demo would kill the brokers of the cluster that the developer is running. */
+function checkDemoCluster(args: readonly string[], env: NaruOptions['env'] = {}): void {
+  if (args[0] !== 'demo' || args.length === 1) return
+  const safeWords = ['--temporary', '-b', '--help', 'scale-out', 'restore']
+  const hasOwnCluster = 'INIT_CWD' in env && existsSync(`${env['INIT_CWD']}/.naru`)
+  if (hasOwnCluster || args.some((word) => safeWords.includes(word))) return
+  throw new Error(`naru ${args.join(' ')} must have --temporary or -b in a test`)
 }
 
 function monitor(child: ChildProcessWithoutNullStreams, timeoutMs = defaultTimeoutMs) {

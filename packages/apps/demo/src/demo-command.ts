@@ -1,21 +1,35 @@
 /** The options that the demos share. */
 
 import type { View } from '@naru/cli-kit'
-import { Command, formatOption, jsonOption, listLast, Option } from '@naru/cli-kit/program'
+import {
+  Command,
+  commandConfigOption,
+  formatOption,
+  jsonOption,
+  listLast,
+  Option,
+  profileOption,
+} from '@naru/cli-kit/program'
 
 export const demoFormats = ['table', 'json', 'tsv'] as const
 
-/** A demo that can also run against an existing cluster. */
+/** A demo that uses the running cluster, if there is one. */
 export function demoCommand<Row>(name: string, view: View<Row>) {
   return listLast(
     new Command(name)
       .addOption(formatOption(view, demoFormats))
       .addOption(jsonOption())
-      .option('-b, --bootstrap <address>', 'a running `naru dev` (default: 3 temporary brokers)')
-      .option('--compose', 'use the containers of docker-compose.yml (at localhost:9092)'),
+      .option(
+        '-b, --bootstrap <address>',
+        'a local cluster (default: the running `naru dev`, else Docker Compose, else a temporary one)',
+      )
+      .addOption(
+        new Option(
+          '--temporary',
+          'start 3 temporary brokers even if a cluster is running',
+        ).conflicts(['bootstrap', 'commandConfig', 'profile']),
+      )
+      .addOption(commandConfigOption())
+      .addOption(profileOption()),
   )
-}
-
-export function secureOption() {
-  return new Option('--secure', 'give the temporary brokers TLS, SASL and ACLs')
 }

@@ -33,6 +33,15 @@ export function tableLine<Row>(view: View<Row>, row: Row, isFirst: boolean): str
   return isFirst ? `${head}\n${line}\n` : `${line}\n`
 }
 
+/** Returns a function that prints a step with the time since this call. */
+export function stepPrinter(print: (text: string) => void): (text: string) => void {
+  const startedAt = performance.now()
+  return (text) => {
+    const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
+    print(`${seconds.padStart(5)} s  ${text}\n`)
+  }
+}
+
 /** Human-readable audit summary. */
 export function formatAudit(records: RecordsReport): string {
   const { acknowledged, lost, duplicated, outOfOrder, errors } = records

@@ -1,25 +1,23 @@
-import type { Client, ClusterEvent } from '@naru/client'
-import { Conditions } from './conditions.ts'
+import type { ClusterEvent } from '@naru/client'
+import { recoveryTime } from '@naru/monitoring'
+import { type ClusterAccess, connectTo } from './cluster/connection.ts'
+import { replicas } from './cluster/demo-cluster.ts'
+import { stallTimeoutMs, waitFor } from './wait.ts'
 
 /** Reaches back to the creation of the demo's topic, however long the stream takes to open. */
-const historyMs = 60_000
+const historyMs = 2 * stallTimeoutMs
 
 /** Collects cluster events. Their timestamps come from the controller's clock. */
 export class EventFeed {
   readonly #events: ClusterEvent[] = []
   readonly #stop = new AbortController()
-  readonly #conditions = new Conditions()
   readonly #reading: Promise<void>
-  #fail: (error: unknown) => void = () => {}
-  /** Rejects if the event stream fails. */
-  readonly #failed = new Promise<never>((_, reject) => {
-    this.#fail = reject
-  })
+  #failure: unknown
 
-  constructor({ admin }: Client) {
-    this.#failed.catch(() => {})
-    const request = { maxAgeMs: historyMs, follow: true, signal: this.#stop.signal }
-    this.#reading = this.#read(admin.cluster.events(request)).catch(this.#fail)
+  constructor(cluster: ClusterAccess) {
+    this.#reading = this.#read(cluster).catch((error: unknown) => {
+      this.#failure = error
+    })
   }
 
   get count(): number {
@@ -31,8 +29,28 @@ export class EventFeed {
     return this.#events.slice(count)
   }
 
-  until: Conditions['until'] = (find, options) => {
-    return Promise.race([this.#conditions.until(find, options), this.#failed])
+  /** Like `waitFor`, but reports the error of a stream that has failed. */
+  waitFor<T>(subject: string, find: () => T | undefined): Promise<T> {
+    return waitFor(subject, () => {
+      if (this.#failure !== undefined) throw this.#failure
+      return find()
+    })
+  }
+
+  /**
+   * Resolves with the time at which brokers that failed at `atMs`, after the first `count` events,
+   * were unfenced and back in the ISR of `topic`.
+   */
+  waitForRecovery(
+    count: number,
+    { nodeIds, topic, atMs }: { nodeIds: readonly number[]; topic: string; atMs: number },
+  ): Promise<number> {
+    // The end of an earlier, unplanned fencing may be delivered after the fault.
+    const isRelevant = ({ type, timestampMs = Infinity }: ClusterEvent) =>
+      type !== 'brokerUnfenced' || timestampMs > atMs
+    return this.waitFor(`broker ${nodeIds.join(', ')} to rejoin the ISR`, () =>
+      recoveryTime(this.since(count).filter(isRelevant), { nodeIds, topic, replicas }),
+    )
   }
 
   async stop(): Promise<void> {
@@ -40,10 +58,11 @@ export class EventFeed {
     await this.#reading
   }
 
-  async #read(events: AsyncIterable<ClusterEvent>): Promise<void> {
-    for await (const event of events) {
-      this.#events.push(event)
-      this.#conditions.notifyAll()
-    }
+  async #read(cluster: ClusterAccess): Promise<void> {
+    const { signal } = this.#stop
+    // A client reopens a broken stream only for its request timeout.
+    await using client = await connectTo(cluster, { requestTimeoutMs: stallTimeoutMs, signal })
+    const request = { maxAgeMs: historyMs, follow: true, signal }
+    for await (const event of client.admin.cluster.events(request)) this.#events.push(event)
   }
 }

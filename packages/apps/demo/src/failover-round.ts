@@ -1,11 +1,13 @@
 /** One round of `naru demo failover`: brokers fail under load, and the cluster recovers. */
 
 import { Failure } from '@naru/cli-kit'
-import type { QuorumView } from '@naru/client'
-import { failoverTimeline, recoveryTime } from '@naru/monitoring'
-import { type DemoContext, replicas } from './demo-context.ts'
+import { NaruError, type QuorumView } from '@naru/client'
+import { failoverTimeline } from '@naru/monitoring'
+import { checkInSync } from './cluster/in-sync.ts'
+import type { DemoContext } from './demo-context.ts'
 import type { FailoverFault, FailoverTarget } from './failover-target.ts'
 import { stallAfter } from './failover-times.ts'
+import { NotYet, waitFor } from './wait.ts'
 
 /** Times are milliseconds after the fault. */
 export interface FailoverRound {
@@ -32,7 +34,6 @@ export interface FailoverRound {
   readonly recoveredMs: number
 }
 
-const recoveryTimeoutMs = 60_000
 /** Acknowledgements before each round, so that the load is steady when a broker is killed. */
 const warmUpAcks = 10
 
@@ -42,28 +43,20 @@ export async function runFailoverRound(
   onKilled: (killed: readonly number[]) => void,
 ): Promise<FailoverRound> {
   const { load, events, topic } = context
-  const { leader, controller, killed } = await selectVictims(context, target)
   await load.waitForAcks(warmUpAcks)
+  const { leader, controller, killed } = await selectVictims(context, target)
   const before = { acks: load.acknowledged.length - 1, events: events.count }
   const outage = await (fault === 'pause' ? pause : kill)(context, killed)
   const { atMs } = outage
   onKilled(killed)
   const names = `broker ${killed.join(', ')}`
   // After a full outage, writes cannot resume until the brokers restart.
-  const restartingAll = target === 'all' ? outage.end() : undefined
-  const stall = await load.until(() => stallAfter(atMs, load.since(before.acks)), {
-    description: `an acknowledgement after the failure of ${names}`,
-    timeoutMs: recoveryTimeoutMs,
-  })
-  await (restartingAll ?? outage.end())
-  const expected = { nodeIds: killed, topic, replicas }
-  const recoveredMs = await events.until(
-    () => recoveryTime(events.since(before.events), expected),
-    {
-      description: `${names} to rejoin the ISR`,
-      timeoutMs: recoveryTimeoutMs,
-    },
+  if (target === 'all') await outage.end()
+  const stall = await waitFor(`an acknowledgement after the failure of ${names}`, () =>
+    stallAfter(atMs, load.since(before.acks)),
   )
+  if (target !== 'all') await outage.end()
+  const recoveredMs = await events.waitForRecovery(before.events, { nodeIds: killed, topic, atMs })
   return {
     round,
     target,
@@ -93,22 +86,51 @@ async function kill(
 
 async function pause(context: DemoContext, [nodeId]: readonly number[]): Promise<Outage> {
   const paused = await context.pause(nodeId as number)
-  return { atMs: paused.atMs, end: async () => paused[Symbol.asyncDispose]() }
+  const end = async () => {
+    // Writes do not wait for a broker outside the ISR. If such a broker were resumed before the
+    // controller has missed it, there would be no recovery to wait for.
+    await waitFor(`broker ${nodeId} to be fenced`, async () => {
+      const { brokers } = await context.client.admin.cluster.describe()
+      return brokers.some((broker) => broker.nodeId === nodeId && broker.isFenced)
+    })
+    await paused[Symbol.asyncDispose]()
+  }
+  return { atMs: paused.atMs, end }
 }
 
-/** Selects the brokers to kill, first transferring quorum leadership if the target requires it. */
-async function selectVictims({ client, topic }: DemoContext, target: FailoverTarget) {
+/**
+ * Selects the brokers to kill, first transferring quorum leadership if the target requires it. On a
+ * busy machine a transfer can time out, and an election can undo it or move the partition's leader,
+ * so only the roles that the cluster reports afterwards count.
+ */
+export function selectVictims(
+  { client, cluster, topic }: Pick<DemoContext, 'client' | 'cluster' | 'topic'>,
+  target: FailoverTarget,
+) {
   const { admin } = client
-  const leader = (await admin.describeTopic(topic)).partitions[0]?.leader ?? -1
-  if (target === 'all') {
-    const { brokers } = await admin.cluster.describe()
-    const { leader: controller } = await admin.cluster.quorum()
-    return { leader, controller, killed: brokers.map(({ nodeId }) => nodeId) }
-  }
-  const quorum = await admin.cluster.quorum()
-  const controller = target === 'both' ? leader : controllerOtherThan(leader, quorum)
-  if (controller !== quorum.leader) await admin.cluster.transferLeader(controller)
-  return { leader, controller, killed: [target === 'controller' ? controller : leader] }
+  return waitFor(`a broker to have the role of --target ${target}`, async (reportProgress) => {
+    await checkInSync(client, cluster.nodeIds, reportProgress)
+    const quorum = await admin.cluster.quorum()
+    const leader = (await admin.describeTopic(topic)).partitions[0]?.leader ?? -1
+    if (leader < 0) throw new NotYet(`${topic} has no leader`)
+    if (target === 'all') return { leader, controller: quorum.leader, killed: cluster.nodeIds }
+    const controller = target === 'both' ? leader : controllerOtherThan(leader, quorum)
+    const isVotingBroker =
+      cluster.nodeIds.includes(controller) &&
+      quorum.voters.some(({ nodeId }) => nodeId === controller)
+    if (target !== 'leader' && !isVotingBroker) {
+      const message = `--target ${target} requires node ${controller} to be both a broker and a voter`
+      throw new Failure('NO_RECOVERY', message, { hint: 'Use --target leader, or --temporary' })
+    }
+    if (controller === quorum.leader)
+      return { leader, controller, killed: [target === 'controller' ? controller : leader] }
+    await admin.cluster.transferLeader(controller).catch((error: unknown) => {
+      // The voter is demoted, which ends when it has recovered from the load.
+      const isDemoted = NaruError.is(error) && error.kafka?.name === 'INVALID_REQUEST'
+      throw isDemoted ? new NotYet(error.message) : error
+    })
+    return undefined
+  })
 }
 
 function controllerOtherThan(leader: number, { leader: controller, voters }: QuorumView): number {

@@ -1,5 +1,5 @@
 import type { Producer } from '@naru/client'
-import { Conditions } from './conditions.ts'
+import { waitFor } from './wait.ts'
 
 /** Times are epoch milliseconds, comparable to cluster event timestamps. */
 export interface Acknowledgement {
@@ -28,7 +28,6 @@ export class NumberedLoad {
   readonly failures: unknown[] = []
   readonly #producer: Producer
   readonly #options: LoadOptions
-  readonly #conditions = new Conditions()
   readonly #startMs = performance.now()
   readonly #timer: NodeJS.Timeout
   #next = 0
@@ -45,22 +44,15 @@ export class NumberedLoad {
     return this.acknowledged.slice(count)
   }
 
-  until: Conditions['until'] = (find, options) => this.#conditions.until(find, options)
-
-  /**
-   * Resolves after `count` more acknowledgements. Rejects if a send fails before any has succeeded,
-   * or if none is acknowledged for 30 s. A large backlog may take longer than that in total.
-   */
+  /** Resolves after `count` more acknowledgements. Rejects if a send fails before any succeeds. */
   async waitForAcks(count: number): Promise<void> {
-    const target = this.acknowledged.length + count
-    const hasOnlyFailures = () => this.acknowledged.length === 0 && this.failures.length > 0
-    while (this.acknowledged.length < target) {
-      const before = this.acknowledged.length
-      const description = `${target - before} more acknowledgements`
-      const hasChanged = () => this.acknowledged.length > before || hasOnlyFailures() || undefined
-      await this.until(hasChanged, { description, timeoutMs: 30_000 })
-      if (hasOnlyFailures()) throw this.failures[0]
-    }
+    const { acknowledged, failures } = this
+    const target = acknowledged.length + count
+    await waitFor(`acknowledgements from topic ${this.#options.topic}`, (reportProgress) => {
+      if (acknowledged.length === 0 && failures.length > 0) throw failures[0]
+      reportProgress(acknowledged.length)
+      return acknowledged.length >= target
+    })
   }
 
   /** Stops sending. */
@@ -94,6 +86,5 @@ export class NumberedLoad {
       this.failures.push(error)
     }
     this.#inFlight--
-    this.#conditions.notifyAll()
   }
 }

@@ -1,7 +1,6 @@
-import { type Client, connect, NaruError } from '@naru/client'
-import { clientOptions } from './client-options.ts'
-import { Conditions } from './conditions.ts'
-import type { DemoCluster } from './demo-cluster.ts'
+import { type Client, NaruError } from '@naru/client'
+import { type ClusterAccess, connectTo } from './cluster/connection.ts'
+import { waitFor } from './wait.ts'
 
 /**
  * Tails the numbered records of a topic. Uses its own client, because a long-polling fetch blocks
@@ -12,19 +11,22 @@ export class RecordReader {
   /** The error that stopped the consumer. */
   failure: unknown
   readonly #stop = new AbortController()
-  readonly #conditions = new Conditions()
+  /** The offset of the latest record that was read, by partition. */
+  readonly #positions = new Map<number, bigint>()
   readonly #reading: Promise<void>
 
-  constructor(cluster: DemoCluster, topic: string) {
+  constructor(cluster: ClusterAccess, topic: string) {
     this.#reading = this.#read(cluster, topic)
   }
 
-  /** Resolves once all `numbers` have been read, or after `timeoutMs`. */
-  async waitFor(numbers: readonly number[], timeoutMs: number): Promise<void> {
-    const isReached = () =>
-      numbers.every((number) => this.numbers.lastIndexOf(number) >= 0) || undefined
-    const description = 'the last records'
-    await this.#conditions.until(isReached, { description, timeoutMs }).catch(() => {})
+  /** Resolves once the consumer has read the last of `stored`, or has failed. */
+  async catchUp({ lastOffsets }: StoredRecords): Promise<void> {
+    await waitFor('the consumer to read the last records', (reportProgress) => {
+      reportProgress(this.numbers.length)
+      const isRead = ([partition, last]: [number, bigint]) =>
+        (this.#positions.get(partition) ?? -1n) >= last
+      return this.failure !== undefined || lastOffsets.entries().every(isRead)
+    })
   }
 
   async stop(): Promise<void> {
@@ -32,9 +34,9 @@ export class RecordReader {
     await this.#reading
   }
 
-  async #read({ bootstrap, security }: DemoCluster, topic: string): Promise<void> {
+  async #read(cluster: ClusterAccess, topic: string): Promise<void> {
     try {
-      await using client = await connect(bootstrap, { ...security, ...clientOptions })
+      await using client = await connectTo(cluster, { signal: this.#stop.signal })
       while (!this.#stop.signal.aborted) await this.#consume(client, topic)
     } catch (error) {
       this.failure = error
@@ -48,9 +50,12 @@ export class RecordReader {
   async #consume(client: Client, topic: string): Promise<void> {
     const { signal } = this.#stop
     try {
-      for await (const { value } of client.consume(topic, { from: 'earliest', signal })) {
+      for await (const { value, partition, offset } of client.consume(topic, {
+        from: 'earliest',
+        signal,
+      })) {
         this.numbers.push(Number(value))
-        this.#conditions.notifyAll()
+        this.#positions.set(partition, offset)
       }
     } catch (error) {
       if (!(NaruError.is(error) && error.kafka?.name === 'OFFSET_OUT_OF_RANGE')) throw error
@@ -58,11 +63,19 @@ export class RecordReader {
   }
 }
 
-/** Returns the sequence numbers of all records currently in the topic. */
-export async function storedNumbers(client: Client, topic: string): Promise<number[]> {
+interface StoredRecords {
+  readonly numbers: readonly number[]
+  /** By partition. */
+  readonly lastOffsets: ReadonlyMap<number, bigint>
+}
+
+/** Reads all records that are currently in the topic. */
+export async function readStored(client: Client, topic: string): Promise<StoredRecords> {
   const numbers: number[] = []
-  for await (const { value } of client.consume(topic, { from: 'earliest', untilEnd: true })) {
-    numbers.push(Number(value))
+  const lastOffsets = new Map<number, bigint>()
+  for await (const record of client.consume(topic, { from: 'earliest', untilEnd: true })) {
+    numbers.push(Number(record.value))
+    lastOffsets.set(record.partition, record.offset)
   }
-  return numbers
+  return { numbers, lastOffsets }
 }

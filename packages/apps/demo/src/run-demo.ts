@@ -1,98 +1,129 @@
-/** Runs a demo against a temporary cluster, that of `naru dev` or containers. */
+/** The life cycle of a demo: select a cluster, run, and leave the cluster as it should be. */
 
 import { abortable } from '@naru/async'
-import { exitCodes, Failure, interruptSignal } from '@naru/cli-kit'
-import { type ClientConfigOptions, clientConfig, clientFailure } from '@naru/cli-kit/client'
+import { exitCodes, Failure, interruptSignal, messageOf, printHint, warn } from '@naru/cli-kit'
+import { clientFailure } from '@naru/cli-kit/client'
 import type { OptionsOf } from '@naru/cli-kit/program'
+import type { Client } from '@naru/client'
+import { launchTemporaryCluster } from '@naru/launcher'
 import { keepAlive } from '@naru/platform'
-import { findComposeCluster } from './compose-cluster.ts'
-import type { DemoCluster } from './demo-cluster.ts'
-import type { demoCommand, secureOption } from './demo-command.ts'
-import { DemoContext, type LoadShape, perSecond } from './demo-context.ts'
-import { findRunningCluster } from './running-cluster.ts'
-import { startTemporaryCluster } from './temporary-cluster.ts'
+import { connectTo } from './cluster/connection.ts'
+import { type DemoCluster, type RunningCluster, replicas } from './cluster/demo-cluster.ts'
+import { waitUntilInSync } from './cluster/in-sync.ts'
+import { RestoringBrokerControl } from './cluster/restoring-broker-control.ts'
+import { type Requirements, selectCluster } from './cluster/select-cluster.ts'
+import type { demoCommand } from './demo-command.ts'
+import { DemoResources } from './demo-resources.ts'
 
-export interface DemoOptions
-  extends ClientConfigOptions,
-    OptionsOf<typeof demoCommand>,
-    OptionsOf<typeof secureOption> {
+export interface DemoOptions extends OptionsOf<typeof demoCommand> {
   /** Path of the `naru` script, which runs the temporary brokers. */
   readonly executable: string
-  /** Further temporary brokers, numbered from 4, which the scenario starts. */
-  readonly spareIds?: readonly number[]
-  readonly shape?: LoadShape
 }
 
-/** The address published by the repository's docker-compose.yml. */
-const composeBootstrap = 'localhost:9092'
-
-interface DemoRun<Cluster> {
-  readonly cluster: Cluster
+interface Terminal {
   /** A no-op for machine-readable formats. */
   printProgress(text: string): void
-  /** Rejects on Ctrl-C without waiting for the task. */
-  untilInterrupted<T>(task: Promise<T>): Promise<T>
+  /** Aborts on Ctrl-C. */
+  readonly signal: AbortSignal
 }
 
-/** Runs a scenario under a load of numbered records. */
-export function runDemo(
+export interface DemoRun extends Terminal {
+  readonly cluster: DemoCluster
+  readonly client: Client
+  readonly resources: DemoResources
+}
+
+type Demo = (run: DemoRun) => Promise<void>
+
+/** Runs `demo` on the selected cluster, once all its brokers are running and in sync. */
+export function withDemoCluster(
   options: DemoOptions,
-  scenario: (context: DemoContext, printProgress: (text: string) => void) => Promise<void>,
+  requirements: Requirements,
+  demo: Demo,
 ): Promise<void> {
-  return withDemoCluster(options, async ({ cluster, printProgress, untilInterrupted }) => {
-    await using context = await DemoContext.create(cluster, options.shape)
-    printProgress(`${cluster.description} · ${perSecond} numbered records/s, acks=all\n\n`)
-    await untilInterrupted(scenario(context, printProgress))
-    await context.deleteTopic()
+  return withTerminal(options, async (terminal) => {
+    const { signal } = terminal
+    const { running, announcement } = await abortable(selectCluster(options, requirements), signal)
+    terminal.printProgress(announcement)
+    if (running !== undefined) return borrow(running, terminal, demo)
+    const { spareIds = [], isSecure = false } = requirements.temporary ?? {}
+    const brokers = replicas + spareIds.length
+    const { executable } = options
+    await using temporary = await launchTemporaryCluster({
+      executable,
+      brokers,
+      spareIds,
+      isSecure,
+    })
+    const { bootstrap, control, security } = temporary
+    const access = { bootstrap, commandConfig: security?.commandConfig }
+    await runOn({ ...access, control, nodeIds: control.running, services: {} }, terminal, demo)
   })
 }
 
-export function withDemoCluster(
-  options: DemoOptions,
-  demo: (run: DemoRun<DemoCluster>) => Promise<void>,
-): Promise<void> {
-  return withCluster(() => openCluster(options), options, demo)
-}
-
-/** Disposes of the cluster however the demo ends, and turns errors into failures of the CLI. */
-export async function withCluster<Cluster extends AsyncDisposable>(
-  open: () => Promise<Cluster>,
-  options: DemoOptions,
-  demo: (run: DemoRun<Cluster>) => Promise<void>,
+/** Handles Ctrl-C, and turns errors into failures of the CLI. */
+export async function withTerminal(
+  { format }: Pick<DemoOptions, 'format'>,
+  demo: (terminal: Terminal) => Promise<void>,
 ): Promise<void> {
   const printProgress = (text: string) => {
-    if (options.format === 'table') process.stdout.write(text)
+    if (format === 'table') process.stdout.write(text)
   }
   const signal = interruptSignal()
   // Skip Node's teardown, which can hang in 24.21 after a child process exits during startup.
   process.on('exit', () => process.exit())
   using _ = keepAlive()
   try {
-    await using cluster = await open()
-    await demo({
-      cluster,
-      printProgress,
-      untilInterrupted: (task) => abortable(task, signal),
-    })
+    await demo({ printProgress, signal })
   } catch (error) {
     // Ctrl-C also terminates brokers that are still starting, which is not a failure.
     if (signal.aborted) throw interrupted()
-    const text =
-      options.bootstrap ?? (options.compose === true ? composeBootstrap : 'temporary cluster')
-    const source = options.bootstrap === undefined ? 'the default' : 'from the command line'
-    throw clientFailure(error, {
-      operation: 'run the demo',
-      bootstrap: { text, source },
-    })
+    const bootstrap = { text: 'localhost', source: "the demo's cluster" }
+    throw clientFailure(error, { operation: 'run the demo', bootstrap })
   }
 }
 
-function openCluster(options: DemoOptions): Promise<DemoCluster> {
-  const { executable, bootstrap, compose, secure = false } = options
-  const security = () => clientConfig(options).security()
-  if (compose === true) return findComposeCluster(bootstrap ?? composeBootstrap, security())
-  if (bootstrap === undefined) return startTemporaryCluster(executable, secure, options.spareIds)
-  return findRunningCluster(bootstrap, security())
+async function runOn(cluster: DemoCluster, terminal: Terminal, demo: Demo): Promise<void> {
+  const { signal } = terminal
+  const client = await connectTo(cluster, { signal })
+  try {
+    await abortable(waitUntilInSync(client, cluster.nodeIds), signal)
+    await demo({ ...terminal, cluster, client, resources: new DemoResources(client, signal) })
+  } finally {
+    // Records that are still unsent no longer matter, and their brokers may be down.
+    await client.destroy()
+  }
+}
+
+/** However the demo ends, restarts the brokers that it stopped and removes what it created. */
+async function borrow(cluster: RunningCluster, terminal: Terminal, demo: Demo): Promise<void> {
+  const control = new RestoringBrokerControl(cluster.control)
+  let resources: DemoResources | undefined
+  const cleanUp = async () => {
+    if (terminal.signal.aborted) printHint('Cleaning up; press Ctrl-C again to skip')
+    await control[Symbol.asyncDispose]()
+    if (resources === undefined) return
+    await using client = await connectTo(cluster)
+    await waitUntilInSync(client, cluster.nodeIds)
+    await resources.remove(client)
+  }
+  try {
+    for (const nodeId of cluster.stoppedIds)
+      terminal.printProgress(`Starting broker ${nodeId}, which was down\n`)
+    await Promise.all(cluster.stoppedIds.map((nodeId) => control.restart(nodeId)))
+    await runOn({ ...cluster, control }, terminal, (run) => {
+      resources = run.resources
+      return demo(run)
+    })
+  } catch (error) {
+    if (error instanceof Failure && error.reason === 'GUARANTEE_VIOLATED') {
+      warn(`everything named after ${resources?.name} is kept for inspection`)
+      resources = undefined
+    }
+    await cleanUp().catch((cause) => warn(`the cleanup is incomplete: ${messageOf(cause)}`))
+    throw error
+  }
+  await cleanUp()
 }
 
 function interrupted(): Failure {

@@ -6,7 +6,6 @@ import {
   electPreferred,
   fetchClusterLoad,
   fetchVoterPlan,
-  findPersistent,
   finishMoves,
   type Goal,
   handOverVotes,
@@ -14,9 +13,10 @@ import {
   setCordon,
   startMoves,
   unregisterWhenStopped,
-  withRetries,
 } from '@naru/scaling'
+import { waitUntilInSync } from './cluster/in-sync.ts'
 import type { DemoContext } from './demo-context.ts'
+import { retry } from './wait.ts'
 
 /** The state after a step, as the cluster reports it. The lists are parallel. */
 export interface ScalingStep {
@@ -36,7 +36,6 @@ export interface StepOptions {
 
 /** Makes the moves last a few seconds. */
 const throttle = 2 * 2 ** 20
-const recoveryTimeoutMs = 60_000
 
 /** Kills the controller during the moves. */
 export async function scaleOut(context: DemoContext, options: StepOptions): Promise<ScalingStep> {
@@ -44,7 +43,7 @@ export async function scaleOut(context: DemoContext, options: StepOptions): Prom
   const { nodeIds, isKilling, print } = options
   print(`starting brokers ${nodeIds.join(', ')} · naru cluster rebalance\n`)
   await Promise.all(nodeIds.map((nodeId) => context.cluster.control.restart(nodeId)))
-  await awaitRecovery(context, nodeIds)
+  await waitUntilInSync(context.client, nodeIds)
   const killed = isKilling ? (await admin.cluster.quorum()).leader : undefined
   await move(context, { kind: 'rebalance' }, { killed, print })
   return { ...(await measure(context)), killed }
@@ -85,24 +84,12 @@ async function move(
   await finishMoves(admin, { goal, moves }, progressPrinter(print))
 }
 
-/** Waits until the brokers are unfenced and every replica is in sync. */
-async function awaitRecovery({ client }: DemoContext, nodeIds: readonly number[]): Promise<void> {
-  await findPersistent(async () => {
-    const { brokers } = await client.admin.cluster.describe()
-    const partitions = await client.admin.partitions.list()
-    return (
-      nodeIds.find((id) => !brokers.some(({ nodeId, isFenced }) => nodeId === id && !isFenced)) ??
-      partitions.find(({ isr, replicas }) => isr.length < replicas.length)
-    )
-  }, recoveryTimeoutMs)
-}
-
 async function measure(context: DemoContext): Promise<Omit<ScalingStep, 'killed'>> {
   const { admin } = context.client
   // A restarted broker regains its leaderships only after it has caught up.
-  await awaitRecovery(context, [])
+  await waitUntilInSync(context.client, [])
   await electPreferred(admin)
-  return withRetries(async () => {
+  return retry('the layout of the cluster', async () => {
     const brokers = (await admin.cluster.describe()).brokers.map(({ nodeId }) => nodeId)
     const { voters } = await admin.cluster.quorum()
     const partitions = await admin.partitions.list()

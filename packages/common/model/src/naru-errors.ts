@@ -111,13 +111,13 @@ const table = {
   ],
   NO_RECOVERY: [
     'NARU-DEM-002',
-    'A demo could not start, or the cluster did not recover in time',
+    'A demo could not start, or timed out because the cluster made no progress',
     'Diagnose with `naru cluster health` and `naru events`',
   ],
   BROKERS_NOT_LOCAL: [
     'NARU-DEM-003',
     'The demo controls only the brokers of `naru dev` or of Docker Compose',
-    'Brokers started by hand are not restarted: omit -b for a temporary cluster, start the cluster with `naru dev`, or use --compose for containers',
+    'Use --temporary, or start a cluster on this machine with `naru dev` or `docker compose up`',
   ],
   DEMO_SETUP_FAILED: [
     'NARU-DEM-004',

@@ -22,6 +22,7 @@ export { checkDirectoryFormat, checkStoragePaths } from './brokers/storage-paths
 export { prepareTieredStorage } from './brokers/tiered-storage.ts'
 export { ControlClient } from './control/control-client.ts'
 export { ControlServer } from './control/control-server.ts'
+export type { DevEnvironment } from './control/protocol.ts'
 export { defaultPort, maxBrokers, type Ports, portsOf, servicePort } from './ports/port-layout.ts'
 export { isListening, leasePorts, type PortLease } from './ports/port-lease.ts'
 export { executableOf } from './processes/executable.ts'
@@ -52,4 +53,4 @@ export {
   type TemporaryCluster,
 } from './temporary/temporary-cluster.ts'
 export { createTemporaryDirectory } from './temporary/temporary-directory.ts'
-export type { TemporaryService } from './temporary/temporary-services.ts'
+export { type TemporaryService, TemporaryServices } from './temporary/temporary-services.ts'

@@ -6,6 +6,7 @@ import {
   runDemo,
   runFailoverRound,
   stallAfter,
+  waitFor,
 } from '@naru/demo'
 import { executable } from './executable.ts'
 import type { StallStats } from './stall-report.ts'
@@ -16,14 +17,12 @@ export interface KillOptions {
   readonly format: Format
 }
 
-const recoveryTimeoutMs = 60_000
-
 /** Starts a cluster, kills brokers in each round and measures the write stalls. */
 export async function measureKillStalls(options: KillOptions): Promise<StallStats[]> {
   const { rounds, target, format } = options
   const durationsMs = { steady: [] as number[], awaited: [] as number[] }
   const failed = { steady: 0, awaited: 0 }
-  await runDemo({ executable, format }, async (context) => {
+  await runDemo({ executable, format, temporary: true }, {}, async (context) => {
     const { client, topic, load } = context
     const awaited = new NumberedLoad(client.producer(), { topic, perSecond, isAwaited: true })
     try {
@@ -38,10 +37,9 @@ export async function measureKillStalls(options: KillOptions): Promise<StallStat
             killedAtMs = Date.now()
           },
         )
-        const stall = await awaited.until(() => stallAfter(killedAtMs, awaited.since(before)), {
-          description: 'an acknowledgement for the synchronous producer',
-          timeoutMs: recoveryTimeoutMs,
-        })
+        const stall = await waitFor('an acknowledgement for the synchronous producer', () =>
+          stallAfter(killedAtMs, awaited.since(before)),
+        )
         durationsMs.steady.push(stallMs)
         durationsMs.awaited.push(stall.durationMs)
       }

@@ -110,15 +110,12 @@ command.action(async (options) => {
   let control: ControlServer | undefined
   const shouldReport = () => !isStopping && keys?.isDashboardShown !== true
   const stopSignal = stopRequested()
+  const paths = { directory, commandConfig: security?.commandConfig }
   const services = new LocalServices(
     selectServices({ with: options.with ?? [], console: options.console }),
-    {
-      executable,
-      directory,
-      commandConfig: security?.commandConfig,
-      onExit: report.onServiceExit,
-    },
+    { ...paths, executable, onExit: report.onServiceExit },
   )
+  const environment = () => ({ ...paths, services: services.locations })
   const registryUrl = services.urlOf('registry', options.port ?? firstPort(existing))
   // Separate from the brokers, which are all that the keys, the console and the demos control.
   const quorum = new LocalCluster(controllerSpecs.map(withPeers), {
@@ -147,7 +144,7 @@ command.action(async (options) => {
   if (outcome.state === 'ready') {
     const hasGrown = existing.length > 0 && count > existing.length && controllers === 0
     const brokers = await (hasGrown ? expandQuorum(outcome.brokers, security) : outcome.brokers)
-    control = await openControlSocket(cluster, brokers)
+    control = await openControlSocket(cluster, brokers, environment)
     const ended = Promise.race([cluster.allExited(), stopSignal])
     outcome = await Promise.race([services.start(brokers, control?.path), ended])
     if (outcome.state === 'serving') {

@@ -1,7 +1,7 @@
 /** Orders random transfers, and compares the processors' balances with its own bookkeeping. */
 import { randomInt } from 'node:crypto'
 import type { Client, Producer } from '@naru/client'
-import { replicas } from '../demo-context.ts'
+import type { DemoResources } from '../demo-resources.ts'
 import {
   accountCount,
   Balances,
@@ -42,9 +42,14 @@ export class Bank implements AsyncDisposable {
     this.#producer = client.producer(producerOptions)
   }
 
-  static async open(client: Client, settings: BankSettings): Promise<Bank> {
-    for (const topic of topicsOf(settings))
-      await client.admin.createTopic(topic, { partitions: partitions.length, replicas })
+  static async open(
+    client: Client,
+    resources: DemoResources,
+    settings: BankSettings,
+  ): Promise<Bank> {
+    resources.claim(settings.name)
+    for (const topic of [ordersTopic(settings), balancesTopic(settings)])
+      await resources.createTopic(topic, partitions.length)
     return new Bank(client, settings)
   }
 
@@ -71,12 +76,6 @@ export class Bank implements AsyncDisposable {
       commits: this.processors.reduce((sum, { commits }) => sum + commits, 0),
       wrongBalances: accounts.filter(({ expected, actual }) => expected !== actual),
     }
-  }
-
-  /** Called only after a successful run. After a failure the data is kept for inspection. */
-  async deleteData(): Promise<void> {
-    await this.client.admin.groups.delete(this.settings.name)
-    for (const topic of topicsOf(this.settings)) await this.client.admin.deleteTopic(topic)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -112,8 +111,4 @@ export class Bank implements AsyncDisposable {
       written.map(({ partition, offset }) => this.processors[partition]?.waitForOffset(offset)),
     )
   }
-}
-
-function topicsOf(settings: BankSettings): string[] {
-  return [ordersTopic(settings), balancesTopic(settings)]
 }

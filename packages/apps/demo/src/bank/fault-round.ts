@@ -1,5 +1,6 @@
 import type { BrokerControl } from '@naru/launcher'
-import { type Fault, waitUntilInSync } from '../faults.ts'
+import { waitUntilInSync } from '../cluster/in-sync.ts'
+import type { Fault } from '../faults.ts'
 import type { Bank } from './bank.ts'
 import { transactionalIdOf } from './ledger.ts'
 import type { SupervisedProcessor } from './supervised-processor.ts'
@@ -30,5 +31,5 @@ export async function* injectFaults(
 
   await processor.kill()
   yield await resumed(`processor ${index}, at an arbitrary point`)
-  await waitUntilInSync(client, coordinator)
+  await waitUntilInSync(client, [coordinator])
 }

@@ -1,5 +1,6 @@
 /** The records of `naru demo exactly-once`. Both topics are keyed by account number. */
 import { type Client, serdes } from '@naru/client'
+import type { ClusterAccess } from '../cluster/connection.ts'
 
 export const accountCount = 30
 export const openingBalance = 10_000
@@ -12,8 +13,7 @@ export interface Order {
   readonly payee?: number
 }
 
-export interface BankSettings {
-  readonly bootstrap: string
+export interface BankSettings extends ClusterAccess {
   /** The group id, and the prefix of the topics and transactional ids. */
   readonly name: string
   readonly isTransactional: boolean

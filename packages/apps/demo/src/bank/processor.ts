@@ -1,13 +1,7 @@
 /** A child process that applies the orders of one partition. It exits on any error. */
 
-import {
-  type BatchRecord,
-  connect,
-  type ProducerRecord,
-  type RecordSink,
-  serdes,
-} from '@naru/client'
-import { clientOptions } from '../client-options.ts'
+import { type BatchRecord, type ProducerRecord, type RecordSink, serdes } from '@naru/client'
+import { connectTo } from '../cluster/connection.ts'
 import {
   Balances,
   type BankSettings,
@@ -21,12 +15,12 @@ import {
 export const processorUrl = import.meta.url
 
 async function processOrders(settings: BankSettings, partition: number): Promise<never> {
-  const { bootstrap, name: groupId, isTransactional } = settings
+  const { name: groupId, isTransactional } = settings
   let shouldCrash = false
   process.on('message', () => {
     shouldCrash = true
   })
-  const client = await connect(bootstrap, clientOptions)
+  const client = await connectTo(settings)
   const transactionalId = isTransactional ? transactionalIdOf(settings, partition) : undefined
   const producer = client.producer({ ...producerOptions, transactionalId })
   // Completes the predecessor's transaction, so that the balances and the offset below agree.

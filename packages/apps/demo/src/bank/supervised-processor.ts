@@ -1,7 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { Conditions } from '../conditions.ts'
-import { recoveryTimeoutMs } from '../faults.ts'
+import { waitFor } from '../wait.ts'
 import type { BankSettings } from './ledger.ts'
 import { processorUrl } from './processor.ts'
 
@@ -9,7 +8,6 @@ import { processorUrl } from './processor.ts'
 export class SupervisedProcessor implements AsyncDisposable {
   readonly #settings: BankSettings
   readonly #partition: number
-  readonly #conditions = new Conditions()
   #child: ChildProcess
   #commits = 0
   #committedOffset = 0
@@ -60,19 +58,16 @@ export class SupervisedProcessor implements AsyncDisposable {
       .on('message', (offset: number) => {
         this.#commits++
         this.#committedOffset = offset
-        this.#conditions.notifyAll()
       })
       .on('exit', () => {
         if (!this.#isStopped) this.#child = this.#start()
-        this.#conditions.notifyAll()
       })
   }
 
   async #until(action: string, condition: () => boolean): Promise<void> {
-    const description = `processor ${this.#partition} to ${action}`
-    await this.#conditions.until(() => condition() || undefined, {
-      description,
-      timeoutMs: recoveryTimeoutMs,
+    await waitFor(`processor ${this.#partition} to ${action}`, (reportProgress) => {
+      reportProgress(this.#committedOffset)
+      return condition()
     })
   }
 }

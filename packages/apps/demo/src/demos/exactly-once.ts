@@ -1,3 +1,4 @@
+import { abortable } from '@naru/async'
 import { pluralize } from '@naru/base'
 import { Failure, parts, successLine, type View } from '@naru/cli-kit'
 import { examples, integer, type OptionsOf } from '@naru/cli-kit/program'
@@ -5,7 +6,6 @@ import { Bank, type BankAudit } from '../bank/bank.ts'
 import { injectFaults } from '../bank/fault-round.ts'
 import { accountCount } from '../bank/ledger.ts'
 import { demoCommand } from '../demo-command.ts'
-import { connectToDemoCluster } from '../demo-context.ts'
 import { printReport } from '../demo-report.ts'
 import { type Fault, faultView } from '../faults.ts'
 import { withDemoCluster } from '../run-demo.ts'
@@ -38,29 +38,24 @@ export function withExecutable(executable: string) {
 /** Transfers money while processors and brokers are killed. Fails if any balance is wrong. */
 function run(options: OptionsOf<typeof command> & { readonly executable: string }): Promise<void> {
   const { rounds, transactions: isTransactional, format } = options
-  return withDemoCluster(options, async ({ cluster, printProgress, untilInterrupted }) => {
-    await using client = await connectToDemoCluster(cluster)
-    const name = `naru-demo-${Date.now().toString(36)}`
-    await using bank = await Bank.open(client, {
-      bootstrap: cluster.bootstrap,
-      name,
-      isTransactional,
-    })
+  return withDemoCluster(options, {}, async (demo) => {
+    const { cluster, client, resources, printProgress, signal } = demo
+    const { bootstrap, commandConfig, control } = cluster
+    const settings = { bootstrap, commandConfig, name: resources.name, isTransactional }
+    await using bank = await Bank.open(client, resources, settings)
     const mode = isTransactional ? 'with transactions' : 'without transactions'
-    printProgress(
-      `${cluster.description} · ${accountCount} accounts · ${bank.processors.length} processors ${mode}\n\n`,
-    )
+    printProgress(`${accountCount} accounts · ${bank.processors.length} processors ${mode}\n\n`)
     const faults: Fault[] = []
     const scenario = async () => {
       for (let round = 1; round <= rounds; round++) {
-        for await (const fault of injectFaults(bank, cluster.control, round)) {
+        for await (const fault of injectFaults(bank, control, round)) {
           printProgress(`killed ${fault.killed} · commits resumed in ${fault.resumedMs} ms\n`)
           faults.push(fault)
         }
       }
       return bank.audit()
     }
-    const audit = await untilInterrupted(scenario())
+    const audit = await abortable(scenario(), signal)
     const counts = [
       pluralize(audit.transfers, 'transfer'),
       pluralize(audit.commits, 'commit'),
@@ -69,7 +64,6 @@ function run(options: OptionsOf<typeof command> & { readonly executable: string 
     printProgress(`\n${counts.join(' · ')}\n`)
     await printReport(format, { ...audit, faults }, view, findViolation(audit, isTransactional))
     printProgress(successLine('every transfer was applied exactly once'))
-    await bank.deleteData()
   })
 }
 

@@ -1,13 +1,8 @@
 import { usageError } from '@naru/cli-kit'
-import {
-  commandConfigOption,
-  examples,
-  integer,
-  Option,
-  type OptionsOf,
-  profileOption,
-} from '@naru/cli-kit/program'
-import { demoCommand, secureOption } from '../demo-command.ts'
+import { examples, integer, Option, type OptionsOf } from '@naru/cli-kit/program'
+import type { RunningCluster } from '../cluster/demo-cluster.ts'
+import { demoCommand } from '../demo-command.ts'
+import { runDemo } from '../demo-context.ts'
 import { finishReport, formatAudit, tableLine } from '../demo-report.ts'
 import {
   failoverView,
@@ -18,7 +13,6 @@ import {
 } from '../failover-report.ts'
 import { type FailoverRound, runFailoverRound } from '../failover-round.ts'
 import { failoverFaults, failoverTargets } from '../failover-target.ts'
-import { runDemo } from '../run-demo.ts'
 
 const command = demoCommand('failover', failoverView)
   .description('kill or pause brokers under load; fails when an acknowledged record is lost')
@@ -31,17 +25,14 @@ const command = demoCommand('failover', failoverView)
       .choices(failoverFaults)
       .default('kill'),
   )
-  .addOption(commandConfigOption())
-  .addOption(profileOption())
-  .addOption(secureOption().conflicts(['bootstrap', 'compose']))
   .addHelpText(
     'after',
     examples(
       'naru demo failover',
       'naru demo failover --fault pause',
-      'naru demo failover --secure',
+      'naru demo failover --temporary',
       'naru demo failover --rounds 20 --target both',
-      'naru demo failover -b localhost:9092 --format json',
+      'naru demo failover -b localhost:19092 --format json',
     ),
   )
 
@@ -54,20 +45,16 @@ export function withExecutable(executable: string) {
 async function run(
   options: OptionsOf<typeof command> & { readonly executable: string },
 ): Promise<void> {
-  const { rounds: count, target, fault, format, bootstrap, compose } = options
+  const { rounds: count, target, fault, format } = options
   if (target === 'all' && fault === 'pause') {
     throw usageError(
       '--target all cannot be used with --fault pause: no broker would be left to fail over to',
       'Choose another --target',
     )
   }
-  if (target === 'all' && bootstrap !== undefined && compose !== true) {
-    throw usageError(
-      '--target all cannot be used with --bootstrap: the launcher exits with its last broker',
-      'Omit --bootstrap',
-    )
-  }
-  return runDemo(options, async (context, printProgress) => {
+  const findObstacle = ({ kind }: RunningCluster) =>
+    target === 'all' && kind === 'naru dev' ? 'would exit with its last broker' : undefined
+  return runDemo(options, { findObstacle }, async (context, printProgress) => {
     const rounds: FailoverRound[] = []
     for (let round = 1; round <= count; round++) {
       const showsTimeline = count === 1

@@ -1,8 +1,8 @@
+import { abortable } from '@naru/async'
 import { pluralize } from '@naru/base'
 import { Failure, parts, successLine, type View } from '@naru/cli-kit'
 import { examples, integer, type OptionsOf } from '@naru/cli-kit/program'
 import { demoCommand } from '../demo-command.ts'
-import { connectToDemoCluster } from '../demo-context.ts'
 import { printReport } from '../demo-report.ts'
 import { type Fault, faultView } from '../faults.ts'
 import { injectFaults } from '../jobs/fault-round.ts'
@@ -39,12 +39,12 @@ export function withExecutable(executable: string) {
 /** Runs jobs while workers and brokers are killed. Fails unless each is done or dead-lettered. */
 function run(options: OptionsOf<typeof command> & { readonly executable: string }): Promise<void> {
   const { rounds, acceptEarly: acceptsEarly = false, format } = options
-  return withDemoCluster(options, async ({ cluster, printProgress, untilInterrupted }) => {
-    await using client = await connectToDemoCluster(cluster)
-    const name = `naru-demo-${Date.now().toString(36)}`
-    const { bootstrap, control } = cluster
-    await using queue = await JobQueue.open(client, { bootstrap, name, acceptsEarly })
-    printProgress(`${cluster.description} · ${workerCount} workers · slow and poison jobs\n\n`)
+  return withDemoCluster(options, {}, async (demo) => {
+    const { cluster, client, resources, printProgress, signal } = demo
+    const { bootstrap, commandConfig, control } = cluster
+    const settings = { bootstrap, commandConfig, name: resources.name, acceptsEarly }
+    await using queue = await JobQueue.open(client, resources, settings)
+    printProgress(`${workerCount} workers · slow and poison jobs\n\n`)
     const faults: Fault[] = []
     const scenario = async () => {
       for (let round = 1; round <= rounds; round++) {
@@ -55,7 +55,7 @@ function run(options: OptionsOf<typeof command> & { readonly executable: string 
       }
       return queue.audit()
     }
-    const audit = await untilInterrupted(scenario())
+    const audit = await abortable(scenario(), signal)
     const counts = [
       pluralize(audit.jobs, 'job'),
       `${audit.completed} completed (${audit.repeated} more than once)`,
@@ -65,7 +65,6 @@ function run(options: OptionsOf<typeof command> & { readonly executable: string 
     printProgress(`\n${counts.join(' · ')}\n`)
     await printReport(format, { ...audit, faults }, view, findViolation(audit, acceptsEarly))
     printProgress(successLine('every job was completed or dead-lettered'))
-    await queue.deleteData()
   })
 }
 

@@ -1,9 +1,11 @@
+import { abortable } from '@naru/async'
 import { Failure, successLine, type View } from '@naru/cli-kit'
 import { examples, type OptionsOf, resultCommand } from '@naru/cli-kit/program'
+import { announceTemporary } from '../cluster/select-cluster.ts'
 import { demoFormats } from '../demo-command.ts'
-import { printReport } from '../demo-report.ts'
+import { printReport, stepPrinter } from '../demo-report.ts'
 import { launchSite, type RestoreOutcome, runRestore } from '../restore/scenario.ts'
-import { withCluster } from '../run-demo.ts'
+import { withTerminal } from '../run-demo.ts'
 
 const view: View<RestoreOutcome> = {
   kind: 'RestoreReport',
@@ -25,15 +27,12 @@ export function withExecutable(executable: string) {
 }
 
 function run(options: OptionsOf<typeof command> & { readonly executable: string }): Promise<void> {
-  const startedAt = performance.now()
-  const open = () => launchSite(options.executable)
-  return withCluster(open, options, async ({ cluster, printProgress, untilInterrupted }) => {
-    const printStep = (text: string) => {
-      const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
-      printProgress(`${seconds.padStart(5)} s  ${text}\n`)
-    }
+  return withTerminal(options, async ({ printProgress, signal }) => {
+    printProgress(announceTemporary("this demo destroys the brokers' disks"))
+    const printStep = stepPrinter(printProgress)
+    await using site = await launchSite(options.executable, signal)
     printStep('started 3 temporary brokers with a bucket, and 2 empty ones')
-    const outcome = await untilInterrupted(runRestore(cluster, printStep))
+    const outcome = await abortable(runRestore(site, printStep), signal)
     const { writtenCount, restoredCount, problems } = outcome
     const message = `Restore audit failed: ${problems.join('; ')}`
     const violation = problems.length > 0 ? new Failure('GUARANTEE_VIOLATED', message) : undefined

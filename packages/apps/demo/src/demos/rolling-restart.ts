@@ -1,7 +1,8 @@
 import { parts, type View } from '@naru/cli-kit'
-import { commandConfigOption, examples, type OptionsOf, profileOption } from '@naru/cli-kit/program'
+import { examples, type OptionsOf } from '@naru/cli-kit/program'
 import { type BrokerRestart, restartBroker, restartOrder } from '../broker-restart.ts'
-import { demoCommand, secureOption } from '../demo-command.ts'
+import { demoCommand } from '../demo-command.ts'
+import { runDemo } from '../demo-context.ts'
 import {
   type DemoReport,
   finishReport,
@@ -9,7 +10,6 @@ import {
   recordFields,
   tableLine,
 } from '../demo-report.ts'
-import { runDemo } from '../run-demo.ts'
 
 interface RestartReport extends DemoReport {
   readonly restarts: readonly BrokerRestart[]
@@ -35,9 +35,6 @@ const view: View<RestartReport> = {
 
 const command = demoCommand('rolling-restart', view)
   .description('restart the brokers one at a time under load; fails on any client error')
-  .addOption(commandConfigOption())
-  .addOption(profileOption())
-  .addOption(secureOption().conflicts(['bootstrap', 'compose']))
   .addHelpText('after', examples('naru demo rolling-restart'))
 
 /** `executable` is the path of the `naru` script, which runs the temporary brokers. */
@@ -50,7 +47,7 @@ async function run(
   options: OptionsOf<typeof command> & { readonly executable: string },
 ): Promise<void> {
   const { format } = options
-  return runDemo(options, async (context, printProgress) => {
+  return runDemo(options, {}, async (context, printProgress) => {
     const restarts: BrokerRestart[] = []
     for (const broker of await restartOrder(context)) {
       const restart = await restartBroker(context, broker)

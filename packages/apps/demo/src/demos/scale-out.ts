@@ -1,8 +1,8 @@
 import { parts, table, type View } from '@naru/cli-kit'
 import { examples, type OptionsOf, resultCommand } from '@naru/cli-kit/program'
-import { demoFormats, secureOption } from '../demo-command.ts'
+import { demoFormats } from '../demo-command.ts'
+import { runDemo } from '../demo-context.ts'
 import { type DemoReport, finishReport, formatAudit, recordFields } from '../demo-report.ts'
-import { runDemo } from '../run-demo.ts'
 import { type ScalingStep, scaleIn, scaleOut } from '../scaling-steps.ts'
 
 interface ScaleOutReport extends DemoReport {
@@ -36,7 +36,7 @@ const leavingIds = [1, 2]
 const command = resultCommand('scale-out', view, demoFormats)
   .description('go from 3 to 5 to 3 temporary brokers under load; fails on a lost record')
   .option('--kill', 'also kill a broker (SIGKILL) during each round of moves')
-  .addOption(secureOption())
+  .option('--secure', 'give the brokers TLS, SASL and ACLs')
   .addHelpText('after', examples('naru demo scale-out', 'naru demo scale-out --kill'))
 
 /** `executable` is the path of the `naru` script, which runs the temporary brokers. */
@@ -47,7 +47,9 @@ export function withExecutable(executable: string) {
 /** Goes from 3 to 5 to 3 brokers under load. Fails on any client error or lost record. */
 function run(options: OptionsOf<typeof command> & { readonly executable: string }): Promise<void> {
   const { format, kill: isKilling = false } = options
-  return runDemo({ ...options, spareIds, shape }, async (context, print) => {
+  const reason = 'this demo moves all partitions and removes brokers'
+  const temporary = { reason, spareIds, isSecure: options.secure === true }
+  return runDemo(options, { temporary, shape }, async (context, print) => {
     const grown = await scaleOut(context, { nodeIds: spareIds, isKilling, print })
     print('\n')
     const shrunk = await scaleIn(context, { nodeIds: leavingIds, isKilling, print })

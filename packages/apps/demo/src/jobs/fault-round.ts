@@ -1,6 +1,7 @@
 import type { Client } from '@naru/client'
 import type { BrokerControl } from '@naru/launcher'
-import { type Fault, waitUntilInSync } from '../faults.ts'
+import { waitUntilInSync } from '../cluster/in-sync.ts'
+import type { Fault } from '../faults.ts'
 import type { JobQueue } from './job-queue.ts'
 
 /** Kills a worker in the middle of a job, then the queue's leader, then another worker. */
@@ -22,5 +23,5 @@ export async function* injectFaults(
   await control.restart(leader)
 
   yield await killWorker()
-  await waitUntilInSync(client, leader)
+  await waitUntilInSync(client, [leader])
 }

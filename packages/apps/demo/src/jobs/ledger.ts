@@ -1,7 +1,8 @@
 /** The jobs of `naru demo queue`, and the bookkeeping that does not rely on the brokers. */
 
-export interface QueueSettings {
-  readonly bootstrap: string
+import type { ClusterAccess } from '../cluster/connection.ts'
+
+export interface QueueSettings extends ClusterAccess {
   /** The group id, and part of the topic names. */
   readonly name: string
   /** Whether handlers return before their jobs are done, which loses jobs. */

@@ -1,6 +1,5 @@
 import { type ChildProcess, fork } from 'node:child_process'
-import { Conditions } from '../conditions.ts'
-import { recoveryTimeoutMs } from '../faults.ts'
+import { waitFor } from '../wait.ts'
 import { kindOf, type Ledger, type QueueSettings } from './ledger.ts'
 import { type JobEvent, workerUrl } from './worker.ts'
 
@@ -17,8 +16,7 @@ export class WorkerPool implements AsyncDisposable {
   readonly #settings: QueueSettings
   readonly #ledger: Ledger
   readonly #children = new Set<ChildProcess>()
-  readonly #conditions = new Conditions()
-  #lastEvent: Delivery | undefined
+  #onEvent: ((event: Delivery) => void) | undefined
   #isStopped = false
 
   constructor(settings: QueueSettings, ledger: Ledger) {
@@ -52,10 +50,7 @@ export class WorkerPool implements AsyncDisposable {
   async #stop(end: (child: ChildProcess) => void): Promise<void> {
     this.#isStopped = true
     for (const child of this.#children) end(child)
-    await this.#conditions.until(() => this.#children.size === 0 || undefined, {
-      description: 'the workers to exit',
-      timeoutMs: recoveryTimeoutMs,
-    })
+    await waitFor('the workers to exit', () => this.#children.size === 0)
   }
 
   #start(): void {
@@ -64,21 +59,23 @@ export class WorkerPool implements AsyncDisposable {
     child.on('message', (event: JobEvent) => {
       if (event.type === 'completed') this.#ledger.complete(event.job)
       this.newestJob = Math.max(this.newestJob, event.job)
-      this.#lastEvent = { ...event, child }
-      this.#conditions.notifyAll()
+      this.#onEvent?.({ ...event, child })
     })
     // Unlike `exit`, `close` follows the last message.
     child.on('close', () => {
       this.#children.delete(child)
       if (!this.#isStopped) this.#start()
-      this.#conditions.notifyAll()
     })
   }
 
   #next(subject: string, isMatch: (event: JobEvent) => boolean): Promise<Delivery> {
-    this.#lastEvent = undefined
-    const find = () => (this.#lastEvent && isMatch(this.#lastEvent) ? this.#lastEvent : undefined)
-    const description = `a worker to start ${subject}`
-    return this.#conditions.until(find, { description, timeoutMs: recoveryTimeoutMs })
+    let match: Delivery | undefined
+    this.#onEvent = (event) => {
+      if (isMatch(event)) match ??= event
+    }
+    return waitFor(`a worker to start ${subject}`, (reportProgress) => {
+      reportProgress(this.newestJob)
+      return match
+    })
   }
 }

@@ -1,8 +1,8 @@
 /** A child process that runs jobs, and reports them to its parent. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { connect, type QueueRecord, serdes } from '@naru/client'
-import { clientOptions } from '../client-options.ts'
+import { type QueueRecord, serdes } from '@naru/client'
+import { connectTo } from '../cluster/connection.ts'
 import { jobsTopic, kindOf, type QueueSettings } from './ledger.ts'
 
 export const workerUrl = import.meta.url
@@ -34,7 +34,7 @@ async function runJob({ value, deliveryCount }: QueueRecord<Buffer, number>): Pr
 async function work(settings: QueueSettings): Promise<void> {
   const stop = new AbortController()
   process.once('message', () => stop.abort())
-  await using client = await connect(settings.bootstrap, clientOptions)
+  await using client = await connectTo(settings)
   const detached: Promise<unknown>[] = []
   // A failed job reports no completion, so the audit finds it although its error is ignored.
   const detach = (record: QueueRecord<Buffer, number>) =>

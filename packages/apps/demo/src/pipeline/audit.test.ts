@@ -1,9 +1,5 @@
-import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { computeResults, findMismatches, readResults } from './audit.ts'
-import { outputFiles } from './pipeline.ts'
+import { computeResults, findMismatches, parseResults } from './audit.ts'
 
 const flight = { time: 0, distance: 100, origin: 'AUS', destination: 'SFO' }
 const expected = computeResults({
@@ -17,10 +13,7 @@ const late = '{"ID":1,"CITY":"Austin","DELAY":15}\n'
 const texas = (flights: number) => `{"STATE":"TX","FLIGHTS":${flights},"LATE":1,"DELAY":29}\n`
 
 function audit(states: string, lateFlights: string): string[] {
-  using directory = mkdtempDisposableSync(join(tmpdir(), 'naru-audit-'))
-  writeFileSync(join(directory.path, outputFiles.states), states)
-  writeFileSync(join(directory.path, outputFiles.lateFlights), lateFlights)
-  return findMismatches(readResults(directory.path), expected)
+  return findMismatches(parseResults(states, lateFlights), expected)
 }
 
 it('accepts earlier updates, repeated lines and an incomplete last line', () => {

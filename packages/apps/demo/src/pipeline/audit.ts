@@ -1,9 +1,6 @@
 /** Compares the files that the pipeline wrote with a batch computation over its input. */
-import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { FlightData } from '../flights.ts'
-import { outputFiles } from './pipeline.ts'
 
 export interface StateRow {
   readonly STATE: string
@@ -47,9 +44,9 @@ export function computeResults({ flights, airports }: FlightData): Results {
 }
 
 /** The last line of a key counts: a table emits updates, and the file sink is at least once. */
-export function readResults(directory: string): Results {
-  const states = readRows<StateRow>(join(directory, outputFiles.states))
-  const lateFlights = readRows<LateFlightRow>(join(directory, outputFiles.lateFlights))
+export function parseResults(statesText: string, lateFlightsText: string): Results {
+  const states = parseRows<StateRow>(statesText)
+  const lateFlights = parseRows<LateFlightRow>(lateFlightsText)
   return {
     states: new Map(states.map((row) => [row.STATE, row])),
     lateFlights: new Map(lateFlights.map((row) => [row.ID, row])),
@@ -79,8 +76,8 @@ function compare<Key>(
     .map((key) => `${noun} ${key} is ${show(actual.get(key))}, expected ${show(expected.get(key))}`)
 }
 
-function readRows<Row>(file: string): Row[] {
-  const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n') : []
+function parseRows<Row>(text: string): Row[] {
+  const lines = text.split('\n')
   // The text after the last newline is still being written.
   return lines.slice(0, -1).map((line) => JSON.parse(line))
 }

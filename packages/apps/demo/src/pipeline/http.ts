@@ -1,44 +1,68 @@
 import { randomUUID } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { Failure } from '@naru/cli-kit'
-import { sendRequest } from '@naru/platform/http'
+import { type Fetch, type HttpRequest, sendRequest, type TextResponse } from '@naru/platform/http'
+import { NotYet, retry, stallTimeoutMs } from '../wait.ts'
 
-const timeoutMs = 300_000
-const maxAttempts = 10
-const backoffMs = 500
+type Method = 'GET' | 'PUT' | 'POST' | 'DELETE'
+type Request = Pick<HttpRequest, 'headers' | 'body'> & { readonly method: Method }
 
-/** Posts JSON, and throws unless the service accepts it. */
-export async function callService(url: string, body: object): Promise<void> {
-  const { ok, text } = await post(url, body)
-  if (!ok) throw requestFailure(url, text)
-}
+/** Besides 5xx: a timeout, a rebalance of Connect, and backpressure. */
+const retriableStatuses = [408, 409, 429]
 
-/** Produces through the REST proxy. The idempotency key makes retries free of duplicates. */
-export async function produce(url: string, format: 'json' | 'avro', body: object): Promise<void> {
-  const headers = {
-    'content-type': `application/vnd.kafka.${format}.v2+json`,
-    'idempotency-key': randomUUID(),
+/** Sends idempotent requests to a service, and repeats them while it is unavailable. */
+export class ServiceClient {
+  readonly url: string
+  readonly #fetch: Fetch
+  readonly #signal: AbortSignal | undefined
+
+  constructor(url: string, fetch: Fetch, signal?: AbortSignal) {
+    this.url = url
+    this.#fetch = fetch
+    this.#signal = signal
   }
-  for (let attempt = 1; ; attempt++) {
-    const { ok, status, text } = await post(url, body, headers)
-    // The status is 200 even if some of the records have failed.
-    const offsets: { error: string | null }[] = ok ? JSON.parse(text).offsets : []
-    const error = ok ? offsets.find((offset) => offset.error !== null)?.error : text
-    if (error == null) return
-    const isRetriable = ok || status === 429 || status >= 500
-    if (!isRetriable || attempt === maxAttempts) throw requestFailure(url, error)
-    await sleep(backoffMs)
+
+  /** Throws unless the service accepts the request. */
+  async call(method: Method, path: string, body?: object): Promise<void> {
+    await this.#send(path, { method, body }, ({ ok }) => ok)
   }
-}
 
-function post(url: string, body: object, headers?: Record<string, string>) {
-  return sendRequest(fetch, url, { method: 'POST', headers, body, timeoutMs }).catch(
-    ({ message }: Error) => {
-      throw requestFailure(url, message)
-    },
-  )
-}
+  /** Like `call`, but resolves with undefined for status 404. */
+  async callIfExists(method: Method, path: string): Promise<TextResponse | undefined> {
+    const response = await this.#send(path, { method }, ({ ok, status }) => ok || status === 404)
+    return response.ok ? response : undefined
+  }
 
-function requestFailure(url: string, reason: string): Failure {
-  return new Failure('DEMO_SETUP_FAILED', `POST ${url} failed: ${reason}`)
+  /** Produces through the REST proxy. The idempotency key makes retries free of duplicates. */
+  async produce(topic: string, format: 'json' | 'avro', body: object): Promise<void> {
+    const headers = {
+      'content-type': `application/vnd.kafka.${format}.v2+json`,
+      'idempotency-key': randomUUID(),
+    }
+    await this.#send(`/topics/${topic}`, { method: 'POST', headers, body }, ({ ok, text }) => {
+      // The status is 200 even if some of the records have failed.
+      const offsets: { error: string | null }[] = ok ? JSON.parse(text).offsets : []
+      for (const { error } of offsets) if (error !== null) throw new NotYet(error)
+      return ok
+    })
+  }
+
+  #send(
+    path: string,
+    request: Request,
+    isAccepted: (response: TextResponse) => boolean,
+  ): Promise<TextResponse> {
+    const url = `${this.url}${path}`
+    const subject = `${request.method} ${url}`
+    const attempt = async () => {
+      const options = { ...request, timeoutMs: stallTimeoutMs }
+      const response = await sendRequest(this.#fetch, url, options).catch(({ message }: Error) => {
+        throw new NotYet(message)
+      })
+      if (isAccepted(response)) return response
+      const { status, text } = response
+      if (status >= 500 || retriableStatuses.includes(status)) throw new NotYet(text)
+      throw new Failure('DEMO_SETUP_FAILED', `${subject} failed: ${text}`)
+    }
+    return retry(subject, attempt, { signal: this.#signal })
+  }
 }

@@ -3,18 +3,18 @@
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
-import { Failure } from '@naru/cli-kit'
-import { type Client, connect, NaruError, serdes } from '@naru/client'
+import { type Client, serdes } from '@naru/client'
 import {
   createTemporaryDirectory,
   launchTemporaryCluster,
   type TemporaryCluster,
 } from '@naru/launcher'
 import { sendRequest } from '@naru/platform/http'
-import { clientOptions } from '../client-options.ts'
-import { callService } from '../pipeline/http.ts'
+import { connectTo } from '../cluster/connection.ts'
+import { createTopic } from '../demo-resources.ts'
+import { ServiceClient } from '../pipeline/http.ts'
+import { retry, stallTimeoutMs as timeoutMs, waitFor } from '../wait.ts'
 import { auditRestore, type Contents } from './audit.ts'
 
 const topic = 'orders'
@@ -24,7 +24,6 @@ const partitions = [0, 1, 2]
 const counts = { uploaded: 2_000, late: 100 }
 const positions = [500, 1_200, 2_000]
 const schema = '{"type":"record","name":"Order","fields":[{"name":"id","type":"int"}]}'
-const timeoutMs = 180_000
 /** The registry skips at least this many ids after a restore, in case their schemas were lost. */
 const skippedSchemaIds = 1_000
 
@@ -40,7 +39,7 @@ export interface RestoreOutcome {
   readonly problems: readonly string[]
 }
 
-export async function launchSite(executable: string): Promise<Site> {
+export async function launchSite(executable: string, signal: AbortSignal): Promise<Site> {
   await using stack = new AsyncDisposableStack()
   const bucket = stack.use(await createTemporaryDirectory('naru-bucket-'))
   const settingsOf = () => [
@@ -54,7 +53,7 @@ export async function launchSite(executable: string): Promise<Site> {
     stack.use(await launchTemporaryCluster({ executable, brokers, settingsOf }))
   const original = await launch(3)
   // The first cluster to reach an empty bucket owns it.
-  await until('the first backup', () => existsSync(join(bucket.path, 'backups')))
+  await waitFor('the first backup', () => existsSync(join(bucket.path, 'backups')), { signal })
   const replacement = await launch(2)
   return Object.assign(stack.move(), { original, replacement })
 }
@@ -68,7 +67,7 @@ export async function runRestore(
   await original[Symbol.asyncDispose]()
   onStep('killed the 3 brokers and deleted their disks')
 
-  const report = await client.admin.cluster.restore()
+  const report = await retry('the restore', () => client.admin.cluster.restore())
   onStep('restored a new cluster of 2 brokers from the bucket')
   const registry = await replacement.services.start('registry')
   const restored = await readContents(client, registry.url)
@@ -94,7 +93,7 @@ async function fill(cluster: TemporaryCluster, standby: Client, onStep: (text: s
   await using client = await connectTo(cluster)
   const { admin } = client
   const configs = { 'remote.storage.enable': 'true' }
-  await admin.createTopic(topic, { partitions: partitions.length, replicas: 3, configs })
+  await createTopic(client, topic, { partitions: partitions.length, configs })
   const producer = client.producer()
   const records = partitions.map((): string[] => [])
   const write = (count: number) =>
@@ -107,7 +106,9 @@ async function fill(cluster: TemporaryCluster, standby: Client, onStep: (text: s
       }),
     )
   const [registry] = await Promise.all([cluster.services.start('registry'), write(counts.uploaded)])
-  await callService(`${registry.url}/subjects/${topic}-value/versions`, { schema })
+  await new ServiceClient(registry.url, fetch).call('POST', `/subjects/${topic}-value/versions`, {
+    schema,
+  })
   await admin.groups.commit(
     group,
     positions.map((offset, partition) => ({
@@ -132,16 +133,15 @@ async function awaitBackups({ admin }: Client, standby: Client): Promise<void> {
     for (const [partition, { end }] of await admin.offsets(await admin.describeTopic(name)))
       ends.push({ topic: name, partition, end })
   }
-  await until('the uploads', async () => {
-    const report = await standby.admin.cluster.restore({ validateOnly: true }).catch((error) => {
-      // A broker that has just become ready may still be fenced in the metadata of another.
-      if (!NaruError.is(error) || error.kafka?.name !== 'REPLICA_NOT_AVAILABLE') throw error
-    })
-    return ends.every(({ topic: name, partition, end }) =>
-      report?.partitions.some(
+  await waitFor('the uploads', async (reportProgress) => {
+    const report = await standby.admin.cluster.restore({ validateOnly: true })
+    const uploaded = ends.filter(({ topic: name, partition, end }) =>
+      report.partitions.some(
         (it) => it.topic === name && it.partition === partition && it.endOffset >= end,
       ),
     )
+    reportProgress(uploaded.length)
+    return uploaded.length === ends.length
   })
 }
 
@@ -168,21 +168,5 @@ async function readContents(client: Client, registryUrl: string): Promise<Conten
     records,
     schema: ok ? JSON.parse(text).schema : undefined,
     positions: partitions.map(positionOf),
-  }
-}
-
-function connectTo({ bootstrap }: TemporaryCluster): Promise<Client> {
-  return connect(bootstrap, clientOptions)
-}
-
-async function until(subject: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
-  const deadlineMs = performance.now() + timeoutMs
-  while (!(await isDone())) {
-    if (performance.now() > deadlineMs)
-      throw new Failure(
-        'NO_RECOVERY',
-        `Timed out after ${timeoutMs / 1000} s waiting for ${subject}`,
-      )
-    await sleep(200)
   }
 }

@@ -4,7 +4,7 @@ export {
   clientConfig,
   serviceFetch,
 } from './client-config.ts'
-export { type Bootstrap, clientFailure } from './client-failure.ts'
+export { type Bootstrap, clientFailure, defaultSource } from './client-failure.ts'
 export {
   bootstrapOf,
   type ChangeOptions,

@@ -3,6 +3,7 @@ import { Failure, messageOf } from '@naru/cli-kit'
 import type { BrokerControl } from '../brokers/broker-control.ts'
 import type { Pause } from '../processes/pause.ts'
 import {
+  type ClusterDescription,
   type ClusterStatus,
   type Request,
   type Response,
@@ -34,20 +35,17 @@ export class ControlClient implements BrokerControl {
     return path ? new ControlClient(path) : undefined
   }
 
-  /** Finds the current user's launcher that runs all of these brokers. */
-  static async find(
-    { clusterId, brokers }: { clusterId: string; brokers: ClusterStatus['listeners'] },
+  /** Describes the cluster of each `naru dev` that the current user is running. */
+  static async list(
     directory = socketDirectory(),
-  ): Promise<ControlClient | undefined> {
-    for (const path of findSockets(directory, clusterId)) {
-      const client = new ControlClient(path)
-      const listeners = (await client.status().catch(() => undefined))?.listeners ?? []
-      const runsAll = brokers.every(({ nodeId, port }) =>
-        listeners.some((listener) => listener.nodeId === nodeId && listener.port === port),
-      )
-      if (runsAll) return client
-    }
-    return undefined
+  ): Promise<(ClusterDescription & { readonly control: ControlClient })[]> {
+    const responses = await Promise.allSettled(
+      findSockets(directory).map(async (path) => {
+        const control = new ControlClient(path)
+        return { ...(await control.#call<ClusterDescription>({ method: 'describe' })), control }
+      }),
+    )
+    return responses.flatMap((response) => (response.status === 'fulfilled' ? response.value : []))
   }
 
   status(): Promise<ClusterStatus> {

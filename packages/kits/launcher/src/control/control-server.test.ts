@@ -53,7 +53,10 @@ async function launch(...ports: number[]) {
   resources.defer(async () => void (await cluster.stopAll(0)))
   const outcome = await cluster.started()
   if (outcome.state !== 'ready') throw new Error(outcome.exit.lastLines.join('\n'))
-  const server = resources.use(await ControlServer.listen(cluster, outcome.brokers, directory))
+  const environment = () => ({ directory: root, services: {} })
+  const server = resources.use(
+    await ControlServer.listen(cluster, outcome.brokers, environment, directory),
+  )
   const isPaused = () =>
     execFileSync('ps', ['-o', 'state=', '-p', `${outcome.brokers[0]?.pid}`]).includes('T')
   return { cluster, server, brokers, isPaused, client: new ControlClient(server.path) }
@@ -61,7 +64,7 @@ async function launch(...ports: number[]) {
 
 /** Returns the path of a socket whose process was killed. */
 async function leaveSocket(): Promise<string> {
-  const path = await newSocketPath(directory, clusterId)
+  const path = await newSocketPath(directory)
   const script = `net.createServer().listen(process.argv[1], () => process.kill(process.pid, 9))`
   spawnSync(process.execPath, ['--eval', script, path])
   return path
@@ -130,18 +133,14 @@ it.each([
   expect(await client.status()).toMatchObject({ running: [1, 2] })
 })
 
-it('finds a launcher by cluster id and ports, among stale sockets and copies', async () => {
-  const find = (id: string, brokers: { nodeId: number; port: number }[]) =>
-    ControlClient.find({ clusterId: id, brokers }, directory)
-  expect(await find(clusterId, [{ nodeId: 1, port: 9092 }])).toBeUndefined()
+it('lists the running launchers, and skips stale sockets', async () => {
+  expect(await ControlClient.list(directory)).toEqual([])
   await leaveSocket()
-  const [original, copy] = await Promise.all([launch(9092, 9093), launch(19092, 19093)])
-  for (const { brokers } of [original, copy]) {
-    expect(await (await find(clusterId, brokers))?.status()).toMatchObject({ listeners: brokers })
-  }
-  expect(await find('another', original.brokers)).toBeUndefined()
-  const startedByHand = { nodeId: 3, port: 9094 }
-  expect(await find(clusterId, [...original.brokers, startedByHand])).toBeUndefined()
+  const launched = await Promise.all([launch(9092), launch(19092, 19093)])
+  const listed = await ControlClient.list(directory)
+  expect(listed.toSorted((a, b) => a.nodeIds.length - b.nodeIds.length)).toMatchObject(
+    launched.map(({ brokers }) => ({ clusterId, directory: root, listeners: brokers })),
+  )
 })
 
 it('removes old stale sockets at startup, and its own at shutdown', async () => {
@@ -155,18 +154,18 @@ it('removes old stale sockets at startup, and its own at shutdown', async () => 
 })
 
 it('creates a private directory, and refuses one that others can access', async () => {
-  const { brokers } = await launch(9092)
+  await launch(9092)
   expect(statSync(directory).mode & 0o777).toBe(0o700)
   const rejection = 'must be a directory of the current user with mode 700'
   mkdirSync(join(root, 'target'), 0o700)
   symlinkSync(join(root, 'target'), join(root, 'link'))
-  await expect(newSocketPath(join(root, 'link'), clusterId)).rejects.toThrow(rejection)
+  await expect(newSocketPath(join(root, 'link'))).rejects.toThrow(rejection)
   chmodSync(directory, 0o711)
   await expect(launch(19092)).rejects.toThrow(rejection)
-  await expect(ControlClient.find({ clusterId, brokers }, directory)).rejects.toThrow(rejection)
+  await expect(ControlClient.list(directory)).rejects.toThrow(rejection)
 })
 
-it('fits the 104 bytes of a socket address, whatever the cluster id', async () => {
-  const name = basename(await newSocketPath(directory, '../'.repeat(100)))
+it('fits the 104 bytes of a socket address', async () => {
+  const name = basename(await newSocketPath(directory))
   expect(join(socketDirectory(), name).length).toBeLessThan(104)
 })

@@ -5,12 +5,20 @@ import { finished } from 'node:stream/promises'
 import { Failure, messageOf } from '@naru/cli-kit'
 import type { ReadyBroker } from '../brokers/local-broker.ts'
 import type { LocalCluster } from '../brokers/local-cluster.ts'
-import { type ClusterStatus, type Request, readMessage, writeMessage } from './protocol.ts'
+import {
+  type ClusterStatus,
+  type DevEnvironment,
+  type Request,
+  readMessage,
+  writeMessage,
+} from './protocol.ts'
 import { newSocketPath, socketDirectory } from './socket-files.ts'
 
 export class ControlServer implements AsyncDisposable {
   readonly path: string
   readonly #cluster: LocalCluster
+  readonly #clusterId: string
+  readonly #environment: () => DevEnvironment
   readonly #listeners: ClusterStatus['listeners']
   readonly #sockets = new Set<net.Socket>()
   // Half-open, so that the client of a pause can wait for the broker to resume.
@@ -22,9 +30,16 @@ export class ControlServer implements AsyncDisposable {
     })
   })
 
-  private constructor(path: string, cluster: LocalCluster, brokers: readonly ReadyBroker[]) {
+  private constructor(
+    path: string,
+    cluster: LocalCluster,
+    brokers: readonly ReadyBroker[],
+    environment: () => DevEnvironment,
+  ) {
     this.path = path
     this.#cluster = cluster
+    this.#clusterId = brokers[0]?.clusterId ?? ''
+    this.#environment = environment
     this.#listeners = brokers.flatMap(({ nodeId, listeners }) =>
       listeners.map(({ port }) => ({ nodeId, port })),
     )
@@ -34,10 +49,11 @@ export class ControlServer implements AsyncDisposable {
   static async listen(
     cluster: LocalCluster,
     brokers: readonly ReadyBroker[],
+    environment: () => DevEnvironment,
     directory = socketDirectory(),
   ): Promise<ControlServer> {
-    const path = await newSocketPath(directory, brokers[0]?.clusterId ?? '')
-    const control = new ControlServer(path, cluster, brokers)
+    const path = await newSocketPath(directory)
+    const control = new ControlServer(path, cluster, brokers, environment)
     await once(control.#server.listen(path), 'listening')
     // A failed accept(2) must not stop the launcher and with it the cluster.
     control.#server.on('error', () => {})
@@ -66,9 +82,12 @@ export class ControlServer implements AsyncDisposable {
   async #handle(request: Request, pauses: AsyncDisposableStack): Promise<unknown> {
     const cluster = this.#cluster
     const { nodeIds, running, exited, exits } = cluster
+    const status: ClusterStatus = { nodeIds, running, exits, listeners: this.#listeners }
     switch (request.method) {
       case 'status':
-        return { nodeIds, running, exits, listeners: this.#listeners } satisfies ClusterStatus
+        return status
+      case 'describe':
+        return { ...status, ...this.#environment(), clusterId: this.#clusterId }
       case 'restart':
         if (exited.includes(request.nodeId)) return cluster.restart(request.nodeId)
         throw new Error(`Broker ${request.nodeId} has not exited`)

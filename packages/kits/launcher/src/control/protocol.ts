@@ -5,7 +5,7 @@
 import type { Socket } from 'node:net'
 
 export type Request =
-  | { readonly method: 'status' }
+  | { readonly method: 'status' | 'describe' }
   | { readonly method: 'kill' | 'stop' | 'restart' | 'pause'; readonly nodeId: number }
 
 export interface Response {
@@ -21,6 +21,26 @@ export interface ClusterStatus {
   readonly exits: readonly { readonly nodeId: number; readonly atMs: number }[]
   /** The Kafka listeners of all brokers, running or not. */
   readonly listeners: readonly { readonly nodeId: number; readonly port: number }[]
+}
+
+/** What a client needs, besides the brokers' ports, to use the cluster of a `naru dev`. */
+export interface DevEnvironment {
+  /** The absolute path of the data directory. */
+  readonly directory: string
+  /** The properties file of the administrator, if the cluster is secured. */
+  readonly commandConfig?: string | undefined
+  /** The services that are running or starting, by name. */
+  readonly services: Readonly<Record<string, ServiceLocation>>
+}
+
+export interface ServiceLocation {
+  readonly url: string
+  /** The directory in which the launcher allows the service's users to open files. */
+  readonly filesDirectory?: string | undefined
+}
+
+export interface ClusterDescription extends ClusterStatus, DevEnvironment {
+  readonly clusterId: string
 }
 
 const maxMessageCharacters = 1 << 17

@@ -1,5 +1,5 @@
 /** Where control sockets live, how they are named, and how stale ones are removed. */
-import { createHash, randomBytes } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, lstatSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
 import net from 'node:net'
@@ -18,25 +18,18 @@ export function socketDirectory(): string {
 }
 
 /** Creates the directory if necessary, and returns a path that no other launcher uses. */
-export async function newSocketPath(directory: string, clusterId: string): Promise<string> {
+export async function newSocketPath(directory: string): Promise<string> {
   mkdirSync(directory, { recursive: true, mode: 0o700 })
   checkPrivate(directory)
   await Promise.all(readdirSync(directory).map((name) => removeIfStale(join(directory, name))))
-  return join(directory, `${prefixOf(clusterId)}${randomBytes(4).toString('hex')}.sock`)
+  return join(directory, `${randomBytes(8).toString('hex')}.sock`)
 }
 
-/** There can be several: a killed launcher leaves its socket, and a copied cluster keeps its id. */
-export function findSockets(directory: string, clusterId: string): string[] {
+/** Includes the sockets that killed launchers have left. */
+export function findSockets(directory: string): string[] {
   if (!existsSync(directory)) return []
   checkPrivate(directory)
-  return readdirSync(directory)
-    .filter((name) => name.startsWith(prefixOf(clusterId)))
-    .map((name) => join(directory, name))
-}
-
-/** A cluster id can be any string, so it is hashed. */
-function prefixOf(clusterId: string): string {
-  return `${createHash('sha256').update(clusterId).digest('hex').slice(0, 16)}-`
+  return readdirSync(directory).map((name) => join(directory, name))
 }
 
 /** The directory is the only access control, and another user may have created it first. */

@@ -1,10 +1,11 @@
 /** Runs the services of `naru dev --with` as child processes. */
 
-import { existsSync } from 'node:fs'
+import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Failure, failureText, readProperties, warn } from '@naru/cli-kit'
 import type { ReadyBroker } from '../brokers/local-broker.ts'
 import { controlSocketVariable } from '../control/control-client.ts'
+import type { ServiceLocation } from '../control/protocol.ts'
 import { servicePort } from '../ports/port-layout.ts'
 import { isListening } from '../ports/port-lease.ts'
 import type { ProcessExit } from '../processes/forked-server.ts'
@@ -59,6 +60,7 @@ export class LocalServices {
   readonly #servers = new Map<string, LocalService>()
   /** The listeners that replace those of the port layout. */
   readonly #listeners = new Map<ServiceEntry, string>()
+  readonly #locations = new Map<string, ServiceLocation>()
   #isStopping = false
 
   constructor(entries: readonly ServiceEntry[], options: LocalServicesOptions) {
@@ -87,6 +89,13 @@ export class LocalServices {
   urlOf(name: ServiceEntry['name'], basePort: number): string | undefined {
     const entry = this.#entries.find((selected) => selected.name === name)
     return entry && this.#listenerOf(entry, basePort)
+  }
+
+  /** The services that are running or starting, by name. */
+  get locations(): Record<string, ServiceLocation> {
+    return Object.fromEntries(
+      this.#locations.entries().filter(([name]) => this.#servers.get(name)?.isRunning),
+    )
   }
 
   /** Kills any service that is still running after `timeoutMs`. */
@@ -120,6 +129,9 @@ export class LocalServices {
     const { name } = entry
     const logFile = join(this.#options.directory, `${name}.log`)
     const flags = this.#flagsOf(entry, cluster)
+    const filesDirectory = this.#createFilesDirectory(entry)
+    if (filesDirectory) flags.push(`--set=${entry.filesSetting?.key}=${filesDirectory}`)
+    this.#locations.set(name, { url: this.#listenerOf(entry, cluster.basePort), filesDirectory })
     const { executable, commandConfig } = this.#options
     const env = {
       ...process.env,
@@ -134,6 +146,7 @@ export class LocalServices {
       if (server.isReady) this.#restart(entry, cluster, exit)
     })
     const { url, pid } = await server.started((exit) => serviceExitFailure(entry, exit))
+    this.#locations.set(name, { url, filesDirectory })
     return { name, url, pid, logFile }
   }
 
@@ -163,12 +176,26 @@ export class LocalServices {
     return args
   }
 
-  #listenerOf(entry: ServiceEntry, basePort: number): string {
+  #createFilesDirectory(entry: ServiceEntry): string | undefined {
+    if (entry.filesSetting === undefined) return undefined
+    const { key, variable } = entry.filesSetting
+    if ((process.env[variable] ?? this.#configured(entry, key)) !== undefined) return undefined
+    const directory = join(this.#options.directory, `${entry.name}-files`)
+    // The setting is a list, so the part before a comma would be allowed as a directory of its own.
+    if (directory.includes(',')) return undefined
+    mkdirSync(directory, { recursive: true })
+    return directory
+  }
+
+  #configured(entry: ServiceEntry, key: string): string | undefined {
     const file = this.#configFileOf(entry)
     const settings = file === undefined ? [] : readProperties(file)
-    const configured = settings.findLast(({ name }) => name === 'listeners')
+    return settings.findLast(({ name }) => name === key)?.value
+  }
+
+  #listenerOf(entry: ServiceEntry, basePort: number): string {
     return (
-      configured?.value ??
+      this.#configured(entry, 'listeners') ??
       this.#listeners.get(entry) ??
       `http://127.0.0.1:${servicePort(entry.defaultPort, basePort)}`
     )

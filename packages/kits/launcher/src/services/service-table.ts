@@ -13,6 +13,8 @@ export interface ServiceEntry {
   readonly usesOptionalPackages?: boolean
   /** The config key that `naru dev` sets to a directory for local state. */
   readonly stateKey?: string
+  /** The setting that `naru dev` points at a directory for files, unless the user has set it. */
+  readonly filesSetting?: { readonly key: string; readonly variable: string }
   /**
    * Whether `naru dev` starts it unasked. It then takes any free port if its own is in use, its
    * failure does not stop the cluster, and it may kill and restart brokers.
@@ -38,6 +40,7 @@ export const services: readonly ServiceEntry[] = [
     defaultPort: 8083,
     links: { registry: 'schema.registry.url' },
     usesOptionalPackages: true,
+    filesSetting: { key: 'file.allowed.paths', variable: 'CONNECT_FILE_ALLOWED_PATHS' },
   },
   {
     name: 'sql',

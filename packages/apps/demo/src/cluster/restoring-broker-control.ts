@@ -28,8 +28,8 @@ export class RestoringBrokerControl implements BrokerControl, AsyncDisposable {
 
   restart(nodeId: number): Promise<void> {
     return this.#run(async () => {
-      this.#stopped.delete(nodeId)
       await this.#control.restart(nodeId)
+      this.#stopped.delete(nodeId)
     })
   }
 
