@@ -34,13 +34,13 @@ beforeAll(async () => {
   const options = { ...clientConfig(dev).security(), onError() {} }
   client = resources.use(await connect(`localhost:${basePort}`, options))
   for (const topic of userTopics) await client.admin.createTopic(topic)
-  await expect
-    .poll(async () => (await inventory()).topics)
-    .toEqual(expect.arrayContaining(userTopics))
+  for (const topic of userTopics) await client.admin.describeTopic(topic)
   initial = await inventory()
 })
 
-afterEach(() => expect.poll(inventory).toEqual(initial))
+afterEach(async () => {
+  await expect.poll(inventory).toEqual(initial)
+})
 
 afterAll(() => resources.disposeAsync())
 

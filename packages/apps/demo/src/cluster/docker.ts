@@ -6,7 +6,7 @@ import { stallTimeoutMs } from '../wait.ts'
 
 /** Runs a Docker command, and resolves with its output. */
 export async function docker(...args: readonly string[]): Promise<string> {
-  // Detached, because Ctrl-C during `docker kill` would leave it unknown whether the broker is down.
+  // Detached, because Ctrl-C during `docker kill` would leave its outcome unknown.
   const child = spawn('docker', args, {
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],

@@ -139,7 +139,7 @@ export class Pipeline {
     }
   }
 
-  /** Undoes any part of `deploy`. The demo's own services have ended, and their state is deleted. */
+  /** Undoes any part of `deploy`. The demo's own services have ended, and need no requests. */
   async #remove(): Promise<void> {
     const { registry, sql, connect } = this.#services.shared
     const sources = sourcesOf(this.#resources.name).toReversed()
