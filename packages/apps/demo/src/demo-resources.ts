@@ -73,7 +73,7 @@ export class DemoResources {
   }
 }
 
-/** Creates a topic whose name nobody else uses, so an existing one is from an earlier attempt. */
+/** Creates a topic with a name unique to the run, so an existing one is from an earlier attempt. */
 export async function createTopic(
   { admin }: Client,
   name: string,

@@ -29,7 +29,7 @@ const volume = '/data'
 export async function findComposeCluster(
   ports: readonly number[],
 ): Promise<RunningCluster | undefined> {
-  // Docker can be slow to answer, and a request wakes the virtual machine of Docker Desktop.
+  // Docker can be slow to respond, and a request wakes the virtual machine of Docker Desktop.
   if (!(await Promise.all(ports.map(isListening))).includes(true)) return undefined
   // Docker may be missing or stopped.
   const all = await listLocalContainers().catch(() => [])

@@ -49,7 +49,7 @@ it.each([
 it.each([
   ['no naru dev or Docker Compose cluster was found', {}],
   ['has 1 broker', { dev: {}, view: { brokers: brokers.slice(2) } }],
-  ['cluster production answers', { compose: {}, view: { clusterId: 'production' } }],
+  ['cluster production responds', { compose: {}, view: { clusterId: 'production' } }],
   ['broker 1, which the demo cannot restart', { dev: { listeners: brokers.slice(1) } }],
   ['is secured', { compose: { isSecure: true } }],
 ])('falls back to a temporary cluster, unless an address is given: %s', async (reason, state) => {

@@ -85,7 +85,7 @@ export function announceTemporary(reason: string): string {
 }
 
 /**
- * Checks that the brokers that answer are the processes that the demo would kill, and can lose one.
+ * Checks that the responding brokers are the processes that the demo would kill, and can lose one.
  * The port alone is no proof: that of a stopped broker may now be a tunnel to another cluster.
  */
 function findMismatch(
@@ -93,7 +93,7 @@ function findMismatch(
   { clusterId, brokers }: ClusterView,
 ): string | undefined {
   if (clusterId !== cluster.clusterId)
-    return `has id ${cluster.clusterId}, but cluster ${clusterId} answers at its address`
+    return `has id ${cluster.clusterId}, but cluster ${clusterId} responds at its address`
   const foreign = brokers.find(
     ({ nodeId, port }) => !cluster.listeners.some((it) => it.nodeId === nodeId && it.port === port),
   )

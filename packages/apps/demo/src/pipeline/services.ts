@@ -60,7 +60,7 @@ export async function openServices(
   return Object.assign(stack.move(), { clients: { registry, rest, sql, connect }, shared, files })
 }
 
-/** Every service needs the registry for Avro, and a running one cannot be told of the demo's. */
+/** Every service needs the registry for Avro, and a running one cannot be linked to the demo's. */
 function usableUrl({ services, workerFiles }: DemoCluster, name: Name): string | undefined {
   const isUsable = 'registry' in services && (name !== 'connect' || workerFiles !== undefined)
   return isUsable ? services[name]?.url : undefined
