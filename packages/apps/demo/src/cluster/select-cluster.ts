@@ -49,13 +49,13 @@ export async function selectCluster(
 ): Promise<Selection> {
   if (temporary !== undefined) return { announcement: announceTemporary(temporary.reason) }
   if (options.temporary) return { announcement: announceTemporary('--temporary is set') }
-  const { addresses, text, source } = bootstrapOf(options)
+  const { text, source } = bootstrapOf(options)
   const isGiven = source !== defaultSource
   const fallBack = (reason: string): Selection => {
     if (!isGiven) return { announcement: announceTemporary(reason) }
     throw new Failure('BROKERS_NOT_LOCAL', `Cannot run the demo at ${text} (${source}): ${reason}`)
   }
-  const ports = loopbackPorts(addresses)
+  const ports = loopbackPorts(text)
   if (ports === undefined)
     return fallBack('a demo kills brokers, so the address must be localhost:PORT')
   const found =
