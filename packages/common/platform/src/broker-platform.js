@@ -14,6 +14,6 @@ export function assertBrokerPlatform() {
 /** Like `assertBrokerPlatform`, for a command: prints one line, and exits with status 1. */
 export function exitUnlessBrokerPlatform() {
   if (process.platform !== 'win32') return
-  console.error(message)
+  process.stderr.write(`${message}\n`)
   process.exit(1)
 }

@@ -63,11 +63,10 @@ export function addHistoryRoutes({ app, clock, history }: ConsoleContext): void 
     { config: requires.topic('describe'), schema: { params: topicParams, querystring } },
     ({ params: { topic }, query }): Throughput => {
       const view = viewOf(query)
-      const omitted = history.omitted.topics.has(topic)
       return {
         ...periodOf(
           view,
-          omitted && `This topic is not recorded, because ${topicLimit}.`,
+          history.omitted.topics.has(topic) && `This topic is not recorded, because ${topicLimit}.`,
           !isUserTopic(topic) && 'The throughput of internal topics is not recorded.',
         ),
         records: [view.line(topic, topics, topic, 0)],

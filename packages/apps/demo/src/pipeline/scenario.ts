@@ -48,7 +48,9 @@ export async function runPipeline(
   const killing = cluster.control.kill(killedBroker).then(() => {
     onStep(`killed broker ${killedBroker}, a leader of the flights, with records in flight`)
   })
-  await Promise.all([sending, killing]).finally(() => sending)
+  // If one fails, the cleanup must not overlap the other.
+  await Promise.allSettled([sending, killing])
+  await Promise.all([sending, killing])
   onStep(`sent ${total} flights over HTTP as Avro`)
 
   const expected = computeResults(data)
