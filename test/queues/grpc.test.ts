@@ -1,7 +1,7 @@
 // QueueService on three brokers, with the share state and the dead letters behind it.
 import { createInterface } from 'node:readline'
 import { status } from '@grpc/grpc-js'
-import { type Client, connect } from '@naru/client'
+import { type Client, connect, isUnderReplicated } from '@naru/client'
 import { shareGroupStateTopic } from '@naru/model'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -19,6 +19,8 @@ interface Delivery {
 
 /** For waits that span hundreds of replicated writes. */
 const longTimeoutMs = 240_000
+/** Longer than any wait of a test. */
+const maxLockMs = 600_000
 
 let cluster: TestCluster
 let client: Client
@@ -32,6 +34,7 @@ beforeAll(async () => {
       'group.share.min.heartbeat.interval.ms': '100',
       'group.share.heartbeat.interval.ms': '200',
       'group.share.min.record.lock.duration.ms': '1000',
+      'group.share.max.record.lock.duration.ms': `${maxLockMs}`,
       'offsets.topic.num.partitions': '1',
       'share.coordinator.state.topic.num.partitions': '1',
       'share.coordinator.state.topic.segment.bytes': `${1 << 20}`,
@@ -254,6 +257,21 @@ it('the state topic is compacted while a queue is busy', async () => {
     return cluster.brokers.every(({ log }) => compacted.test(log)) || undefined
   }
   await eventually('every replica is compacted', sendAndCheck, longTimeoutMs)
+})
+
+it('a reopened stream gets the records that a killed leader has locked for the former', async () => {
+  const configs = { 'share.record.lock.duration.ms': `${maxLockMs}` }
+  await createQueue('orphaned', ['held'], { configs })
+  const leader = await leaderOf(cluster, 'orphaned')
+  await new Worker('orphaned', { memberId: 'worker' }, leader.id).delivery(0)
+  await leader.kill()
+  const next = new Worker('orphaned', { memberId: 'worker' }, cluster.others(leader)[0]!.id)
+  await next.confirm('ACCEPT', await next.delivery(0))
+  await leader.start()
+  await eventually('all replicas are in sync', async () => {
+    const partitions = (await client.admin.listTopics()).flatMap((topic) => topic.partitions)
+    return !partitions.some(isUnderReplicated) || undefined
+  })
 })
 
 it('no confirmed record is delivered again after the share coordinator is killed', async () => {

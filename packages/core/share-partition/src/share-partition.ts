@@ -302,6 +302,13 @@ export class SharePartition {
     return inherited.filter(({ lock }) => lock?.memberId === memberId).map(boundsOf)
   }
 
+  /** Releases the inherited locks of members that will never renew them. */
+  releaseInherited(isGone: (memberId: string) => boolean, time: Time): void {
+    if (!this.#hasInheritedLocks) return
+    const isOrphan = ({ origin, memberId }: Lock) => origin === 'inherited' && isGone(memberId)
+    this.#abandon(isOrphan, 'sessionEnded', time)
+  }
+
   /** Releases all records of a member whose session has ended. */
   releaseMember(memberId: string, time: Time): void {
     this.#abandon((lock) => lock.memberId === memberId, 'sessionEnded', time)

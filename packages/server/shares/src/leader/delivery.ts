@@ -202,6 +202,11 @@ export class Delivery {
     return this.#partition.inheritedBy(owner)
   }
 
+  /** Needs no commit: if the change is lost, the next leader inherits the locks again. */
+  releaseInherited(isGone: (owner: string) => boolean): void {
+    this.#update((time) => this.#partition.releaseInherited(isGone, time))
+  }
+
   /** After a success, the caller must commit. */
   acknowledge(owner: string, acknowledgements: readonly Acknowledgement[]): KafkaError | undefined {
     for (const fetch of this.unsent) fetch.cancelIfLate()

@@ -31,6 +31,7 @@ import {
   initialEpoch,
   type Member,
   partitionKey,
+  predecessorsOf,
   ShareSessions,
 } from './share-sessions.ts'
 import type { SharePartitionStatus } from './status.ts'
@@ -175,8 +176,11 @@ export class SharePartitions implements Disposable {
         : { records: result.records, acquired: result.acquired }
       results.set(key, { topicId, partition, ...results.get(key), ...fields })
     }
+    const isPredecessor = predecessorsOf(session)
     for (const [key, { topicId, partition, attachment }] of session.partitions) {
-      const inherited = attachment?.leader.delivery?.inheritedBy(session.owner) ?? []
+      const delivery = attachment?.leader.delivery
+      if (isPredecessor !== undefined) delivery?.releaseInherited(isPredecessor)
+      const inherited = delivery?.inheritedBy(session.owner) ?? []
       if (inherited.length > 0)
         results.set(key, { topicId, partition, ...results.get(key), inherited })
     }

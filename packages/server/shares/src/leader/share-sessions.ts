@@ -1,6 +1,6 @@
 /** The bookkeeping of share sessions (KIP-932). It performs no I/O. */
 import { SharedLimit } from '@naru/base'
-import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
+import { instanceIdOfShareMember, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import type { SharePartitionId } from '../ports.ts'
 
 export const initialEpoch = 0
@@ -41,6 +41,20 @@ export interface ShareSession<Attachment> extends Member {
 
 export function partitionKey({ topicId, partition }: SharePartitionId): string {
   return `${topicId}:${partition}`
+}
+
+/**
+ * For a static member, returns a test for the lock owners that it has replaced. If a broker dies
+ * that both runs a member and leads its partition, no session is left whose end would release them.
+ */
+export function predecessorsOf(member: Member): ((owner: string) => boolean) | undefined {
+  const instanceId = instanceIdOfShareMember(member.memberId)
+  if (instanceId === null) return undefined
+  return (owner) => {
+    const [principal, memberId] = JSON.parse(owner) as [string, string]
+    if (principal !== member.principal || memberId === member.memberId) return false
+    return instanceIdOfShareMember(memberId) === instanceId
+  }
 }
 
 export class ShareSessions<Attachment extends Disposable> {
