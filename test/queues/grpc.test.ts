@@ -164,6 +164,8 @@ it('a stream with the same member id ends the former one, and gets its records',
   await createQueue('reopened', ['held'])
   const former = new Worker('reopened', { memberId: 'worker' })
   await former.delivery(0)
+  for (let count = 0; count < 6; count++)
+    await new Worker('reopened', { memberId: 'worker' }, 1 + (count % 3)).stream.waitFor('started')
   const next = new Worker('reopened', { memberId: 'worker' }, 2)
   expect(await former.stream.ended).toMatchObject({ code: status.ABORTED })
   await next.confirm('ACCEPT', await next.delivery(0))

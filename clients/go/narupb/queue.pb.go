@@ -217,7 +217,7 @@ type ReceiveStart struct {
 	ProcessingTimeout *durationpb.Duration `protobuf:"bytes,4,opt,name=processing_timeout,json=processingTimeout,proto3" json:"processing_timeout,omitempty"`
 	// A client-generated id, such as a UUID. A new stream with the same id, on any broker, replaces
 	// this one. Within the group's heartbeat interval, this stream then fails with ABORTED, and its
-	// records are released.
+	// records are released. If its broker is frozen, they wait until their locks expire.
 	MemberId      string `protobuf:"bytes,5,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -519,12 +519,12 @@ type ReceiveResponse_Drained struct {
 }
 
 type ReceiveResponse_Idle struct {
-	// Keepalive, sent after three seconds without other frames.
+	// Keepalive, sent first and after three seconds without other frames.
 	Idle *Idle `protobuf:"bytes,4,opt,name=idle,proto3,oneof"`
 }
 
 type ReceiveResponse_Started struct {
-	// The first frame.
+	// Sent once, before any record.
 	Started *ReceiveStarted `protobuf:"bytes,5,opt,name=started,proto3,oneof"`
 }
 
@@ -538,7 +538,7 @@ func (*ReceiveResponse_Idle) isReceiveResponse_Frame() {}
 
 func (*ReceiveResponse_Started) isReceiveResponse_Frame() {}
 
-// The broker has admitted the stream, and is joining the group.
+// The member has joined the group. Of the streams with one `member_id`, the last to join prevails.
 type ReceiveStarted struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id under which the group lists the member.

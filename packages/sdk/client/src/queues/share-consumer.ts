@@ -64,6 +64,7 @@ export class ShareConsumer {
   readonly #membership: Promise<void>
   /** By node id. */
   readonly #sessions = new Map<number, ShareSession>()
+  readonly #joined = Promise.withResolvers<void>()
   readonly #locks = new RecordLocks()
   readonly #failure = new AbortController()
   readonly #leaving = new AbortController()
@@ -96,11 +97,17 @@ export class ShareConsumer {
       onAssignment: (assignment, topics) => this.#leaders.assign(assignment, topics),
       onHeartbeat: (hasExtensions) => {
         this.#hasExtensions = hasExtensions
+        this.#joined.resolve()
       },
     })
     cluster.closed.addEventListener('abort', this.#onClientClosed)
     void this.#leaders.run(this.#leaving.signal)
     this.#membership = this.#member.run(this.#leaving.signal).catch((error) => this.#fail(error))
+  }
+
+  /** Resolves when the coordinator has admitted the member, before the first fetch. */
+  get joined(): Promise<void> {
+    return this.#joined.promise
   }
 
   /**

@@ -87,7 +87,10 @@ export class QueueMember {
     using _keepalive = this.#sender.start()
     consumer.failed.addEventListener('abort', () => this.#failure.reject(consumer.failed.reason))
     const { creditRecords } = this.#options
-    void this.#sender.send({ started: { memberId: consumer.memberId, creditRecords } })
+    const started = { memberId: consumer.memberId, creditRecords }
+    // The join may outlast the time that a client allows for its first frame.
+    void this.#sender.send({ idle: {} })
+    void consumer.joined.then(() => (this.#isClosing ? undefined : this.#sender.send({ started })))
     consumer.request(creditRecords)
     const { signal } = this.#stream
     let hasClientFailed = false
