@@ -16,10 +16,18 @@ x-container: &container
   security_opt: [no-new-privileges:true]
   restart: unless-stopped
 
+# A check of a healthy container lasts until the readiness changes, or for ten minutes.
+x-long-poll: &long-poll
+  interval: 1s
+  timeout: 11m
+
 x-broker: &broker
   <<: *container
   # Allow time for controlled shutdown to transfer partition leadership.
   stop_grace_period: 1m
+  healthcheck:
+    <<: *long-poll
+    test: [CMD, node, /opt/naru/deploy/probe.js, --long-poll]
 
 x-service: &service
   <<: *container
@@ -85,7 +93,8 @@ services:
       CONSOLE_SQL_URL: http://sql:8088
     ports: ['127.0.0.1:8080:8080']
     healthcheck:
-      test: [CMD, node, /opt/naru/deploy/probe.js, '8080']
+      <<: *long-poll
+      test: [CMD, node, /opt/naru/deploy/probe.js, --long-poll, '8080']
 
   registry:
     <<: *service
@@ -93,7 +102,8 @@ services:
     command: [registry, start, --host, 0.0.0.0]
     ports: ['127.0.0.1:8081:8081']
     healthcheck:
-      test: [CMD, node, /opt/naru/deploy/probe.js, '8081']
+      <<: *long-poll
+      test: [CMD, node, /opt/naru/deploy/probe.js, --long-poll, '8081']
 
   rest:
     <<: *service
@@ -101,7 +111,8 @@ services:
     command: [rest, start, --host, 0.0.0.0, --set, 'schema.registry.url=http://registry:8081']
     ports: ['127.0.0.1:8082:8082']
     healthcheck:
-      test: [CMD, node, /opt/naru/deploy/probe.js, '8082']
+      <<: *long-poll
+      test: [CMD, node, /opt/naru/deploy/probe.js, --long-poll, '8082']
 
   connect:
     <<: *service
@@ -113,7 +124,8 @@ services:
       CONNECT_FILE_ALLOWED_PATHS: /data
     ports: ['127.0.0.1:8083:8083']
     healthcheck:
-      test: [CMD, node, /opt/naru/deploy/probe.js, '8083']
+      <<: *long-poll
+      test: [CMD, node, /opt/naru/deploy/probe.js, --long-poll, '8083']
 
   mirror:
     <<: *service
@@ -121,7 +133,8 @@ services:
     command: [mirror, start, --host, 0.0.0.0]
     ports: ['127.0.0.1:8084:8084']
     healthcheck:
-      test: [CMD, node, /opt/naru/deploy/probe.js, '8084']
+      <<: *long-poll
+      test: [CMD, node, /opt/naru/deploy/probe.js, --long-poll, '8084']
 
   sql:
     <<: *service
@@ -134,7 +147,8 @@ services:
       KSQL_KSQL_STREAMS_STATE_DIR: /data/sql
     ports: ['127.0.0.1:8088:8088']
     healthcheck:
-      test: [CMD, node, /opt/naru/deploy/probe.js, '8088']
+      <<: *long-poll
+      test: [CMD, node, /opt/naru/deploy/probe.js, --long-poll, '8088']
 
   prometheus:
     image: prom/prometheus:v2.53.0

@@ -73,8 +73,7 @@ ENV NODE_COMPILE_CACHE=/opt/naru/node_modules/.cache/node
 # The other candidates in server.properties are not declared: they count only if a user mounts them.
 VOLUME /data
 EXPOSE 9092 9192 9292 9392
-# A check of a healthy container lasts until the readiness changes, or ten minutes; see probe.js.
-HEALTHCHECK --interval=1s --timeout=11m --start-period=15m \
+HEALTHCHECK --interval=10s --timeout=30s --start-period=15m \
   CMD ["node", "/opt/naru/deploy/probe.js"]
 ENTRYPOINT ["node", "/opt/naru/node_modules/@naru/cli/bin/naru.js"]
 CMD ["start", "-c", "/opt/naru/deploy/server.properties"]

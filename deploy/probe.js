@@ -3,15 +3,21 @@
 //
 // Starting a process in a container costs far more than a request, so frequent checks would use
 // more CPU than the idle server. Rare ones would delay both `docker compose up --wait` and the
-// report of a failure. The check is therefore a long poll: it exits as soon as the readiness
-// differs from the previous result, and Docker starts the next check only after that.
+// report of a failure. With --long-poll, the check therefore exits as soon as the readiness
+// differs from the previous result, and Docker starts the next check only after that. That is not
+// the default, because it would exceed the `timeout` of an ordinary health check.
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
 
-const port = process.argv[2] ?? 9392
+const { values: flags, positionals } = parseArgs({
+  options: { 'long-poll': { type: 'boolean' } },
+  allowPositionals: true,
+})
+const [port = 9392] = positionals
 const requestTimeoutMs = 5000
-/** `holdMs` must stay below the timeout of the HEALTHCHECK in the Dockerfile. */
+/** `holdMs` must stay below the timeout of the health checks in docker-compose.yml. */
 const whileReady = { holdMs: 600_000, pollMs: 5000 }
 const whileUnready = { holdMs: 4000, pollMs: 500 }
 /** The one that responded last comes first. */
@@ -57,15 +63,20 @@ function check() {
     })
 }
 
-// If a shorter timeout kills this check, the next one finds no marker and reports at once.
-const wasReady = withMarker(rmSync)
-const { holdMs, pollMs } = wasReady ? whileReady : whileUnready
-const deadlineMs = performance.now() + holdMs
-let result = await check()
-while (result.isReady === wasReady && performance.now() < deadlineMs) {
-  await sleep(pollMs)
-  result = await check()
+async function longPoll() {
+  // If a shorter timeout kills this check, the next one finds no marker and reports at once.
+  const wasReady = withMarker(rmSync)
+  const { holdMs, pollMs } = wasReady ? whileReady : whileUnready
+  const deadlineMs = performance.now() + holdMs
+  let latest = await check()
+  while (latest.isReady === wasReady && performance.now() < deadlineMs) {
+    await sleep(pollMs)
+    latest = await check()
+  }
+  if (latest.isReady) withMarker((path) => writeFileSync(path, ''))
+  return latest
 }
-if (result.isReady) withMarker((path) => writeFileSync(path, ''))
+
+const result = await (flags['long-poll'] ? longPoll() : check())
 console.log(result.text)
 process.exitCode = result.isReady ? 0 : 1
