@@ -120,9 +120,9 @@ services:
     command: [connect, start, --host, 0.0.0.0, --set, 'schema.registry.url=http://registry:8081']
     environment:
       NARU_BOOTSTRAP: broker-1:9092,broker-2:9092,broker-3:9092
-      # The image's volume, which is the only writable directory.
       CONNECT_FILE_ALLOWED_PATHS: /data
     ports: ['127.0.0.1:8083:8083']
+    volumes: ['connect-files:/data']
     healthcheck:
       <<: *long-poll
       test: [CMD, node, /opt/naru/deploy/probe.js, --long-poll, '8083']
@@ -177,3 +177,4 @@ volumes:
   broker-1:
   broker-2:
   broker-3:
+  connect-files:

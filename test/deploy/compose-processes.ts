@@ -104,7 +104,7 @@ export class ComposeProcesses implements AsyncDisposable {
   async #start(name: string): Promise<void> {
     const { depends_on: dependencies = {}, restart } = this.containers.get(name) as Container
     await Promise.all(Object.keys(dependencies).map((other) => this.#startOnce(other)))
-    if (restart === undefined) {
+    if (restart !== 'unless-stopped') {
       const { code, stderr } = await this.runToCompletion(name)
       if (code !== 0) throw new Error(`${name} exited with code ${code}: ${stderr}`)
       return
