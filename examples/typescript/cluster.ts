@@ -18,7 +18,13 @@ if (NARU_GRPC_USERNAME) {
 }
 
 const stop = new AbortController()
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => stop.abort())
+for (const signal of ['SIGINT', 'SIGTERM']) {
+  process.on(signal, function onSignal() {
+    stop.abort()
+    // Under `npm run`, one Ctrl-C arrives twice: from the terminal and from npm.
+    setTimeout(() => process.off(signal, onSignal), 500).unref()
+  })
+}
 /** Aborted by the first Ctrl-C. The second one ends the process at once. */
 export const stopping: AbortSignal = stop.signal
 

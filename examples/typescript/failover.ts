@@ -23,8 +23,13 @@ let acknowledged = 0
 try {
   await call('naru.admin.v1.TopicService/CreateTopic', { name: topic, partitions: 1 })
 } catch (error) {
+  const { code } = error as ServiceError
+  if (code === status.UNAVAILABLE) {
+    console.error('✗ No cluster is available: run `npm start` or `docker compose up --wait` first')
+    process.exit(1)
+  }
   // An attempt that timed out may have created the topic.
-  if ((error as ServiceError).code !== status.ALREADY_EXISTS) throw error
+  if (code !== status.ALREADY_EXISTS) throw error
 }
 console.log(`Writing numbered records to ${topic}`)
 
