@@ -101,3 +101,9 @@ it('reports an outage during the start at once', () => {
   for (const broker of [{ state: 'fenced', isFenced: true }, { state: 'unreachable' }])
     expect(assess(0, { isr: [1] }, broker)).toMatch(/^degraded: Broker 2 is down/)
 })
+
+it('does not take the return of a failed broker for a start', () => {
+  const assess = tracking()
+  assess(0, { isr: [1] }, { state: 'fenced' })
+  expect(assess(1, { isr: [1] })).toMatch(/^degraded/)
+})

@@ -33,7 +33,7 @@ export const startupGraceMs = 120_000
  */
 export class HealthTracker {
   readonly #clock: Clock
-  readonly #startedMs: number
+  #startedMs: number
   /** When each topic that is being created was first seen, by topic id. */
   #creations = new Map<string, number>()
 
@@ -45,6 +45,8 @@ export class HealthTracker {
 
   assess(state: ClusterState, brokers: Brokers): Health {
     const nowMs = this.#clock.monotonic()
+    // Replicas that catch up after an outage are recovering, not starting.
+    if (!brokers.every(isRunning)) this.#startedMs = Number.NEGATIVE_INFINITY
     const isRecent = (sinceMs: number) => nowMs - sinceMs < startupGraceMs
     this.#creations = new Map(
       state.topics
