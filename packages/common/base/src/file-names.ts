@@ -3,7 +3,6 @@
  * `ORDERS` for one name, and APFS does the same with the Unicode forms of `é`. A name may also
  * contain a slash, be `..` or be too long.
  */
-// biome-ignore lint/style/noRestrictedImports: hashing is pure.
 import { hash } from 'node:crypto'
 
 /** NAME_MAX of the supported file systems. */
