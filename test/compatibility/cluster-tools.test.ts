@@ -222,7 +222,7 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
       adminTool('features', [...bootstrapArgs(other), ...args])
     const output = await features('describe')
     expect(output).toMatch(/^Feature: metadata\.version .*FinalizedVersionLevel: 4\.2-IV1 /m)
-    expect(output).toMatch(/^Feature: naru\.version .*FinalizedVersionLevel: 14\s/m)
+    expect(output).toMatch(/^Feature: naru\.version .*FinalizedVersionLevel: 15\s/m)
     expect(output).toMatch(/^Feature: share\.version .*FinalizedVersionLevel: 2\s/m)
     // A release version includes unsupported features. As in Kafka, one unknown feature fails the
     // whole update.
