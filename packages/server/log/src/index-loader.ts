@@ -1,47 +1,43 @@
 /** Restores a segment's indexes from its index files. */
-import { readFileIfPresent } from './atomic-file.ts'
-import { segmentFileName } from './file-names.ts'
 import { scanHeaders } from './header-scan.ts'
 import type { Log } from './log.ts'
 import { readableBytes } from './log-view.ts'
 import { OffsetIndex } from './offset-index.ts'
-import { join } from './paths.ts'
 import type { Segment } from './segment.ts'
 import { TimeIndex } from './time-index.ts'
 
 export function resetIndexes(segment: Segment): void {
   segment.indexes = { offset: new OffsetIndex(), time: new TimeIndex() }
-}
-
-/** Loads the stored index entries below `from`, and rewinds the segment to the replay position. */
-export async function resumeIndexes(log: Log, segment: Segment, from: bigint): Promise<void> {
-  const { fileSystem } = log.storage
-  const read = async (suffix: '.index' | '.timeindex') =>
-    from > segment.baseOffset
-      ? await readFileIfPresent(
-          fileSystem,
-          join(log.path, segmentFileName(segment.baseOffset, suffix)),
-        )
-      : undefined
-  let offset = new OffsetIndex(await read('.index'))
-  const time = new TimeIndex(await read('.timeindex'))
-  const relative = Number(from - segment.baseOffset)
-  offset.truncate(relative)
-  if (!(await isLastEntryValid(log, segment, offset))) offset = new OffsetIndex()
-  segment.indexes = { offset, time }
-  segment.sizeBytes = offset.entries === 0 ? 0 : offset.floorPosition(relative)
-  // Replay re-adds the later timestamps.
-  time.truncate(offset.entries === 0 ? 0 : relative)
-  const last = time.last
-  if (last !== undefined) {
-    segment.maxTimestamp = last.timestamp
-    segment.maxTimestampOffset = segment.baseOffset + BigInt(last.relativeOffset)
-  }
+  segment.indexState = 'verified'
+  segment.forgetMaxTimestamp()
 }
 
 /**
- * Whether the last index entry points to its batch. If not, the index is corrupt and must be
- * rebuilt.
+ * Loads the stored index entries below `from`, and rewinds the segment to the replay position.
+ * Returns false if the files are unusable, so that the replay must rebuild them.
+ */
+export async function resumeIndexes(log: Log, segment: Segment, from: bigint): Promise<boolean> {
+  const relative = Number(from - segment.baseOffset)
+  const stored =
+    relative > 0 ? await log.storage.readIndexes(log, segment, { mayHaveGrown: true }) : undefined
+  stored?.offset.truncate(relative)
+  const isValid = stored !== undefined && (await isLastEntryValid(log, segment, stored.offset))
+  if (!isValid || stored.offset.entries === 0) {
+    resetIndexes(segment)
+    segment.sizeBytes = 0
+    return isValid || relative <= 0
+  }
+  // Replay re-adds the later timestamps.
+  stored.time.truncate(relative)
+  segment.forgetMaxTimestamp()
+  segment.load(stored)
+  segment.sizeBytes = stored.offset.floorPosition(relative)
+  return true
+}
+
+/**
+ * Whether the last index entry points to its batch. The baseline's indexes have no checksum, and
+ * nothing else confirms the base offset of the first replayed batch.
  */
 async function isLastEntryValid(log: Log, segment: Segment, index: OffsetIndex): Promise<boolean> {
   const last = index.floorOffset(Number.MAX_SAFE_INTEGER)

@@ -1,4 +1,5 @@
 export { copyFile, makeDurableDirectory, readFileIfPresent, replaceFile } from './atomic-file.ts'
+export { verifiedText, withChecksum } from './checksummed-text.ts'
 export type {
   CompactionLimits,
   CompactionRequest,

@@ -357,6 +357,7 @@ export class LogDirectory implements AsyncDisposable {
       await this.#pipeline.drain()
     }
     this.#pipeline.groupCommit.stop()
+    this.#pipeline.storage.stop()
     const { openFiles } = this.#options
     await Promise.all([...this.#logs.values()].map(({ path }) => openFiles.evictDirectory(path)))
     await this.#pipeline.journal.close()

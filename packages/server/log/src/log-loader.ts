@@ -26,6 +26,8 @@ export async function loadLog(log: Log, derived: DerivedState): Promise<void> {
     await load(log, derived, headerScan(log))
   } catch (error) {
     if (!isCorruption(error)) throw error
+    // The first attempt may still be storing the files that the second one reads.
+    await log.storage.waitForIdle(log)
     await load(log, derived, scanIntactBatches)
     // Report only after loading, because the report may quarantine the files.
     log.recordFailure(error)
@@ -53,11 +55,11 @@ function headerScan(log: Log): Scan {
 
 async function load(log: Log, derived: DerivedState, scan: Scan): Promise<void> {
   derived.reset()
-  const from = await restoreLatestSnapshot(log, derived)
+  const { offset: from, isRebuild } = await restoreLatestSnapshot(log, derived)
   const first = segmentOf(log, from)
   for (const segment of log.segments) {
     if (segment.baseOffset < first.baseOffset) continue
-    await replaySegment(log, segment, { derived, from, scan })
+    await replaySegment(log, segment, { derived, from, scan, isRebuild })
   }
   log.derivedOffset = from
   log.attach(derived)
@@ -73,10 +75,18 @@ export async function reloadLog(log: Log): Promise<void> {
   log.storage.persistEpochs(log, derived.capture().epochs)
 }
 
+interface Replay {
+  readonly derived: DerivedState
+  readonly from: bigint
+  readonly scan: Scan
+  /** The replay replaces a damaged file. The disk is suspect then, so every CRC is checked. */
+  readonly isRebuild: boolean
+}
+
 async function replaySegment(
   log: Log,
   segment: Segment,
-  { derived, from, scan }: { derived: DerivedState; from: bigint; scan: Scan },
+  { derived, from, scan, isRebuild }: Replay,
 ): Promise<void> {
   const range = readableRange(log, segment)
   if (range.to === 0) {
@@ -86,20 +96,27 @@ async function replaySegment(
   const lease = await log.storage.openSegment(segment, { create: false })
   try {
     if (segment === log.activeSegment) await restoreAge(log, segment, lease.file)
-    await resumeIndexes(log, segment, from)
+    const isResumed = await resumeIndexes(log, segment, from)
+    const checksAll = isRebuild || !isResumed
+    let unindexedBytes = range.to - segment.sizeBytes
     const lastHeaders = new Map<bigint, BatchHeader>()
     await scan(lease.file, { ...range, from: segment.sizeBytes }, (header, position, buffered) => {
-      const batch = needsCrcCheck(header, lastHeaders.get(header.producerId))
-        ? (buffered?.(header.sizeBytes) ?? readBatch(lease.file, header, position))
-        : undefined
+      const isSuspect = checksAll && header.sizeBytes <= maxUnconfirmedBatchBytes
+      const batch =
+        isSuspect || needsCrcCheck(header, lastHeaders.get(header.producerId))
+          ? (buffered?.(header.sizeBytes) ?? readBatch(lease.file, header, position))
+          : undefined
       if (batch !== undefined && !isCrcValid(batch, 0, batch.length)) return false
       if (lastHeaders.size === maxLastHeaders) lastHeaders.clear()
       lastHeaders.set(header.producerId, header)
       segment.sizeBytes = position
       segment.append(header, log.config.indexIntervalBytes)
       if (header.baseOffset >= from) derived.replay(header, batch)
+      unindexedBytes -= header.sizeBytes
       return true
     })
+    if (unindexedBytes > 0) segment.indexState = 'partial'
+    if (!isResumed && segment === log.activeSegment) log.storage.persistIndexes(log, segment)
   } finally {
     lease.release()
     // Restore the size, so that a retry after a failure scans the same range.

@@ -93,7 +93,7 @@ describe('log deletion', () => {
     env.crash()
     await env.open()
     env.disk.delay = (operation, path) =>
-      operation === 'read' && path.endsWith('.index') ? 500 : 0
+      operation === 'read' && path.endsWith('.timeindex') ? 500 : 0
     const metadata = describeSegments(env.log('a-0'))
     env.delete('a-0')
     expect(await env.clock.drive(metadata)).toEqual([])

@@ -1,7 +1,7 @@
 /**
  * The files of logs: segments, indexes, producer snapshots and leader epochs. A snapshot is written
  * after the indexes up to its offset. Everything after the last valid snapshot is rebuilt from the
- * segments.
+ * segments, and so is a file that does not match its checksum. See docs/reference/STORED-FILES.md.
  */
 
 import { KeyedQueue } from '@naru/async'
@@ -9,35 +9,47 @@ import type { Clock, FileSystem, FileSystemError, Logger } from '@naru/base'
 import { readFileIfPresent, replaceFile } from './atomic-file.ts'
 import type { CapturedState } from './derived-state.ts'
 import { LogDirectoryError } from './errors.ts'
+import { type CheckedFile, FileChecksums } from './file-checksums.ts'
 import {
   deletedSuffix,
   leaderEpochCheckpointName,
   offsetOfFileName,
   segmentFileName,
 } from './file-names.ts'
+import { hasMaxTimestamp, rebuildIndexes } from './index-rebuild.ts'
 import type { LogEnd } from './journal/checkpoint.ts'
-import { type LogView, readableRange } from './log-view.ts'
+import { type LogView, readableBytes, readableRange } from './log-view.ts'
 import { OffsetIndex } from './offset-index.ts'
 import type { Lease, OpenFiles } from './open-files.ts'
 import { join } from './paths.ts'
-import { Segment } from './segment.ts'
+import type { IndexState, Segment, SegmentIndexes } from './segment.ts'
 import { TimeIndex } from './time-index.ts'
-import { scanIntactBatches } from './verified-scan.ts'
 
 /** Per-log limit on sealed segments whose indexes stay in memory. */
 const maxLoadedSealedSegments = 4
+
+interface IndexFiles {
+  readonly state: IndexState
+  readonly contents: ReadonlyMap<string, Buffer>
+}
 
 export class LogStorage {
   readonly clock: Clock
   readonly fileSystem: FileSystem
   readonly openFiles: OpenFiles
-  readonly #logger: Logger
+  readonly logger: Logger
   readonly #onError: (error: unknown) => void
   /** Serializes the writes of each log. */
   readonly #writeQueues = new KeyedQueue<LogView>()
   readonly #detached = new WeakSet<LogView>()
   /** How often each derived file was replaced, by path. Only for logs that are being copied. */
   readonly #versions = new WeakMap<LogView, Map<string, number>>()
+  readonly #checksums = new WeakMap<LogView, FileChecksums>()
+  readonly #rebuilds = new WeakMap<Segment, Promise<SegmentIndexes>>()
+  /** Segments with unverified indexes whose batches have confirmed the largest timestamp. */
+  readonly #confirmed = new WeakSet<Segment>()
+  /** Segments that compaction is replacing. Their index files belong to the replacement. */
+  readonly #replaced = new WeakSet<Segment>()
   /** Counter that makes the names of deleted files unique. */
   #deletedCount = 0
   #isStopped = false
@@ -52,7 +64,7 @@ export class LogStorage {
     this.clock = options.clock
     this.fileSystem = options.fileSystem
     this.openFiles = options.openFiles
-    this.#logger = options.logger
+    this.logger = options.logger
     this.#onError = options.onError
   }
 
@@ -72,17 +84,20 @@ export class LogStorage {
     // During a truncation, the state may still include truncated batches.
     if (indexes === undefined || this.#detached.has(log) || log.isTruncating) return
     log.derivedOffset = offset
-    const files = copyIndexBytes(indexes)
-    void this.#enqueue(log, () => this.#store(log, segment, { ...captured, ...files, offset }))
+    const files = indexFilesOf(segment, indexes)
+    void this.#enqueue(log, () => this.#store(log, files, { ...captured, offset }))
   }
 
-  /** Queues a write of the indexes of a sealed segment, ahead of later snapshots. */
+  /** Queues a write of the indexes of a segment, ahead of later snapshots. */
   persistIndexes(log: LogView, segment: Segment): void {
     const { indexes } = segment
     if (indexes === undefined || this.#detached.has(log)) return
-    const files = copyIndexBytes(indexes)
-    void this.#enqueue(log, () => this.#storeIndexes(log, segment, files))
-    this.unloadWhenStored(log, segment)
+    const files = indexFilesOf(segment, indexes)
+    void this.#enqueue(log, async () => {
+      await this.#storeIndexes(log, files)
+      await this.#storeChecksums(log)
+    })
+    if (segment !== log.activeSegment) this.unloadWhenStored(log, segment)
   }
 
   /**
@@ -91,7 +106,7 @@ export class LogStorage {
    */
   unloadWhenStored(log: LogView, segment: Segment): void {
     const { indexes } = segment
-    if (this.#detached.has(log)) return
+    if (this.#detached.has(log) || segment.indexState === 'partial') return
     void this.#enqueue(log, async () => {
       // A truncation may have replaced the indexes in the meantime.
       if (segment.indexes === indexes) segment.indexes = undefined
@@ -106,16 +121,45 @@ export class LogStorage {
 
   /** Stores only the leader epochs, after a truncation. */
   persistEpochs(log: LogView, epochs: Buffer): void {
-    const path = join(log.path, leaderEpochCheckpointName)
-    void this.#enqueue(log, () => this.#replace(log, path, epochs))
+    void this.#enqueue(log, () => this.#storeChecksums(log, epochs))
   }
 
   /** Queues a write of a file, or its removal if `content` is undefined. */
-  async persistFile(log: LogView, path: string, content: Buffer | undefined): Promise<void> {
+  async persistFile(log: LogView, name: string, content: Buffer | undefined): Promise<void> {
     if (this.#detached.has(log)) return
-    await this.#enqueue(log, () =>
-      content ? this.#replace(log, path, content) : this.fileSystem.remove(path),
-    )
+    await this.#enqueue(log, async () => {
+      if (content === undefined) return this.#remove(log, [name])
+      const checksums = await this.checksumsOf(log)
+      await this.#replace(log, join(log.path, name), content)
+      checksums.record(name, [content])
+    })
+  }
+
+  /** The stored leader epochs and checksums of a log, which are read once. */
+  async checksumsOf(log: LogView): Promise<FileChecksums> {
+    const stored = this.#checksums.has(log)
+      ? undefined
+      : await readFileIfPresent(this.fileSystem, join(log.path, leaderEpochCheckpointName))
+    const checksums = this.#checksums.get(log) ?? new FileChecksums(log.name, stored)
+    this.#checksums.set(log, checksums)
+    return checksums
+  }
+
+  /** Reads an index, snapshot or abort page. See {@link FileChecksums.check}. */
+  async readChecked(
+    log: LogView,
+    name: string,
+    options?: { mayHaveGrown: boolean },
+  ): Promise<CheckedFile> {
+    const checksums = await this.checksumsOf(log)
+    const stored = await readFileIfPresent(this.fileSystem, join(log.path, name))
+    return checksums.check(name, stored, options)
+  }
+
+  /** A missing file is no cause for a warning: a crash may have prevented its write. */
+  reportRebuild(log: LogView, file: string, state: CheckedFile['state']): void {
+    if (state === 'missing') this.logger.info('derived-file-missing', { log: log.name, file })
+    else this.logger.warn('derived-file-damaged', { log: log.name, file })
   }
 
   /** Deletes the files beyond `end`. The caller must fsync the directory before the next append. */
@@ -136,6 +180,7 @@ export class LogStorage {
       offsetOfFileName(name, '.aborted') !== undefined ||
       name === leaderEpochCheckpointName
     await this.#remove(log, (await this.fileSystem.list(log.path)).filter(isDataFile))
+    this.#checksums.set(log, new FileChecksums(log.name, undefined))
     await this.fileSystem.syncDirectory(log.path)
   }
 
@@ -155,6 +200,7 @@ export class LogStorage {
     for (const name of names) {
       const path = join(log.path, name)
       await this.fileSystem.remove(path)
+      this.#checksums.get(log)?.forget(name)
       // The path may be reused for a different file.
       if (name.endsWith('.log')) await this.openFiles.evict(path)
     }
@@ -183,6 +229,7 @@ export class LogStorage {
 
   /** Removes the indexes of segments that compaction replaces, after pending writes. */
   removeIndexes(log: LogView, segments: readonly Segment[]): Promise<void> {
+    for (const segment of segments) this.#replaced.add(segment)
     return this.#enqueue(log, async () => {
       for (const { baseOffset } of segments) {
         for (const suffix of ['.index', '.timeindex'] as const) {
@@ -214,7 +261,7 @@ export class LogStorage {
 
   /** Logs a failed read and wraps it as LOG_UNREADABLE, which may be retried. */
   unreadable(log: LogView, error: FileSystemError): LogDirectoryError {
-    this.#logger.error('log-unreadable', { log: log.name, err: error })
+    this.logger.error('log-unreadable', { log: log.name, err: error })
     return new LogDirectoryError('LOG_UNREADABLE', log.path, error.message, error)
   }
 
@@ -247,50 +294,68 @@ export class LogStorage {
 
   async #store(
     log: LogView,
-    segment: Segment,
-    state: CapturedState & { index: Buffer; timeIndex: Buffer; offset: bigint },
+    files: IndexFiles,
+    state: CapturedState & { offset: bigint },
   ): Promise<void> {
-    await this.#storeIndexes(log, segment, state)
-    await this.#replace(log, join(log.path, leaderEpochCheckpointName), state.epochs)
-    await this.writeSnapshot(log, state.offset, await state.encodeProducers())
-    await this.#removeOldSnapshots(log, state.offset)
+    const checksums = await this.checksumsOf(log)
+    await this.#storeIndexes(log, files)
+    const producers = await state.encodeProducers()
+    checksums.record(segmentFileName(state.offset, '.snapshot'), producers)
+    await this.#storeChecksums(log, state.epochs)
+    await this.writeSnapshot(log, state.offset, producers)
+    const names = await this.fileSystem.list(log.path)
+    for (const name of new Set(checksums.names).difference(new Set(names))) checksums.forget(name)
+    await this.#remove(log, oldSnapshots(log, names, state.offset))
   }
 
-  async #storeIndexes(
-    log: LogView,
-    segment: Segment,
-    { index, timeIndex }: { index: Buffer; timeIndex: Buffer },
-  ): Promise<void> {
-    const path = (suffix: '.index' | '.timeindex') =>
-      join(log.path, segmentFileName(segment.baseOffset, suffix))
-    await this.#replace(log, path('.index'), index)
-    await this.#replace(log, path('.timeindex'), timeIndex)
-  }
-
-  /** Keeps the newest snapshot and those at segment starts, which truncations need. */
-  async #removeOldSnapshots(log: LogView, newest: bigint): Promise<void> {
-    const bases = new Set(log.segments.map((segment) => segment.baseOffset))
-    for (const name of await this.fileSystem.list(log.path)) {
-      const offset = offsetOfFileName(name, '.snapshot')
-      if (offset === undefined || offset >= newest || bases.has(offset)) continue
-      await this.fileSystem.remove(join(log.path, name))
+  /** Only verified indexes get checksums. Partial ones would pass for complete, so none is kept. */
+  async #storeIndexes(log: LogView, { state, contents }: IndexFiles): Promise<void> {
+    const checksums = await this.checksumsOf(log)
+    if (state === 'partial') return this.#remove(log, [...contents.keys()])
+    for (const [name, content] of contents) {
+      await this.#replace(log, join(log.path, name), content)
+      if (state === 'verified') checksums.record(name, [content])
+      else checksums.forget(name)
     }
   }
 
+  /** Writes nothing while the epochs are unknown, so that the next load still rebuilds them. */
+  async #storeChecksums(log: LogView, newEpochs?: Buffer): Promise<void> {
+    const checksums = await this.checksumsOf(log)
+    const epochs = newEpochs?.toString() ?? checksums.epochs
+    if (epochs === undefined) return
+    await this.#replace(log, join(log.path, leaderEpochCheckpointName), checksums.encode(epochs))
+    checksums.epochs = epochs
+  }
+
   /** The indexes of a segment: from memory, from its files, or rebuilt. */
-  async indexesOf(log: LogView, segment: Segment): Promise<NonNullable<Segment['indexes']>> {
-    if (segment.indexes !== undefined) return segment.indexes
-    const path = (suffix: '.index' | '.timeindex') =>
-      join(log.path, segmentFileName(segment.baseOffset, suffix))
-    const offset = await readFileIfPresent(this.fileSystem, path('.index'))
-    const time = await readFileIfPresent(this.fileSystem, path('.timeindex'))
-    const indexes =
-      offset !== undefined && time !== undefined
-        ? { offset: new OffsetIndex(offset), time: new TimeIndex(time) }
-        : await this.#rebuildIndexes(log, segment)
+  async indexesOf(log: LogView, segment: Segment): Promise<SegmentIndexes> {
+    const known = segment.indexes ?? this.#rebuilds.get(segment)
+    if (known !== undefined) return known
+    const indexes = (await this.readIndexes(log, segment)) ?? (await this.#rebuild(log, segment))
     segment.load(indexes)
     evictOtherIndexes(log, segment)
     return indexes
+  }
+
+  /** Undefined if a file is damaged or missing. The caller must then rebuild both. */
+  async readIndexes(
+    log: LogView,
+    segment: Segment,
+    options?: { mayHaveGrown: boolean },
+  ): Promise<SegmentIndexes | undefined> {
+    const contents: Buffer[] = []
+    for (const suffix of ['.index', '.timeindex'] as const) {
+      const name = segmentFileName(segment.baseOffset, suffix)
+      const { state, content } = await this.readChecked(log, name, options)
+      if (content === undefined) {
+        if (this.#isCurrent(log, segment)) this.reportRebuild(log, name, state)
+        return undefined
+      }
+      if (state === 'unverified') segment.indexState = state
+      contents.push(content)
+    }
+    return { offset: new OffsetIndex(contents[0]), time: new TimeIndex(contents[1]) }
   }
 
   /**
@@ -300,33 +365,70 @@ export class LogStorage {
   async maxTimestampOf(log: LogView, segment: Segment): Promise<bigint> {
     const isKnown = segment.maxTimestamp >= 0n || segment.wasLoaded || segment.indexes !== undefined
     if (isKnown) return segment.maxTimestamp
-    const path = join(log.path, segmentFileName(segment.baseOffset, '.timeindex'))
-    const time = await readFileIfPresent(this.fileSystem, path)
-    if (time === undefined) await this.indexesOf(log, segment)
-    else segment.loadMaxTimestamp(new TimeIndex(time))
+    const name = segmentFileName(segment.baseOffset, '.timeindex')
+    const { state, content } = await this.readChecked(log, name)
+    if (state === 'unverified') segment.indexState = state
+    if (content === undefined) await this.indexesOf(log, segment)
+    else segment.loadMaxTimestamp(new TimeIndex(content))
     return segment.maxTimestamp
   }
 
-  /** Builds the indexes on a scratch segment, because readers use the real one concurrently. */
-  async #rebuildIndexes(log: LogView, segment: Segment): Promise<NonNullable<Segment['indexes']>> {
-    this.#logger.info('index-rebuilt', { log: log.name, segment: segment.path })
-    const { baseOffset } = segment
-    const indexes = { offset: new OffsetIndex(), time: new TimeIndex() }
-    const scanned = new Segment({ directory: log.path, baseOffset, sizeBytes: 0, isNew: false })
-    scanned.indexes = indexes
+  /** Checks the largest timestamp from an unverified index against the batches, and corrects it. */
+  async confirmMaxTimestamp(log: LogView, segment: Segment): Promise<void> {
+    if (segment.indexState !== 'unverified' || this.#confirmed.has(segment)) return
+    if (!isSealedAndWritten(log, segment)) return
+    const indexes = await this.indexesOf(log, segment)
     const lease = await this.openSegment(segment, { create: false })
-    try {
-      await scanIntactBatches(lease.file, readableRange(log, segment), (header, position) => {
-        scanned.sizeBytes = position
-        scanned.append(header, log.config.indexIntervalBytes)
-        return true
-      })
-    } finally {
-      lease.release()
+    const check = hasMaxTimestamp(lease.file, readableRange(log, segment), indexes)
+    if (!(await check.finally(() => lease.release())) && this.#isCurrent(log, segment)) {
+      this.reportRebuild(log, segmentFileName(segment.baseOffset, '.timeindex'), 'damaged')
+      await this.#rebuild(log, segment)
     }
-    scanned.seal()
+    this.#confirmed.add(segment)
+  }
+
+  /** Concurrent readers share one scan. */
+  #rebuild(log: LogView, segment: Segment): Promise<SegmentIndexes> {
+    const rebuild =
+      this.#rebuilds.get(segment) ??
+      this.#scanAndStore(log, segment).finally(() => this.#rebuilds.delete(segment))
+    this.#rebuilds.set(segment, rebuild)
+    return rebuild
+  }
+
+  async #scanAndStore(log: LogView, segment: Segment): Promise<SegmentIndexes> {
+    const lease = await this.openSegment(segment, { create: false })
+    const isFinal = isSealedAndWritten(log, segment)
+    const scan = rebuildIndexes(
+      lease.file,
+      readableRange(log, segment),
+      log.config.indexIntervalBytes,
+    )
+    const { indexes, isComplete } = await scan.finally(() => lease.release())
+    if (!isFinal) return indexes
+    segment.indexState = isComplete ? 'verified' : 'partial'
+    if (isComplete) segment.forgetMaxTimestamp()
+    segment.load(indexes)
+    if (this.#isCurrent(log, segment) && !log.isTruncating) this.persistIndexes(log, segment)
     return indexes
   }
+
+  #isCurrent(log: LogView, segment: Segment): boolean {
+    return log.segments.includes(segment) && !this.#replaced.has(segment)
+  }
+}
+
+function isSealedAndWritten(log: LogView, segment: Segment): boolean {
+  return segment !== log.activeSegment && readableBytes(log, segment) === segment.sizeBytes
+}
+
+/** Omits the newest snapshot and those at segment starts, which truncations need. */
+function oldSnapshots(log: LogView, names: readonly string[], newest: bigint): string[] {
+  const bases = new Set(log.segments.map((segment) => segment.baseOffset))
+  return names.filter((name) => {
+    const offset = offsetOfFileName(name, '.snapshot')
+    return offset !== undefined && offset < newest && !bases.has(offset)
+  })
 }
 
 /** Parses the base offset from a segment or index file name. */
@@ -338,14 +440,12 @@ function baseOffsetOf(name: string): bigint | undefined {
   )
 }
 
-function copyIndexBytes(indexes: NonNullable<Segment['indexes']>): {
-  index: Buffer
-  timeIndex: Buffer
-} {
-  return {
-    index: Buffer.from(indexes.offset.bytes),
-    timeIndex: Buffer.from(indexes.time.bytes),
-  }
+function indexFilesOf({ baseOffset, indexState }: Segment, indexes: SegmentIndexes): IndexFiles {
+  const contents = new Map([
+    [segmentFileName(baseOffset, '.index'), Buffer.from(indexes.offset.bytes)],
+    [segmentFileName(baseOffset, '.timeindex'), Buffer.from(indexes.time.bytes)],
+  ])
+  return { state: indexState, contents }
 }
 
 function evictOtherIndexes(log: LogView, keep: Segment): void {

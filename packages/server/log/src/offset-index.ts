@@ -28,7 +28,7 @@ export class OffsetIndex {
   /** Returns the position of the last entry at or below `relativeOffset`, or 0 if there is none. */
   floorPosition(relativeOffset: number): number {
     const floor = this.#floor(relativeOffset)
-    return floor < 0 ? 0 : this.#entries.at(floor).readInt32BE(4)
+    return floor < 0 ? 0 : this.#entries.at(floor).readUInt32BE(4)
   }
 
   /** Returns the relative offset of the last entry at or below `relativeOffset`, if any. */

@@ -17,40 +17,55 @@ export function bytesFrom(log: Log, offset: bigint): Promise<number | undefined>
   })
 }
 
-/**
- * Returns the segment metadata that retention and compaction use. Empty during a truncation. A
- * segment with a timestamp above `maxTimestampMs` is dated by its last write instead.
- */
+export interface DatingOptions {
+  /** A segment with a later timestamp is dated by its last write instead. */
+  readonly maxTimestampMs?: number | undefined
+  /**
+   * The age at which the caller removes records; negative for never. If only an unverified index
+   * says that a sealed segment is this old, its batches are consulted.
+   */
+  readonly removalAgeMs?: number
+}
+
+/** Returns the segment metadata that retention and compaction use. Empty during a truncation. */
 export async function describeSegments(
   log: Log,
-  maxTimestampMs = Number.POSITIVE_INFINITY,
+  { maxTimestampMs = Number.POSITIVE_INFINITY, removalAgeMs = -1 }: DatingOptions = {},
 ): Promise<readonly RetainedSegment[]> {
+  const { storage } = log
   const hasTimestamp = ({ maxTimestamp }: Segment) =>
     maxTimestamp >= 0n && maxTimestamp <= maxTimestampMs
+  // A corrupt batch may be the newest of its segment, and intact on other replicas.
+  const isDated = (segment: Segment) => hasTimestamp(segment) && segment.indexState !== 'partial'
   const metadata = await readConsistently(log, async () => {
     const writeTimes = new Map<Segment, WriteTime | undefined>()
-    for (const segment of [...log.segments]) {
-      await loadMaxTimestamp(log, segment)
-      if (!hasTimestamp(segment)) writeTimes.set(segment, await lastWrite(log, segment))
+    const dateOf = (segment: Segment) => {
+      const timestampMs = hasTimestamp(segment) ? Number(segment.maxTimestamp) : 0
+      if (isDated(segment)) return timestampMs
+      const writtenMs = lastWriteMs(segment, writeTimes.get(segment), storage.clock.now())
+      return writtenMs === undefined ? undefined : Math.max(timestampMs, writtenMs)
     }
-    const nowMs = log.storage.clock.now()
+    for (const segment of [...log.segments]) {
+      await unlessDeleted(log, segment, storage.maxTimestampOf(log, segment))
+      if (!isDated(segment)) writeTimes.set(segment, await lastWrite(log, segment))
+      if (segment.indexState !== 'unverified' || removalAgeMs < 0) continue
+      if (storage.clock.now() - (dateOf(segment) ?? 0) >= removalAgeMs)
+        await unlessDeleted(log, segment, storage.confirmMaxTimestamp(log, segment))
+    }
     return log.segments.map((segment) => ({
       baseOffset: segment.baseOffset,
       sizeBytes: segment.sizeBytes,
-      largestTimestampMs: hasTimestamp(segment)
-        ? Number(segment.maxTimestamp)
-        : lastWriteMs(segment, writeTimes.get(segment), nowMs),
+      largestTimestampMs: dateOf(segment),
     }))
   })
   return metadata ?? []
 }
 
-/** Loads the largest timestamp of a closed segment from its time index, once. */
-async function loadMaxTimestamp(log: Log, segment: Segment): Promise<void> {
+/** Ignores the error of `read` if retention deleted the segment concurrently. */
+async function unlessDeleted(log: Log, segment: Segment, read: Promise<unknown>): Promise<void> {
   try {
-    await log.storage.maxTimestampOf(log, segment)
+    await read
   } catch (error) {
-    // Ignore the error if retention deleted the segment concurrently.
     if (log.segments.includes(segment)) throw error
   }
 }

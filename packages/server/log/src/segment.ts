@@ -9,6 +9,19 @@ import { TimeIndex } from './time-index.ts'
 const segmentBytesLimit = 2 ** 31 - 1
 const maxReadEnds = 16
 
+export interface SegmentIndexes {
+  readonly offset: OffsetIndex
+  readonly time: TimeIndex
+}
+
+/**
+ * How far the indexes of a segment, and hence its largest timestamp, can be trusted.
+ * - `verified`: built from the batches, or read from files that match their checksums.
+ * - `unverified`: read from files without checksums.
+ * - `partial`: built around a corrupt batch, whose timestamp is unknown.
+ */
+export type IndexState = 'verified' | 'unverified' | 'partial'
+
 /** One segment in memory, with its indexes when they are loaded. Does no I/O. */
 export class Segment {
   readonly baseOffset: bigint
@@ -17,7 +30,8 @@ export class Segment {
   /** Position after the last appended batch. The file may still be shorter. */
   sizeBytes: number
   /** Undefined while not loaded: idle segments keep no index in memory. */
-  indexes: { offset: OffsetIndex; time: TimeIndex } | undefined
+  indexes: SegmentIndexes | undefined
+  indexState: IndexState = 'verified'
   maxTimestamp = noTimestamp
   /** Last offset of the batch that holds `maxTimestamp`. */
   maxTimestampOffset: bigint
@@ -76,9 +90,15 @@ export class Segment {
   }
 
   /** Installs stored indexes. */
-  load(indexes: { offset: OffsetIndex; time: TimeIndex }): void {
+  load(indexes: SegmentIndexes): void {
     this.indexes = indexes
     this.loadMaxTimestamp(indexes.time)
+  }
+
+  /** Discards what earlier indexes have claimed. */
+  forgetMaxTimestamp(): void {
+    this.maxTimestamp = noTimestamp
+    this.maxTimestampOffset = this.baseOffset
   }
 
   /** The last entry of a stored time index holds the largest timestamp. */

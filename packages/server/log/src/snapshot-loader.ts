@@ -1,32 +1,64 @@
 import { FileSystemError } from '@naru/base'
-import { readFileIfPresent } from './atomic-file.ts'
 import type { DerivedState } from './derived-state.ts'
-import { leaderEpochCheckpointName, offsetOfFileName, segmentFileName } from './file-names.ts'
+import {
+  isDerivedFile,
+  leaderEpochCheckpointName,
+  offsetOfFileName,
+  segmentFileName,
+} from './file-names.ts'
 import type { Log } from './log.ts'
 import { join } from './paths.ts'
 import type { Segment } from './segment.ts'
 import { attachPages } from './transactions/abort-pages.ts'
 
-/** Returns the offset of the restored snapshot, where replay must begin. */
-export async function restoreLatestSnapshot(log: Log, derived: DerivedState): Promise<bigint> {
-  const { fileSystem } = log.storage
+/**
+ * Returns the offset of the restored snapshot, where replay must begin, and whether a damaged file
+ * has forced an earlier one.
+ */
+export async function restoreLatestSnapshot(
+  log: Log,
+  derived: DerivedState,
+): Promise<{ offset: bigint; isRebuild: boolean }> {
+  const { storage } = log
   const start = (log.segments[0] as Segment).baseOffset
-  const names = await fileSystem.list(log.path)
-  const epochs = names.includes(leaderEpochCheckpointName)
-    ? await readFileIfPresent(fileSystem, join(log.path, leaderEpochCheckpointName))
-    : undefined
-  for (const offset of snapshotOffsets(log, names, log.logEndOffset)) {
-    const producers = await fileSystem.readFile(snapshotPath(log, offset))
-    log.snapshotBytes = producers.length
-    const isValid = await derived.restore({ producers, epochs, offset })
-    if (isValid && attachPages(log, derived.aborted, names)) return offset
-    derived.reset()
+  const names = await storage.fileSystem.list(log.path)
+  const checksums = names.some(isDerivedFile) ? await storage.checksumsOf(log) : undefined
+  const epochs = checksums?.epochs === undefined ? undefined : Buffer.from(checksums.epochs)
+  const offsets = snapshotOffsets(
+    log,
+    [...new Set([...names, ...(checksums?.names ?? [])])],
+    log.logEndOffset,
+  )
+  const hasEpochFile = names.includes(leaderEpochCheckpointName)
+  let isRebuild = epochs === undefined && (hasEpochFile || offsets.some((offset) => offset > start))
+  if (isRebuild)
+    storage.reportRebuild(log, leaderEpochCheckpointName, hasEpochFile ? 'damaged' : 'missing')
+  for (const offset of offsets) {
+    const file = segmentFileName(offset, '.snapshot')
+    // Only a replay of the whole log restores the epochs.
+    if (epochs !== undefined || offset === start) {
+      const { state, content: producers } = await storage.readChecked(log, file)
+      if (producers !== undefined && (await derived.restore({ producers, epochs, offset }))) {
+        log.snapshotBytes = producers.length
+        checksums?.record(file, [producers])
+        attachPages(log, derived.aborted, names)
+        return { offset, isRebuild }
+      }
+      derived.reset()
+      // The first snapshot stands for deleted segments, which no replay can bring back.
+      if (offset === start) storage.logger.error('producer-state-lost', { log: log.name, file })
+      else storage.reportRebuild(log, file, state)
+      checksums?.forget(file)
+      if (state === 'missing') continue
+    }
+    isRebuild = true
     // Replay stores earlier snapshots, with leader epochs that would not reach this one.
-    await fileSystem.remove(snapshotPath(log, offset))
+    await storage.fileSystem.remove(join(log.path, file))
+    await storage.fileSystem.syncDirectory(log.path)
   }
   await derived.restore({ producers: undefined, epochs, offset: start })
   attachPages(log, derived.aborted, names)
-  return start
+  return { offset: start, isRebuild }
 }
 
 /** Yields the producer snapshots at or below `maxOffset`, latest first. Throws LOG_UNREADABLE. */
@@ -38,16 +70,14 @@ export async function* readSnapshots(
   await storage.waitForIdle(log)
   try {
     for (const offset of snapshotOffsets(log, await storage.fileSystem.list(log.path), maxOffset)) {
-      const producers = await readFileIfPresent(storage.fileSystem, snapshotPath(log, offset))
+      const file = segmentFileName(offset, '.snapshot')
+      const { state, content: producers } = await storage.readChecked(log, file)
+      if (state === 'damaged') storage.reportRebuild(log, file, state)
       if (producers !== undefined) yield { offset, producers }
     }
   } catch (error) {
     throw error instanceof FileSystemError ? storage.unreadable(log, error) : error
   }
-}
-
-function snapshotPath(log: Log, offset: bigint): string {
-  return join(log.path, segmentFileName(offset, '.snapshot'))
 }
 
 /** Snapshots below the first segment are useless: the batches after them are deleted. */

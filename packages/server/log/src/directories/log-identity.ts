@@ -3,7 +3,7 @@
  * log's journal entries from those of an earlier log with the same name. The file is checksummed
  * because a corrupt id would make recovery empty the log.
  */
-import { crc32c } from '@naru/base'
+import { verifiedText, withChecksum } from '../checksummed-text.ts'
 import type { FlushMode } from '../journal/checkpoint.ts'
 
 export interface LogIdentity {
@@ -31,15 +31,14 @@ export function encodeIdentity(identity: LogIdentity): Buffer {
     (identity.name === undefined ? '' : `naru_name: ${identity.name}\n`) +
     (identity.runId === undefined ? '' : `naru_run_id: ${identity.runId}\n`) +
     (identity.movedFrom === undefined ? '' : `naru_moved_from: ${identity.movedFrom}\n`)
-  return Buffer.from(`${fields}naru_crc: ${checksum(fields)}\n`)
+  return withChecksum(fields)
 }
 
 /** Returns undefined if the file is incomplete or corrupt. */
 export function decodeIdentity(bytes: Buffer): LogIdentity | undefined {
   const text = bytes.toString('latin1')
   // A log from before the baseline may have no checksum: an upgrade does not add one.
-  const crcMatch = /^(.*)naru_crc: ([^\n]*)\n$/s.exec(text)
-  if (crcMatch !== null && checksum(crcMatch[1] as string) !== crcMatch[2]) return undefined
+  if (/naru_crc: [^\n]*\n$/.test(text) && verifiedText(bytes) === undefined) return undefined
   const fields = new Map<string, string>()
   for (const line of text.split('\n')) {
     const colon = line.indexOf(': ')
@@ -61,8 +60,4 @@ export function decodeIdentity(bytes: Buffer): LogIdentity | undefined {
     runId: fields.get('naru_run_id'),
     movedFrom: fields.get('naru_moved_from'),
   }
-}
-
-function checksum(fields: string): string {
-  return crc32c(Buffer.from(fields, 'latin1')).toString(16).padStart(8, '0')
 }

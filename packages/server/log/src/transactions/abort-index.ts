@@ -11,12 +11,13 @@ import { entriesFrom, entryBytes, readEntries, writeEntry } from './abort-entrie
 export interface PageStore {
   readonly entriesPerPage: number
   write(lastOffset: bigint, entries: Buffer): void
-  read(lastOffset: bigint): Promise<Buffer>
+  /** The markers of `page` are those after `previousOffset`, where the page before it ends. */
+  read(page: Page, previousOffset: bigint): Promise<Buffer>
   remove(lastOffset: bigint): void
 }
 
 /** The offsets that the transactions of a page span, inclusive. */
-type Page = Omit<TransactionRange, 'producerId'>
+export type Page = Omit<TransactionRange, 'producerId'>
 
 const empty: Buffer = Buffer.alloc(0)
 
@@ -68,8 +69,12 @@ export class AbortIndex {
       }
     }
     const tail = this.#tail
-    for (const { firstOffset, lastOffset } of this.#pages) {
-      if (lastOffset >= from && firstOffset < to) collect(await this.#attached.read(lastOffset))
+    let previousOffset = -1n
+    for (const page of this.#pages) {
+      const { firstOffset, lastOffset } = page
+      if (lastOffset >= from && firstOffset < to)
+        collect(await this.#attached.read(page, previousOffset))
+      previousOffset = lastOffset
     }
     collect(tail)
     return { aborted, to }

@@ -152,7 +152,7 @@ export class CompactionTask {
     const nowMs = this.#options.clock.now()
     maybeRoll(log, config, nowMs)
     if (log.segments.length === 1) return undefined
-    const segments = await describeSegments(log)
+    const segments = await describeSegments(log, { removalAgeMs: config.minLagMs || -1 })
     const range = dirtyRange(segments, config, {
       cleanOffset: log.cleanOffset,
       committedOffset: min(role.lastStableOffset, log.compactionLimit ?? role.lastStableOffset),

@@ -148,7 +148,7 @@ export class EvictionTask implements Disposable {
       const { log, isRemoved } = replica
       if (isRemoved || this.#isClosed || log.sizeBytes === 0) continue
       // A segment with a future timestamp counts from its last write.
-      const segments = await describeSegments(log, this.#options.clock.now())
+      const segments = await describeSegments(log, { maxTimestampMs: this.#options.clock.now() })
       candidates.push({ replica, segments, endOffset: log.logEndOffset, uploadedEndOffset })
     }
     return candidates

@@ -111,13 +111,14 @@ export class RetentionTask {
     const nowMs = this.#options.clock.now()
     // An uploaded record with a future timestamp must not stay on the disk (KAFKA-20609).
     const maxTimestampMs = isTiered ? nowMs : undefined
-    let segments = await describeSegments(log, maxTimestampMs)
+    const dating = { maxTimestampMs, removalAgeMs: policy().retentionMs }
+    let segments = await describeSegments(log, dating)
     const active = segments.at(-1)
     if (active === undefined) return
     const isIdle = log.confirmedOffset === log.logEndOffset
     if (isIdle && isActiveSegmentExpired(active, policy(), nowMs)) {
       log.roll()
-      segments = await describeSegments(log, maxTimestampMs)
+      segments = await describeSegments(log, dating)
     }
     if (replica.isTiered !== isTiered || replica.leader !== leader) return
     // Rule T4.

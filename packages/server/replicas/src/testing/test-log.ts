@@ -1,4 +1,4 @@
-import { silentLogger } from '@naru/base'
+import { type LogFields, silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/fakes'
 import { type Log, LogCompactor, LogDirectory, OpenFiles } from '@naru/log'
 import type { CompactionConfig } from '@naru/model'
@@ -31,6 +31,8 @@ export class TestLog {
   readonly random = new SeededRandom(1)
   readonly disk = new SimulatedDisk(this.clock, this.random)
   readonly state = new PartitionState()
+  /** The events that the log directory has logged about files, as `EVENT FILE`. */
+  readonly fileEvents: string[] = []
   directory!: LogDirectory
   log!: Log
   isUnderReplicated = false
@@ -41,8 +43,9 @@ export class TestLog {
     return test
   }
 
-  async restart(): Promise<void> {
+  async restart(whileStopped?: () => Promise<void>): Promise<void> {
     await this.clock.drive(this.directory.close())
+    if (whileStopped) await this.clock.drive(whileStopped())
     await this.clock.drive(this.#open())
   }
 
@@ -60,7 +63,8 @@ export class TestLog {
 
   async appendMarker(producerId: bigint, isCommit: boolean, producerEpoch = 0): Promise<void> {
     const batch = encodeMarker({ producerId, producerEpoch, isCommit, coordinatorEpoch: 0 }, 1n)
-    assignOffset(batch, 0, { baseOffset: this.log.logEndOffset, leaderEpoch: 0 })
+    const leaderEpoch = this.state.epochs.latest ?? 0
+    assignOffset(batch, 0, { baseOffset: this.log.logEndOffset, leaderEpoch })
     await this.#write(batch)
   }
 
@@ -124,13 +128,16 @@ export class TestLog {
 
   async #open(): Promise<void> {
     const { clock, random, disk } = this
+    const record = (event: string, { file }: LogFields = {}) => {
+      if (file !== undefined) this.fileEvents.push(`${event} ${file}`)
+    }
     await disk.makeDirectory('/data')
     this.directory = await LogDirectory.open({
       path: '/data',
       fileSystem: disk,
       clock,
       random,
-      logger: silentLogger,
+      logger: { ...silentLogger, info: record, warn: record, error: record },
       openFiles: new OpenFiles(disk, 100),
       journal,
       configOf: () => config,

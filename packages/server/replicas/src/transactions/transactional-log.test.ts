@@ -78,11 +78,11 @@ describe('abort index', () => {
     expect((await read(test)).aborted).toEqual(offsets.slice(50))
   })
 
-  it('fails reads of a corrupt page, and rebuilds it on load', async () => {
+  it('rebuilds a corrupt page when it is read', async () => {
     const test = await TestLog.open()
     const offsets = await writeAborts(test, 70)
     test.disk.file((await pagesOf(test))[2]!)!.cached.fill(9, 10, 11)
-    await expect(read(test)).rejects.toThrow('is corrupt')
+    expect((await read(test)).aborted).toEqual(offsets)
     await test.restart()
     expect((await read(test)).aborted).toEqual(offsets)
   })

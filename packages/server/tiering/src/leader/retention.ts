@@ -63,12 +63,15 @@ function describe({ baseOffset, sizeBytes, retainedFromMs }: Extent): RetainedSe
 
 /** The local segments from the manifest's end offset on. The first may be partly uploaded. */
 async function localTail(
-  { log }: TieredReplica,
+  replica: TieredReplica,
   { endOffset }: Pick<Manifest, 'endOffset'>,
 ): Promise<RetainedSegment[]> {
+  const { log } = replica
   // Measured first, so that an append in between makes the estimate smaller, which retains more.
   const tailBytes = (await bytesFrom(log, endOffset)) ?? 0
-  const segments = await describeSegments(log)
+  const segments = await describeSegments(log, {
+    removalAgeMs: retentionPolicyOf(replica).retentionMs,
+  })
   const index = segments.findLastIndex(({ baseOffset }) => baseOffset <= endOffset)
   const first = segments[index]
   if (first === undefined) return []
