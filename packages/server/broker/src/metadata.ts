@@ -64,8 +64,9 @@ export async function openMetadata(
   const controllers = isDedicated
     ? [controllerRegistration(options, directoryId, quorum.advertised)]
     : []
-  const openLog = () => openMetadataStorage({ fileSystem, directory, self, logger, ensureSpace })
   const isRestored = callbacks.localStamp?.restoredReason !== undefined
+  const openLog = () =>
+    openMetadataStorage({ fileSystem, directory, self, logger, ensureSpace, isCopy: isRestored })
   return open({
     nodeId,
     directoryId,

@@ -2,6 +2,10 @@
  * Stores term and vote in a separate file, because LevelDB can lose data silently. Writes alternate
  * between two slots, each with a sequence number and a CRC-32C. A slot also records a flushed log
  * index, to detect a store that has lost its tail.
+ *
+ * A damaged last write looks like a torn one, here and in LevelDB, but was acknowledged: falling
+ * back would forget a vote or an entry. So a third slot, the witness, repeats the record after each
+ * durable write of either. Its content is already durable, so it needs no fsync of its own.
  */
 
 import { SerialQueue } from '@naru/async'
@@ -9,6 +13,7 @@ import { crc32c, type File, type FileSystem } from '@naru/base'
 import type { HardState } from '@naru/raft'
 
 const slotBytes = 4096
+const witnessPosition = 2 * slotBytes
 const magic = 0x4e524853
 const maxJsonBytes = 1024
 
@@ -16,6 +21,8 @@ export interface HardStateRecord {
   readonly hardState: HardState
   /** A lower bound on the last durable log index. */
   readonly flushedIndex: bigint
+  /** The hash of that entry, which has no successor to confirm its term. Only in a witness. */
+  readonly flushedHash?: number | undefined
   /** Increases whenever this replica loses acknowledged entries. */
   readonly recoveryEpoch: number
   /** Whether lost entries are still being recovered. */
@@ -44,25 +51,27 @@ export class HardStateFile implements AsyncDisposable {
     this.#record = decoded.record
   }
 
-  /** Undefined if the file exists and both slots are corrupt: term and vote are lost. */
+  /**
+   * Undefined if the file is truncated or all slots are corrupt: term and vote are lost. The
+   * witness of a copy is ignored, because a running node's log may have been copied before it.
+   */
   static async open(
     fileSystem: FileSystem,
     path: string,
-    mode: 'read' | 'write' = 'write',
+    { mode = 'write', isCopy = false }: { mode?: 'read' | 'write'; isCopy?: boolean } = {},
   ): Promise<HardStateFile | undefined> {
-    const isNew = (await fileSystem.stat(path)) === undefined
     const file = await fileSystem.open(path, mode)
     const slots: { sequence: bigint; record: HardStateRecord }[] = []
-    for (const position of [0, slotBytes]) {
+    for (const position of isCopy ? [0, slotBytes] : [0, slotBytes, witnessPosition]) {
       const slot = Buffer.alloc(slotBytes)
       await file.read(slot, position)
       const decoded = decodeSlot(slot)
       if (decoded !== undefined) slots.push(decoded)
     }
-    const newest = slots.sort((a, b) => (a.sequence > b.sequence ? -1 : 1))[0]
-    // An empty file has no term and vote yet.
-    const isUnwritten = isNew || (await file.sizeBytes()) === 0
-    if (newest === undefined && !isUnwritten) {
+    const newest = slots.sort((a, b) => Number(a.sequence - b.sequence)).at(-1)
+    // An empty file has no term and vote yet. The first write goes to the second slot.
+    const sizeBytes = await file.sizeBytes()
+    if (sizeBytes > 0 && (newest === undefined || sizeBytes < 2 * slotBytes)) {
       await file.close()
       return undefined
     }
@@ -73,20 +82,34 @@ export class HardStateFile implements AsyncDisposable {
     return this.#record
   }
 
+  get isEmpty(): boolean {
+    return this.#sequence === 0n
+  }
+
   /** Resolves once durable. Concurrent changes are applied in order. */
   write(change: Partial<HardStateRecord>): Promise<void> {
     return this.#writes.run(() => this.#write(change))
   }
 
+  /** Notes that the log is durable up to an entry. A power loss may undo the note. */
+  witness(flushedIndex: bigint, flushedHash: number | undefined): Promise<void> {
+    return this.#writes.run(() => this.#witness({ ...this.#record, flushedIndex, flushedHash }))
+  }
+
+  async #witness(record: HardStateRecord): Promise<void> {
+    this.#record = record
+    await this.#file.write([encodeSlot(this.#sequence, record)], witnessPosition)
+  }
+
   /** Never overwrites the slot that holds the current record. */
   async #write(change: Partial<HardStateRecord>): Promise<void> {
-    const record = { ...this.#record, ...change }
+    const record = { ...this.#record, ...change, flushedHash: undefined }
     const sequence = this.#sequence + 1n
     const slot = encodeSlot(sequence, record)
     await this.#file.write([slot], sequence % 2n === 0n ? 0 : slotBytes)
     await this.#file.datasync()
     this.#sequence = sequence
-    this.#record = record
+    await this.#witness(record)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -96,12 +119,13 @@ export class HardStateFile implements AsyncDisposable {
 
 function encodeSlot(sequence: bigint, record: HardStateRecord): Buffer {
   const slot = Buffer.alloc(slotBytes)
-  const { hardState, flushedIndex, recoveryEpoch, isRecovering, isRestored } = record
+  const { hardState, flushedIndex, flushedHash, recoveryEpoch, isRecovering, isRestored } = record
   const text = Buffer.from(
     JSON.stringify({
       term: String(hardState.term),
       vote: hardState.vote ?? null,
       flushedIndex: String(flushedIndex),
+      flushedHash,
       // The key is part of the on-disk format.
       recoveries: recoveryEpoch,
       isRecovering,
@@ -125,6 +149,7 @@ function decodeSlot(slot: Buffer): { sequence: bigint; record: HardStateRecord }
   const record = {
     hardState: { term: BigInt(text.term), vote: text.vote ?? undefined },
     flushedIndex: BigInt(text.flushedIndex),
+    flushedHash: text.flushedHash,
     recoveryEpoch: text.recoveries,
     isRecovering: text.isRecovering,
     isRestored: text.isRestored === true,

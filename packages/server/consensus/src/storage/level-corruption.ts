@@ -15,6 +15,17 @@ const fullType = 1
 const firstType = 2
 const lastType = 4
 
+/** How LevelDB reports a table or manifest that was truncated or removed. */
+const unreadableFile = /(\.ldb: (Invalid argument|Input\/output error)|: No such file or directory)/
+
+/** Whether LevelDB has failed because of damaged files, so that no retry would help. */
+export function isLevelCorruption(error: unknown): boolean {
+  if (!(error instanceof Error)) return false
+  const { code } = error as NodeJS.ErrnoException
+  if (code === 'LEVEL_CORRUPTION') return true
+  return unreadableFile.test(error.message) || isLevelCorruption(error.cause)
+}
+
 /** Whether the write-ahead logs in a LevelDB directory have lost completely written batches. */
 export async function isLevelLogCorrupt(
   fileSystem: FileSystem,

@@ -3,23 +3,28 @@
  * The hard state is made durable before the entries of the same write, so no entry's term exceeds
  * the stored term.
  */
-import { DecodeError, type FileSystem, type Logger } from '@naru/base'
+import { DecodeError, type FileSystem, type Logger, max, min } from '@naru/base'
+import { copyFile } from '@naru/log'
 import { type Entry, entriesAfter, type Persist, type Snapshot, type StoredState } from '@naru/raft'
 import { MetadataStoreError } from '../errors.ts'
 import { decodeEntry, encodeEntry, type StoredEntry } from './entry-codec.ts'
-import { HardStateFile } from './hard-state-file.ts'
-import { isLevelLogCorrupt } from './level-corruption.ts'
-import { type BinaryLevel, openLevel } from './level-store.ts'
+import { HardStateFile, type HardStateRecord } from './hard-state-file.ts'
+import { isLevelCorruption, isLevelLogCorrupt } from './level-corruption.ts'
+import { type BinaryLevel, openLevel, openOrRepair, repairLevel } from './level-store.ts'
 import type { RaftStorage } from './raft-storage.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
 
-/** How many entries the index in the hard state may lag behind the log. */
+/** How many entries the durable index in the hard state may lag behind the log. */
 const flushedIndexStep = 1_000n
+const lostHint =
+  'If the other voters have a majority, replace the disk as described in docs/guides/RECOVERY.md'
 
 export interface RaftStorageOptions {
   readonly directory: string
   readonly fileSystem: FileSystem
   readonly logger: Logger
+  /** Whether the directory was restored from a copy. */
+  readonly isCopy?: boolean
   /** Awaited before LevelDB writes, since it cannot continue after ENOSPC. */
   readonly ensureSpace?: (() => Promise<void>) | undefined
 }
@@ -33,6 +38,8 @@ interface ScanResult {
   /** Keys of corrupt or superseded entries. */
   readonly unusable: Buffer[]
   readonly isCorrupt: boolean
+  /** The index of the last valid entry, even if a snapshot has superseded it, or 0. */
+  readonly lastIndex: bigint
 }
 
 export class LevelRaftStorage implements RaftStorage {
@@ -77,19 +84,27 @@ export class LevelRaftStorage implements RaftStorage {
 
   /** Throws METADATA_CORRUPT when term and vote are lost. */
   static async open(options: RaftStorageOptions): Promise<LevelRaftStorage> {
-    const { directory, fileSystem, logger, ensureSpace } = options
+    const { directory, fileSystem, logger, ensureSpace, isCopy = false } = options
+    await using opened = new AsyncDisposableStack()
     await fileSystem.makeDirectory(directory)
-    const hardState = await HardStateFile.open(fileSystem, `${directory}/hard-state`)
+    const hardState = opened.use(
+      await HardStateFile.open(fileSystem, `${directory}/hard-state`, { isCopy }),
+    )
     if (hardState === undefined) throw hardStateLostError(directory)
-    const snapshots = await SnapshotFiles.open(fileSystem, `${directory}/snapshots`)
+    const snapshots = await SnapshotFiles.open(fileSystem, `${directory}/snapshots`, logger)
     await fileSystem.syncDirectory(directory)
     const isLogCorrupt = await isLevelLogCorrupt(fileSystem, directory)
     await ensureSpace?.()
-    const level = await openLevel(directory)
-    const scanned = await readEntries(level, snapshots.newest)
+    if (isLogCorrupt) await saveLevelLogs(fileSystem, directory)
+    const { level, scanned } = await openEntries(options, snapshots.newest, hardState.record)
+    opened.defer(() => level.close())
+    if (hardState.isEmpty && (scanned.entries.at(-1)?.entry.term ?? 0n) > 0n)
+      throw hardStateLostError(directory)
     const last = scanned.entries.at(-1)?.entry.index ?? snapshots.newest?.index ?? 0n
-    const hasLostTail = last < hardState.record.flushedIndex
-    if (isLogCorrupt || scanned.isCorrupt || hasLostTail) {
+    const hasLostTail = max(last, scanned.lastIndex) < hardState.record.flushedIndex
+    // Unlike an entry, a received snapshot does not prove that a term was stored.
+    const mayHaveLostVote = hardState.isEmpty && snapshots.newest !== undefined
+    if (isLogCorrupt || scanned.isCorrupt || hasLostTail || mayHaveLostVote) {
       logger.error('metadata-log-corrupt', { directory, lastValidIndex: last })
       // The recovery is recorded before anything is changed, so that a crash does not hide the
       // loss.
@@ -101,6 +116,7 @@ export class LevelRaftStorage implements RaftStorage {
         flushedIndex: last,
       })
     }
+    opened.move()
     return new LevelRaftStorage({ level, hardState, snapshots, scanned, ensureSpace })
   }
 
@@ -119,11 +135,13 @@ export class LevelRaftStorage implements RaftStorage {
       this.#hashes.push(hash)
       operations.push({ type: 'put', key: keyOf(entry.index), value: encoded.value })
     }
-    if (operations.length > 0) await this.#write(operations, { sync: true })
+    if (operations.length === 0) return
+    await this.#write(operations, { sync: true })
     const lastIndex = this.#lastIndex
-    if (lastIndex - this.#hardState.record.flushedIndex >= flushedIndexStep) {
+    if (lastIndex / flushedIndexStep > this.#hardState.record.flushedIndex / flushedIndexStep) {
       await this.#hardState.write({ flushedIndex: lastIndex })
     }
+    await this.#hardState.witness(lastIndex, this.#hashes.at(-1))
   }
 
   async markRestored(recoveryEpoch: number): Promise<void> {
@@ -191,8 +209,8 @@ export class LevelRaftStorage implements RaftStorage {
   ): Promise<void> {
     const { flushedIndex } = this.#hardState.record
     const isTruncating = from !== undefined && from <= flushedIndex
-    if (hardState === undefined && !isTruncating) return
-    const retainedIndex = isTruncating ? from - 1n : this.#lastIndex
+    if (hardState === undefined && !isTruncating && !this.#hardState.isEmpty) return
+    const retainedIndex = from === undefined ? this.#lastIndex : min(from - 1n, this.#lastIndex)
     await this.#hardState.write({ ...(hardState && { hardState }), flushedIndex: retainedIndex })
   }
 
@@ -215,30 +233,72 @@ function keyOf(index: bigint): Buffer {
   return key
 }
 
+/** LevelDB deletes a corrupt log when it opens, with the entries that it could not read. */
+async function saveLevelLogs(fileSystem: FileSystem, directory: string): Promise<void> {
+  await fileSystem.makeDirectory(`${directory}/lost`)
+  for (const name of await fileSystem.list(directory)) {
+    if (name.endsWith('.log'))
+      await copyFile(fileSystem, `${directory}/${name}`, { to: `${directory}/lost/${name}` })
+  }
+}
+
+/** Opens and reads the store, after a repair if needed. The scan reveals what a repair has lost. */
+async function openEntries(
+  { directory, fileSystem, logger }: RaftStorageOptions,
+  snapshot: Snapshot | undefined,
+  record: HardStateRecord,
+): Promise<{ level: BinaryLevel; scanned: ScanResult }> {
+  const repair = () => {
+    logger.warn('metadata-store-damaged', { directory })
+    return repairLevel(directory)
+  }
+  const open = async () => {
+    const level = await openLevel(directory)
+    try {
+      return { level, scanned: await readEntries(level, snapshot, record) }
+    } catch (error) {
+      await level.close()
+      throw error
+    }
+  }
+  // Without `CURRENT`, LevelDB would create an empty store and delete the tables.
+  const names = await fileSystem.list(directory)
+  if (!names.includes('CURRENT') && names.some((name) => name.endsWith('.ldb'))) await repair()
+  return openOrRepair(open, repair).catch((cause: unknown) => {
+    if (!isLevelCorruption(cause)) throw cause
+    const message = `Cannot read the metadata in ${directory}: its store is damaged beyond repair`
+    throw new MetadataStoreError('METADATA_CORRUPT', { directory, message, hint: lostHint, cause })
+  })
+}
+
 /** The valid contiguous entries after the snapshot. */
 async function readEntries(
   level: BinaryLevel,
   snapshot: Snapshot | undefined,
+  { flushedIndex, flushedHash }: HardStateRecord,
 ): Promise<ScanResult> {
   const stored: StoredEntry[] = []
   const unusable: Buffer[] = []
   let isCorrupt = false
   for await (const [key, value] of level.iterator()) {
     const next = isCorrupt ? undefined : decodeNext(key, value, stored.at(-1))
-    if (next === undefined) {
+    const expectedHash = next?.entry.index === flushedIndex ? flushedHash : undefined
+    if (next === undefined || next.hash !== (expectedHash ?? next.hash)) {
       isCorrupt = true
       unusable.push(key)
     } else stored.push(next)
   }
   const entries = stored.map(({ entry }) => entry)
   const firstIndex = entries[0]?.index ?? (snapshot?.index ?? 0n) + 1n
+  const lastIndex = entries.at(-1)?.index ?? 0n
   if (firstIndex > (snapshot?.index ?? 0n) + 1n) {
-    return { entries: [], unusable: [...keysOf(entries), ...unusable], isCorrupt: true }
+    return { entries: [], unusable: [...keysOf(entries), ...unusable], isCorrupt: true, lastIndex }
   }
   // The process crashed after installing a snapshot but before deleting the old entries.
   const isReplaced = snapshot !== undefined && entriesAfter(snapshot, entries).length === 0
-  if (isReplaced) return { entries: [], unusable: [...keysOf(entries), ...unusable], isCorrupt }
-  return { entries: stored, unusable, isCorrupt }
+  if (isReplaced)
+    return { entries: [], unusable: [...keysOf(entries), ...unusable], isCorrupt, lastIndex }
+  return { entries: stored, unusable, isCorrupt, lastIndex }
 }
 
 function keysOf(entries: readonly Entry[]): Buffer[] {
@@ -250,6 +310,7 @@ function decodeNext(
   value: Buffer,
   previous: StoredEntry | undefined,
 ): StoredEntry | undefined {
+  if (key.length !== 8) return undefined
   const index = key.readBigUInt64BE(0)
   if (previous !== undefined && index !== previous.entry.index + 1n) return undefined
   try {
@@ -267,7 +328,7 @@ export async function assertHardStateIntact(
 ): Promise<void> {
   const path = `${directory}/hard-state`
   if ((await fileSystem.stat(path)) === undefined) return
-  await using file = await HardStateFile.open(fileSystem, path, 'read')
+  await using file = await HardStateFile.open(fileSystem, path, { mode: 'read' })
   if (file === undefined) throw hardStateLostError(directory)
 }
 
@@ -275,6 +336,6 @@ function hardStateLostError(directory: string): MetadataStoreError {
   return new MetadataStoreError('METADATA_CORRUPT', {
     directory,
     message: `Cannot read ${directory}/hard-state: the term and vote of this node are lost`,
-    hint: 'If the other voters have a majority, replace the disk as described in docs/guides/RECOVERY.md',
+    hint: lostHint,
   })
 }

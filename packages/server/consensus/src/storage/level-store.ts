@@ -1,7 +1,8 @@
-import { chmod } from 'node:fs/promises'
+import { chmod, rm } from 'node:fs/promises'
 import { type FileSystem, FileSystemError } from '@naru/base'
 import { Level } from 'level'
 import { MetadataStoreError } from '../errors.ts'
+import { isLevelCorruption } from './level-corruption.ts'
 
 export type BinaryLevel = Level<Buffer, Buffer>
 
@@ -28,6 +29,29 @@ export async function openLevel(directory: string): Promise<BinaryLevel> {
   return level
 }
 
+/**
+ * Rebuilds the manifest of a closed store from its tables and logs. LevelDB moves the files that it
+ * replaces or cannot read to the subdirectory `lost`.
+ */
+export function repairLevel(directory: string): Promise<void> {
+  // On Node, `Level` is `ClassicLevel`. Its type has only the methods that browsers have too.
+  return (Level as typeof Level & { repair(location: string): Promise<void> }).repair(directory)
+}
+
+/** Calls `open`, and again after a repair if it meets damaged files. */
+export async function openOrRepair<T>(
+  open: () => Promise<T>,
+  repair: () => Promise<void>,
+): Promise<T> {
+  try {
+    return await open()
+  } catch (error) {
+    if (!isLevelCorruption(error)) throw error
+    await repair()
+    return open()
+  }
+}
+
 function directoryLocked(directory: string, cause?: unknown): MetadataStoreError {
   return new MetadataStoreError('DIRECTORY_LOCKED', {
     directory,
@@ -47,7 +71,10 @@ function isLocked(error: unknown): boolean {
  * differ between containers, but LevelDB holds a kernel lock on a file.
  */
 export async function lockDirectory(directory: string): Promise<AsyncDisposable> {
-  const level = await openLevel(`${directory}/.lock`).catch((error: Error) => {
+  const path = `${directory}/.lock`
+  // The store is empty, and LevelDB replaces one that has no `CURRENT`.
+  const discard = () => rm(`${path}/CURRENT`, { force: true })
+  const level = await openOrRepair(() => openLevel(path), discard).catch((error: Error) => {
     if (error instanceof MetadataStoreError) throw error
     const code = (error.cause as { code?: string } | undefined)?.code ?? 'EIO'
     throw new FileSystemError(code, 'lock', directory, error)

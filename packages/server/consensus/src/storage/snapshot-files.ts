@@ -4,7 +4,7 @@
  * directory fsync). The latest two are retained, because the older one may still be in transfer to
  * another replica.
  */
-import { crc32c, type FileSystem } from '@naru/base'
+import { crc32c, type FileSystem, type Logger } from '@naru/base'
 import { replaceFile } from '@naru/log'
 import type { Snapshot } from '@naru/raft'
 
@@ -16,6 +16,8 @@ interface Header {
   readonly voters: readonly string[]
   readonly sizeBytes: number
   readonly crc: number
+  /** Covers the voters and the file's name. Absent in the baseline's files. */
+  readonly identityCrc?: number
 }
 
 export class SnapshotFiles {
@@ -29,20 +31,29 @@ export class SnapshotFiles {
     this.#directory = directory
   }
 
-  /** Finds complete snapshots, and removes partial and corrupt ones. Other files stay. */
-  static async open(fileSystem: FileSystem, directory: string): Promise<SnapshotFiles> {
+  /** Finds complete snapshots, removes partial ones and sets corrupt ones aside. */
+  static async open(
+    fileSystem: FileSystem,
+    directory: string,
+    logger: Logger,
+  ): Promise<SnapshotFiles> {
     const files = new SnapshotFiles(fileSystem, directory)
     await fileSystem.makeDirectory(directory)
     for (const name of await fileSystem.list(directory)) {
       if (!fileNamePattern.test(name)) continue
       const match = /^snapshot-(\d+)-(\d+)$/.exec(name)
-      const content =
-        match === null ? undefined : decode(await fileSystem.readFile(`${directory}/${name}`))
-      if (match === null || content === undefined) {
-        await fileSystem.remove(`${directory}/${name}`)
+      const path = `${directory}/${name}`
+      if (match === null) {
+        await fileSystem.remove(path)
         continue
       }
       const [index, term] = [BigInt(match[1] as string), BigInt(match[2] as string)]
+      const content = decode(await fileSystem.readFile(path), { index, term })
+      if (content === undefined) {
+        logger.warn('metadata-snapshot-damaged', { file: path })
+        await fileSystem.rename(path, `${path}.damaged`)
+        continue
+      }
       files.#snapshots.push({ index, term, voters: content.header.voters })
     }
     files.#snapshots.sort((a, b) => (a.index > b.index ? -1 : 1))
@@ -55,7 +66,12 @@ export class SnapshotFiles {
 
   async save(snapshot: Snapshot, data: Buffer): Promise<void> {
     const { voters } = snapshot
-    const header = JSON.stringify({ voters, sizeBytes: data.length, crc: crc32c(data) })
+    const header = JSON.stringify({
+      voters,
+      sizeBytes: data.length,
+      crc: crc32c(data),
+      identityCrc: identityCrcOf(snapshot),
+    })
     const length = Buffer.alloc(4)
     length.writeUInt32BE(Buffer.byteLength(header))
     const path = this.#pathOf(snapshot)
@@ -69,7 +85,7 @@ export class SnapshotFiles {
   async load(index: bigint): Promise<Buffer | undefined> {
     const snapshot = this.#snapshots.find((candidate) => candidate.index === index)
     if (snapshot === undefined) return undefined
-    return decode(await this.#fileSystem.readFile(this.#pathOf(snapshot)))?.data
+    return decode(await this.#fileSystem.readFile(this.#pathOf(snapshot)), snapshot)?.data
   }
 
   /** Reads a chunk of the raw file, including its header, for transfer. */
@@ -106,7 +122,7 @@ export class SnapshotFiles {
   /** Installs the received file if it is valid, and returns its state. */
   async finishReceived(snapshot: Snapshot): Promise<Buffer | undefined> {
     const path = `${this.#directory}/${receivedName}`
-    const content = decode(await this.#fileSystem.readFile(path))
+    const content = decode(await this.#fileSystem.readFile(path), snapshot)
     await this.#fileSystem.remove(path)
     if (content === undefined) return undefined
     await this.save(snapshot, content.data)
@@ -118,13 +134,24 @@ export class SnapshotFiles {
   }
 }
 
-function decode(bytes: Buffer): { header: Header; data: Buffer } | undefined {
+function identityCrcOf({ index, term, voters }: Snapshot): number {
+  return crc32c(Buffer.from(`${index} ${term} ${voters}`))
+}
+
+function decode(
+  bytes: Buffer,
+  { index, term }: Pick<Snapshot, 'index' | 'term'>,
+): { header: Header; data: Buffer } | undefined {
   if (bytes.length < 4 || bytes.length < 4 + bytes.readUInt32BE(0)) return undefined
   const start = 4 + bytes.readUInt32BE(0)
   try {
     const header = JSON.parse(bytes.subarray(4, start).toString()) as Header
     const data = bytes.subarray(start)
-    const isValid = data.length === header.sizeBytes && crc32c(data) === header.crc
+    const identityCrc = identityCrcOf({ index, term, voters: header.voters })
+    const isValid =
+      identityCrc === (header.identityCrc ?? identityCrc) &&
+      data.length === header.sizeBytes &&
+      crc32c(data) === header.crc
     return isValid ? { header, data } : undefined
   } catch (error) {
     if (error instanceof SyntaxError) return undefined

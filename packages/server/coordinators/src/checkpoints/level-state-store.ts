@@ -1,6 +1,6 @@
 import { Semaphore } from '@naru/async'
 import type { Clock, FileSystem, Logger, TimeSlicer } from '@naru/base'
-import { isLevelLogCorrupt } from '@naru/consensus'
+import { isLevelCorruption, isLevelLogCorrupt } from '@naru/consensus'
 import { Level } from 'level'
 import {
   checkExpected,
@@ -26,8 +26,6 @@ const bytesPerPage = 256 << 10
 const maxConcurrentOperations = 4
 /** LevelDB's minimum. It maps each open table of 2 MB, which counts as resident memory. */
 const maxOpenFiles = 74
-/** How LevelDB reports a table that was truncated, damaged or removed. No retry would help. */
-const unreadableTable = /\.ldb: (Invalid argument|Input\/output error|No such file or directory)/
 const levelFileName = /^(CURRENT|LOCK|LOG(\.old)?|MANIFEST-\d+|\d+\.(log|ldb|dbtmp))$/
 
 /**
@@ -115,7 +113,7 @@ export class LevelStateStore implements StateStore {
       return await operation(await opening)
     } catch (error) {
       if (opening === this.#opening && !isClosedError(error))
-        this.#close({ isCorrupt: isCorruption(error) })
+        this.#close({ isCorrupt: isLevelCorruption(error) })
       throw error
     } finally {
       this.#slots.release()
@@ -165,10 +163,4 @@ async function removeDatabase(fileSystem: FileSystem, directory: string): Promis
 function isClosedError(error: unknown): boolean {
   const { code } = error as NodeJS.ErrnoException
   return code === 'LEVEL_ITERATOR_NOT_OPEN' || code === 'LEVEL_BATCH_NOT_OPEN'
-}
-
-function isCorruption(error: unknown): boolean {
-  if (!(error instanceof Error)) return false
-  if ((error as NodeJS.ErrnoException).code === 'LEVEL_CORRUPTION') return true
-  return unreadableTable.test(error.message) || isCorruption(error.cause)
 }
