@@ -10,7 +10,7 @@ import {
   type Timer,
   TimeSlicer,
 } from '@naru/base'
-import { readFileIfPresent, replaceFile } from '@naru/log'
+import { readFileIfPresent, replaceFile, verifiedText, withChecksum } from '@naru/log'
 import { type TopicId, topicPartitionKey } from '@naru/model'
 import type { CommittedPrefix } from './commit-tracker.ts'
 import type { LocalReplica } from './local-replica.ts'
@@ -34,7 +34,8 @@ export class HighWatermarkCheckpoint implements AsyncDisposable {
   /** The prefixes that were saved before the startup, until their replicas are opened. */
   readonly #loaded = new Map<string, CommittedPrefix>()
   #replicas: (() => Iterable<LocalReplica>) | undefined
-  #content = ''
+  /** Undefined while the file is damaged. */
+  #content: string | undefined = ''
   #timer: Timer | undefined
   #saving: Promise<void> = Promise.resolve()
 
@@ -42,11 +43,13 @@ export class HighWatermarkCheckpoint implements AsyncDisposable {
     this.#options = options
   }
 
-  /** Reads the file. Malformed lines are ignored. */
+  /** Reads the file. A damaged one is ignored, since it could expose uncommitted records. */
   async load(): Promise<void> {
     const content = await readFileIfPresent(this.#options.fileSystem, this.#path)
-    this.#content = content?.toString() ?? ''
-    for (const line of this.#content.split('\n')) {
+    const text = content === undefined ? '' : (verifiedText(content) ?? baselineText(content))
+    if (text === undefined) this.#options.logger.warn('derived-file-damaged', { file: this.#path })
+    this.#content = text
+    for (const line of text?.split('\n') ?? []) {
       const [, key, epoch, endOffset = 0] = linePattern.exec(line) ?? []
       if (key !== undefined)
         this.#loaded.set(key, { epoch: Number(epoch), endOffset: BigInt(endOffset) })
@@ -108,11 +111,18 @@ export class HighWatermarkCheckpoint implements AsyncDisposable {
     }
     if (content === this.#content) return
     try {
-      await replaceFile(fileSystem, this.#path, Buffer.from(content))
+      await replaceFile(fileSystem, this.#path, withChecksum(content))
       this.#content = content
     } catch (error) {
       if (!(error instanceof FileSystemError)) throw error
       logger.warn('high-watermarks-not-saved', { err: error })
     }
   }
+}
+
+/** The baseline writes no checksum. Undefined unless every line is well-formed. */
+function baselineText(content: Buffer): string | undefined {
+  const text = content.toString()
+  const lines = text.split('\n')
+  return lines.pop() === '' && lines.every((line) => linePattern.test(line)) ? text : undefined
 }
