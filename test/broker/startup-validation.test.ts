@@ -111,6 +111,12 @@ afterAll(() => fs.rmSync(root, { recursive: true }))
 it.each<[string, () => void, string, string]>([
   ['another node', () => setProperty('b', 'node.id', '7'), 'IDENTITY_MISMATCH', 'node.id 7'],
   ['another cluster', () => setProperty('b', 'cluster.id', 'x'), 'IDENTITY_MISMATCH', 'cluster x'],
+  [
+    'a damaged id',
+    () => setProperty('b', 'directory.id', 'x'.repeat(22)),
+    'IDENTITY_MISMATCH',
+    'lists only',
+  ],
   ['no identity', () => remove('b/meta.properties'), 'IDENTITY_MISMATCH', 'holds data'],
   ['a newer version', () => setProperty('b', 'version', '2'), 'UNSUPPORTED_DIRECTORY', 'newer'],
   ['a newer checkpoint', () => writeCheckpoint(9), 'UNSUPPORTED_DIRECTORY', 'newer'],

@@ -3,7 +3,12 @@
 import { baselineCommit, type MetadataImage } from '@naru/metadata'
 import { isGeneratedClusterId, publicClusterId } from '@naru/model'
 import type { SourcedSetting } from '../config/addresses.ts'
-import { type ManifestEntry, metadataLogName, metaPropertiesName } from './directory-files.ts'
+import {
+  type ManifestEntry,
+  manifestName,
+  metadataLogName,
+  metaPropertiesName,
+} from './directory-files.ts'
 import type { InspectedDirectory } from './inspection.ts'
 
 /** The directories are not safe to use. `hint` describes the remedy. */
@@ -66,6 +71,7 @@ export function validateDirectories(directories: Directories, expected: Expectat
     validateOwner(directory, expected.nodeId)
     for (const other of directories) if (other !== directory) validateDistinct(directory, other)
   }
+  for (const directory of directories) validateListed(directory, expected.lostIds)
   const clusterId = commonClusterId([metadataDir, ...logDirs], expected.clusterId)
   if (clusterId !== undefined) validateConfiguredId(clusterId, expected.configuredClusterId)
   if (!metadataDir.hasMetadataLog)
@@ -118,6 +124,24 @@ function validateOwner(directory: InspectedDirectory, nodeId: number): void {
       `Restore the file${id ? ` (the line directory.id=${id} is enough)` : ''}, or use an empty directory`,
     )
   }
+}
+
+/**
+ * With a damaged id, a directory would pass for a new one, and its logs for misplaced. Only a
+ * directory that was declared lost changes its id.
+ */
+function validateListed(
+  { path, meta, manifest }: InspectedDirectory,
+  lostIds: readonly string[],
+): void {
+  if (meta?.clusterId === undefined || manifest === undefined) return
+  const ids = manifest.directories.map(({ id }) => id)
+  if (ids.some((id) => id === meta.directoryId || lostIds.includes(id))) return
+  throw new DirectoryValidationError(
+    'IDENTITY_MISMATCH',
+    `${path} has directory.id ${meta.directoryId}, but its ${manifestName} lists only ${ids.join(', ')}`,
+    `One of the files is damaged. Correct ${metaPropertiesName}, or remove ${manifestName} if the id is right`,
+  )
 }
 
 function validateDistinct(a: InspectedDirectory, b: InspectedDirectory): void {
