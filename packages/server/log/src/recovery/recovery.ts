@@ -74,6 +74,11 @@ export async function recoverDirectory(options: RecoveryOptions): Promise<Recove
     logs.set(partition.identity.logId, new LogRecovery(options, partition, checkpointed))
   }
   const kind = await classifyStartup(fileSystem, { checkpoint, journalPath, partitions })
+  if (kind === 'unknown') {
+    const hint =
+      'The logs are scanned and count as incomplete. A partition without another replica needs `naru partition elect --unclean`'
+    options.logger.error('checkpoint-lost', { file: join(path, checkpointName), hint })
+  }
   const recoveries = [...logs.values()]
   const progress = { total: recoveries.length, recovered: 0 }
   onRecovering({ ...progress })
