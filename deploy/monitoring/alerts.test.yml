@@ -227,6 +227,17 @@ tests:
           - { labels: '{alertname="NaruRemoteLogBlocked",instance="unclean"}', value: 1 }
           - { labels: '{alertname="NaruRemoteObjectLost",instance="lost"}', value: 1 }
 
+  - name: damage that is repaired, and damage that stays
+    interval: 1m
+    input_series:
+      - { series: 'naru_damaged_logs{instance="repaired"}', values: 0+0x6 1 0+0x2 }
+      - { series: 'naru_damaged_logs{instance="lost"}', values: 1+0x10 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - { labels: '{alertname="NaruLogDamaged",instance="lost"}', value: 1 }
+
   - name: certificates near and past their end
     interval: 1m
     input_series:

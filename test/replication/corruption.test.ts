@@ -1,19 +1,15 @@
-// A corrupt replica is never served, elected or replicated from. It is rebuilt from the leader
-// while other partitions stay available.
+// A corrupt batch is never served or replicated, and is repaired from another replica. A replica
+// that has lost its end is not elected.
+import { inspect } from 'node:util'
 import { connect } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
-import {
-  flipBit,
-  quarantinedLogs,
-  removeLog,
-  segmentsOf,
-  truncateTail,
-} from '../support/corruption.ts'
+import { flipBit, removeLog, segmentsOf, truncateTail } from '../support/corruption.ts'
 import { eventually } from '../support/eventually.ts'
+import { enableHttp, waitForProbe } from '../support/probes.ts'
 import {
   createReplicated,
   divergentReplicas,
@@ -80,7 +76,7 @@ async function drainJournal(cluster: TestCluster, broker: ClusterBroker): Promis
   await waitForFullIsr(cluster, topic)
 }
 
-async function expectRebuildAfter(stopMethod: 'stop' | 'kill'): Promise<void> {
+async function expectRepairAfter(stopMethod: 'stop' | 'kill'): Promise<void> {
   await using cluster = await startCluster({ settings })
   await createReplicated(cluster, topic, 1)
   await write(cluster, topic)
@@ -93,29 +89,22 @@ async function expectRebuildAfter(stopMethod: 'stop' | 'kill'): Promise<void> {
   await elect(cluster, corrupted)
 
   expect(await findMismatches(cluster, topic)).toEqual([])
-  await eventually(
-    'the corrupt log is quarantined',
-    () => quarantinedLogs(corrupted).length === 1 || undefined,
-  )
   await waitForFullIsr(cluster, topic)
   expect(await divergentReplicas(cluster, topic)).toEqual([])
-  expect(corrupted.report).toContain('replica-corrupt')
+  expect(corrupted.report).toContain('log-repaired')
   // The next startup finds no corruption.
   await corrupted.kill()
   await corrupted.start()
   await waitForFullIsr(cluster, topic)
   await elect(cluster, corrupted)
   expect(await findMismatches(cluster, topic)).toEqual([])
-  expect(quarantinedLogs(corrupted)).toHaveLength(1)
 }
 
-it('a leader corrupted after a kill transfers leadership and is rebuilt', () =>
-  expectRebuildAfter('kill'))
+it('a leader corrupted after a kill is repaired', () => expectRepairAfter('kill'))
 
-it('a leader corrupted after a stop transfers leadership and is rebuilt', () =>
-  expectRebuildAfter('stop'))
+it('a leader corrupted after a stop is repaired', () => expectRepairAfter('stop'))
 
-it('a leader that detects corruption while serving a lagging follower transfers leadership', async () => {
+it('a leader that detects corruption while serving a lagging follower repairs its log', async () => {
   await using cluster = await startCluster({ settings })
   await createReplicated(cluster, topic, 1)
   const leader = await leaderOf(cluster, topic)
@@ -128,11 +117,8 @@ it('a leader that detects corruption while serving a lagging follower transfers 
 
   await lagging.start()
   await waitForFullIsr(cluster, 'other')
-  await eventually(
-    'the corrupt log is quarantined',
-    () => quarantinedLogs(leader).length === 1 || undefined,
-  )
-  expect(await leaderOf(cluster, topic)).not.toBe(leader)
+  await eventually('the log is repaired', () => leader.report.includes('log-repaired') || undefined)
+  expect(await leaderOf(cluster, topic)).toBe(leader)
   await waitForFullIsr(cluster, topic)
   expect(await divergentReplicas(cluster, topic)).toEqual([])
   expect(await divergentReplicas(cluster, 'other')).toEqual([])
@@ -175,6 +161,7 @@ it('a corrupt sole replica serves intact batches and returns CORRUPT_MESSAGE for
   await client.admin.createTopic(topic, { partitions: 1, replicas: 1 })
   await write(cluster, topic)
   await broker.stop()
+  await enableHttp([broker])
   const corruptOffset = flipBit(segmentsOf(broker, name)[0] as string)
   await broker.start()
   const read = async (fetchOffset: bigint) => {
@@ -189,5 +176,9 @@ it('a corrupt sole replica serves intact batches and returns CORRUPT_MESSAGE for
   expect(before?.errorCode).toBe(kafkaErrors.NONE.code)
   expect(before?.records?.length).toBeGreaterThan(100_000)
   expect((await read(corruptOffset + 5n))?.errorCode).toBe(kafkaErrors.NONE.code)
-  expect(quarantinedLogs(broker)).toEqual([])
+  await write(cluster, topic, 5)
+  const symptom = `cannot repair damaged offsets ${corruptOffset} to ${corruptOffset + 4n} of ${name}`
+  expect(inspect(await client.admin.partitions.explain({ topic, partition: 0 }))).toContain(symptom)
+  expect(await waitForProbe(broker, '/healthz/cluster', 503)).toContain(symptom)
+  expect(await waitForProbe(broker, '/metrics')).toContain('naru_damaged_logs 1')
 })

@@ -52,8 +52,3 @@ export function truncateTail(broker: ClusterBroker, name: string): void {
 export function removeLog(broker: ClusterBroker, name: string): void {
   rmSync(broker.directoryOf(name), { recursive: true })
 }
-
-/** The logs that the broker has quarantined. */
-export function quarantinedLogs(broker: ClusterBroker): string[] {
-  return readdirSync(broker.dataDirectory).filter((name) => name.endsWith('-damaged'))
-}

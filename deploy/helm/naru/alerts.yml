@@ -124,6 +124,13 @@ groups:
         annotations:
           summary: '{{ $labels.dir }} on {{ $labels.instance }} is full or hangs'
 
+      - alert: NaruLogDamaged
+        expr: naru_damaged_logs > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} cannot repair a damaged log; run naru cluster health'
+
       - alert: NaruPeerUnreachable
         expr: naru_unreachable_peers > 0
         for: 1m

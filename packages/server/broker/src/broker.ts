@@ -37,6 +37,7 @@ import { assertLevelsSupported, openMetadata } from './metadata.ts'
 import { startPartitions } from './partitions.ts'
 import { yieldToRunningRecovery } from './recovery/first-start.ts'
 import { assertNotSuperseded } from './recovery/superseded-file.ts'
+import { startRepair } from './repair.ts'
 import { startMemoryGuard } from './resources/memory-guard.ts'
 import { createResources } from './resources/resources.ts'
 import { BrokerRole } from './roles/broker-role.ts'
@@ -192,6 +193,7 @@ async function startBroker(
   const { components, disposables, storage, stamps } = dependencies
   health.stage = 'recovering'
   const local = await startPartitions(options, metadata, dependencies)
+  startRepair(options, local, disposables)
   const monitored = { ...local, metadata, links: local.replication.links }
   health.measurements = disposables.use(
     new HealthMonitor(options, { ...monitored, metadataDirectoryId: directoryId }),

@@ -186,6 +186,7 @@ function replicationOptions({
   logger,
   network,
   memory,
+  operations,
 }: BrokerContext): ReplicationOptions {
   return {
     nodeId: config.nodeId,
@@ -193,6 +194,7 @@ function replicationOptions({
     clock,
     logger: logger.child('replication'),
     memory,
+    operations,
     recentBatchBytes: memoryBoundsOf(config).recentBatches,
     maxLagMs: config.get('replica.lag.time.max.ms'),
     peerAddresses: config.peerAddresses,

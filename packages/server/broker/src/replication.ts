@@ -25,6 +25,7 @@ import {
   type Partitions,
   Rejections,
   type ReplicaDependencies,
+  ReplicaRepairs,
 } from '@naru/replicas'
 import {
   BatchCacheBudget,
@@ -33,10 +34,12 @@ import {
   ReplicationServer,
   Throttle,
 } from '@naru/replication'
+import type { BrokerOperations } from '@naru/rpc/operations'
 
 export interface Replication extends Disposable {
   readonly deps: ReplicaDependencies
   readonly links: LinkProbes
+  readonly repairs: ReplicaRepairs
   /** Starts serving followers. */
   serve(partitions: Partitions): void
   /** Accepts a replication stream from another broker. */
@@ -48,6 +51,7 @@ export interface Replication extends Disposable {
 export interface ReplicationOptions {
   readonly nodeId: NodeId
   readonly network: MessageNetwork
+  readonly operations: BrokerOperations
   readonly clock: Clock
   readonly logger: Logger
   readonly memory: MemoryPool
@@ -59,19 +63,19 @@ export interface ReplicationOptions {
   readonly peerAddresses: ReadonlyMap<NodeId, Address>
 }
 
+interface ReplicationState {
+  brokerEpoch: bigint
+  server?: ReplicationServer
+  lost?: LostReplicas
+}
+
 export function createReplication(
   options: ReplicationOptions,
   metadata: MetadataRuntime,
 ): Replication {
   const { nodeId, network, clock, logger, maxLagMs, peerAddresses } = options
   const { image, incarnationId } = metadata
-  const state: {
-    brokerEpoch: bigint
-    server?: ReplicationServer
-    lost?: LostReplicas
-  } = {
-    brokerEpoch: -1n,
-  }
+  const state: ReplicationState = { brokerEpoch: -1n }
   const self = () => {
     const { clusterId } = image
     return { clusterId, nodeId, brokerEpoch: state.brokerEpoch, incarnationId }
@@ -88,6 +92,7 @@ export function createReplication(
   })
   const proposals = new IsrProposals({ nodeId, metadata, clock, logger })
   const diverged = new DivergedReplicas({ nodeId, metadata, clock })
+  const repairs = new ReplicaRepairs({ ...options, metadata })
   const deps: ReplicaDependencies = {
     nodeId,
     clock,
@@ -101,7 +106,7 @@ export function createReplication(
     unfollow: (replica) => streams.unfollow(replica),
     onLeadership: (replica) => state.server?.onLeadershipChange(replica),
     onProposalDue: (replica) => proposals.add(replica),
-    onCorruption: (replica) => state.lost?.add(replica),
+    onDamage: (replica, range) => repairs.add(replica, range),
     onDiverged: (follower) => diverged.add(follower),
     ...throttleDeps,
   }
@@ -109,6 +114,7 @@ export function createReplication(
   return {
     deps,
     links,
+    repairs,
     serve: (partitions) => {
       const leaderReplica = (topicId: string, partition: number) =>
         partitions.leaderReplica(topicId, partition)
@@ -130,6 +136,7 @@ export function createReplication(
       stopping.abort()
       state.lost?.stop()
       diverged.stop()
+      repairs[Symbol.dispose]()
       links[Symbol.dispose]()
       streams.stop()
       state.server?.stop()

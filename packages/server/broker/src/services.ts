@@ -8,10 +8,11 @@ import {
   PartitionAdmin,
   type PartitionHistory,
   StorageAdmin,
+  servePartitionDamage,
   Topics,
 } from '@naru/admin'
 import { IsolationMonitor, type MetadataRuntime } from '@naru/consensus'
-import { fetchCandidates, ReplicaLogEnds } from '@naru/replicas'
+import { fetchCandidates, ReplicaLogEnds, type ReplicaRepairs } from '@naru/replicas'
 import type { BrokerContext } from './context.ts'
 import type { LogDirAdmin } from './log-dir-admin.ts'
 import type { PartitionComponents } from './partitions.ts'
@@ -30,6 +31,7 @@ export interface Services extends Dependencies {
   readonly cluster: Cluster
   readonly isolation: IsolationMonitor
   readonly topics: Topics
+  readonly repairs: ReplicaRepairs
   readonly logEnds: ReplicaLogEnds
   readonly partitionAdmin: PartitionAdmin
   readonly storageAdmin: StorageAdmin
@@ -45,6 +47,7 @@ export function createServices(
   const { metadata, partitions, history, topicConfigs, markers, logDirs, storage } = dependencies
   const logEnds = new ReplicaLogEnds({ metadata, operations, partitions })
   const directories = [...dependencies.directories.values()]
+  const { repairs } = dependencies.replication
   const { failedPaths } = storage
   const sharePercent = config.get('naru.principal.share.percent')
   return {
@@ -59,9 +62,11 @@ export function createServices(
     }),
     topics: new Topics({ metadata, markers, clock, random }),
     logEnds,
+    repairs,
     partitionAdmin: new PartitionAdmin({
       metadata,
       logEnds: (replicas) => fetchCandidates(operations, replicas),
+      damageOf: servePartitionDamage(config.nodeId, operations, repairs),
       history,
       topicConfigs,
       partitions,

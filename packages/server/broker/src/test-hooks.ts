@@ -2,7 +2,7 @@ import type { BrokerHealth, PartitionAdmin } from '@naru/admin'
 import type { lockDirectory, MetadataRuntime } from '@naru/consensus'
 import type { StateStore } from '@naru/coordinators'
 import type { LogDirectory } from '@naru/log'
-import type { Partitions } from '@naru/replicas'
+import type { Partitions, ScrubPace } from '@naru/replicas'
 import type { ClusterRestorer, TieringSettings } from '@naru/tiering'
 
 /** What `naru cluster health` and `naru partition` call. */
@@ -27,5 +27,6 @@ export interface TestHooks {
   readonly onRestorer?: (restorer: ClusterRestorer) => void
   /** Called once the broker has joined the cluster. */
   readonly onJoined?: (services: OperatorServices) => void
+  readonly scrubPace?: ScrubPace | undefined
   readonly tieringSettings?: Partial<TieringSettings>
 }

@@ -9,6 +9,7 @@ import { emptyImage, type MetadataImage, type MetadataRecord, replay } from '@na
 import { resourceTypes } from '@naru/model'
 import { encodeBatch } from '@naru/records'
 import { clientOrigin, Partitions, produce, TopicConfigs } from '@naru/replicas'
+import { BrokerOperations } from '@naru/rpc/operations'
 import { describe, expect, it } from 'vitest'
 import { createReplication } from './replication.ts'
 
@@ -153,6 +154,11 @@ class TestEnvironment {
         logger: silentLogger,
         maxLagMs: 5_000,
         recentBatchBytes: 32 << 20,
+        operations: new BrokerOperations({
+          nodeId,
+          clock,
+          peers: { callPeer: async () => undefined },
+        }),
         peerAddresses: new Map(),
         memory: new MemoryPool(64 << 20, clock),
       },

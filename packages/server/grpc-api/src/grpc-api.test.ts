@@ -55,7 +55,7 @@ const hangingAdmin: QuorumAdmin = {
 const noEvents: EventWatcher = { watch: async function* () {} }
 
 const noPartitions: PartitionExplainer = {
-  explain: () => kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage('Unknown partition'),
+  explain: async () => kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage('Unknown partition'),
   progress: () => [],
   dryRun: { elect: never, reassign: never },
 }
@@ -310,7 +310,7 @@ describe('PartitionService', () => {
       lastChanges,
       sentences,
     }
-    const explain = (topicPartition: object) => {
+    const explain = async (topicPartition: object) => {
       expect(topicPartition).toEqual({ topic: 'orders', partition: 3 })
       return explanation
     }
@@ -471,7 +471,7 @@ describe('a call', () => {
     async (length) => {
       const message = `There is no ${'x'.repeat(length)}\u{1f600}${'\ud55c'.repeat(100_000)}`
       const metadata = { topic: message }
-      const explain = () =>
+      const explain = async () =>
         kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(message).withDetails({ metadata })
       const { address } = await serve({}, { partitions: { ...noPartitions, explain } })
       const file = 'naru/admin/v1/partition.proto'

@@ -1,10 +1,6 @@
 import type { DelayedRemovals } from './delayed-removals.ts'
 import type { FutureDirectory } from './directories/partition-directories.ts'
-import {
-  excessCorruptLogs,
-  type QuarantineSuffix,
-  quarantinePath,
-} from './directories/quarantine.ts'
+import { type QuarantineSuffix, quarantinePath } from './directories/quarantine.ts'
 import type { DirectoryHealth } from './directory-health.ts'
 import type { Log } from './log.ts'
 import type { LogDirectoryOptions } from './log-directory-options.ts'
@@ -40,8 +36,8 @@ export class LogDeletion {
     log.isPaused = true
     await this.#pipeline.groupCommit.waitForIdle(log)
     const unique = this.#options.random.bytes(16).toString('hex')
-    const { fileSystem, openFiles, clock } = this.#options
-    const renamedPath = quarantinePath(log.path, { suffix, nowMs: clock.now(), unique })
+    const { fileSystem, openFiles } = this.#options
+    const renamedPath = quarantinePath(log.path, { suffix, unique })
     await this.#pipeline.flusher.remove(log, async () => {
       await this.#pipeline.storage.detach(log)
       await this.#health.guard(fileSystem.rename(log.path, renamedPath))
@@ -49,17 +45,13 @@ export class LogDeletion {
       await this.#health.guard(fileSystem.syncDirectory(this.#options.path))
       onRenamed()
     })
-    if (suffix === 'damaged') {
-      const excess = await this.#health.guard(excessCorruptLogs(fileSystem, this.#options.path))
-      for (const path of excess) this.#removals.add(0, path)
-    }
     if (suffix === 'delete') this.#removals.add(log.config.fileDeleteDelayMs, renamedPath)
   }
 
   async deleteFuture({ name, path }: FutureDirectory): Promise<void> {
-    const { fileSystem, random, clock, path: parent } = this.#options
+    const { fileSystem, random, path: parent } = this.#options
     const unique = random.bytes(16).toString('hex')
-    const options = { suffix: 'delete', nowMs: clock.now(), unique } as const
+    const options = { suffix: 'delete', unique } as const
     const renamedPath = quarantinePath(join(parent, name), options)
     await this.#health.guard(fileSystem.rename(path, renamedPath))
     await this.#health.guard(fileSystem.syncDirectory(parent))

@@ -5,8 +5,15 @@
 
 import { KeyedQueue, pLimit } from '@naru/async'
 import { assert, crashOnAssertion, FileSystemError } from '@naru/base'
-import { Compaction, type CompactionJob, type CompactionOutcome } from './compaction/compaction.ts'
+import {
+  Compaction,
+  type CompactionJob,
+  type CompactionOutcome,
+  type Replacement,
+} from './compaction/compaction.ts'
 import type { Compactor } from './compaction/compactor.ts'
+import type { DamagedRange } from './damage/log-damage.ts'
+import { patchRange } from './damage/segment-repair.ts'
 import { DelayedRemovals } from './delayed-removals.ts'
 import type { DerivedState } from './derived-state.ts'
 import {
@@ -32,6 +39,7 @@ import { openDirectory } from './recovery/open-directory.ts'
 import type { RecoveredDirectory } from './recovery/recovery.ts'
 import { DiskQueue, diskQueueDepth } from './resources/disk-queue.ts'
 import type { DiskReserve } from './resources/disk-reserve.ts'
+import type { Segment } from './segment.ts'
 import { replayBytesOf } from './snapshotter.ts'
 import { WritePipeline } from './write-pipeline.ts'
 
@@ -330,12 +338,26 @@ export class LogDirectory implements AsyncDisposable {
     })
   }
 
-  /**
-   * Compacts closed segments while the log stays available. Callers must not compact one log
-   * concurrently.
-   */
+  /** Compacts closed segments while the log stays available. */
   compact(log: Log, order: CompactionJob, compactor: Compactor): Promise<CompactionOutcome> {
     return this.#compaction.run(log, order, compactor)
+  }
+
+  /** See {@link patchRange}. */
+  patch(log: Log, range: DamagedRange, batches: Buffer): Promise<void> {
+    return this.#runExclusive(log, async () => {
+      if (!this.#isClosing) await this.#health.guard(patchRange(log, range, batches))
+    })
+  }
+
+  /** Replaces a closed segment as compaction does, once the new content is complete and durable. */
+  rewrite(log: Log, segment: Segment, replacement: Replacement): Promise<CompactionOutcome> {
+    return this.#compaction.rewrite(log, segment, replacement)
+  }
+
+  /** Rebuilds the derived state after a repair. Appends are forbidden during the call. */
+  replay(log: Log): Promise<void> {
+    return this.#runTruncation(log, log.logEndOffset, () => this.#pipeline.truncation.replay(log))
   }
 
   /** Writes a durable checkpoint that reflects all changes made before the call. */

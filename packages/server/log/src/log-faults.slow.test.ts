@@ -212,18 +212,18 @@ describe('disk corruption', () => {
     const [, second] = batchPositions(file.cached)
     file.flipBit((second as number) + batchHeaderBytes + 4)
     let reportCount = 0
-    log.onCorrupt = () => reportCount++
+    log.damage.onFound = () => reportCount++
     const read = (offset: bigint) =>
       env.clock.drive(log.read({ offset, maxBytes: 100_000, upTo: 1_000n, minOneBatch: true }))
     // The batches before the corrupt one are served.
     const before = await read(0n)
     expect(before.length).toBe(second)
     const next = lastOffsetAt(before, 0) + 1n
-    expect(log.corruption).toBeUndefined()
+    expect(log.damage.ranges).toEqual([])
     for (let i = 0; i < 2; i++) {
       await expect(read(next)).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
     }
-    expect(log.corruption).toMatchObject({ code: 'LOG_CORRUPT' })
+    expect(log.damage.ranges).toMatchObject([{ baseOffset: next, from: second }])
     expect(reportCount).toBe(1)
   })
 

@@ -4,6 +4,7 @@
  */
 import type { File } from '@naru/base'
 import { type BatchHeader, isControl, isCrcValid } from '@naru/records'
+import { findReplayDamage } from './damage/replay-damage.ts'
 import type { DerivedState } from './derived-state.ts'
 import { isCorruption, LogDirectoryError } from './errors.ts'
 import { type HeaderVisitor, scanHeaders } from './header-scan.ts'
@@ -18,44 +19,61 @@ import { maxUnconfirmedBatchBytes, type ScanRange, scanIntactBatches } from './v
 const maxLastHeaders = 4096
 
 /**
- * Loads the log for appends and reads. A log with corrupt headers is reported through `onCorrupt`
- * and loaded from its intact batches, because it may be the last replica.
+ * Loads the log for appends and reads. A damaged log is loaded from its intact batches, and must be
+ * replayed again after its repair.
  */
 export async function loadLog(log: Log, derived: DerivedState): Promise<void> {
   try {
-    await load(log, derived, headerScan(log))
+    await load(log, derived, { isDamaged: log.damage.ranges.length > 0 })
   } catch (error) {
     if (!isCorruption(error)) throw error
     // The first attempt may still be storing the files that the second one reads.
     await log.storage.waitForIdle(log)
-    await load(log, derived, scanIntactBatches)
-    // Report only after loading, because the report may quarantine the files.
-    log.recordFailure(error)
+    await load(log, derived, { isDamaged: true })
   }
 }
 
 type Scan = (file: File, range: ScanRange, visit: HeaderVisitor) => Promise<void>
 
-/** Throws LOG_CORRUPT unless the headers fill the range with consecutive offsets. */
-function headerScan(log: Log): Scan {
+/** Skips the damaged ranges. */
+function intactScan({ damage }: Log): Scan {
+  return (file, range, visit) =>
+    scanIntactBatches(file, { ...range, from: 0 }, (header, position) => {
+      const isSkipped = position < range.from || damage.at(header.baseOffset) !== undefined
+      return isSkipped || visit(header, position)
+    })
+}
+
+/** Throws LOG_CORRUPT unless the headers fill the range with offsets and epochs in order. */
+function headerScan(log: Log, derived: DerivedState, from: bigint): Scan {
+  let epoch = derived.epochOf(from - 1n) ?? -1
   return async (file, range, visit) => {
     let expected = range.from === 0 ? range.baseOffset : undefined
     const result = await scanHeaders(file, range, (header, position, buffered) => {
       const { baseOffset, lastOffset } = header
       if (baseOffset !== (expected ?? baseOffset) || lastOffset >= range.endOffset) return false
       expected = lastOffset + 1n
+      if (baseOffset >= from && header.leaderEpoch < epoch) return false
+      if (baseOffset >= from) epoch = header.leaderEpoch
       return visit(header, position, buffered)
     })
-    if (result.position === range.to) return
+    if (result.position === range.to && expected === range.endOffset) return
     const { path } = segmentOf(log, range.baseOffset)
     const message = `Corrupt batch header at position ${result.position} of ${path}`
     throw new LogDirectoryError('LOG_CORRUPT', log.path, message)
   }
 }
 
-async function load(log: Log, derived: DerivedState, scan: Scan): Promise<void> {
+async function load(
+  log: Log,
+  derived: DerivedState,
+  { isDamaged }: { isDamaged: boolean },
+): Promise<void> {
   derived.reset()
   const { offset: from, isRebuild } = await restoreLatestSnapshot(log, derived)
+  if (isDamaged) await findReplayDamage(log, derived, from)
+  log.damage.onReplay(from)
+  const scan = isDamaged ? intactScan(log) : headerScan(log, derived, from)
   const first = segmentOf(log, from)
   for (const segment of log.segments) {
     if (segment.baseOffset < first.baseOffset) continue
@@ -65,7 +83,7 @@ async function load(log: Log, derived: DerivedState, scan: Scan): Promise<void> 
   log.attach(derived)
 }
 
-/** Rebuilds the derived state after a truncation, as at startup. */
+/** Rebuilds the derived state after a truncation or a repair, as at startup. */
 export async function reloadLog(log: Log): Promise<void> {
   const { derived } = log
   if (derived === undefined) return
@@ -124,10 +142,8 @@ async function replaySegment(
   }
   if (segment === log.activeSegment) return
   segment.seal()
-  // A crash may have lost the snapshot of this roll, which outlives the segments before it. A
-  // snapshot after a corrupt batch would hide that batch from the next load.
-  if (scan !== scanIntactBatches)
-    log.storage.persistDerived(log, segment, derived.capture(), range.endOffset)
+  // A crash may have lost the snapshot of this roll, which outlives the segments before it.
+  log.storage.persistDerived(log, segment, derived.capture(), range.endOffset)
   // Overwrite the stored indexes: they may cover a tail that was lost in a crash.
   log.storage.persistIndexes(log, segment)
 }

@@ -1,5 +1,5 @@
 /** Reads complete batches from a log, by offset or by timestamp. */
-import { type File, FileSystemError, max, min } from '@naru/base'
+import { crashOnAssertion, type File, FileSystemError, max, min } from '@naru/base'
 import {
   type BatchHeader,
   baseOffsetAt,
@@ -12,13 +12,14 @@ import {
   magicAt,
   maxTimestampAt,
 } from '@naru/records'
+import { expectedEpoch, isMediaError, surveyOffset } from './damage/survey.ts'
 import { isCorruption, LogDirectoryError } from './errors.ts'
 import { scanHeaders } from './header-scan.ts'
 import type { LogEnd } from './journal/checkpoint.ts'
 import { nextSegment, readableBytes, readableRange, segmentOf } from './log-view.ts'
 import type { ReadableLog } from './readable-log.ts'
 import type { Segment } from './segment.ts'
-import { maxUnconfirmedBatchBytes, scanIntactBatches } from './verified-scan.ts'
+import { maxUnconfirmedBatchBytes } from './verified-scan.ts'
 
 /** Reads up to this size are synchronous near the log end, where the data is in the page cache. */
 const maxSyncReadBytes = 65_536
@@ -65,54 +66,46 @@ export async function readConsistently<T>(
       if (log.truncationCount !== truncationCount || log.storage.isDetached(log)) return undefined
       if (log.replacementCount !== replacementCount) continue
       if (log.segments[0] !== oldest) continue
-      log.recordFailure(error)
+      crashOnAssertion(error)
       throw error instanceof FileSystemError ? log.storage.unreadable(log, error) : error
     }
   }
 }
 
 /**
- * A corrupt header hides later batches from the header scan, so a failed read falls back to a
- * byte-wise search.
+ * A failed read falls back to a survey, which records the damage. The requested batch may still be
+ * intact: a corrupt header hides later ones, and a bad sector fails the whole read.
  */
 async function readIntact(log: ReadableLog, request: ReadRequest): Promise<Buffer> {
-  const { truncationCount, replacementCount } = log
+  const { offset } = request
+  const isUnchanged = watchChanges(log)
   try {
-    return await readSegments(log, request)
+    if (log.damage.at(offset) === undefined) return await readSegments(log, request)
   } catch (error) {
-    if (
-      !isCorruption(error) ||
-      log.truncationCount !== truncationCount ||
-      log.replacementCount !== replacementCount
-    )
-      throw error
-    const segment = segmentOf(log, request.offset)
-    const location = await searchBatch(log, segment, request.offset)
-    if (location === undefined) throw error
-    return readFrom(log, segment, { ...request, ...location, end: readableBytes(log, segment) })
+    if (!(isCorruption(error) || isMediaError(error)) || !isUnchanged()) throw error
   }
+  const segment = segmentOf(log, offset)
+  const batch = await findIntactBatch(log, segment, offset)
+  if (batch === undefined) throw damageError(log, segment, offset)
+  return readFrom(log, segment, { ...request, ...batch })
 }
 
-/** Undefined if no intact batch holds `offset`. */
-async function searchBatch(
-  log: ReadableLog,
-  segment: Segment,
-  offset: bigint,
-): Promise<BatchLocation | undefined> {
-  const indexes = await log.storage.indexesOf(log, segment)
-  const from = Math.max(0, indexes.offset.floorPosition(Number(offset - segment.baseOffset)))
-  let location: BatchLocation | undefined
-  const lease = await log.storage.openSegment(segment, { create: false })
-  try {
-    const range = { ...readableRange(log, segment), from }
-    await scanIntactBatches(lease.file, range, ({ baseOffset, lastOffset }, position) => {
-      if (baseOffset <= offset && offset <= lastOffset) location = { from: position, baseOffset }
-      return lastOffset < offset
-    })
-  } finally {
-    lease.release()
-  }
-  return location
+/** Undefined if no intact batch holds `offset`. Records the damage that it meets. */
+async function findIntactBatch(log: ReadableLog, segment: Segment, offset: bigint) {
+  if (log.damage.at(offset) !== undefined) return undefined
+  const isUnchanged = watchChanges(log)
+  const { batch, damaged } = await surveyOffset(log, segment, offset)
+  if (isUnchanged()) for (const range of damaged) log.damage.add(range)
+  return batch
+}
+
+/** Returns a function that tells whether the segments are still as they are now. */
+function watchChanges(log: ReadableLog): () => boolean {
+  const { truncationCount, replacementCount } = log
+  return () =>
+    log.truncationCount === truncationCount &&
+    log.replacementCount === replacementCount &&
+    !log.storage.isDetached(log)
 }
 
 async function readSegments(log: ReadableLog, request: ReadRequest): Promise<Buffer> {
@@ -187,6 +180,8 @@ async function readFrom(
     }
   }
   const batch = await readAt(log, segment, { from, bytes: size, allocate })
+  if (batch.length < size)
+    throw corruptionError(log, segment, { position: from, offset, reason: 'short file' })
   return finishRead(log, segment, { ...request, bytes: batch })
 }
 
@@ -302,7 +297,6 @@ function finishRead(
   if (bytes.length === 0) return bytes
   let position = 0
   let next = baseOffsetAt(bytes, 0)
-  let epoch: number | undefined
   const end = matchesLocation(bytes, request) ? bytes.length : 0
   while (position < end) {
     const size = batchSizeAt(bytes, position)
@@ -310,8 +304,7 @@ function finishRead(
     if (magicAt(bytes, position) !== 2 || baseOffsetAt(bytes, position) !== next) break
     if (!isCrcValid(bytes, position, size)) break
     const storedEpoch = leaderEpochAt(bytes, position)
-    if (storedEpoch !== epoch && !isEpochPlausible(log, next, storedEpoch)) break
-    epoch = storedEpoch
+    if (storedEpoch !== (expectedEpoch(log, next) ?? storedEpoch)) break
     next = lastOffsetAt(bytes, position) + 1n
     position += size
   }
@@ -333,17 +326,9 @@ function matchesLocation(bytes: Buffer, expected: BatchLocation & { offset: bigi
   )
 }
 
-/**
- * Compares a stored leader epoch with the epoch cache. A lower one counts as corrupt only until
- * the log is reported: the cache may have been rebuilt from a corrupt earlier header, and must
- * not make the rest of the last replica unreadable.
- */
-function isEpochPlausible(log: ReadableLog, offset: bigint, storedEpoch: number): boolean {
-  const cachedEpoch = log.derived?.epochOf(offset) ?? storedEpoch
-  return (
-    storedEpoch === cachedEpoch ||
-    (log.corruption !== undefined && storedEpoch >= 0 && storedEpoch < cachedEpoch)
-  )
+function damageError(log: ReadableLog, segment: Segment, offset: bigint): LogDirectoryError {
+  const position = log.damage.at(offset)?.from ?? 0
+  return corruptionError(log, segment, { position, offset, reason: 'corrupt batch' })
 }
 
 function corruptionError(
@@ -408,24 +393,24 @@ export async function batchAt(log: ReadableLog, offset: bigint): Promise<Buffer 
   return batch.length === 0 ? undefined : batch
 }
 
-/** Returns the last batch boundary at or below `endOffset`. No append may be in flight. */
+/**
+ * Returns the last batch boundary at or below `endOffset`. No append may be in flight. Throws
+ * LOG_CORRUPT inside a damaged range, whose boundaries are unknown until it is repaired.
+ */
 export async function batchBoundary(log: ReadableLog, endOffset: bigint): Promise<LogEnd> {
   if (endOffset >= log.writtenEnd.endOffset) return log.writtenEnd
   const segment = segmentOf(log, endOffset)
   const segmentBaseOffset = segment.baseOffset
-  const { from, baseOffset } = await locateBatch(log, segment, endOffset)
-  if (baseOffset !== undefined) return { endOffset: baseOffset, segmentBaseOffset, position: from }
-  const header = await readAt(log, segment, { from, bytes: batchHeaderBytes })
-  if (header.length === batchHeaderBytes && baseOffsetAt(header, 0) <= endOffset) {
-    return { endOffset: baseOffsetAt(header, 0), segmentBaseOffset, position: from }
-  }
-  const error = corruptionError(log, segment, {
-    position: from,
-    offset: endOffset,
-    reason: 'no valid batch',
-  })
-  log.recordFailure(error)
-  throw error
+  if (endOffset <= segmentBaseOffset)
+    return { endOffset: segmentBaseOffset, segmentBaseOffset, position: 0 }
+  const cached = segment.cachedPosition(endOffset)
+  if (cached !== undefined) return { endOffset, segmentBaseOffset, position: cached }
+  const found =
+    (await findIntactBatch(log, segment, endOffset)) ??
+    log.damage.ranges.find(({ baseOffset }) => baseOffset === endOffset)
+  if (found === undefined) throw damageError(log, segment, endOffset)
+  segment.cachePosition(found.baseOffset, found.from)
+  return { endOffset: found.baseOffset, segmentBaseOffset, position: found.from }
 }
 
 /** Reads whole batches, since only the CRC shows that a skipped timestamp is the real one. */

@@ -85,7 +85,8 @@ export class LogStorage {
     if (indexes === undefined || this.#detached.has(log) || log.isTruncating) return
     log.derivedOffset = offset
     const files = indexFilesOf(segment, indexes)
-    void this.#enqueue(log, () => this.#store(log, files, { ...captured, offset }))
+    if (log.damage.isStateIncomplete) this.persistIndexes(log, segment)
+    else void this.#enqueue(log, () => this.#store(log, files, { ...captured, offset }))
   }
 
   /** Queues a write of the indexes of a segment, ahead of later snapshots. */

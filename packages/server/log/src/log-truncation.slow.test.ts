@@ -483,7 +483,7 @@ it('a log that was found corrupt while loading can be reset', async () => {
       await env.clock.drive(env.disk.remove(filePath))
   }
   await env.open()
-  expect(env.log('a-0').corruption).toMatchObject({ code: 'LOG_CORRUPT' })
+  expect(env.log('a-0').damage.ranges).toHaveLength(1)
   env.reset('a-0', 500)
   await env.settle()
   env.losePower()

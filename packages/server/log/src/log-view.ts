@@ -1,5 +1,6 @@
 /** The segment layout of a log, and lookups in it. */
 import { min } from '@naru/base'
+import type { LogDamage } from './damage/log-damage.ts'
 import type { LogEnd } from './journal/checkpoint.ts'
 import type { LogConfig } from './log-config.ts'
 import type { Segment } from './segment.ts'
@@ -17,6 +18,7 @@ export interface LogView {
   readonly confirmedOffset: bigint
   readonly writtenEnd: LogEnd
   readonly isTruncating: boolean
+  readonly damage: LogDamage
   derivedOffset: bigint
   snapshotBytes: number
 }

@@ -3,15 +3,15 @@
  * memory and written by the next group-commit round. Records below `confirmedOffset` may be
  * acknowledged.
  */
-import { assert, crashOnAssertion } from '@naru/base'
+import { assert } from '@naru/base'
 import type { BatchHeader } from '@naru/records'
+import { LogDamage } from './damage/log-damage.ts'
 import type { DerivedState } from './derived-state.ts'
-import { isCorruption, type LogDirectoryError } from './errors.ts'
 import type { FlushMode, LogEnd } from './journal/checkpoint.ts'
 import type { LogConfig } from './log-config.ts'
 import type { LogOptions } from './log-options.ts'
 import { type ReadRequest, readBatches } from './log-reader.ts'
-import { segmentOf, unwrittenBytes } from './log-view.ts'
+import { readableRange, segmentOf, unwrittenBytes } from './log-view.ts'
 import { type LogRun, PendingRuns } from './pending-runs.ts'
 import { shouldRoll } from './roll-policy.ts'
 import { Segment } from './segment.ts'
@@ -23,6 +23,7 @@ export class Log {
   readonly movedFrom: Buffer | undefined
   readonly storage: LogOptions['storage']
   readonly pending = new PendingRuns()
+  readonly damage: LogDamage = new LogDamage(this)
   config: LogConfig
   flushMode: FlushMode
   /** Whether the tail may have been lost. Stays set until the loss is reported. */
@@ -37,7 +38,6 @@ export class Log {
   #truncationsInFlight = 0
   #truncationCount = 0
   #replacementCount = 0
-  #corruption: LogDirectoryError | undefined
   /** The first dirty offset. The log is fully compacted below it. */
   cleanOffset: bigint
   /**
@@ -49,6 +49,8 @@ export class Log {
   compactionPauses = 0
   /** While this is set, compaction stays below it. */
   compactionLimit: bigint | undefined
+  /** Another replica needs this log compacted up to here, to repair its own from it. */
+  compactionTarget = 0n
   /** The offset of the latest snapshot of derived state. */
   derivedOffset = -1n
   /** The size of the latest producer snapshot. */
@@ -57,8 +59,6 @@ export class Log {
   onConfirmed: (() => void) | undefined
   /** Set by the owner. Called when a deletion of records has durably advanced `logStartOffset`. */
   onRecordsDeleted: (() => void) | undefined
-  /** Set by the owner. Called when corruption is detected. */
-  onCorrupt: (() => void) | undefined
   /** Group commit skips the log during a flush mode change or deletion. */
   isPaused = false
 
@@ -94,19 +94,6 @@ export class Log {
     return this.#logId
   }
 
-  /** The first corruption detected since startup. */
-  get corruption(): LogDirectoryError | undefined {
-    return this.#corruption
-  }
-
-  /** Records a failed read. Calls `onCorrupt` for the first corruption error. */
-  recordFailure(error: unknown): void {
-    crashOnAssertion(error)
-    if (!isCorruption(error) || this.#corruption !== undefined) return
-    this.#corruption = error
-    this.onCorrupt?.()
-  }
-
   /** During a truncation, appends are forbidden and reads return no data. */
   get isTruncating(): boolean {
     return this.#truncationsInFlight > 0
@@ -117,7 +104,7 @@ export class Log {
     return this.#truncationCount
   }
 
-  /** Counts segment swaps by compaction, each of which invalidates file positions. */
+  /** Counts segment swaps and repairs, each of which invalidates the reads in flight. */
   get replacementCount(): number {
     return this.#replacementCount
   }
@@ -290,8 +277,14 @@ export class Log {
       () =>
         `Cannot replace segments of ${this.name} from ${oldSegments[0]?.baseOffset}: not closed segments of the log`,
     )
-    this.#replacementCount++
+    this.invalidateReads()
     this.#segments = this.#segments.toSpliced(index, oldSegments.length, replacement)
+    this.damage.replace(readableRange(this, replacement))
+  }
+
+  /** Makes the reads in flight start again. */
+  invalidateReads(): void {
+    this.#replacementCount++
   }
 
   beginTruncation(): void {
@@ -325,6 +318,7 @@ export class Log {
     this.#segments.push(new Segment({ ...last, isNew: false }))
     this.#written = { endOffset, segmentBaseOffset, position }
     this.#logEndOffset = endOffset
+    this.damage.truncateEnd(endOffset)
     if (this.#logStartOffset > endOffset) this.#logStartOffset = endOffset
     if (this.cleanOffset > endOffset) this.cleanOffset = endOffset
     if (this.compactedOffset > endOffset) this.compactedOffset = endOffset
@@ -344,7 +338,7 @@ export class Log {
     this.cleanOffset = offset
     this.compactedOffset = offset
     this.derivedOffset = offset
-    this.#corruption = undefined
+    this.damage.truncateEnd(0n)
     this.#derived?.reset()
   }
 

@@ -1,5 +1,4 @@
 import type { DerivedState } from './derived-state.ts'
-import type { LogDirectoryError } from './errors.ts'
 import type { LogStorage } from './log-storage.ts'
 import type { LogView } from './log-view.ts'
 
@@ -9,6 +8,4 @@ export interface ReadableLog extends LogView {
   readonly derived: DerivedState | undefined
   readonly truncationCount: number
   readonly replacementCount: number
-  readonly corruption: LogDirectoryError | undefined
-  recordFailure(error: unknown): void
 }

@@ -93,8 +93,7 @@ export class Snapshotter {
     for (const { log, bytes } of replays.slice(0, limits.maxSnapshots)) {
       if (!this.#isDue || isDiskFull()) return
       this.#replayBytes -= bytes
-      // A snapshot after a corrupt batch would hide that batch from the next load.
-      if (log.corruption === undefined) await this.#write(log)
+      await this.#write(log)
       await sleep(clock, pauseMs, this.#stopping.signal)
     }
   }

@@ -75,6 +75,13 @@ export class Truncation {
     return undefined
   }
 
+  /** Rebuilds the derived state of a repaired log. */
+  async replay(log: Log): Promise<void> {
+    await this.#waitForWrites(log)
+    log.invalidateReads()
+    await reloadLog(log)
+  }
+
   /**
    * Empties the log and restarts it at `offset` under a new id. Renaming the identity file is the
    * commit point: after it, recovery ignores the journal entries of the old id.

@@ -13,10 +13,10 @@ const windowBytes = 256 << 10
 export const maxUnconfirmedBatchBytes = 16 << 20
 
 export interface ScanRange {
-  /** File positions; `to` is the end of the segment. */
+  /** File positions. */
   readonly from: number
   readonly to: number
-  /** Offsets of the whole segment; `endOffset` is exclusive. */
+  /** The offsets that belong between them; `endOffset` is exclusive. */
   readonly baseOffset: bigint
   readonly endOffset: bigint
 }
@@ -29,12 +29,12 @@ export interface ScanRange {
  * batch counts only if its offsets also adjoin those of its predecessor or its successor.
  */
 export async function scanIntactBatches(
-  file: File,
+  file: Pick<File, 'read'>,
   range: ScanRange,
   visit: (header: BatchHeader, position: number) => boolean,
 ): Promise<void> {
-  const window = new FileWindow(file)
-  let previous = { position: 0, offset: range.baseOffset }
+  const window = new FileWindow(file, range.to)
+  let previous = { position: range.from, offset: range.baseOffset }
   let position = range.from
   while (position + batchHeaderBytes <= range.to) {
     const bytes = await window.from(position, batchHeaderBytes)
@@ -82,18 +82,22 @@ async function isIntact(
 
 /** Buffers a forward scan. */
 class FileWindow {
-  readonly #file: File
+  readonly #file: Pick<File, 'read'>
+  readonly #end: number
   #bytes = Buffer.alloc(0)
   #position = 0
 
-  constructor(file: File) {
+  constructor(file: Pick<File, 'read'>, end: number) {
     this.#file = file
+    this.#end = end
   }
 
   /** At least `minBytes` from `position` on, unless the file ends earlier. */
   async from(position: number, minBytes: number): Promise<Buffer> {
     if (position + minBytes > this.#position + this.#bytes.length) {
-      const target = Buffer.allocUnsafeSlow(Math.max(minBytes, windowBytes))
+      const target = Buffer.allocUnsafeSlow(
+        Math.max(minBytes, Math.min(windowBytes, this.#end - position)),
+      )
       this.#bytes = target.subarray(0, await this.#file.read(target, position))
       this.#position = position
     }

@@ -83,6 +83,8 @@ const replication = {
   kafka_server_replicamanager_reassigningpartitions: gauge('Led partitions being reassigned.'),
   kafka_server_replicamanager_isrshrinks_total: counter('ISR shrinks of led partitions.'),
   kafka_server_replicamanager_isrexpands_total: counter('ISR expansions of led partitions.'),
+  naru_damaged_logs: gauge('Local logs with damage that has been found and is not yet repaired.'),
+  naru_repaired_ranges_total: counter('Damaged ranges of local logs that were repaired.'),
   naru_unreachable_peers: gauge('Brokers with which this one cannot exchange records.'),
   kafka_topic_partition_current_offset: gauge('High watermark of a led partition.', ...partition),
   kafka_topic_partition_oldest_offset: gauge('Log start offset of a led partition.', ...partition),

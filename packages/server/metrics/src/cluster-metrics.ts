@@ -1,7 +1,7 @@
 import { type Clock, TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { GroupCoordinators, TransactionCoordinators } from '@naru/coordinators'
-import type { Partitions, ProducerLimit } from '@naru/replicas'
+import type { Partitions, ProducerLimit, ReplicaRepairs } from '@naru/replicas'
 import type { BrokerOperations } from '@naru/rpc/operations'
 import type { ShareCoordinators, SharePartitions } from '@naru/shares'
 import { lagCollector } from './lag/lag-collector.ts'
@@ -16,6 +16,7 @@ export interface ClusterSources extends Omit<DiskOptions, 'clock'>, TieringSourc
   readonly metadata: MetadataRuntime
   readonly partitions: Partitions
   readonly producerLimit: ProducerLimit
+  readonly repairs: ReplicaRepairs
   readonly groups: GroupCoordinators
   readonly transactions: TransactionCoordinators
   readonly shareCoordinators: ShareCoordinators
@@ -47,13 +48,15 @@ export class ClusterMetrics {
   }
 
   async collect(samples: Samples): Promise<void> {
-    const { metadata, partitions, sharePartitions } = this.#options
+    const { metadata, partitions, sharePartitions, repairs } = this.#options
     const { image } = metadata
     this.#collectCoordinators(samples)
     await this.#collectLag(samples)
     await collectSharePartitions(samples, sharePartitions, this.#slicer)
     await this.#collectDisks(samples)
     samples.set('naru_producer_state_utilization_ratio', this.#options.producerLimit.utilization)
+    samples.set('naru_damaged_logs', repairs.damaged.length)
+    samples.set('naru_repaired_ranges_total', repairs.repairedRanges)
     await collectTiering(samples, this.#options, { image, slicer: this.#slicer })
     await collectReplicas(samples, { replicas: [...partitions.all()], image }, this.#slicer)
   }

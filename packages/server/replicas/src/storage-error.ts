@@ -3,7 +3,7 @@ import { type KafkaError, kafkaErrors } from '@naru/model'
 
 /**
  * Maps a LogDirectoryError to a Kafka error and rethrows anything else. `isPermanent` means that
- * the last complete replica is corrupt, so no failover will help.
+ * no replica can supply the damaged records, so a retry will not help.
  */
 export function storageError(error: unknown, { isPermanent = false } = {}): KafkaError {
   if (!(error instanceof LogDirectoryError)) throw error

@@ -45,7 +45,7 @@ export function decideLostReplicas(
   const replicas = request.replicas.map(({ topicId, partition, lost }) => {
     const topic = image.topicsById.get(topicId)
     const before = topic?.partitions[partition]
-    const isMissing = request.isStarting && lost !== 'unknown'
+    const isMissing = lost === 'end' || (request.isStarting && lost === 'everything')
     const isAssigned = before?.replicas.includes(broker.nodeId) ?? false
     const isReplaceable = before !== undefined && canDiscard(image, { broker, before, isMissing })
     const isDiscarded = isAssigned && isReplaceable

@@ -11,6 +11,8 @@ import {
   siblingsOf,
 } from '@naru/metadata'
 import { describeImpairedVoter, type ImpairedVoter, isError } from '@naru/model'
+import type { ReplicaRepairs } from '@naru/replicas'
+import { describeUnrepairable } from '../partitions/partition-damage.ts'
 import type { ClusterAdmin } from './cluster-admin.ts'
 import { describeDemotions } from './demotion-reasons.ts'
 import { reasonsToDelayStop, shutdownBlockers } from './stop-safety.ts'
@@ -65,6 +67,7 @@ interface ClusterAccess {
   readonly cluster: Pick<ClusterAdmin, 'health' | 'quorum'>
   readonly isolation?: Pick<IsolationMonitor, 'rivals'>
   readonly coordinators?: Coordinators
+  readonly repairs?: Pick<ReplicaRepairs, 'damaged'>
   /** Describes the failures of tiered storage in the whole cluster. */
   readonly storageProblems?: () => Promise<readonly string[]>
 }
@@ -224,6 +227,7 @@ export class BrokerHealth {
     return [
       ...describeSymptoms(this.#nodeId, this.measurements, (id) => demotionsOf(metadata.image, id)),
       ...describeFailedCoordinators(this.#nodeId, coordinators),
+      ...describeUnrepairable(this.#nodeId, this.#access.repairs?.damaged ?? []),
     ]
   }
 

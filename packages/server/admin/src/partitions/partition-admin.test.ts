@@ -23,6 +23,7 @@ beforeEach(() => {
     return decide(cluster.image, command, { index: 1n, nowMs, settings, features }).response
   }
   admin = new PartitionAdmin({
+    damageOf: async () => [],
     metadata: { image: cluster.image, submit, dryRun } as never,
     logEnds: async (partitions) =>
       partitions.map(({ replicas }) =>

@@ -2,6 +2,7 @@
  * Leader elections and partition reassignments. The controller handles each partition
  * independently.
  */
+import { capitalize } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import {
   type ElectionType,
@@ -44,6 +45,8 @@ export interface Reassignment extends TopicPartition {
 export interface PartitionAdminOptions {
   readonly metadata: Pick<MetadataRuntime, 'image' | 'submit' | 'dryRun'>
   readonly logEnds: LogEnds
+  /** Describes the damage that the replicas of a partition have found in their logs. */
+  readonly damageOf: (partition: PartitionImage) => Promise<readonly string[]>
   readonly history: Pick<PartitionHistory, 'of'>
   readonly topicConfigs: Pick<TopicConfigs, 'setting'>
   readonly partitions: Pick<Partitions, 'all'>
@@ -136,14 +139,17 @@ export class PartitionAdmin {
   }
 
   /** Explains the current state of a partition. */
-  explain(topicPartition: TopicPartition): Result<PartitionExplanation> {
+  async explain(topicPartition: TopicPartition): Promise<Result<PartitionExplanation>> {
     const resolved = this.#find(topicPartition)
     if (resolved === undefined) return unknownPartitionError(topicPartition)
     const { topic, partition, image } = resolved
     const { history, metadata, topicConfigs } = this.#options
     const lastChanges = history.of(image.topicId, partition)
     const allowsUnclean = topicConfigs.setting(topic, uncleanElectionKey) === 'true'
-    return explainPartition(metadata.image, { topic, partition: image, allowsUnclean }, lastChanges)
+    const target = { topic, partition: image, allowsUnclean }
+    const explanation = explainPartition(metadata.image, target, lastChanges)
+    const damage = (await this.#options.damageOf(image)).map((text) => `${capitalize(text)}.`)
+    return { ...explanation, sentences: [...explanation.sentences, ...damage] }
   }
 
   /** Replication progress of the partitions that this broker leads. */

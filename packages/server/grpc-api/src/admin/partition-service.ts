@@ -36,7 +36,7 @@ export function partitionService({
     unary: {
       ExplainPartition: async (request) => {
         if (request.topic === '') return invalidField('topic', 'topic is required')
-        const result = partitions.explain(request)
+        const result = await partitions.explain(request)
         return isError(result) ? result : explanationMessage(result)
       },
       GetProgress: async () => ({ partitions: partitions.progress().map(progressMessage) }),

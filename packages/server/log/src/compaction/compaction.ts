@@ -4,10 +4,15 @@
  * removed concurrently. See docs/internals/COMPACTION.md.
  */
 
-import { FileSystemError } from '@naru/base'
+import { KeyedQueue } from '@naru/async'
+import { crashOnAssertion, FileSystemError } from '@naru/base'
+import { writeSegment } from '../damage/segment-repair.ts'
+import { surveySegment } from '../damage/survey.ts'
 import type { DelayedRemovals } from '../delayed-removals.ts'
+import { isCorruption } from '../errors.ts'
 import type { Flusher } from '../flusher.ts'
 import type { Log } from '../log.ts'
+import { readConsistently } from '../log-reader.ts'
 import type { LogStorage } from '../log-storage.ts'
 import { OffsetIndex } from '../offset-index.ts'
 import { join } from '../paths.ts'
@@ -54,6 +59,14 @@ export interface CompactionJob
  */
 export type CompactionOutcome = 'done' | 'changed' | 'full' | 'stopped'
 
+/** The new content of a segment that is being repaired. */
+export interface Replacement {
+  /** Runs of batches that cover exactly the offsets of the segment. */
+  readonly content: AsyncIterable<Buffer>
+  /** Records below this offset may have superseded some that the content lacks. */
+  readonly compactedOffset: bigint
+}
+
 interface ClosedSegment extends SizedSegment {
   readonly segment: Segment
 }
@@ -63,6 +76,7 @@ const maxAbortsPerPass = 100_000
 
 export class Compaction {
   readonly #options: CompactionOptions
+  readonly #passes = new KeyedQueue<Log>()
 
   constructor(options: CompactionOptions) {
     this.#options = options
@@ -72,16 +86,36 @@ export class Compaction {
    * Throws LOG_CORRUPT on a corrupt batch, and LOG_UNREADABLE when out of file descriptors or
    * memory.
    */
-  async run(log: Log, job: CompactionJob, compactor: Compactor): Promise<CompactionOutcome> {
+  run(log: Log, job: CompactionJob, compactor: Compactor): Promise<CompactionOutcome> {
+    return this.#runPass(log, () => this.#run(log, job, compactor))
+  }
+
+  /** Throws like {@link run}, and whatever the content throws. */
+  rewrite(
+    log: Log,
+    segment: Segment,
+    { content, compactedOffset }: Replacement,
+  ): Promise<CompactionOutcome> {
+    const rewrite: Compactor['rewrite'] = (_, target) =>
+      writeSegment(log, segment, { content, target })
+    const group = closedSegments(log, log.confirmedOffset).filter((it) => it.segment === segment)
+    return this.#runPass(log, async () =>
+      group.length === 0
+        ? 'changed'
+        : this.#compact(log, group, { end: compactedOffset, compactor: { rewrite } }),
+    )
+  }
+
+  async #runPass(log: Log, pass: () => Promise<CompactionOutcome>): Promise<CompactionOutcome> {
     try {
-      return await this.#run(log, job, compactor)
+      return await this.#passes.run(log, pass)
     } catch (error) {
       if (error instanceof CompactorClosed) return 'stopped'
       if (isFull(error)) return 'full'
       if (error instanceof FileSystemError && error.isResourceExhausted) {
         throw log.storage.unreadable(log, error)
       }
-      log.recordFailure(error)
+      crashOnAssertion(error)
       throw error
     }
   }
@@ -125,7 +159,7 @@ export class Compaction {
   async #compact(
     log: Log,
     group: readonly ClosedSegment[],
-    { end, compactor }: { end: bigint; compactor: Compactor },
+    { end, compactor }: { end: bigint; compactor: Pick<Compactor, 'rewrite'> },
   ): Promise<CompactionOutcome> {
     const { storage, guard, claimSpace } = this.#options
     const { fileSystem } = storage
@@ -163,6 +197,7 @@ export class Compaction {
     } catch (error) {
       // Take the directory offline before another operation relies on the disk.
       if (isDiskFailure(error)) return this.#options.guard(Promise.reject(error))
+      if (isCorruption(error)) await recordDamage(log, segments)
       if (isFull(error) || this.#containsAll(log, segments)) throw error
       return undefined
     }
@@ -223,6 +258,15 @@ export class Compaction {
     await openFiles.evict(swap)
     await fileSystem.syncDirectory(log.path)
     storage.persistIndexes(log, segment)
+  }
+}
+
+async function recordDamage(log: Log, segments: readonly ClosedSegment[]): Promise<void> {
+  for (const { segment } of segments) {
+    const survey = await readConsistently(log, async () =>
+      log.segments.includes(segment) ? surveySegment(log, segment) : undefined,
+    )
+    for (const range of survey?.damaged ?? []) log.damage.add(range)
   }
 }
 

@@ -55,11 +55,11 @@ export async function createEmptyLog(
 
 /** Creates the directory of a future log, durably. Its identity proves whose it is. */
 export async function createFutureDirectory(
-  { fileSystem, path: parent, clock, random }: LogDirectoryOptions,
+  { fileSystem, path: parent, random }: LogDirectoryOptions,
   { name, topicId }: { name: string; topicId: string },
 ): Promise<FutureDirectory> {
   const unique = random.bytes(16).toString('hex')
-  const path = quarantinePath(join(parent, name), { suffix: 'future', nowMs: clock.now(), unique })
+  const path = quarantinePath(join(parent, name), { suffix: 'future', unique })
   const identity = { topicId, name, logId: unique, firstOffset: 0n, flushMode: 'ack' } as const
   await makeLogDirectory(fileSystem, path, identity)
   return { name, topicId, path }
@@ -90,7 +90,7 @@ export async function reserveDirectory(
  * LOG_UNIDENTIFIED: it is either not ours, or acknowledged data that an empty log would hide.
  */
 async function vacate(options: LogDirectoryOptions, name: string, path: string): Promise<boolean> {
-  const { fileSystem, clock, random, logger } = options
+  const { fileSystem, random, logger } = options
   const existing = await classifyEntry(fileSystem, path)
   if (existing === 'alias') return false
   if (existing === 'unidentified') {
@@ -99,7 +99,7 @@ async function vacate(options: LogDirectoryOptions, name: string, path: string):
   }
   if (existing === 'log') {
     const unique = random.bytes(16).toString('hex')
-    const renamedTo = quarantinePath(path, { suffix: 'stray', nowMs: clock.now(), unique })
+    const renamedTo = quarantinePath(path, { suffix: 'stray', unique })
     await fileSystem.rename(path, renamedTo)
     await fileSystem.syncDirectory(options.path)
     logger.error('stray-log', { log: path, renamedTo })

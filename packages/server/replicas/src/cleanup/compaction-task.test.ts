@@ -12,7 +12,7 @@ async function countAttempts(code: LogDirectoryError['code'], isHeld = false): P
     isOnline: true,
     isHeld,
     directory: { disk: new DiskQueue(clock) },
-    log: { name: 'orders-0', logStartOffset: 0n, logEndOffset: 9n },
+    log: { name: 'orders-0', logStartOffset: 0n, logEndOffset: 9n, damage: { ranges: [] } },
     config: { compaction: {} },
     open: async () => {
       attempts++

@@ -96,7 +96,8 @@ export class CompactionTask {
       if (replica.config.compaction === undefined || disk.isStalled || replica.isHeld) continue
       const scan = this.#unlessFailed(replica, () => this.#dirtyLog(replica))
       const dirty = await disk.unlessStalled(scan)
-      if (dirty?.range.isDue === true) due.push(dirty)
+      const isRequested = replica.log.compactionTarget > replica.log.cleanOffset
+      if (dirty !== undefined && (dirty.range.isDue || isRequested)) due.push(dirty)
     }
     due.sort((a, b) => b.range.dirtyRatio - a.range.dirtyRatio)
     const threads = Math.min(this.#options.cleanerConfig().threads, due.length)
@@ -148,7 +149,7 @@ export class CompactionTask {
     }
     await replica.open()
     const role = replica.readable({ allowFollower: true })
-    if (isError(role)) return undefined
+    if (isError(role) || log.damage.isStateIncomplete) return undefined
     const nowMs = this.#options.clock.now()
     maybeRoll(log, config, nowMs)
     if (log.segments.length === 1) return undefined
@@ -165,13 +166,15 @@ export class CompactionTask {
   /** A failure of one log does not stop the others. */
   async #unlessFailed<T>(replica: LocalReplica, work: () => Promise<T>): Promise<T | undefined> {
     const { log } = replica
-    if (this.#uncleanable.has(log)) return undefined
+    if (this.#uncleanable.has(log) || log.damage.ranges.length > 0) return undefined
+    const { foundCount } = log.damage
     try {
       return await work()
     } catch (error) {
       if (!replica.isOnline) return undefined
       const isTransient = error instanceof LogDirectoryError && error.code === 'LOG_UNREADABLE'
-      if (!isTransient) this.#uncleanable.add(log)
+      // Compaction resumes once the damage that it has met is repaired.
+      if (!isTransient && log.damage.foundCount === foundCount) this.#uncleanable.add(log)
       this.#options.logger.error('log-compaction-failed', { log: log.name, err: error })
       return undefined
     }
@@ -179,13 +182,13 @@ export class CompactionTask {
 }
 
 /**
- * Rolls an active segment older than `max.compaction.lag.ms`, since only closed segments are
- * compacted.
+ * Rolls an active segment older than `max.compaction.lag.ms` or below the compaction target, since
+ * only closed segments are compacted.
  */
 function maybeRoll(log: Log, { maxLagMs }: CompactionConfig, nowMs: number): void {
   const { firstTimestamp = noTimestamp, firstAppendMs = nowMs } = log.activeSegment
   const oldestMs = firstTimestamp >= 0n ? Number(firstTimestamp) : firstAppendMs
-  if (nowMs - oldestMs > maxLagMs) log.roll()
+  if (nowMs - oldestMs > maxLagMs || log.compactionTarget > log.activeSegment.baseOffset) log.roll()
 }
 
 /** Time of the first uncompacted record. Undefined without one, or without a maximum lag. */

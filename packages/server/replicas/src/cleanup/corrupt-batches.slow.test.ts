@@ -35,7 +35,9 @@ describe.each(['while running', 'after a restart'])('%s', (when) => {
         if (when === 'after a restart') await test.restart()
         const expected: unknown[] = [...batches, await test.append('k', 2_000n)]
         expect(await readEach(test), `byte ${byte}`).toEqual(expected.with(index, 'LOG_CORRUPT'))
-        expect(test.log.corruption).toBeDefined()
+        expect(test.log.damage.ranges).toMatchObject([
+          { from: index * batchBytes, to: (index + 1) * batchBytes },
+        ])
       }
     },
   )
@@ -59,7 +61,7 @@ it.each([
   test.disk.file(test.log.activeSegment.path)?.flipBit(batchBytes + byte, 4)
   // Truncation replays the log, as a startup after a crash does.
   await test.clock.drive(test.directory.truncate(test.log, 2n))
-  expect(test.log.corruption).toBeDefined()
+  expect(test.log.damage.isStateIncomplete).toBe(true)
   expect(test.lastStableOffset()).toBe(2n)
   expect([...test.state.producers.entries()]).toHaveLength(1)
 })

@@ -75,7 +75,7 @@ async function answersOf(test: TestLog) {
     offsets: [from, upTo, test.lastStableOffset(), await offsetOfMaxTimestamp(log)],
     producers: new Map([...state.producers.entries()].map((entry) => [entry.producerId, entry])),
     epochs: [...state.epochs.entries],
-    corruption: log.corruption,
+    damage: log.damage.ranges,
     segments,
     lookups,
     reads,

@@ -65,8 +65,6 @@ export class LocalReplica {
   #phase: ReplicaPhase = { name: 'unloaded' }
   #assignment: PartitionAssignment | undefined
   #verifications: Verifications | undefined
-  /** No role begins while the controller decides. A retained log is the best that exists. */
-  #corruption: 'reported' | 'retained' | undefined
   /** No role begins during the handover to another log directory. */
   #isPaused = false
   readonly #remote = new RemoteLogHandle(this, {
@@ -98,7 +96,7 @@ export class LocalReplica {
     this.deps.producerLimit?.track(this)
     const saved = options.committed ?? options.deps.savedPrefix?.(this.topicId, this.partition)
     this.#commits = new CommitTracker(this, saved, options.active)
-    options.log.onCorrupt = () => this.deps.onCorruption(this)
+    options.log.damage.onFound = (range) => this.deps.onDamage?.(this, range)
     options.log.onConfirmed = () => (this.leaderReplica ?? this.followerReplica)?.onLogConfirmed()
     // A deletion may outlast the role that began it.
     options.log.onRecordsDeleted = () => {
@@ -199,15 +197,9 @@ export class LocalReplica {
     return clientView(this, readableFollower(phase.role, this.state.producers, endOfEpoch))
   }
 
-  /** Stops following and blocks role transitions after corruption is detected. */
-  suspend(): void {
-    this.#corruption = 'reported'
-    this.#stopFollowing()
-  }
-
-  /** Returns a corrupt replica to service because there is no better one. */
-  retain(): void {
-    this.#corruption = 'retained'
+  /** Takes up a role that has waited for the repair. A leader replays in its next epoch. */
+  onRepairAttempted(): void {
+    if (this.log.damage.needsReplay) this.#stopFollowing()
     this.#transition()
   }
 
@@ -231,7 +223,7 @@ export class LocalReplica {
 
   /** Maps a read failure to a client error. */
   toClientError(error: unknown): KafkaError {
-    return storageError(error, { isPermanent: this.#corruption === 'retained' })
+    return storageError(error, { isPermanent: this.log.damage.isUnrepairable })
   }
 
   /** Applies an assignment from the metadata. Fails requests that can no longer be acknowledged. */
@@ -239,7 +231,6 @@ export class LocalReplica {
     this.#assignment = assignment
     this.#remote.refresh(assignment)
     if (this.isHeld) this.#remote.close()
-    this.#maybeReportCorruption(assignment)
     const { leader, leaderEpoch } = assignment
     const { leaderReplica } = this
     if (leaderReplica?.core.leaderEpoch === leaderEpoch && this.isLeading && !this.isHeld) {
@@ -256,7 +247,7 @@ export class LocalReplica {
     if (!this.isLeading) this.#wakeWatchers()
   }
 
-  /** Loads the log on first use. A corrupt log is not retried until restart. */
+  /** Loads the log on first use. */
   async open(): Promise<PartitionLeader | undefined> {
     if (this.phase === 'unloaded') this.#enter({ name: 'loading', work: this.#load() })
     // A load or a follower's truncation may be followed by the work that a leader needs.
@@ -399,19 +390,12 @@ export class LocalReplica {
     this.#wakeWatchers()
   }
 
-  /** Reports a retained corrupt replica again once another replica is in the ISR. */
-  #maybeReportCorruption({ isr }: PartitionAssignment): void {
-    if (this.#corruption !== 'retained' || isr.every((id) => id === this.deps.nodeId)) return
-    this.#corruption = undefined
-    this.deps.onCorruption(this)
-  }
-
   /** Assumes the role given by the metadata, unless the replica has one or has work in flight. */
   #transition(): void {
     const phase = this.#phase
     const assignment = this.#assignment
     if (assignment === undefined || !this.isOnline) return
-    if (this.#corruption === 'reported' || this.#isPaused) return
+    if (this.#isPaused) return
     if (phase.name === 'unfollowing') {
       const { pendingChange, core } = phase.role
       if (pendingChange !== undefined) return void pendingChange.then(() => this.#transition())
@@ -424,11 +408,22 @@ export class LocalReplica {
   }
 
   #beginRole(assignment: PartitionAssignment): void {
+    if (this.#awaitsRepair()) return
     if (this.#beginDemotion(assignment)) return
     const onMoved = () => this.#onMoved()
     const start = { assignment, highWatermark: this.#commits.highWatermark, onMoved }
     if (this.isLeading) this.#makeLeader(start)
     else if (assignment.leader >= 0) this.#makeFollower(start)
+  }
+
+  /** Producers and epochs that were replayed around damage are used only as a last resort. */
+  #awaitsRepair(): boolean {
+    const { needsReplay, isStateIncomplete, isUnrepairable } = this.log.damage
+    if (!needsReplay) return isStateIncomplete && !isUnrepairable
+    if (this.directory.isClosing) return true
+    const replay = this.directory.replay(this.log).catch((error) => void storageError(error))
+    this.#transitionAfter('truncating', replay)
+    return true
   }
 
   /** Returns true if the log must be truncated before the replica can take a role. */

@@ -12,22 +12,18 @@ class TestEnvironment {
   /** Observed events, in order. */
   readonly events: string[] = []
   rejections: KafkaError[] = []
-  isDiscarded = true
-  readonly membership: { brokerEpoch: bigint | undefined } = { brokerEpoch: 5n }
   readonly corruptReplica = this.createReplica(0, { isCorrupt: true })
   readonly lost = new LostReplicas({
     nodeId: 1,
     clock: this.clock,
     logger: silentLogger,
     metadata: {
-      membership: this.membership,
       submit: async ({ isStarting, brokerEpoch, replicas }: Parameters<Submit>[0]) => {
         const summary = replicas.map(({ partition, lost }) => `${partition} ${lost}`).join()
         this.events.push(`${isStarting ? 'start' : 'run'} ${brokerEpoch}: ${summary}`)
-        const { isDiscarded } = this
         return (
           this.rejections.shift() ?? {
-            replicas: replicas.map((entry) => ({ ...entry, isDiscarded })),
+            replicas: replicas.map((entry) => ({ ...entry, isDiscarded: true })),
           }
         )
       },
@@ -39,17 +35,14 @@ class TestEnvironment {
         this.events.push('created')
         return []
       },
-      recreate: async ({ partition }: LocalReplica) =>
-        void this.events.push(`recreated ${partition}`),
     } as unknown as Options['partitions'],
   })
 
   createReplica(partition: number, { isCorrupt = false } = {}): LocalReplica {
     const record = (event: string) => () => void this.events.push(`${event} ${partition}`)
     const directory = { offline: undefined, checkpoint: async () => record('checkpoint')() }
-    const log = { isCorrupt, name: `orders-${partition}`, corruption: undefined }
-    const roles = { suspend: record('withdrawn'), retain: record('kept') }
-    return { topicId: 't', partition, log, directory, ...roles } as unknown as LocalReplica
+    const log = { isCorrupt, name: `orders-${partition}` }
+    return { topicId: 't', partition, log, directory } as unknown as LocalReplica
   }
 }
 
@@ -82,31 +75,4 @@ it('a report with a stale broker epoch is left to the next registration', async 
   await env.clock.drive(env.lost.report(7n))
   expect(env.events).toEqual(['start 7: 0 end,2 everything'])
   expect(env.corruptReplica.log.isCorrupt).toBe(true)
-})
-
-it('a live replica is withdrawn before the report, and recreated once the controller releases it', async () => {
-  env.lost.add(env.createReplica(3))
-  await env.clock.settle()
-  expect(env.events).toEqual(['withdrawn 3', 'run 5: 3 everything', 'recreated 3'])
-})
-
-it('the last complete replica is retained', async () => {
-  env.isDiscarded = false
-  env.lost.add(env.createReplica(3))
-  await env.clock.settle()
-  expect(env.events.slice(2)).toEqual(['kept 3'])
-})
-
-it('a report waits for registration and is retried after a rejection', async () => {
-  env.membership.brokerEpoch = undefined
-  env.lost.add(env.createReplica(3))
-  await env.clock.step()
-  expect(env.events).toEqual(['withdrawn 3'])
-  env.membership.brokerEpoch = 6n
-  env.rejections = [kafkaErrors.STALE_BROKER_EPOCH.withMessage('stale epoch')]
-  for (let steps = 0; steps < 10 && env.events.at(-1) !== 'recreated 3'; steps++) {
-    await env.clock.step()
-  }
-  expect(env.events.filter((entry) => entry.startsWith('run 6'))).toHaveLength(2)
-  expect(env.events.at(-1)).toBe('recreated 3')
 })

@@ -1,14 +1,12 @@
 /**
- * Handles replicas that have lost data. The controller is notified first, so that it stops treating
- * the replica as complete. The log is then quarantined and re-replicated from the leader. The last
- * complete replica stays in service.
+ * Reports the replicas that startup finds without their log or its end, so that the controller
+ * stops treating them as complete. Damage inside a log is repaired instead.
  */
 import { type Clock, type Logger, sleep } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { LogDirectoryError } from '@naru/log'
-import type { RequestOf, ResponseOf } from '@naru/metadata'
+import type { RequestOf } from '@naru/metadata'
 import { isError, kafkaErrors, type NodeId } from '@naru/model'
-import type { LocalReplica } from './local-replica.ts'
 import type { Partitions } from './partitions.ts'
 
 const maxReplicas = 2_000
@@ -16,23 +14,17 @@ const requestTimeoutMs = 5_000
 const retryBackoffMs = 1_000
 
 type LostReplica = RequestOf<'reportLostReplicas'>['replicas'][number]
-type ReportResult = ResponseOf<'reportLostReplicas'>['replicas'][number]
 
 export interface LostReplicasOptions {
   readonly nodeId: NodeId
-  readonly metadata: Pick<MetadataRuntime, 'submit' | 'membership'>
-  readonly partitions: Pick<
-    Partitions,
-    'all' | 'recreate' | 'missingReplicas' | 'createMissingReplicas'
-  >
+  readonly metadata: Pick<MetadataRuntime, 'submit'>
+  readonly partitions: Pick<Partitions, 'all' | 'missingReplicas' | 'createMissingReplicas'>
   readonly clock: Clock
   readonly logger: Logger
 }
 
 export class LostReplicas {
   readonly #options: LostReplicasOptions
-  readonly #corrupt = new Set<LocalReplica>()
-  #isBusy = false
   #isStopped = false
 
   constructor(options: LostReplicasOptions) {
@@ -67,22 +59,19 @@ export class LostReplicas {
     )
   }
 
-  /** Called when corruption is detected in an active replica. */
-  add(replica: LocalReplica): void {
-    this.#corrupt.add(replica)
-    replica.suspend()
-    void this.#processQueue()
-  }
-
   stop(): void {
     this.#isStopped = true
   }
 
   /** Returns false if the broker epoch is stale; the next registration repeats the report. */
   async #reportWithRetry(brokerEpoch: bigint, replicas: readonly LostReplica[]): Promise<boolean> {
-    const { logger } = this.#options
+    const { nodeId, metadata, logger } = this.#options
+    const report = { nodeId, brokerEpoch, isStarting: true, replicas }
     while (!this.#isStopped) {
-      const response = await this.#submit(brokerEpoch, { isStarting: true, replicas })
+      const response = await metadata.submit(
+        { type: 'reportLostReplicas', ...report },
+        requestTimeoutMs,
+      )
       if (!isError(response)) {
         logger.error('replicas-incomplete', { replicas: response.replicas })
         return true
@@ -94,55 +83,6 @@ export class LostReplicas {
       await sleep(this.#options.clock, retryBackoffMs)
     }
     return false
-  }
-
-  async #processQueue(): Promise<void> {
-    if (this.#isBusy) return
-    this.#isBusy = true
-    while (this.#corrupt.size > 0 && !this.#isStopped) {
-      const batch = [...this.#corrupt].slice(0, maxReplicas)
-      const { brokerEpoch } = this.#options.metadata.membership
-      const replicas = batch.map(({ topicId, partition }) => {
-        return { topicId, partition, lost: 'everything' } as const
-      })
-      const request = { isStarting: false, replicas }
-      const response =
-        brokerEpoch === undefined ? undefined : await this.#submit(brokerEpoch, request)
-      if (response === undefined || isError(response)) {
-        await sleep(this.#options.clock, retryBackoffMs)
-        continue
-      }
-      for (const [index, replica] of batch.entries()) {
-        this.#corrupt.delete(replica)
-        await this.#applyResult(replica, response.replicas[index])
-      }
-    }
-    this.#isBusy = false
-  }
-
-  async #applyResult(replica: LocalReplica, result: ReportResult | undefined): Promise<void> {
-    const { partitions, logger } = this.#options
-    const { corruption, name } = replica.log
-    if (result?.isDiscarded !== true) {
-      const hint = 'This is the last complete replica; its readable records are still served'
-      logger.error('replica-corrupt', { log: name, err: corruption, hint })
-      replica.retain()
-      return
-    }
-    const hint = 'The log is quarantined and will be re-replicated from the leader'
-    logger.error('replica-corrupt', { log: name, err: corruption, hint })
-    await partitions.recreate(replica)
-  }
-
-  #submit(
-    brokerEpoch: bigint,
-    request: { readonly isStarting: boolean; readonly replicas: readonly LostReplica[] },
-  ) {
-    const { nodeId, metadata } = this.#options
-    return metadata.submit(
-      { type: 'reportLostReplicas', nodeId, brokerEpoch, ...request },
-      requestTimeoutMs,
-    )
   }
 }
 

@@ -122,7 +122,7 @@ class TestEnvironment {
           this.proposals++
         },
         onDiverged() {},
-        onCorruption: (replica) => this.corruptReplicas.push(replica),
+        onDamage: (replica) => this.corruptReplicas.push(replica),
         onBrokerSettings() {},
         isReassignmentThrottled: () => false,
       },
@@ -209,7 +209,7 @@ it('a clusterRestore record has every replica observe the start or the end of a 
   expect(replica.phase).toBe('waiting')
   env.isHeld = false
   // The assignment dates from the hold, and the record that ends it may also replace that.
-  replica.retain()
+  replica.onRepairAttempted()
   expect(replica.phase).toBe('waiting')
   await env.clock.drive(partitions.applyRecords([record]))
   expect(replica.phase).toBe('leader')
@@ -659,73 +659,37 @@ describe('a corrupt replica', () => {
     while (replica.log.confirmedOffset === 0n) await env.clock.step()
     env.disk.file('/data/orders-0/00000000000000000000.log')?.flipBit(70)
     const read = () => replica.log.read({ offset: 0n, maxBytes: 1, upTo: 9n, minOneBatch: true })
-    await expect(env.clock.drive(read())).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
-    return { env, partitions, replica }
+    const error: unknown = await env.clock.drive(read()).catch((cause: unknown) => cause)
+    return { env, replica, error }
   }
 
-  const code = (replica: LocalReplica) => replica.toClientError(replica.log.corruption).name
-
-  it('is recreated empty, and its log is quarantined', async () => {
-    const { env, partitions, replica } = await setupCorruptReplica()
-    expect(env.corruptReplicas).toEqual([replica])
-    replica.suspend()
-    await env.clock.drive(partitions.recreate(replica))
-    const next = partitions.get('orders', 0) as LocalReplica
-    expect(next).not.toBe(replica)
-    expect(next.log).toMatchObject({ logEndOffset: 0n, corruption: undefined })
-    const entries = await env.clock.drive(env.disk.list('/data'))
-    expect(entries.filter((name) => name.endsWith('-damaged'))).toHaveLength(1)
-    // Recovery neither loads nor deletes the quarantined directory.
-    await env.clock.drive(env.directory.close())
-    await env.start()
-    expect([...env.directory.logs.keys()]).toEqual(['orders-0'])
-    expect(await env.clock.drive(env.disk.list('/data'))).toEqual(
-      expect.arrayContaining(entries.filter((name) => name.endsWith('-damaged'))),
-    )
-  })
-
-  it('assumes no new role until the controller responds', async () => {
+  it('is reported, and goes on leading', async () => {
     const { env, replica } = await setupCorruptReplica()
+    expect(env.corruptReplicas).toEqual([replica])
     const [state] = env.image.topics.get('orders')?.partitions ?? []
     const next = { ...(state as NonNullable<typeof state>), leaderEpoch: 1, partitionEpoch: 1 }
-    replica.suspend()
-    expect(replica.leaderReplica).toBeDefined()
-    expect(code(replica)).toBe('KAFKA_STORAGE_ERROR')
     replica.applyAssignment(next)
-    expect(replica.leaderReplica).toBeUndefined()
-    replica.retain()
     expect(replica.leaderReplica?.core.leaderEpoch).toBe(1)
-    expect(code(replica)).toBe('CORRUPT_MESSAGE')
   })
 
-  it('is reported again when another replica joins the ISR', async () => {
-    const { env, replica } = await setupCorruptReplica()
-    const [state] = env.image.topics.get('orders')?.partitions ?? []
-    replica.suspend()
-    replica.retain()
-    const others = { replicas: [1, 2], isr: [1, 2], partitionEpoch: 1 }
-    replica.applyAssignment({ ...(state as NonNullable<typeof state>), ...others })
-    expect(env.corruptReplicas).toHaveLength(2)
+  it('has clients retry until the damage proves unrepairable', async () => {
+    const { replica, error } = await setupCorruptReplica()
+    expect(replica.toClientError(error).name).toBe('KAFKA_STORAGE_ERROR')
+    replica.log.damage.isUnrepairable = true
+    expect(replica.toClientError(error).name).toBe('CORRUPT_MESSAGE')
   })
 })
 
-it('retains the latest four corrupt logs, with names of at most 255 bytes', async () => {
+it('quarantines a log under a name of at most 255 bytes', async () => {
   const env = new TestEnvironment()
   await env.start()
   const name = `${'long'.repeat(62)}x-0`
   const config = new TopicConfigs(env.image, { nodeId: 1, topicDefaults: new Map() }).of('orders')
   const request = { name, topicId, firstOffset: 0n, flushMode: 'ack', config } as const
-  for (let i = 0; i < 6; i++) {
-    const log = await env.clock.drive(env.directory.createLog(request))
-    env.clock.setTimer(10, () => {})
-    await env.clock.drive(env.directory.deleteLog(log, { suffix: 'damaged' }))
-  }
-  await env.clock.drive(new Promise<void>((resolve) => env.clock.setTimer(100, resolve)))
-  await env.clock.settle()
+  const log = await env.clock.drive(env.directory.createLog(request))
+  await env.clock.drive(env.directory.deleteLog(log, { suffix: 'stray' }))
   const entries = await env.clock.drive(env.disk.list('/data'))
-  const corruptLogs = entries.filter((entry) => entry.endsWith('-damaged'))
-  expect(corruptLogs).toHaveLength(4)
-  expect(corruptLogs.every((entry) => entry.length <= 255)).toBe(true)
+  expect(entries.find((entry) => entry.endsWith('-stray'))?.length).toBeLessThanOrEqual(255)
 })
 
 it('expands the ISR when a metadata snapshot unfences a follower', async () => {

@@ -96,9 +96,13 @@ export class Partitions {
 
   /** Lookup for replication streams. Undefined if this broker is not the leader. */
   leaderReplica(topicId: TopicId, partition: number): LeaderReplica | undefined {
+    return this.getById(topicId, partition)?.leaderReplica
+  }
+
+  getById(topicId: TopicId, partition: number): LocalReplica | undefined {
     const name = this.topicName(topicId)
     const replica = name === undefined ? undefined : this.get(name, partition)
-    return replica?.topicId === topicId ? replica.leaderReplica : undefined
+    return replica?.topicId === topicId ? replica : undefined
   }
 
   /** Calls `visit` for each local leader that has followers, in time slices. */
@@ -208,11 +212,6 @@ export class Partitions {
    */
   createMissingReplicas(): Promise<LogDirectory[]> {
     return this.#changes.run(() => this.#replicas.createMissing())
-  }
-
-  /** Quarantines the log of a corrupt replica and creates an empty one to replicate into. */
-  recreate(replica: LocalReplica): Promise<void> {
-    return this.#changes.run(() => this.#replicas.recreate(replica))
   }
 
   /** Must follow each registration. See {@link ReplicaSet.settleDirectories}. */

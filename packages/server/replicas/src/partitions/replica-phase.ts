@@ -17,11 +17,11 @@ export type ReplicaPhase = Readonly<
   /** A log is loaded on first use, so that idle partitions cost no memory. */
   | { name: 'unloaded' }
   | { name: 'loading'; work: Promise<void> }
-  /** The partition has no leader, or the replica is paused, corrupt or offline. */
+  /** The partition has no leader, or the replica is paused, offline or awaits a repair. */
   | { name: 'idle' }
   /** Assigned to lead, but held, or waiting for the store's manifest (T6) or backup (B4). */
   | { name: 'waiting'; work?: Promise<void> }
-  /** The log of a demoted topic is cut back, or a log restarts after the remote log (T6). */
+  /** A log is cut back by a demotion, restarts after the remote log (T6), or is replayed. */
   | { name: 'truncating'; work: Promise<void> }
   | { name: 'leader'; role: LeaderReplica }
   | { name: 'follower'; role: FollowerReplica }

@@ -1,7 +1,7 @@
 /** Creates the leader or follower of a local replica for one leader epoch. */
 
 import { type Clock, clamp, type Logger, max } from '@naru/base'
-import type { Log, LogDirectory } from '@naru/log'
+import type { DamagedRange, Log, LogDirectory } from '@naru/log'
 import type { RetentionHold } from '@naru/metadata'
 import {
   type ElectionCause,
@@ -90,8 +90,8 @@ export interface ReplicaOwner<R> extends RoleDependencies, BatchDependencies {
   onLeadership(replica: R): void
   /** Called when the leader has an ISR change for the controller. */
   onProposalDue(replica: R): void
-  /** Called when corruption is detected in the log. */
-  onCorruption(replica: R): void
+  /** Called when damage is found in the log. */
+  onDamage?(replica: R, range: DamagedRange): void
   /** Called when dynamic broker configs change. */
   onBrokerSettings(): void
   isReassignmentThrottled(): boolean

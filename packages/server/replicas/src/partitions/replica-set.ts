@@ -158,17 +158,6 @@ export class ReplicaSet {
     return incomplete
   }
 
-  async recreate(replica: LocalReplica): Promise<void> {
-    const { topic, partition } = replica
-    const replicas = this.#replicas.get(topic) ?? []
-    if (replicas[partition] !== replica) return
-    replica.remove(kafkaErrors.KAFKA_STORAGE_ERROR)
-    delete replicas[partition]
-    await this.#deleteLogs(replica, 'damaged')
-    const existing = this.#options.image.topicsById.get(replica.topicId)
-    if (existing !== undefined) await this.ensureReplicas(existing)
-  }
-
   /**
    * Makes the copy a log of its directory. `onStart` receives the outcome, which is false if the
    * replica was removed before. If the target stalls, this method returns first.
@@ -375,7 +364,7 @@ export class ReplicaSet {
     if (!this.#isSettled) await removeLogsOf(this.#options, replica, suffix)
   }
 
-  async #deleteLogs(replica: LocalReplica, suffix: 'delete' | 'stray' | 'damaged'): Promise<void> {
+  async #deleteLogs(replica: LocalReplica, suffix: 'delete' | 'stray'): Promise<void> {
     await this.#deleteCopy(replica)
     await this.#changeLog(replica, () => replica.directory.deleteLog(replica.log, { suffix }))
   }

@@ -53,6 +53,7 @@ export async function readStableRecords(
   // Compaction, retention and truncation also trim the index, so both reads must see one version.
   const result = await readConsistently(log, async () => {
     const records = await readRecords(source, request)
+    log.damage.checkTransactionsKnown(records)
     const abortedTransactions = index.isEmpty ? [] : await abortedIn(records, index, request.offset)
     return { records, abortedTransactions }
   })

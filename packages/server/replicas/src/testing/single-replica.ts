@@ -101,7 +101,6 @@ export async function startReplica(
     onProposalDue() {},
     onBrokerSettings() {},
     isReassignmentThrottled: () => false,
-    onCorruption() {},
     onDiverged() {},
     ...optionalDeps,
   }

@@ -27,9 +27,9 @@ const config = {
 
 /** One log with its producer state and epoch cache, on a simulated disk. */
 export class TestLog {
-  readonly clock = new SimulatedClock()
+  readonly clock: SimulatedClock
   readonly random = new SeededRandom(1)
-  readonly disk = new SimulatedDisk(this.clock, this.random)
+  readonly disk: SimulatedDisk
   readonly state = new PartitionState()
   /** The events that the log directory has logged about files, as `EVENT FILE`. */
   readonly fileEvents: string[] = []
@@ -37,8 +37,13 @@ export class TestLog {
   log!: Log
   isUnderReplicated = false
 
-  static async open(): Promise<TestLog> {
-    const test = new TestLog()
+  private constructor(clock: SimulatedClock) {
+    this.clock = clock
+    this.disk = new SimulatedDisk(clock, this.random)
+  }
+
+  static async open(clock = new SimulatedClock()): Promise<TestLog> {
+    const test = new TestLog(clock)
     await test.clock.drive(test.#open())
     return test
   }

@@ -290,7 +290,6 @@ export class TwoDisks {
       unfollow: ignore,
       onLeadership: ignore,
       onProposalDue: ignore,
-      onCorruption: ignore,
       onDiverged: ignore,
       onBrokerSettings: ignore,
     }

@@ -34,6 +34,7 @@ export function readCommittedChunk(
     // The replica may have become a follower, and truncated its log.
     if (request.upTo > log.logEndOffset) return undefined
     const bytes = await log.read({ ...request, minOneBatch: true })
+    log.damage.checkTransactionsKnown(bytes)
     const { aborted } = await state.aborted.overlapping(offset, endOffsetOf(bytes) ?? offset)
     // A deletion also removes entries from the abort index.
     if (bytes.length === 0 || offset < log.logStartOffset) return undefined

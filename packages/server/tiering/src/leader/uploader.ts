@@ -141,6 +141,7 @@ export class Uploader {
         const request = { offset: builder.endOffset, maxBytes: settings.chunkBytes, upTo }
         const bytes = await log.read({ ...request, minOneBatch: true })
         if (bytes.length === 0 || signal.aborted) return undefined
+        log.damage.checkTransactionsKnown(bytes)
         builder.addChunk(bytes)
       }
       const { aborted } = await state.aborted.overlapping(from, builder.endOffset)

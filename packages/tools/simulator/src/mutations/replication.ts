@@ -359,11 +359,18 @@ const lossRules: readonly Mutation[] = [
     detectedBy: 'packages/server/replicas/src/partitions/partitions.test.ts',
   },
   {
-    rule: 'loss: a corrupt replica neither leads nor follows until its loss is resolved',
-    file: replicas('partitions/local-replica'),
-    from: "    if (this.#corruption === 'reported' || this.#isPaused) return\n",
-    to: '    if (this.#isPaused) return\n',
-    detectedBy: 'packages/server/replicas/src/partitions/partitions.test.ts',
+    rule: 'repair: only batches of the same leader epoch replace damaged ones',
+    file: replicas('repair/intact-batches'),
+    from: 'leaderEpoch === replica.epochOf(offset)',
+    to: 'true',
+    detectedBy: 'packages/server/replicas/src/repair/replica-repairs.test.ts',
+  },
+  {
+    rule: 'repair: a compacted log adopts no records from a peer that has compacted less',
+    file: replicas('repair/range-repair'),
+    from: 'state.cleanOffset >= target && ',
+    to: '',
+    detectedBy: 'packages/server/replicas/src/repair/replica-repairs.test.ts',
   },
 ]
 

@@ -1,0 +1,22 @@
+/** Wires up the search for damage in the local logs, and the supply of batches to other brokers. */
+import { type Log, topicPartitionOfLog } from '@naru/log'
+import { Scrubber, serveIntactBatches } from '@naru/replicas'
+import type { BrokerContext } from './context.ts'
+import type { PartitionComponents } from './partitions.ts'
+
+export function startRepair(
+  context: BrokerContext,
+  { partitions, directories }: PartitionComponents,
+  disposables: AsyncDisposableStack,
+): void {
+  serveIntactBatches(context.operations, (id, partition) => partitions.getById(id, partition))
+  const replicaOf = (log: Log) => {
+    const name = topicPartitionOfLog(log.name)
+    return name && partitions.get(name.topic, name.partition)
+  }
+  const pace = context.testHooks?.scrubPace
+  for (const directory of directories.values()) {
+    const scrubber = disposables.use(new Scrubber({ ...context, directory, replicaOf, pace }))
+    scrubber.run().catch(context.onFatal)
+  }
+}

@@ -1,0 +1,41 @@
+import type { DerivedState } from '../derived-state.ts'
+import { segmentOf } from '../log-view.ts'
+import type { ReadableLog } from '../readable-log.ts'
+import type { DamagedRange } from './log-damage.ts'
+import { surveySegment } from './survey.ts'
+
+/**
+ * Records the damage that a replay from `offset` would meet. `restored` is the state at `offset`.
+ *
+ * No epoch cache covers these batches yet, but leader epochs never fall. The epochs 4, 5, 4 may
+ * have been 4, 4, 4 or 4, 5, 5, so the batches on both sides of a fall count as damaged.
+ */
+export async function findReplayDamage(
+  log: ReadableLog,
+  restored: DerivedState,
+  offset: bigint,
+): Promise<void> {
+  const first = log.segments.indexOf(segmentOf(log, offset))
+  let confirmedEpoch = restored.epochOf(offset - 1n) ?? -1
+  let previous: { range: DamagedRange; leaderEpoch: number } | undefined
+  for (const segment of log.segments.slice(first)) {
+    const { damaged } = await surveySegment(log, segment, {
+      epochOf: (baseOffset) => (baseOffset < offset ? restored.epochOf(baseOffset) : undefined),
+      visit: ({ baseOffset, lastOffset, leaderEpoch, sizeBytes }, from) => {
+        if (baseOffset < offset || log.damage.at(baseOffset) !== undefined) return true
+        const range = { baseOffset, endOffset: lastOffset + 1n, from, to: from + sizeBytes }
+        if (leaderEpoch < confirmedEpoch) log.damage.add(range)
+        else if (previous !== undefined && leaderEpoch < previous.leaderEpoch) {
+          log.damage.add(previous.range)
+          log.damage.add(range)
+          previous = undefined
+        } else {
+          confirmedEpoch = previous?.leaderEpoch ?? confirmedEpoch
+          previous = { range, leaderEpoch }
+        }
+        return true
+      },
+    })
+    for (const range of damaged) log.damage.add(range)
+  }
+}

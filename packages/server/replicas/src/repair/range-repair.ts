@@ -1,0 +1,119 @@
+/** Repairs one damaged range. See docs/internals/decisions/0017-repair-damaged-ranges.md. */
+import { max, min } from '@naru/base'
+import {
+  type DamagedRange,
+  type Log,
+  LogDirectoryError,
+  type OffsetRange,
+  readableRange,
+  segmentOf,
+} from '@naru/log'
+import { endOffsetOf, fillerBatch } from '@naru/records'
+import type { LocalReplica } from '../partitions/local-replica.ts'
+import { compactedOffsetOf, maxPieceBytes, type RepairSource } from './intact-batches.ts'
+
+/** Bounds the memory of one write. */
+const maxPatchBytes = 8 << 20
+
+/** Repairs `range`, or its start, or nothing. The log's list of damage shows which. */
+export async function repairRange(
+  replica: LocalReplica,
+  range: DamagedRange,
+  sources: readonly RepairSource[],
+): Promise<void> {
+  const { log, directory, config } = replica
+  let hasCopy = false
+  for (const first of sources.keys()) {
+    const batches = await collect(range, sources.slice(first))
+    if (batches.length === 0) break
+    hasCopy = true
+    // Compaction only removes records, so batches of the same size are the ones that were here.
+    const isSame =
+      endOffsetOf(batches) === range.endOffset && batches.length === range.to - range.from
+    const mayDiffer =
+      config.compaction !== undefined || mostCompacted(log, sources) > range.baseOffset
+    if (isSame || !mayDiffer) await directory.patch(log, range, batches)
+    if (!log.damage.ranges.includes(range)) return
+  }
+  if (hasCopy || range.baseOffset < log.logStartOffset) await adoptPrefix(replica, range, sources)
+}
+
+/** Takes each batch from the first source that has it intact. */
+async function collect(range: OffsetRange, sources: readonly RepairSource[]): Promise<Buffer> {
+  const pieces: Buffer[] = []
+  let { baseOffset } = range
+  let sizeBytes = 0
+  for (let index = 0; baseOffset < range.endOffset && sizeBytes < maxPatchBytes; ) {
+    const piece = await sources[index]?.fetch({ baseOffset, endOffset: range.endOffset })
+    if (piece === undefined) break
+    pieces.push(piece)
+    sizeBytes += piece.length
+    baseOffset = endOffsetOf(piece) ?? baseOffset
+    index = piece.length === 0 ? index + 1 : 0
+  }
+  return Buffer.concat(pieces)
+}
+
+/** The peers count too, because this replica may have fetched what they had compacted. */
+function mostCompacted(log: Log, sources: readonly RepairSource[]): bigint {
+  return sources
+    .map(({ state }) => state?.compactedOffset ?? 0n)
+    .reduce(max, compactedOffsetOf(log))
+}
+
+/**
+ * Replaces everything up to the end of `range` with the batches of one peer, for replicas that have
+ * compacted differently. The range alone would resurrect keys. A peer that has compacted less still
+ * has records whose tombstones are gone here. One that has compacted more lacks tombstones whose
+ * records are still here. So the peer must have compacted at least as far, and the segments are
+ * replaced oldest first, which makes each step equivalent to one of compaction.
+ */
+async function adoptPrefix(
+  { log, directory }: LocalReplica,
+  range: DamagedRange,
+  sources: readonly RepairSource[],
+): Promise<void> {
+  const last = segmentOf(log, range.baseOffset)
+  const { endOffset } =
+    log.damage.ranges.findLast(({ baseOffset }) => segmentOf(log, baseOffset) === last) ?? range
+  const target = mostCompacted(log, sources)
+  const source = sources.find(
+    ({ state }) => state && state.cleanOffset >= target && state.intactEndOffset >= endOffset,
+  )
+  if (source === undefined) {
+    for (const other of sources) await other.fetch({ baseOffset: endOffset, endOffset }, target)
+    return
+  }
+  if (last === log.activeSegment && log.isLoaded) log.roll()
+  for (const segment of log.segments.slice(0, log.segments.indexOf(last) + 1)) {
+    const offsets = readableRange(log, segment)
+    if (offsets.endOffset <= log.logStartOffset) continue
+    const content = contentOf(log, offsets, { source, endOffset })
+    const compactedOffset = min(target, log.logEndOffset)
+    if ((await directory.rewrite(log, segment, { content, compactedOffset })) !== 'done') return
+  }
+}
+
+/** The batches of a segment: the peer's below `adopted.endOffset`, and then the local ones. */
+async function* contentOf(
+  log: Log,
+  { baseOffset, endOffset }: OffsetRange,
+  adopted: { source: RepairSource; endOffset: bigint },
+): AsyncGenerator<Buffer> {
+  for (let offset = baseOffset; offset < endOffset; ) {
+    let batches = await (offset < adopted.endOffset
+      ? adopted.source.fetch({ baseOffset: offset, endOffset: min(endOffset, adopted.endOffset) })
+      : log.read({ offset, upTo: endOffset, maxBytes: maxPieceBytes, minOneBatch: true }))
+    const deleted = Number(min(log.logStartOffset, endOffset) - offset)
+    if (batches.length === 0 && deleted > 0) {
+      const leaderEpoch = log.derived?.epochOf(offset) ?? 0
+      batches = fillerBatch({ baseOffset: offset, lastOffsetDelta: deleted - 1, leaderEpoch })
+    }
+    if (batches.length === 0) {
+      const message = `Cannot repair ${log.name}: offset ${offset} is unavailable`
+      throw new LogDirectoryError('LOG_UNREADABLE', log.path, message)
+    }
+    yield batches
+    offset = endOffsetOf(batches) as bigint
+  }
+}

@@ -1,0 +1,207 @@
+import { silentLogger } from '@naru/base'
+import { SeededRandom, SimulatedClock, type SimulatedFile } from '@naru/fakes'
+import { batchAt, segmentOf } from '@naru/log'
+import { readBatchHeader } from '@naru/records'
+import { BrokerOperations } from '@naru/rpc/operations'
+import { describe, expect, it } from 'vitest'
+import type { LocalReplica } from '../partitions/local-replica.ts'
+import { readStableRecords } from '../records/readable-records.ts'
+import { TestLog } from '../testing/test-log.ts'
+import { serveIntactBatches } from './intact-batches.ts'
+import { ReplicaRepairs } from './replica-repairs.ts'
+import { Scrubber } from './scrubber.ts'
+
+const batchBytes = 70
+const nodeIds = [0, 1, 2]
+const pace = { delayMs: 0, intervalMs: 1e9, bytesPerSecond: 1e9, minPauseMs: 1 }
+
+/** Three replicas of one log, each with its repairs. */
+async function setup(fill: (test: TestLog, nodeId: number) => Promise<unknown> = appendSix) {
+  const clock = new SimulatedClock()
+  const down = new Set<number>()
+  const submitted: object[] = []
+  const state = { replicas: nodeIds, isr: nodeIds, elr: [], directories: [], leaderEpoch: 0 }
+  const metadata = {
+    image: { brokers: new Map(), topicsById: { get: () => ({ partitions: [state] }) } },
+    membership: { hasValidLease: true, brokerEpoch: 1n },
+    submit: async (command: object) => submitted.push(command),
+  } as never
+  const all: BrokerOperations[] = []
+  const callPeer = async (id: number, call: { operation: string; payload: Buffer }) =>
+    down.has(id) ? undefined : all[id]?.dispatch(call.operation, call.payload)
+  const open = async (nodeId: number) => {
+    const test = await TestLog.open(clock)
+    await fill(test, nodeId)
+    const replica = replicaOf(test, nodeId)
+    const operations = new BrokerOperations({ nodeId, clock, peers: { callPeer } })
+    all.push(operations)
+    serveIntactBatches(operations, () => replica)
+    const repairs = new ReplicaRepairs({
+      nodeId,
+      metadata,
+      operations,
+      clock,
+      logger: silentLogger,
+    })
+    test.log.damage.onFound = (range) => repairs.add(replica, range)
+    return test
+  }
+  return { logs: [await open(0), await open(1), await open(2)] as const, down, submitted }
+}
+
+function replicaOf({ log, directory, state }: TestLog, nodeId: number): LocalReplica {
+  return {
+    topicId: 'AAAAAAAAAAAAAAAAAAAAAA',
+    partition: 0,
+    log,
+    directory,
+    config: {},
+    isOnline: true,
+    leader: nodeId === 0 ? { leaderEpoch: 0 } : undefined,
+    epochOf: (offset: bigint) => state.epochOf(offset) ?? -1,
+    onRepairAttempted() {},
+  } as unknown as LocalReplica
+}
+
+async function appendSix(test: TestLog): Promise<void> {
+  for (const key of 'abcabc') await test.append(key, 1_000n)
+}
+
+function fileOf({ disk, log }: TestLog, offset = 0n): SimulatedFile {
+  return disk.file(segmentOf(log, offset).path) as SimulatedFile
+}
+
+/** Runs one pass, and gives the repairs time to succeed or to give up. */
+async function scrub(test: TestLog): Promise<void> {
+  const options = { random: new SeededRandom(1), logger: silentLogger, pace }
+  using scrubber = new Scrubber({ ...test, ...options, replicaOf: () => undefined })
+  void scrubber.run()
+  await test.advance(30_000)
+}
+
+it('repairs a flipped bit in any byte of the first, a middle and the last batch', async () => {
+  const [damaged, intact] = (await setup()).logs
+  for (const index of [0, 3, 5]) {
+    for (let byte = 0; byte < batchBytes; byte++) {
+      fileOf(damaged).flipBit(index * batchBytes + byte, byte % 8)
+      await scrub(damaged)
+      expect(fileOf(damaged).cached.equals(fileOf(intact).cached), `${index}, ${byte}`).toBe(true)
+    }
+  }
+  expect(damaged.log.damage.ranges).toEqual([])
+})
+
+it('combines the intact batches of replicas that are all damaged', async () => {
+  const { logs } = await setup()
+  const original = Buffer.from(fileOf(logs[0]).cached)
+  for (const [nodeId, batches] of [[1, 2, 3], [2], [1, 3]].entries())
+    for (const index of batches) fileOf(logs[nodeId] as TestLog).flipBit(index * batchBytes + 65)
+  for (const test of logs) await scrub(test)
+  for (const test of logs) expect(fileOf(test).cached).toEqual(original)
+})
+
+it.each([0, 140, 150])('restores a closed segment that was cut to %i bytes', async (sizeBytes) => {
+  const { logs } = await setup(async (test, nodeId) => {
+    await appendSix(test)
+    test.log.roll()
+    await appendSix(test)
+    await test.restart()
+    if (nodeId === 0) fileOf(test).truncateDurably(sizeBytes)
+    await test.restart()
+  })
+  await scrub(logs[0])
+  expect(fileOf(logs[0]).cached).toEqual(fileOf(logs[1]).cached)
+  expect(await logs[0].clock.drive(batchAt(logs[0].log, 5n))).toHaveLength(batchBytes)
+})
+
+it('overwrites what the disk cannot read', async () => {
+  const [damaged, intact] = (await setup()).logs
+  let isBad = true
+  damaged.disk.fault = (operation, path) => {
+    if (!path.endsWith('.log')) return undefined
+    if (operation === 'write') isBad = false
+    return isBad && operation === 'read' ? 'EIO' : undefined
+  }
+  await scrub(damaged)
+  expect(isBad).toBe(false)
+  expect(fileOf(damaged).cached).toEqual(fileOf(intact).cached)
+})
+
+describe('damage without an intact copy', () => {
+  it('is not filled with the records of another leader epoch, and ends with its deletion', async () => {
+    const { logs } = await setup(async (test, leaderEpoch) => {
+      for (const key of 'abc') await test.append(key, 1n, { leaderEpoch })
+    })
+    const [{ log, directory, clock }] = logs
+    fileOf(logs[0]).flipBit(batchBytes + 65)
+    await scrub(logs[0])
+    expect(log.damage.isUnrepairable).toBe(true)
+    await expect(clock.drive(batchAt(log, 1n))).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
+    const appended = await logs[0].append('d', 1n)
+    expect(await clock.drive(batchAt(log, 3n))).toEqual(appended)
+    await clock.drive(directory.advanceStartOffset(log, 2n))
+    expect(log.damage.ranges).toEqual([])
+  })
+
+  it('makes a leader resign if its followers can never get past it', async () => {
+    const { logs, submitted } = await setup(async (test, nodeId) => {
+      for (const key of nodeId === 0 ? 'abc' : 'a') await test.append(key, 1n)
+    })
+    fileOf(logs[0]).flipBit(batchBytes + 65)
+    await scrub(logs[0])
+    expect(submitted[0]).toMatchObject({ type: 'reportLostReplicas', replicas: [{ lost: 'end' }] })
+  })
+})
+
+it('never serves an aborted transaction whose marker a replay has skipped', async () => {
+  const { logs, down, submitted } = await setup(async (test) => {
+    for (const baseSequence of [0, 1]) {
+      const producer = { producerId: 7n, producerEpoch: 0, baseSequence, isTransactional: true }
+      await test.append('k', 1n, producer)
+      await test.appendMarker(7n, baseSequence === 1)
+    }
+  })
+  const [{ log, directory, clock, state }] = logs
+  const request = { offset: 0n, upTo: 4n, maxBytes: 1_000, minOneBatch: true }
+  const read = () => clock.drive(readStableRecords(log, state.aborted, request))
+  down.add(1).add(2)
+  fileOf(logs[0]).flipBit(batchBytes + 65)
+  await clock.drive(directory.replay(log))
+  log.roll()
+  await expect(read()).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
+  down.clear()
+  await logs[0].advance(30_000)
+  expect(submitted[0]).toMatchObject({ type: 'assignReplicaDirectory' })
+  await clock.drive(directory.replay(log))
+  expect((await read()).abortedTransactions).toMatchObject([{ firstOffset: 0n, lastOffset: 1n }])
+})
+
+describe('replicas that have compacted differently', () => {
+  const recordCounts = async ({ clock, log }: TestLog) => {
+    const counts: number[] = []
+    for (let offset = 0n; offset < 6n; offset++)
+      counts.push(readBatchHeader((await clock.drive(batchAt(log, offset))) as Buffer).recordCount)
+    return counts
+  }
+
+  it('repair from a peer that is ahead by adopting all that precedes the damage', async () => {
+    const [damaged, ahead, other] = (await setup()).logs
+    ahead.log.roll()
+    await ahead.clean()
+    for (const test of [damaged, other]) fileOf(test).flipBit(batchBytes + 65)
+    await scrub(damaged)
+    expect(await recordCounts(damaged)).toEqual([0, 0, 1, 1, 1, 1])
+  })
+
+  it('have a peer that is behind compact first, so that no record returns', async () => {
+    const [damaged, behind] = (await setup()).logs
+    damaged.log.roll()
+    await damaged.clean()
+    fileOf(damaged).flipBit(30)
+    await scrub(damaged)
+    expect(damaged.log.damage.ranges).toHaveLength(1)
+    await behind.clean({ minDirtyRatio: 1 })
+    await damaged.advance(30_000)
+    expect(await recordCounts(damaged)).toEqual([0, 0, 0, 1, 1, 1])
+  })
+})

@@ -1,0 +1,132 @@
+/**
+ * Slowly reads every segment of one log directory, so that damage is found while other replicas
+ * still have the records. Followers and old segments may otherwise never be read.
+ */
+import { type Clock, type Logger, max, type Random, sleep } from '@naru/base'
+import {
+  type Boundary,
+  batchAt,
+  type Log,
+  type LogDirectory,
+  readConsistently,
+  segmentOf,
+  surveySegment,
+} from '@naru/log'
+import type { LocalReplica } from '../partitions/local-replica.ts'
+import { storageError } from '../storage-error.ts'
+
+export interface ScrubPace {
+  /** The time from startup to the first pass. */
+  readonly delayMs: number
+  /** The shortest time from the start of one pass to the start of the next. */
+  readonly intervalMs: number
+  readonly bytesPerSecond: number
+  /** Limits the rate of reads from small segments. */
+  readonly minPauseMs: number
+}
+
+/** 2 MiB/s is 169 GiB a day. */
+const defaultPace: ScrubPace = {
+  delayMs: 600_000,
+  intervalMs: 86_400_000,
+  bytesPerSecond: 2 << 20,
+  minPauseMs: 100,
+}
+const stepBytes = 2 << 20
+/** Bounds the list of a log whose damage cannot be repaired. */
+const maxDamagedRanges = 100
+
+export interface ScrubberOptions {
+  readonly directory: LogDirectory
+  readonly replicaOf: (log: Log) => LocalReplica | undefined
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+  readonly pace?: ScrubPace | undefined
+}
+
+export class Scrubber implements Disposable {
+  readonly #options: ScrubberOptions
+  readonly #pace: ScrubPace
+  readonly #stopping = new AbortController()
+
+  constructor(options: ScrubberOptions) {
+    this.#options = options
+    this.#pace = options.pace ?? defaultPace
+  }
+
+  /** Resolves once the scrubber is disposed, or the directory is offline. */
+  async run(): Promise<void> {
+    const { directory, clock, logger } = this.#options
+    await this.#pause(this.#pace.delayMs)
+    while (!this.#isStopped) {
+      const startMs = clock.monotonic()
+      for (const name of this.#fromRandomStart([...directory.logs.keys()])) {
+        const log = directory.logs.get(name)
+        if (log !== undefined) await this.#scrubLog(log)
+        if (this.#isStopped) return
+      }
+      const ms = Math.round(clock.monotonic() - startMs)
+      logger.info('log-directory-scrubbed', { directory: directory.path, ms })
+      await this.#pause(Math.max(this.#pace.minPauseMs, this.#pace.intervalMs - ms))
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#stopping.abort()
+  }
+
+  get #isStopped(): boolean {
+    return this.#stopping.signal.aborted || this.#options.directory.offline !== undefined
+  }
+
+  /** No progress is stored, and a broker that restarts often must not always read the same logs. */
+  #fromRandomStart<T>(items: readonly T[]): T[] {
+    const start = this.#options.random.bytes(4).readUInt32BE() % Math.max(1, items.length)
+    return [...items.slice(start), ...items.slice(0, start)]
+  }
+
+  async #scrubLog(log: Log): Promise<void> {
+    const { logEndOffset } = log
+    for (const segment of this.#fromRandomStart(log.segments)) {
+      let start: Boundary | undefined = { from: 0, baseOffset: segment.baseOffset }
+      while (start !== undefined && start.baseOffset < logEndOffset && !this.#isStopped) {
+        const isCurrent = segmentOf(log, segment.baseOffset) === segment
+        if (!isCurrent || log.damage.ranges.length >= maxDamagedRanges) break
+        start = await this.#step(log, segment, start)
+      }
+    }
+  }
+
+  /** Returns where to continue in the segment, if anywhere. */
+  async #step(log: Log, segment: Log['activeSegment'], start: Boundary) {
+    let bytes = 0
+    const visit = ({ sizeBytes }: { sizeBytes: number }) => {
+      bytes += sizeBytes
+      return bytes < stepBytes
+    }
+    try {
+      const survey = await readConsistently(log, async () =>
+        log.segments.includes(segment) ? surveySegment(log, segment, { start, visit }) : undefined,
+      )
+      for (const { baseOffset, endOffset } of survey?.damaged.slice(0, maxDamagedRanges) ?? [])
+        if (endOffset > log.logStartOffset) await this.#report(log, baseOffset).catch(storageError)
+      return survey?.next
+    } catch (error) {
+      return void storageError(error)
+    } finally {
+      const { minPauseMs, bytesPerSecond } = this.#pace
+      await this.#pause(Math.max(minPauseMs, (bytes / bytesPerSecond) * 1_000))
+    }
+  }
+
+  /** Only a damaged log is loaded. An ordinary read then confirms the damage, and records it. */
+  async #report(log: Log, offset: bigint): Promise<void> {
+    await this.#options.replicaOf(log)?.open()
+    if (log.isLoaded && !this.#isStopped) await batchAt(log, max(offset, log.logStartOffset))
+  }
+
+  #pause(ms: number): Promise<void> {
+    return sleep(this.#options.clock, ms, this.#stopping.signal)
+  }
+}
