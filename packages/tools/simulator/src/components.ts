@@ -1,5 +1,6 @@
 /** The components that can be simulated, by name. */
 import { simulateApplications } from './applications/application-simulation.ts'
+import { simulateBitFlips } from './bit-flips/bit-flip-simulation.ts'
 import { simulateClient } from './client/client-simulation.ts'
 import { simulateCluster } from './cluster/cluster-simulation.ts'
 import { simulateDisasters } from './disasters/disaster-simulation.ts'
@@ -38,6 +39,7 @@ function withoutSummary(simulation: (seed: number) => Promise<void>): Simulation
 }
 
 export const components: ReadonlyMap<string, Simulation> = new Map([
+  ['bit-flips', simulateBitFlips],
   ['client', simulateApplications],
   ['client-failover', simulateClient],
   ['cluster', simulateCluster],

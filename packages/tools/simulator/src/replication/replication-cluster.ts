@@ -3,6 +3,7 @@
 import { assert, type ByteTransport, max, randomId } from '@naru/base'
 import {
   SeededRandom,
+  type SimulatedFile,
   SimulatedObjectStore,
   SimulatedProcess,
   SimulatedTransport,
@@ -59,6 +60,8 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   readonly compactedOffsets = new Map<string, bigint>()
   /** The logs of which a replica has fetched compacted batches, and so may lack a tombstone. */
   readonly logsFetchedCompacted = new Set<string>()
+  /** The batches of a segment, as the invariants see them. */
+  readSegment: (file: SimulatedFile, logName: string) => Buffer = (file) => file.cached
 
   constructor(
     seed: number,
@@ -217,7 +220,10 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     const committed = this.invariants.committedOf(topicId, partition)
     const shadow = isCreated
       ? new LogShadow(log.path, log.logStartOffset, committed.prefixHashAt(log.logStartOffset))
-      : shadowOf(log, committed, (path) => dataDisk.disk.file(path)?.cached)
+      : shadowOf(log, committed, (path) => {
+          const file = dataDisk.disk.file(path)
+          return file && this.readSegment(file, log.name)
+        })
     const tracker = this.invariants.trackerOf(location, shadow)
     tracker.onOpened(log, shadow, { isCreated })
     this.invariants.onLogOpened(log, tracker)

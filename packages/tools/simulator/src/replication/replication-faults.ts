@@ -149,7 +149,7 @@ function hasRedundancy(
 }
 
 /** Whether every partition has a full ISR and no data loss is unreported. */
-function canTolerateDataLoss({
+export function canTolerateDataLoss({
   committedMetadata,
   incarnations,
   nodes,

@@ -1,6 +1,7 @@
 /** Simulation options, derived from the seed. Different combinations find different bugs. */
 
 import type { SeededRandom } from '@naru/fakes'
+import type { ScrubPace } from '@naru/replicas'
 import type { TieringSettings } from '@naru/tiering'
 import { type ClusterOptions, randomClusterOptions } from '../cluster/cluster-options.ts'
 
@@ -43,6 +44,8 @@ export interface ReplicationOptions {
   readonly revokesCommits?: boolean
   /** Replaces the memory for the idle state of coordinators, and enables faults of its store. */
   readonly coordinatorCacheBytes?: number | undefined
+  /** By default, no run lasts until the first scrub. */
+  readonly scrubPace?: ScrubPace
   /** Overrides of the broker configuration. */
   readonly brokerSettings?: Readonly<Record<string, number | boolean | string>>
 }

@@ -129,6 +129,7 @@ export class SimulatedBroker implements NodeProgram {
           store: checkpoints.open(process),
           cacheBytes: cluster.dataOptions.coordinatorCacheBytes,
         },
+        scrubPace: cluster.dataOptions.scrubPace,
         tieringSettings: cluster.dataOptions.tiering ?? {},
         onRestorer: (created) => {
           restorer = created

@@ -44,10 +44,12 @@ export class TransactionWorkload implements Workload {
   readonly #newest = new Map<string, TransactionalProducer>()
   readonly #idleProducers: readonly IdleProducer[]
   readonly #segments: InternalSegments
+  readonly #reassigns: boolean
   #violation: unknown
   #isDone = false
 
-  constructor(cluster: ReplicationCluster) {
+  constructor(cluster: ReplicationCluster, { reassigns = true } = {}) {
+    this.#reassigns = reassigns
     this.#cluster = cluster
     this.#random = cluster.random.split()
     this.#segments = new InternalSegments(cluster, this.#random)
@@ -79,7 +81,7 @@ export class TransactionWorkload implements Workload {
     }
     const consumer = random.pick(this.#consumers)
     if (random.chance(0.1)) consumer.position = BigInt(random.below(Number(consumer.position) + 1))
-    if (random.chance(0.03)) movePartition(this.#cluster, random)
+    if (this.#reassigns && random.chance(0.03)) movePartition(this.#cluster, random)
     if (this.#cluster.dataOptions.deletesRecords && random.chance(0.02))
       deleteRecords(this.#cluster, random, plain)
     this.#segments.shrink()
