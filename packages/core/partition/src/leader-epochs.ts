@@ -1,7 +1,7 @@
 /**
  * The leader epoch cache: the start offset of each epoch, used to detect log divergence (KIP-101).
  */
-import { assert, min } from '@naru/base'
+import { assert, firstIndexWhere, min } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 
 export interface EpochStart {
@@ -54,7 +54,9 @@ export class LeaderEpochs {
 
   /** The epoch in which the record at `offset` was written. */
   epochOf(offset: bigint): number | undefined {
-    return this.#entries.findLast((entry) => entry.startOffset <= offset)?.epoch
+    const entries = this.#entries
+    const isLater = (index: number) => (entries[index] as EpochStart).startOffset > offset
+    return entries[firstIndexWhere(entries.length, isLater) - 1]?.epoch
   }
 
   clear(): void {
