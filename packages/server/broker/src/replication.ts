@@ -76,10 +76,8 @@ export function createReplication(
   const { nodeId, network, clock, logger, maxLagMs, peerAddresses } = options
   const { image, incarnationId } = metadata
   const state: ReplicationState = { brokerEpoch: -1n }
-  const self = () => {
-    const { clusterId } = image
-    return { clusterId, nodeId, brokerEpoch: state.brokerEpoch, incarnationId }
-  }
+  const node = { nodeId, incarnationId }
+  const self = () => ({ ...node, clusterId: image.clusterId, brokerEpoch: state.brokerEpoch })
   const { throttles, ...throttleDeps } = createThrottles(options, image)
   const addressOf = (peer: NodeId) => peerAddresses.get(peer) ?? registeredAddressOf(image, peer)
   const streams = new LeaderStreams({ throttles, network, clock, logger, self, addressOf })
@@ -116,12 +114,8 @@ export function createReplication(
     links,
     repairs,
     serve: (partitions) => {
-      const leaderReplica = (topicId: string, partition: number) =>
-        partitions.leaderReplica(topicId, partition)
-      const replicas = { leaderReplica }
       const throttle = throttles.leader
-      const server = new ReplicationServer({ clock, logger, self, replicas, throttle })
-      state.server = server
+      state.server = new ReplicationServer({ clock, logger, self, replicas: partitions, throttle })
       state.lost = new LostReplicas({ nodeId, metadata, partitions, clock, logger })
       void checkLag(options, partitions, stopping.signal)
     },
