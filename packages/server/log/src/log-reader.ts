@@ -305,6 +305,7 @@ function finishRead(
     if (!isCrcValid(bytes, position, size)) break
     const storedEpoch = leaderEpochAt(bytes, position)
     if (storedEpoch !== (expectedEpoch(log, next) ?? storedEpoch)) break
+    if (log.damage.at(next) !== undefined) break
     next = lastOffsetAt(bytes, position) + 1n
     position += size
   }
@@ -403,14 +404,29 @@ export async function batchBoundary(log: ReadableLog, endOffset: bigint): Promis
   const segmentBaseOffset = segment.baseOffset
   if (endOffset <= segmentBaseOffset)
     return { endOffset: segmentBaseOffset, segmentBaseOffset, position: 0 }
-  const cached = segment.cachedPosition(endOffset)
-  if (cached !== undefined) return { endOffset, segmentBaseOffset, position: cached }
   const found =
+    (await boundaryByHeaders(log, segment, endOffset)) ??
     (await findIntactBatch(log, segment, endOffset)) ??
     log.damage.ranges.find(({ baseOffset }) => baseOffset === endOffset)
   if (found === undefined) throw damageError(log, segment, endOffset)
-  segment.cachePosition(found.baseOffset, found.from)
   return { endOffset: found.baseOffset, segmentBaseOffset, position: found.from }
+}
+
+/** The start of the batch with `offset`. Undefined unless the next header confirms its offsets. */
+async function boundaryByHeaders(log: ReadableLog, segment: Segment, offset: bigint) {
+  const { from } = await locateBatch(log, segment, offset)
+  const { to, endOffset } = readableRange(log, segment)
+  const headers: BatchHeader[] = []
+  const lease = await log.storage.openSegment(segment, { create: false })
+  const scan = scanHeaders(lease.file, { from, to }, (header) => headers.push(header) < 2)
+  const { isComplete } = await scan.finally(() => lease.release())
+  const [batch, next] = headers
+  if (!isComplete || batch === undefined) return undefined
+  const { baseOffset, lastOffset } = batch
+  const isConfirmed = lastOffset + 1n === (next?.baseOffset ?? endOffset)
+  return isConfirmed && baseOffset <= offset && offset <= lastOffset
+    ? { from, baseOffset }
+    : undefined
 }
 
 /** Reads whole batches, since only the CRC shows that a skipped timestamp is the real one. */
