@@ -1,6 +1,6 @@
 /** Repairs the damaged logs of this broker from other replicas, while they stay in service. */
 import { pLimit } from '@naru/async'
-import { type Clock, type Logger, sleep } from '@naru/base'
+import { backoffMs, type Clock, type Logger, sleep } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { type DamagedRange, recheckRange, segmentOf } from '@naru/log'
 import { directoryOf, type PartitionImage } from '@naru/metadata'
@@ -12,8 +12,7 @@ import { isReadable, RepairSource } from './intact-batches.ts'
 import { repairRange } from './range-repair.ts'
 
 const maxConcurrentRepairs = 4
-const minBackoffMs = 50
-const maxBackoffMs = 10_000
+const retryBackoff = { initialMs: 50, maxMs: 10_000 }
 /** Damage counts as unrepairable after this many fruitless attempts, which take about 3 s. */
 const maxAttempts = 6
 const requestTimeoutMs = 5_000
@@ -77,8 +76,11 @@ export class ReplicaRepairs implements Disposable {
       if (isReadable(replica)) await this.#limit(() => this.#attempt(replica, repair))
       if (this.#isStopped) break
       repair.backoff = new AbortController()
-      const backoffMs = Math.min(maxBackoffMs, minBackoffMs * 2 ** repair.failures)
-      await sleep(this.#options.clock, backoffMs, repair.backoff.signal)
+      await sleep(
+        this.#options.clock,
+        backoffMs(retryBackoff, repair.failures),
+        repair.backoff.signal,
+      )
     }
     damage.isUnrepairable = false
     this.#repairs.delete(replica)

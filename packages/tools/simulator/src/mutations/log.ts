@@ -360,8 +360,8 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'derived state is rebuilt after truncation',
     file: log('truncation'),
-    from: '    await reloadLog(log)\n',
-    to: '    void reloadLog\n',
+    from: '    await reloadLog(log)\n    return',
+    to: '    return',
   },
   {
     rule: 'a read that races with truncation returns no data',

@@ -267,8 +267,8 @@ const clientRules: readonly Mutation[] = [
   {
     rule: 'a recreated topic is distinguished by its topic id',
     file: replicas('partitions/partitions'),
-    from: '    return replica?.topicId === topicId ? replica.leaderReplica : undefined\n',
-    to: '    return replica?.leaderReplica\n',
+    from: '    return replica?.topicId === topicId ? replica : undefined\n',
+    to: '    return replica\n',
     detectedBy: 'packages/server/replicas/src/partitions/partitions.test.ts',
   },
   {
