@@ -56,7 +56,7 @@ async function restartWith(
 }
 
 /** Everything that retention, consumers, producers and followers can learn from the log. */
-async function answersOf(test: TestLog) {
+async function resultsOf(test: TestLog) {
   const { log, state } = test
   const { logStartOffset: from, logEndOffset: upTo } = log
   const segments = await describeSegments(log)
@@ -87,11 +87,11 @@ const datesOf = async ({ clock, log }: TestLog, removalAgeMs = 0) =>
 
 describe.each([1, 2])('the log of seed %i', (seed) => {
   it.each(['.index', '.timeindex', '.snapshot', '.aborted', epochFile])(
-    'answers as its undamaged twin after any damage to %s',
+    'behaves like its undamaged twin after any damage to %s',
     async (kind) => {
       const random = new SeededRandom(seed)
       const { test, files } = await generate(random)
-      const expected = await test.clock.drive(answersOf(test))
+      const expected = await test.clock.drive(resultsOf(test))
       expect(test.fileEvents).toEqual([])
       const names = [...files.keys()].filter((name) => name.endsWith(kind))
       for (const name of new Set([
@@ -105,12 +105,12 @@ describe.each([1, 2])('the log of seed %i', (seed) => {
           const later = kind === '.snapshot' ? names.filter((candidate) => candidate > name) : []
           const removed = Object.fromEntries(later.map((file) => [file, undefined]))
           await restartWith(test, files, { ...removed, [name]: content })
-          expect(await test.clock.drive(answersOf(test)), label).toEqual(expected)
+          expect(await test.clock.drive(resultsOf(test)), label).toEqual(expected)
           expect(test.fileEvents, label).toContain(
             `derived-file-${content ? 'damaged' : 'missing'} ${name}`,
           )
           await restartWith(test, new Map(), {})
-          expect(await test.clock.drive(answersOf(test)), label).toEqual(expected)
+          expect(await test.clock.drive(resultsOf(test)), label).toEqual(expected)
           expect(test.fileEvents, `${label}, after the rebuild`).toEqual([])
         }
       }
@@ -125,12 +125,12 @@ describe('a log without checksums', () => {
     return { test, files: files.set(epochFile, epochs.subarray(0, epochs.indexOf('naru_'))) }
   }
 
-  it('answers as before, and rebuilds nothing', async () => {
+  it('behaves as before, and rebuilds nothing', async () => {
     const { test, files } = await generateBaseline(new SeededRandom(3))
-    const expected = await test.clock.drive(answersOf(test))
+    const expected = await test.clock.drive(resultsOf(test))
     await restartWith(test, files, {})
     await datesOf(test)
-    expect(await test.clock.drive(answersOf(test))).toEqual(expected)
+    expect(await test.clock.drive(resultsOf(test))).toEqual(expected)
     expect(test.fileEvents).toEqual([])
   })
 
