@@ -9,6 +9,7 @@ export {
 export { type RestorableLog, RestorableLogs } from './restorable-logs.ts'
 export { SeededRandom } from './seeded-random.ts'
 export { SimulatedClock } from './simulated-clock.ts'
+export { type DeviceLimits, SimulatedDevice } from './simulated-device.ts'
 export { type DiskClock, SimulatedDisk } from './simulated-disk.ts'
 export { SimulatedFile } from './simulated-file.ts'
 export { SimulatedNetwork } from './simulated-network.ts'

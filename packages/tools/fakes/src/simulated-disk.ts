@@ -6,6 +6,7 @@
 import { type DirectFile, type File, type FileSystem, FileSystemError } from '@naru/base'
 import type { SeededRandom } from './seeded-random.ts'
 import type { SimulatedClock } from './simulated-clock.ts'
+import type { SimulatedDevice } from './simulated-device.ts'
 import { SimulatedDirectory, type SimulatedNode } from './simulated-directory.ts'
 import { SimulatedFile } from './simulated-file.ts'
 
@@ -20,6 +21,12 @@ export type Delay = (operation: string, path: string, isDurable: boolean) => num
 /** The clock of the process that uses the disk. Cleared when the process dies. */
 export type DiskClock = Pick<SimulatedClock, 'now' | 'setTimer' | 'clear'>
 
+interface ExecuteOptions {
+  readonly onFault?: () => void
+  readonly isDurable?: boolean
+  readonly deviceMs?: number | undefined
+}
+
 const maxRecentWrites = 4
 
 export class SimulatedDisk implements FileSystem {
@@ -33,6 +40,8 @@ export class SimulatedDisk implements FileSystem {
   /** The operations that failed from injected faults since the last crash. */
   failures: string[] = []
   delay: Delay = () => 0
+  /** Caps the bandwidth and the IOPS. Several disks may share one device. */
+  device: SimulatedDevice | undefined
   /** What `diskSpace` reports, instead of ample space. Writes fail only through `fault`. */
   usableBytes: number | undefined
   /** Called after each successful operation. */
@@ -183,7 +192,9 @@ export class SimulatedDisk implements FileSystem {
   }
 
   syncDirectory(path: string): Promise<void> {
-    return this.#execute('sync', path, () => this.#directory(path).sync())
+    return this.#execute('sync', path, () => this.#directory(path).sync(), {
+      deviceMs: this.device?.transfer(0),
+    })
   }
 
   stat(path: string): ReturnType<FileSystem['stat']> {
@@ -277,7 +288,10 @@ export class SimulatedDisk implements FileSystem {
     return {
       readSync,
       writeSync,
-      read: (target, position) => this.#execute('read', path, () => file.read(target, position)),
+      read: (target, position) =>
+        this.#execute('read', path, () => file.read(target, position), {
+          deviceMs: this.device?.read(file, position, target.length),
+        }),
       write: (buffers, position) => {
         return this.#execute('write', path, () => write(buffers, position))
       },
@@ -285,6 +299,7 @@ export class SimulatedDisk implements FileSystem {
       datasync: () =>
         this.#execute('sync', path, () => file.sync(), {
           onFault: () => file.failSync(this.#random),
+          deviceMs: this.device?.transfer(file.dirtyBytes),
         }),
       sizeBytes: () => this.#execute('stat', path, () => file.sizeBytes),
       close: async () => {},
@@ -304,7 +319,10 @@ export class SimulatedDisk implements FileSystem {
       this.#directWrites.delete(write)
       file.writeDurably(position, write.bytes)
     }
-    await this.#execute('write', path, complete, { isDurable: true })
+    await this.#execute('write', path, complete, {
+      isDurable: true,
+      deviceMs: this.device?.transfer(buffer.length),
+    })
   }
 
   /** After a delay, runs `effect`, or `onFault` if a fault is injected. A crash cancels both. */
@@ -312,11 +330,12 @@ export class SimulatedDisk implements FileSystem {
     operation: string,
     path: string,
     effect: () => T,
-    { onFault = () => {}, isDurable = operation === 'sync' } = {},
+    { onFault = () => {}, isDurable = operation === 'sync', deviceMs = 0 }: ExecuteOptions = {},
   ): Promise<T> {
     const incarnation = this.#incarnation
     return new Promise((resolve, reject) => {
-      this.#clock.setTimer(this.#latencyMs() + this.delay(operation, path, isDurable), () => {
+      const delayMs = this.#latencyMs() + deviceMs + this.delay(operation, path, isDurable)
+      this.#clock.setTimer(delayMs, () => {
         if (incarnation !== this.#incarnation) return
         try {
           this.#maybeInjectFault(operation, path)
@@ -335,8 +354,9 @@ export class SimulatedDisk implements FileSystem {
     })
   }
 
-  /** Most operations are fast, a few very slow. */
+  /** Most operations are fast, a few very slow. A device has its own timing. */
   #latencyMs(): number {
+    if (this.device !== undefined) return this.#random.below(100) / 1_000
     const isSlow = this.#random.chance(0.03)
     const maxMs = isSlow ? this.#random.pick([20, 20, 20, 200]) : 1
     return (this.#random.below(100) / 100) * maxMs

@@ -27,6 +27,13 @@ export class SimulatedFile {
     return this.#cached.sizeBytes
   }
 
+  /** The bytes that the next sync writes. */
+  get dirtyBytes(): number {
+    let bytes = 0
+    for (const change of this.#changes) if (change.kind === 'write') bytes += change.bytes.length
+    return bytes
+  }
+
   /** Returns the number of bytes read. */
   read(target: Uint8Array, position: number): number {
     return this.#cached.read(target, position)
