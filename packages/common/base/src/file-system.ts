@@ -94,8 +94,8 @@ export interface File {
   /** Synchronous `write`, for small appends. On EAGAIN, retry with `write`. */
   writeSync(buffers: readonly Uint8Array[], position: number): void
   truncate(sizeBytes: number): Promise<void>
-  /** Makes data and size durable (`fdatasync`). */
-  datasync(): Promise<void>
+  /** Makes data and size durable (`fdatasync`). A background flush may wait for other writes. */
+  datasync(options?: { readonly isBackground: boolean }): Promise<void>
   sizeBytes(): Promise<number>
   close(): Promise<void>
 }

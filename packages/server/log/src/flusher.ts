@@ -316,10 +316,10 @@ export class Flusher {
   }
 
   /** Fsyncs a segment and, the first time, its directory. */
-  async syncSegment(segment: Segment): Promise<void> {
+  async syncSegment(segment: Segment, { isBackground = false } = {}): Promise<void> {
     const lease = await this.#storage.openSegment(segment, { create: true })
     try {
-      const sync = lease.file.datasync()
+      const sync = lease.file.datasync({ isBackground })
       this.#onSync?.(sync)
       await sync
     } finally {

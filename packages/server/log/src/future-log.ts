@@ -18,8 +18,6 @@ import { join } from './paths.ts'
 import type { Segment } from './segment.ts'
 
 const chunkBytes = 1 << 20
-/** Flushing a whole segment at once would stall the journal of the target directory. */
-const maxDirtyBytes = 8 << 20
 
 export interface CopyControl {
   /** The copy rejects with the signal's reason. */
@@ -153,7 +151,8 @@ export class FutureLog {
       this.#copiedBytes.set(segment, position)
       for (let flushed = position; position < to; ) {
         control.signal.throwIfAborted()
-        const length = await control.acquire(Math.min(chunkBytes, to - position))
+        const maxDirtyBytes = this.#options.disk?.background.flushBytes ?? chunkBytes
+        const length = await control.acquire(Math.min(chunkBytes, maxDirtyBytes, to - position))
         const chunk = await readChunk(source, segment, { position, length })
         if (chunk === undefined) return
         await this.#writeChunk(file, chunk, position)
@@ -198,7 +197,7 @@ export class FutureLog {
   async #flush(file: File): Promise<void> {
     const { clock, onSync } = this.#options
     const startMs = clock.monotonic()
-    await this.#write(file.datasync())
+    await this.#write(file.datasync({ isBackground: true }))
     onSync?.('segment', clock.monotonic() - startMs)
   }
 

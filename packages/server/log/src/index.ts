@@ -34,6 +34,7 @@ export { batchAt, batchForTimestamp, offsetOfMaxTimestamp, readConsistently } fr
 export { readableBytes, readableRange, segmentOf } from './log-view.ts'
 export { OpenFiles } from './open-files.ts'
 export type { RecoveryProgress } from './recovery/recovery.ts'
+export type { DiskTurn, DiskTurns, TurnKind } from './resources/background-queue.ts'
 export { DiskProbe } from './resources/disk-probe.ts'
 export { DiskQueue } from './resources/disk-queue.ts'
 export { DiskReserve } from './resources/disk-reserve.ts'

@@ -120,6 +120,7 @@ export class LogDirectory implements AsyncDisposable {
     })
     this.#compaction = new Compaction({
       storage: this.#pipeline.storage,
+      disk: this.disk.background,
       flusher: this.#pipeline.flusher,
       removals: this.#removals,
       claimSpace: (bytes) => (this.reserve === undefined ? () => {} : this.reserve.claim(bytes)),

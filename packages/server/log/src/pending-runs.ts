@@ -6,6 +6,8 @@ import type { Segment } from './segment.ts'
 
 /** Bounds a run, because a round never splits one. */
 const maxRunBytes = 4 << 20
+/** The smallest background flush. */
+const maxCatchUpRunBytes = 256 << 10
 
 /** A unit of group commit: contiguous batches in one segment, or a truncation. */
 export interface LogRun extends PlannedEntry {
@@ -20,6 +22,8 @@ interface MutableRun extends LogRun {
 
 /** The write queue of one log: appends and truncations not yet assigned to a round. */
 export class PendingRuns {
+  /** No producer waits for the records below this offset, so their writes are background work. */
+  catchUpOffset = 0n
   readonly #runs: MutableRun[] = []
 
   get isEmpty(): boolean {
@@ -40,7 +44,8 @@ export class PendingRuns {
     )
     const last = this.#runs.at(-1)
     const extendsLastRun = last?.segment === segment && last.leaderEpoch === header.leaderEpoch
-    if (last !== undefined && extendsLastRun && last.lengthBytes + batch.length <= maxRunBytes) {
+    const maxBytes = header.baseOffset < this.catchUpOffset ? maxCatchUpRunBytes : maxRunBytes
+    if (last !== undefined && extendsLastRun && last.lengthBytes + batch.length <= maxBytes) {
       last.buffers.push(batch)
       last.lengthBytes += batch.length
       last.nextOffset = header.lastOffset + 1n

@@ -67,7 +67,8 @@ export class WritePipeline {
       storage: this.storage,
       inPlace: {
         minBytes: options.minInPlaceBytes ?? defaultMinInPlaceBytes,
-        syncSegment: (segment) => this.flusher.syncSegment(segment),
+        background: options.disk?.background,
+        syncSegment: (segment, priority) => this.flusher.syncSegment(segment, priority),
         checkpointLog: async (log) => {
           await this.flusher.flush(log)
           await checkpoint()

@@ -6,7 +6,13 @@ import { FollowerReplica, type FollowerReplicaOptions } from './follower-replica
 
 it('reports the epoch of its last batch even after empty responses (KAFKA-15510)', () => {
   const epochs = new LeaderEpochs()
-  const log = { logStartOffset: 0n, logEndOffset: 0n, confirmedOffset: 0n, append() {} }
+  const log = {
+    logStartOffset: 0n,
+    logEndOffset: 0n,
+    pending: {},
+    confirmedOffset: 0n,
+    append() {},
+  }
   const core = new PartitionFollower({
     leader: 1,
     leaderEpoch: 3,

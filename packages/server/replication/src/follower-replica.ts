@@ -336,6 +336,7 @@ export class FollowerReplica {
   /** Stops following. */
   end(): void {
     this.#isClosed = true
+    this.#log.pending.catchUpOffset = 0n
     this.onDisconnect()
   }
 
@@ -349,6 +350,7 @@ export class FollowerReplica {
   #updateLeaderOffsets({ id, highWatermark, logStartOffset }: Accepted): void {
     this.core.updateHighWatermark(id, highWatermark, this.#log.logEndOffset)
     this.#notifyReaders()
+    this.#log.pending.catchUpOffset = highWatermark
     this.#leaderStartOffset = logStartOffset
     void this.#advanceStartOffset()
   }

@@ -16,7 +16,7 @@ class FakeLeader {
     highWatermark: 0n,
     logStartOffset: 0n,
     logEndOffset: 9n,
-    isAwaited: () => true,
+    isAwaited: (): boolean => true,
   }
   readonly leaderReplica = {
     core: this.core,
@@ -189,4 +189,21 @@ it('a large frame is announced before it is sent', async () => {
   partitions[0].append()
   await harness.endTick()
   expect(sent).toMatchObject([{ nextFrameBytes: 3 << 20, batches: [] }, { batches: [{ id: 7 }] }])
+})
+
+it('postpones a copy while 24 MiB are unacknowledged', async () => {
+  const harness = new Harness()
+  const [inSync, copy] = harness.partitions
+  const sentIds = () => harness.sent.flatMap(({ batches = [] }) => batches.map(({ id }) => id))
+  copy.core.isAwaited = () => false
+  inSync.batch = Buffer.alloc(12 << 20)
+  copy.batch = inSync.batch
+  for (const partition of [copy, inSync, copy]) {
+    partition.append()
+    await harness.endTick()
+  }
+  expect(sentIds()).toEqual([8, 7])
+  harness.acknowledge()
+  await harness.endTick()
+  expect(sentIds()).toEqual([8, 7, 8])
 })

@@ -30,6 +30,8 @@ export interface LeaderLookup {
 const frameBytes = 1 << 20
 /** Per-stream limit on unacknowledged bytes, which the follower may have to buffer. */
 const maxUnacknowledgedBytes = 32 << 20
+/** Copies are written in the background, so they must leave room for the in-sync followers. */
+const maxCatchUpBytes = 24 << 20
 /** Maximum number of concurrent disk reads. */
 const maxReads = 8
 /** How long a high watermark update waits to piggyback on records. Affects follower reads only. */
@@ -69,6 +71,8 @@ export class ServingStream implements StreamProgress {
   readonly #feeds = new Map<number, FollowerFeed>()
   readonly #deferred = new DeferredSubscriptions()
   readonly #ready = new TransientSet<FollowerFeed>()
+  /** Feeds that are catching up, and wait for the stream to fall below `maxCatchUpBytes`. */
+  readonly #postponed = new TransientSet<FollowerFeed>()
   readonly #offsetUpdates = new TransientSet<FollowerFeed>()
   readonly #limits: FeedLimits
   readonly #reads: ReadScheduler
@@ -237,7 +241,14 @@ export class ServingStream implements StreamProgress {
     this.#unacknowledgedBytes -= before - feed.unacknowledgedBytes
     if (feed.unacknowledgedBytes < before) this.#acknowledgements++
     if (isFull && this.#unacknowledgedBytes < maxUnacknowledgedBytes) this.#schedule()
+    this.#resumePostponed()
     return true
+  }
+
+  #resumePostponed(): void {
+    if (this.#postponed.size === 0 || this.#unacknowledgedBytes >= maxCatchUpBytes) return
+    for (const feed of this.#postponed) this.#markReady(feed)
+    this.#postponed.clear()
   }
 
   #credit({ id, bytes }: Credit): void {
@@ -262,6 +273,8 @@ export class ServingStream implements StreamProgress {
     this.#reads.drop(feed)
     this.#unacknowledgedBytes -= feed.unacknowledgedBytes
     feed.leaderReplica.removeFeed(feed, feed.progress)
+    this.#postponed.delete(feed)
+    this.#resumePostponed()
   }
 
   #markReady(feed: FollowerFeed): void {
@@ -328,6 +341,10 @@ export class ServingStream implements StreamProgress {
     for (const feed of this.#ready) {
       if (bytes >= frameBytes || this.#unacknowledgedBytes >= maxUnacknowledgedBytes) break
       this.#ready.delete(feed)
+      if (this.#unacknowledgedBytes >= maxCatchUpBytes && !feed.isAwaited) {
+        this.#postponed.add(feed)
+        continue
+      }
       const isAcquired = this.#reads.tryAcquire(feed)
       const message = feed.take(
         isAcquired ? this.#limits.allowedBytes(feed, frameBytes - bytes) : 0,

@@ -4,19 +4,31 @@ import {
   type CompactionRequest,
   type Compactor,
   CompactorClosed,
+  type DiskTurn,
+  type DiskTurns,
   LogDirectoryError,
   type RewrittenSegment,
   type SegmentFile,
+  type TurnKind,
 } from '@naru/log'
-import { type CompactionCall, type CompactionResponse, workerUrl } from './compaction-worker.ts'
+import {
+  type CompactionCall,
+  type CompactionResponse,
+  type TurnGrant,
+  type TurnRequest,
+  workerUrl,
+} from './compaction-worker.ts'
 
 export class CompactionThread implements Compactor {
   /** Undefined before first use and after the thread exits, for example when out of memory. */
   #worker: Worker | undefined
+  #disk: DiskTurns | undefined
+  #turn: DiskTurn | undefined
   #isClosed = false
   #resolvePending: ((response: CompactionResponse) => void) | undefined
 
-  async begin(request: CompactionRequest): Promise<bigint> {
+  async begin(request: CompactionRequest, disk: DiskTurns): Promise<bigint> {
+    this.#disk = disk
     return (await this.#call({ name: 'begin', request })) as bigint
   }
 
@@ -42,17 +54,37 @@ export class CompactionThread implements Compactor {
 
   #start(): Worker {
     const worker = new Worker(new URL(workerUrl), { workerData: workerUrl })
-    worker.on('message', (response: CompactionResponse) => this.#handleResponse(response))
+    worker.on('message', (message: CompactionResponse | TurnRequest) => {
+      if (!('name' in message)) this.#handleResponse(message)
+      else if (message.name === 'release') this.#releaseTurn()
+      else void this.#grantTurn(worker, message.kind, message.bytes)
+    })
     worker.on('error', (error) => {
       this.#handleResponse({ failure: { kind: 'other', error: asResourceError(error) ?? error } })
     })
     worker.on('exit', () => {
       this.#worker = undefined
+      this.#releaseTurn()
       this.#handleResponse({ failure: { kind: 'other', error: new CompactorClosed() } })
     })
     // The worker must not keep a stopped broker's process alive.
     worker.unref()
     return worker
+  }
+
+  async #grantTurn(worker: Worker, kind: TurnKind, bytes: number): Promise<void> {
+    const disk = this.#disk as DiskTurns
+    const turn = await disk.acquire(kind, bytes)
+    // The worker may have exited during the wait.
+    if (worker !== this.#worker) return turn[Symbol.dispose]()
+    this.#turn = turn
+    const grant: TurnGrant = { name: 'grant', bytes: turn.bytes, flushBytes: disk.flushBytes }
+    worker.postMessage(grant)
+  }
+
+  #releaseTurn(): void {
+    this.#turn?.[Symbol.dispose]()
+    this.#turn = undefined
   }
 
   #handleResponse(response: CompactionResponse): void {

@@ -7,10 +7,13 @@ import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
 import { FileSystemError } from '@naru/base'
 import {
   type CompactionRequest,
+  type DiskTurn,
+  type DiskTurns,
   LogCompactor,
   LogDirectoryError,
   type RewrittenSegment,
   type SegmentFile,
+  type TurnKind,
 } from '@naru/log'
 import { nodeFileSystem, systemClock } from '@naru/platform'
 
@@ -37,17 +40,51 @@ export interface CompactionResponse {
     | { readonly kind: 'other'; readonly error: unknown }
 }
 
+/** The main thread owns the disk's queue. The worker holds at most one turn at a time. */
+export type TurnRequest =
+  | { readonly name: 'acquire'; readonly kind: TurnKind; readonly bytes: number }
+  | { readonly name: 'release' }
+
+export interface TurnGrant {
+  readonly name: 'grant'
+  readonly bytes: number
+  readonly flushBytes: number
+}
+
+class RemoteTurns implements DiskTurns {
+  flushBytes = 0
+  readonly #send: (request: TurnRequest) => void
+  #resolve: ((turn: DiskTurn) => void) | undefined
+
+  constructor(send: (request: TurnRequest) => void) {
+    this.#send = send
+  }
+
+  acquire(kind: TurnKind, bytes: number): Promise<DiskTurn> {
+    return new Promise((resolve) => {
+      this.#resolve = resolve
+      this.#send({ name: 'acquire', kind, bytes })
+    })
+  }
+
+  onGrant({ bytes, flushBytes }: TurnGrant): void {
+    this.flushBytes = flushBytes
+    this.#resolve?.({ bytes, [Symbol.dispose]: () => this.#send({ name: 'release' }) })
+  }
+}
+
 /** Nice value. Only Linux applies it per thread; elsewhere it would slow the whole broker. */
 const priority = 10
 
 async function handleCall(
   compactor: LogCompactor,
   call: CompactionCall,
+  disk: DiskTurns,
 ): Promise<CompactionResponse> {
   try {
     const value =
       call.name === 'begin'
-        ? await compactor.begin(call.request)
+        ? await compactor.begin(call.request, disk)
         : await compactor.rewrite(call.sources, call.target)
     return { value }
   } catch (error) {
@@ -75,8 +112,10 @@ function serve(port: MessagePort): void {
     // Some systems do not permit changing the priority.
   }
   const compactor = new LogCompactor(nodeFileSystem, systemClock)
-  port.on('message', (call: CompactionCall) => {
-    void handleCall(compactor, call).then((response) => port.postMessage(response))
+  const disk = new RemoteTurns((request) => port.postMessage(request))
+  port.on('message', (message: CompactionCall | TurnGrant) => {
+    if (message.name === 'grant') disk.onGrant(message)
+    else void handleCall(compactor, message, disk).then((response) => port.postMessage(response))
   })
 }
 

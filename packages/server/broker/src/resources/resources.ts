@@ -64,7 +64,7 @@ export function createResources(options: ResourceOptions, current: CurrentConfig
     diskReserves: new Map(directories.map(({ path, reserve }) => [path, reserve])),
     diskQueues,
     startDiskProbe: (directory) =>
-      new DiskProbe({ ...options, directory, disk: diskQueues.get(directory) }),
+      new DiskProbe({ ...options, directory, disk: diskQueues.get(directory) as DiskQueue }),
     fileSystem: retryingFileSystem(options.fileSystem, {
       clock,
       logger,

@@ -16,6 +16,7 @@ import { readConsistently } from '../log-reader.ts'
 import type { LogStorage } from '../log-storage.ts'
 import { OffsetIndex } from '../offset-index.ts'
 import { join } from '../paths.ts'
+import type { DiskTurns } from '../resources/background-queue.ts'
 import { Segment } from '../segment.ts'
 import { TimeIndex } from '../time-index.ts'
 import {
@@ -30,6 +31,7 @@ import { cleanedSuffix, swapFileName } from './swap-names.ts'
 
 export interface CompactionOptions {
   readonly storage: LogStorage
+  readonly disk: DiskTurns
   readonly flusher: Flusher
   readonly removals: DelayedRemovals
   /**
@@ -133,7 +135,10 @@ export class Compaction {
       )
       if (overlapping === undefined) return undefined
       const { aborted, to: endOffset } = overlapping
-      return compactor.begin({ ...request, aborted, endOffset, dirty: dirty.map(fileOf) })
+      return compactor.begin(
+        { ...request, aborted, endOffset, dirty: dirty.map(fileOf) },
+        this.#options.disk,
+      )
     })
     if (end === undefined) return 'changed'
     const cleanable = closed.filter(({ baseOffset }) => baseOffset < end)

@@ -1,5 +1,6 @@
 /** The compactor interface. Requests and results are plain data, so they can cross threads. */
 import type { TransactionRange } from '@naru/records'
+import type { DiskTurns } from '../resources/background-queue.ts'
 
 /** The file of a closed segment. */
 export interface SegmentFile {
@@ -69,9 +70,9 @@ export class CompactorClosed extends Error {
 export interface Compactor {
   /**
    * Builds the dedupe map from as many dirty records as fit. Returns the exclusive end offset
-   * covered.
+   * covered. Until the next call, each read and flush waits for a turn of `disk`.
    */
-  begin(request: CompactionRequest): Promise<bigint>
+  begin(request: CompactionRequest, disk: DiskTurns): Promise<bigint>
   /**
    * Writes the retained records of consecutive segments to `target`. Fails with EFBIG if they
    * exceed one segment.

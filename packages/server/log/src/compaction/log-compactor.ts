@@ -22,6 +22,7 @@ import {
   retainRecords,
   visitRecords,
 } from '@naru/records'
+import type { DiskTurns } from '../resources/background-queue.ts'
 import { AbortedBatches } from '../transactions/aborted-batches.ts'
 import {
   type CompactionRequest,
@@ -36,6 +37,7 @@ import { SegmentWriter } from './segment-writer.ts'
 
 interface CompactionState {
   readonly request: CompactionRequest
+  readonly disk: DiskTurns
   /** Covers the dirty records only. */
   readonly dedupeMap: DedupeMap
   /** Exclusive end offset of the records in `dedupeMap`. */
@@ -61,12 +63,13 @@ export class LogCompactor implements Compactor {
     this.#clock = clock
   }
 
-  async begin(request: CompactionRequest): Promise<bigint> {
+  async begin(request: CompactionRequest, disk: DiskTurns): Promise<bigint> {
     const { maxKeyBytes: maxBytes, loadFactor } = request.limits
     this.#log = undefined
     const dedupeMap = new DedupeMap({ maxBytes, loadFactor, seed: Buffer.from(request.seed) })
     const log = {
       request,
+      disk,
       dedupeMap,
       end: 0,
       nextOrdinal: 0,
@@ -91,7 +94,11 @@ export class LogCompactor implements Compactor {
     const file = await this.#fileSystem.open(target, 'create')
     try {
       const bufferBytes = Math.ceil(limits.bufferBytes / 2)
-      const writer = new SegmentWriter(file, { baseOffset, bufferBytes, indexIntervalBytes })
+      const writer = new SegmentWriter(file, log.disk, {
+        baseOffset,
+        bufferBytes,
+        indexIntervalBytes,
+      })
       const visit = (batch: Buffer, header: BatchHeader) => {
         compactBatch(log, writer, { batch, header })
         return !writer.isFull
@@ -129,12 +136,14 @@ export class LogCompactor implements Compactor {
     visit: (batch: Buffer, header: BatchHeader) => boolean,
     afterRead = async () => {},
   ): Promise<boolean> {
-    const { bufferBytes, maxBytesPerSecond } = this.#current.request.limits
+    const { request, disk } = this.#current
+    const { bufferBytes, maxBytesPerSecond } = request.limits
     const file: File = await this.#fileSystem.open(segment.path, 'read')
     let isComplete = true
     let dueMs = this.#clock.monotonic()
     try {
       await visitBatches(file, segment, {
+        disk,
         bufferBytes: Math.ceil(bufferBytes / 2),
         visit: (batch, header) => {
           isComplete = visit(batch, header)

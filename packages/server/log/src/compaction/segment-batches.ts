@@ -10,6 +10,7 @@ import {
 } from '@naru/records'
 import { LogDirectoryError } from '../errors.ts'
 import { dirname } from '../paths.ts'
+import { type DiskTurns, readInTurns } from '../resources/background-queue.ts'
 import type { SegmentFile } from './compactor.ts'
 
 /**
@@ -21,6 +22,7 @@ export async function visitBatches(
   file: File,
   segment: SegmentFile,
   options: {
+    readonly disk: DiskTurns
     readonly bufferBytes: number
     readonly visit: (batch: Buffer, header: BatchHeader) => boolean
     readonly afterRead: (bytes: number) => Promise<void>
@@ -31,7 +33,10 @@ export async function visitBatches(
   let nextOffset = segment.baseOffset
   let position = 0
   while (position < sizeBytes) {
-    const bytesRead = file.readSync(buffer.subarray(0, sizeBytes - position), position)
+    const target = buffer.subarray(0, sizeBytes - position)
+    const bytesRead = await readInTurns(options.disk, target, (piece, offset) =>
+      file.readSync(piece, position + offset),
+    )
     let cursor = 0
     while (cursor + batchHeaderBytes <= bytesRead) {
       const size = batchSizeAt(buffer, cursor)

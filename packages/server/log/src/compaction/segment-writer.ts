@@ -1,9 +1,9 @@
 /** Writes the batches that compaction retains to a new segment. */
 import type { File } from '@naru/base'
 import { type BatchHeader, fillerBatch, readBatchHeader } from '@naru/records'
+import type { DiskTurns } from '../resources/background-queue.ts'
 import { Segment } from '../segment.ts'
 
-/** Bounds dirty pages, because flushing them stalls journal writes on the same disk. */
 const maxUnsyncedBytes = 1 << 20
 
 /** The offset range of consecutive dropped batches with the same leader epoch. */
@@ -15,6 +15,7 @@ interface Gap {
 
 export class SegmentWriter {
   readonly #file: File
+  readonly #disk: DiskTurns
   readonly #segment: Segment
   readonly #indexIntervalBytes: number
   readonly #buffer: Buffer
@@ -26,6 +27,7 @@ export class SegmentWriter {
 
   constructor(
     file: File,
+    disk: DiskTurns,
     options: {
       readonly baseOffset: bigint
       readonly bufferBytes: number
@@ -33,6 +35,7 @@ export class SegmentWriter {
     },
   ) {
     this.#file = file
+    this.#disk = disk
     this.#buffer = Buffer.allocUnsafeSlow(options.bufferBytes)
     this.#indexIntervalBytes = options.indexIntervalBytes
     const { baseOffset } = options
@@ -71,12 +74,16 @@ export class SegmentWriter {
     this.#fillGap()
     this.#flushBuffer()
     this.#segment.seal()
-    await this.#file.datasync()
+    await this.#sync()
   }
 
-  /** Fsyncs the file once `maxUnsyncedBytes` have accumulated. */
+  /** Bounds dirty pages, because flushing them stalls journal writes on the same disk. */
   async maybeSync(): Promise<void> {
-    if (this.#unsyncedBytes < maxUnsyncedBytes) return
+    if (this.#unsyncedBytes >= Math.min(this.#disk.flushBytes, maxUnsyncedBytes)) await this.#sync()
+  }
+
+  async #sync(): Promise<void> {
+    using _turn = await this.#disk.acquire('flush', this.#unsyncedBytes)
     this.#unsyncedBytes = 0
     await this.#file.datasync()
   }

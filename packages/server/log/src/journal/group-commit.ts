@@ -32,7 +32,7 @@ export interface GroupCommitOptions {
   readonly clock: Clock
   readonly journal: Journal
   readonly storage: LogStorage
-  readonly inPlace: Pick<InPlaceWritesOptions, 'minBytes' | 'syncSegment' | 'checkpointLog'>
+  readonly inPlace: Omit<InPlaceWritesOptions, 'storage' | 'onWritten' | 'onError'>
   /** Called when a round's segments are written and its journal entry is durable. */
   readonly onWritten: (runs: readonly RoundRun[], lsn: bigint | undefined) => void
   /** Called when the journal write of a round starts. */

@@ -7,6 +7,7 @@
 import type { Log } from '../log.ts'
 import type { LogStorage } from '../log-storage.ts'
 import type { LogRun } from '../pending-runs.ts'
+import type { DiskTurns } from '../resources/background-queue.ts'
 import type { Segment } from '../segment.ts'
 import type { RoundRun } from './round-run.ts'
 
@@ -22,8 +23,9 @@ export interface InPlaceWritesOptions {
   /** The pending bytes that a log needs for an in-place write. */
   readonly minBytes: number
   readonly storage: LogStorage
+  readonly background: Pick<DiskTurns, 'flushBytes'> | undefined
   /** Makes a segment durable. */
-  readonly syncSegment: (segment: Segment) => Promise<void>
+  readonly syncSegment: (segment: Segment, options: { isBackground: boolean }) => Promise<void>
   /** Flushes and checkpoints the log, so that recovery skips its existing journal entries. */
   readonly checkpointLog: (log: Log) => Promise<void>
   /** Called when {@link InPlaceWrites.takeWritten} has runs for the log. */
@@ -60,11 +62,13 @@ export class InPlaceWrites {
 
   /** Starts an in-place write if enough bytes are pending. Returns whether a write started. */
   begin(log: Log): boolean {
-    const { minBytes, onWritten, onError } = this.#options
+    const { minBytes, background, onWritten, onError } = this.#options
     if (log.flushMode !== 'ack' || log.pending.sizeBytes < minBytes) return false
-    const write: InPlaceWrite = { runs: log.pending.take(maxInPlaceBytes), isDurable: false }
+    const isBackground = background !== undefined && log.confirmedOffset < log.pending.catchUpOffset
+    const maxBytes = isBackground ? background.flushBytes : maxInPlaceBytes
+    const write: InPlaceWrite = { runs: log.pending.take(maxBytes), isDurable: false }
     this.#writes.set(log, write)
-    this.#write(log, write.runs).then(() => {
+    this.#write(log, write.runs, isBackground).then(() => {
       write.isDurable = true
       onWritten(log)
     }, onError)
@@ -79,7 +83,7 @@ export class InPlaceWrites {
     return write.runs.map((run) => ({ log, run: { ...run, kind: 'in-place', buffers: [] } }))
   }
 
-  async #write(log: Log, runs: readonly LogRun[]): Promise<void> {
+  async #write(log: Log, runs: readonly LogRun[], isBackground: boolean): Promise<void> {
     const { storage, syncSegment, checkpointLog } = this.#options
     // Otherwise recovery would overwrite this data with journal entries from before the truncation.
     if (log.truncationCount !== (this.#checkpointedTruncations.get(log) ?? 0)) {
@@ -94,6 +98,7 @@ export class InPlaceWrites {
         lease.release()
       }
     }
-    for (const segment of new Set(runs.map((run) => run.segment))) await syncSegment(segment)
+    for (const segment of new Set(runs.map((run) => run.segment)))
+      await syncSegment(segment, { isBackground })
   }
 }

@@ -1,5 +1,5 @@
 import { silentLogger } from '@naru/base'
-import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/fakes'
+import { SeededRandom, SimulatedClock, SimulatedDevice, SimulatedDisk } from '@naru/fakes'
 import { expect, it } from 'vitest'
 import { DiskProbe } from './disk-probe.ts'
 import { DiskQueue } from './disk-queue.ts'
@@ -86,4 +86,52 @@ it('does not write through a link, but warns and still notices a hang', async ()
   void queue.run(() => clock.sleep(60_000))
   await sleep(5_000)
   expect(probe.stalledMs).toBeGreaterThan(4_000)
+})
+
+/** Keeps `writers` durable writes of `bytes` in flight on a capped disk. */
+function setUpLoad({ bytesPerSecond = 25e6, iops = 3_000, writers = 20, bytes = 1 << 20 }) {
+  const setup = setUp()
+  const { clock, disk, queue } = setup
+  const device = new SimulatedDevice(clock, { bytesPerSecond, iops })
+  disk.device = device
+  const write = async () => {
+    for (;;) await queue.flush(bytes, () => clock.sleep(device.transfer(bytes)))
+  }
+  for (let count = 0; count < writers; count++) void write()
+  return setup
+}
+
+it.each([
+  ['bandwidth', {}],
+  ['IOPS', { iops: 100, bytes: 4_096 }],
+  ['time for one long flush', { writers: 1, bytes: 256 << 20 }],
+])('reports neither slowness nor a hang if writes use up the %s', async (_, load) => {
+  const { probe, sleep } = setUpLoad(load)
+  for (let check = 0; check < 60; check++) {
+    await sleep(500)
+    expect(probe.latencyMs).toBeLessThan(50)
+    expect(probe.stalledMs).toBeLessThan(1_000)
+  }
+})
+
+it('costs a saturated disk almost none of its throughput', async () => {
+  const { queue, sleep } = setUpLoad({})
+  await sleep(20_000)
+  expect(queue.flushedBytes / 20).toBeGreaterThan(0.98 * 25e6)
+})
+
+it.each([
+  ['10 IOPS', { iops: 10 }],
+  ['300 KB/s', { bytesPerSecond: 3e5, writers: 2, bytes: 128 << 10 }],
+])('reports a saturated disk of %s as slow', async (_, load) => {
+  const { probe, sleep } = setUpLoad(load)
+  await sleep(4_500)
+  expect(probe.latencyMs).toBeGreaterThan(90)
+})
+
+it('reports a hang under load as soon as without', async () => {
+  const { probe, delaySyncs, sleep } = setUpLoad({})
+  delaySyncs(30_000)
+  await sleep(5_100)
+  expect(probe.stalledMs).toBe(4_000)
 })

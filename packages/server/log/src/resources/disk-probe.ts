@@ -1,6 +1,7 @@
 /**
  * Measures a disk with small durable writes. Unlike the writes of logs, they are the same on every
  * broker and continue without load, so the controller can compare them. See decision record 0013.
+ * The results exclude the wait behind the broker's own work: see decision record 0016.
  */
 import { type Clock, type FileSystem, FileSystemError, type Logger, type Timer } from '@naru/base'
 import { join } from '../paths.ts'
@@ -13,13 +14,22 @@ const intervalMs = 1_000
 const sampleCount = 5
 const stallCheckMs = 250
 const block = Buffer.alloc(4_096)
+/** The controller demotes no disk below this latency. */
+const slowDiskMs = 50
+/** Work explains a slow probe only if a disk of 1 MB/s would need as long for it. */
+const slowBytesPerMs = 1_000
+/** A probe is not stalled while a disk of 5 MB/s would still be writing what was ahead of it. */
+const stalledBytesPerMs = 5_000
+const maxPausedWrites = 3
+/** A pause is costly on a slow disk, so its result is reused for this multiple of the latency. */
+const reuseFactor = 10
 
 export interface DiskProbeOptions {
   readonly directory: string
   /** Must report ENOSPC rather than wait for space, or a full disk would look hung. */
   readonly fileSystem: FileSystem
   /** Learns of the probe's flushes, so that it notices the stall of an idle disk too. */
-  readonly disk?: Pick<DiskQueue, 'track' | 'delayMs'> | undefined
+  readonly disk: DiskQueue
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -29,6 +39,9 @@ export class DiskProbe implements Disposable {
   /** Oldest first. */
   readonly #samplesMs = new Array<number>(sampleCount).fill(0)
   #stalledMs = 0
+  /** The disk's total of background bytes when the previous probe began. */
+  #backgroundBytes = 0
+  #unloaded = { latencyMs: 0, expiresMs: 0 }
   /** The last probe failed, for another reason than a lack of space. */
   #isUnusable = false
   #timer: Timer | undefined
@@ -49,7 +62,7 @@ export class DiskProbe implements Disposable {
    * file is unusable, the oldest operation of the directory stands in for it.
    */
   get stalledMs(): number {
-    const otherMs = this.#isUnusable ? (this.#options.disk?.delayMs ?? 0) : 0
+    const otherMs = this.#isUnusable ? this.#options.disk.delayMs : 0
     return Math.max(this.#stalledMs, otherMs)
   }
 
@@ -67,18 +80,63 @@ export class DiskProbe implements Disposable {
   async #probe(): Promise<void> {
     const { clock } = this.#options
     const startMs = clock.monotonic()
-    this.#countStall()
     try {
-      this.#record(await this.#timeWrite())
+      const latencyMs = await this.#measure()
+      if (latencyMs !== undefined) this.#record(latencyMs, clock.monotonic() - startMs)
       this.#isUnusable = false
     } catch (error) {
       // A failed disk is detected by the writes of its logs, and a full one by its reserve.
       if (!(error instanceof FileSystemError)) throw error
       if (!error.isOutOfSpace) this.#markUnusable(error)
     }
-    this.#timer?.cancel()
-    this.#stalledMs = 0
     this.#schedule(Math.max(0, startMs + intervalMs - clock.monotonic()))
+  }
+
+  /** Undefined if the broker's own work left no chance to measure the disk. */
+  async #measure(): Promise<number | undefined> {
+    const { disk, clock } = this.#options
+    const { flushingBytes, flushedBytes, background } = disk
+    // Readahead outlasts the read that started it, so earlier background work counts too.
+    const earlierBytes = this.#backgroundBytes
+    this.#backgroundBytes = background.totalBytes
+    const latencyMs = await this.#watchWrite()
+    const writtenBytes = Math.max(flushingBytes, disk.flushedBytes - flushedBytes)
+    const workBytes = writtenBytes + background.totalBytes - earlierBytes
+    const mayBeBusy = workBytes >= latencyMs * slowBytesPerMs
+    if (latencyMs < slowDiskMs || !mayBeBusy) return latencyMs
+    if (clock.monotonic() < this.#unloaded.expiresMs) return this.#unloaded.latencyMs
+    return this.#measureUnloaded()
+  }
+
+  /**
+   * Measures with the broker's other work paused. The first write waits for what the device has
+   * queued, as the paused work would have. The next one then has the disk to itself.
+   */
+  async #measureUnloaded(): Promise<number | undefined> {
+    const { disk, clock } = this.#options
+    using _pause = disk.pause()
+    let latencyMs = Number.POSITIVE_INFINITY
+    for (let count = 0; count < maxPausedWrites; count++) {
+      const isDrained = count > 0 && disk.flushingBytes === 0
+      latencyMs = Math.min(latencyMs, await this.#watchWrite())
+      if (latencyMs >= slowDiskMs && !isDrained) continue
+      this.#unloaded = { latencyMs, expiresMs: clock.monotonic() + reuseFactor * latencyMs }
+      return latencyMs
+    }
+    return undefined
+  }
+
+  async #watchWrite(): Promise<number> {
+    const { disk } = this.#options
+    this.#countStall(stallCheckMs, disk.flushingBytes / stalledBytesPerMs)
+    disk.background.addForeground(block.length)
+    try {
+      return await this.#timeWrite()
+    } finally {
+      disk.background.addForeground(-block.length)
+      this.#timer?.cancel()
+      this.#stalledMs = 0
+    }
   }
 
   #markUnusable(error: FileSystemError): void {
@@ -94,16 +152,16 @@ export class DiskProbe implements Disposable {
    * A long probe also stands for those that were due while it waited. Otherwise a disk that hangs
    * most of the time would have a good median.
    */
-  #record(durationMs: number): void {
+  #record(latencyMs: number, durationMs: number): void {
     const count = Math.min(Math.ceil(durationMs / intervalMs) || 1, sampleCount)
-    this.#samplesMs.push(...new Array<number>(count).fill(durationMs))
+    this.#samplesMs.push(...new Array<number>(count).fill(latencyMs))
     this.#samplesMs.splice(0, count)
   }
 
-  #countStall(): void {
+  #countStall(waitedMs: number, expectedMs: number): void {
     this.#timer = this.#options.clock.setTimer(stallCheckMs, () => {
-      this.#stalledMs += stallCheckMs
-      this.#countStall()
+      if (waitedMs > expectedMs) this.#stalledMs = waitedMs
+      this.#countStall(waitedMs + stallCheckMs, expectedMs)
     })
   }
 
@@ -122,12 +180,14 @@ export class DiskProbe implements Disposable {
     const file = await fileSystem.open(path, 'write')
     try {
       await file.write([block], 0)
+      const startMs = clock.monotonic()
       const flush = file.datasync()
       const finishMs = (operation: Promise<unknown>) => operation.then(() => clock.monotonic())
       const [syncedMs, controlMs] = await Promise.all([
-        finishMs(disk?.track(flush) ?? flush),
+        finishMs(disk.track(flush)),
         finishMs(file.sizeBytes()),
       ])
+      disk.background.recordLatency(syncedMs - startMs)
       return Math.max(0, syncedMs - controlMs)
     } finally {
       await file.close()

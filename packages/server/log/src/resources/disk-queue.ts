@@ -2,9 +2,11 @@
  * The file operations of one directory. A disk can stop responding without failing, and an
  * operation cannot be cancelled. The queue bounds the threads that such a disk occupies, and tells
  * shared work when to go on without it. See docs/internals/JOURNAL.md#stalled-disks.
+ * Background work first waits for its turn in `background`, which does not count as a stall.
  */
 import { Semaphore } from '@naru/async'
-import { type Clock, TransientSet } from '@naru/base'
+import { assert, type Clock, TransientSet } from '@naru/base'
+import { BackgroundQueue } from './background-queue.ts'
 
 /** Operations in the thread pool. Two journal rounds and two flushes leave room for reads. */
 export const diskQueueDepth = 8
@@ -17,17 +19,36 @@ const tickMs = 50
 const busyMs = 100
 const stalledMs = 1_000
 
+/** The fixed cost of a durable write, as the bytes that a disk could transfer instead. */
+const flushOverheadBytes = 32 << 10
+
 export class DiskQueue {
+  readonly background: BackgroundQueue
   readonly #clock: Clock
   readonly #slots = new Semaphore(diskQueueDepth)
   /** The times at which the outstanding operations began, oldest first. */
   readonly #startsMs: number[] = []
   readonly #waiters = new TransientSet<() => void>()
+  #flushingBytes = 0
+  #flushedBytes = 0
+  /** Set during a pause. */
+  #resumed: Promise<void> | undefined
   #nowMs = 0
   #isTicking = false
 
   constructor(clock: Clock) {
     this.#clock = clock
+    this.background = new BackgroundQueue(clock)
+  }
+
+  /** The size of the durable writes in flight, including their fixed cost. */
+  get flushingBytes(): number {
+    return this.#flushingBytes
+  }
+
+  /** The size of all durable writes that have ended, including their fixed cost. */
+  get flushedBytes(): number {
+    return this.#flushedBytes
   }
 
   /** The age of the oldest outstanding operation. */
@@ -49,6 +70,38 @@ export class DiskQueue {
   run<T>(operation: () => Promise<T>): Promise<T> {
     if (this.#slots.tryAcquire()) return this.#start(operation)
     return this.#slots.acquire().then(() => this.#start(operation))
+  }
+
+  /** Like `run`, for an operation that makes `bytes` durable. */
+  async flush(bytes: number, operation: () => Promise<void>, isBackground = false): Promise<void> {
+    using _turn = isBackground ? await this.background.acquire('flush', bytes) : undefined
+    if (!this.#slots.tryAcquire()) await this.#slots.acquire()
+    if (this.#resumed !== undefined) await this.#resumed
+    const costBytes = bytes + flushOverheadBytes
+    const foregroundBytes = isBackground ? 0 : costBytes
+    this.#flushingBytes += costBytes
+    this.background.addForeground(foregroundBytes)
+    try {
+      await this.#start(operation)
+    } finally {
+      this.#flushingBytes -= costBytes
+      this.#flushedBytes += costBytes
+      this.background.addForeground(-foregroundBytes)
+    }
+  }
+
+  /** Starts no durable write and no background work until the result is disposed. */
+  pause(): Disposable {
+    assert(this.#resumed === undefined, 'The disk queue is already paused')
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#resumed = promise
+    this.background.setPaused(true)
+    const resume = () => {
+      this.#resumed = undefined
+      resolve()
+      this.background.setPaused(false)
+    }
+    return { [Symbol.dispose]: resume }
   }
 
   /** Counts a wait that needs no room in the queue, such as one for space, as an operation. */

@@ -8,6 +8,8 @@ import {
   sleep,
 } from '@naru/base'
 import { isFuturePath } from '../directories/quarantine.ts'
+import { readInTurns } from './background-queue.ts'
+import { CacheEstimate } from './cache-estimate.ts'
 import { DiskQueue } from './disk-queue.ts'
 import type { DiskReserve } from './disk-reserve.ts'
 
@@ -41,7 +43,7 @@ const warningIntervalMs = 10_000
 export function retryingFileSystem(inner: FileSystem, options: RetryOptions): FileSystem {
   const retryOpen = descriptorRetries(options)
   const mount = (directory: DataDirectory) =>
-    directoryFileSystem(inner, directory, retryOpen, new Semaphore(options.maxTransientFiles))
+    directoryFileSystem(inner, directory, retryOpen, options)
   const elsewhere = mount({ path: '/', disk: new DiskQueue(options.clock) })
   // One directory may lie within another.
   const mounts = options.directories
@@ -74,14 +76,15 @@ function directoryFileSystem(
   inner: FileSystem,
   { disk, reserve }: DataDirectory,
   retryOpen: Retry,
-  descriptors: Semaphore,
+  { clock, maxTransientFiles }: RetryOptions,
 ): FileSystem {
+  const descriptors = new Semaphore(maxTransientFiles)
   const retryWrite = spaceRetries(disk, reserve)
   const open: Retry = (path, operation) => retryOpen(path, () => disk.run(operation))
   const write: Retry = (path, operation) => retryWrite(path, () => disk.run(operation))
   const transient: Retry = async (path, operation) => {
     await descriptors.acquire()
-    return open(path, operation).finally(() => descriptors.release())
+    return retryOpen(path, operation).finally(() => descriptors.release())
   }
   return {
     async open(path, mode) {
@@ -90,7 +93,7 @@ function directoryFileSystem(
       if (isTransient) await descriptors.acquire()
       try {
         const file = await retryWrite(path, () => open(path, () => inner.open(path, mode)))
-        return new RetryingFile(file, path, { disk, write, onClosed })
+        return new RetryingFile(file, path, { clock, disk, write, onClosed })
       } catch (error) {
         onClosed()
         throw error
@@ -99,7 +102,7 @@ function directoryFileSystem(
     async openDirect(path) {
       const file = await open(path, () => inner.openDirect(path))
       return {
-        write: (buffer, position) => disk.run(() => file.write(buffer, position)),
+        write: (buffer, position) => disk.flush(buffer.length, () => file.write(buffer, position)),
         close: () => disk.run(() => file.close()),
       }
     },
@@ -108,9 +111,9 @@ function directoryFileSystem(
     rename: (from, to) => write(to, () => inner.rename(from, to)),
     remove: (path) => write(path, () => inner.remove(path)),
     removeDirectoryIfEmpty: (path) => write(path, () => inner.removeDirectoryIfEmpty(path)),
-    syncDirectory: (path) => transient(path, () => inner.syncDirectory(path)),
+    syncDirectory: (path) => transient(path, () => disk.flush(0, () => inner.syncDirectory(path))),
     setModifiedTime: (path, modifiedMs) => disk.run(() => inner.setModifiedTime(path, modifiedMs)),
-    readFile: (path) => transient(path, () => inner.readFile(path)),
+    readFile: (path) => transient(path, () => disk.run(() => inner.readFile(path))),
     stat: (path) => disk.run(() => inner.stat(path)),
     lstat: (path) => disk.run(() => inner.lstat(path)),
     fileId: (path) => disk.run(() => inner.fileId(path)),
@@ -158,20 +161,27 @@ function retryWhile(recover: (error: FileSystemError, path: string) => Promise<b
   }
 }
 
+interface RetryingFileOptions {
+  readonly clock: Clock
+  readonly disk: DiskQueue
+  readonly write: Retry
+  readonly onClosed: () => void
+}
+
 class RetryingFile implements File {
   readonly #inner: File
   readonly #path: string
   readonly #disk: DiskQueue
   readonly #write: Retry
   readonly #onClosed: () => void
+  readonly #clock: Clock
+  readonly #cache = new CacheEstimate()
+  #dirtyBytes = 0
 
-  constructor(
-    inner: File,
-    path: string,
-    { disk, write, onClosed }: { disk: DiskQueue; write: Retry; onClosed: () => void },
-  ) {
+  constructor(inner: File, path: string, { clock, disk, write, onClosed }: RetryingFileOptions) {
     this.#inner = inner
     this.#path = path
+    this.#clock = clock
     this.#disk = disk
     this.#write = write
     this.#onClosed = onClosed
@@ -182,6 +192,8 @@ class RetryingFile implements File {
   }
 
   read(target: Uint8Array, position: number): Promise<number> {
+    if (this.#disk.background.isEnabled && !this.#cache.isTail(position, this.#clock.monotonic()))
+      return this.#readInBackground(target, position)
     return this.#disk.run(() => this.#inner.read(target, position))
   }
 
@@ -190,12 +202,14 @@ class RetryingFile implements File {
   }
 
   write(buffers: readonly Uint8Array[], position: number): Promise<void> {
+    this.#recordWrite(buffers, position)
     return this.#write(this.#path, () => this.#inner.write(buffers, position))
   }
 
   writeSync(buffers: readonly Uint8Array[], position: number): void {
     try {
       this.#inner.writeSync(buffers, position)
+      this.#recordWrite(buffers, position)
     } catch (error) {
       if (!(error instanceof FileSystemError && error.isOutOfSpace)) throw error
       throw new FileSystemError('EAGAIN', 'write', this.#path, error)
@@ -206,8 +220,10 @@ class RetryingFile implements File {
     return this.#write(this.#path, () => this.#inner.truncate(sizeBytes))
   }
 
-  datasync(): Promise<void> {
-    return this.#disk.run(() => this.#inner.datasync())
+  datasync({ isBackground = false } = {}): Promise<void> {
+    const bytes = this.#dirtyBytes
+    this.#dirtyBytes = 0
+    return this.#disk.flush(bytes, () => this.#inner.datasync(), isBackground)
   }
 
   sizeBytes(): Promise<number> {
@@ -216,5 +232,31 @@ class RetryingFile implements File {
 
   close(): Promise<void> {
     return this.#disk.run(() => this.#inner.close()).finally(this.#onClosed)
+  }
+
+  #recordWrite(buffers: readonly Uint8Array[], position: number): void {
+    for (const { length } of buffers) this.#dirtyBytes += length
+    this.#cache.recordWrite(position, this.#clock.monotonic())
+  }
+
+  #readInBackground(target: Uint8Array, position: number): Promise<number> {
+    const { background } = this.#disk
+    // Even a fast read may start readahead, so it counts as work and respects a pause.
+    if (this.#cache.areReadsFast && !background.isPaused) {
+      background.totalBytes += target.length
+      return this.#timeRead(target, position)
+    }
+    return readInTurns(background, target, (piece, offset) =>
+      this.#timeRead(piece, position + offset),
+    )
+  }
+
+  #timeRead(target: Uint8Array, position: number): Promise<number> {
+    return this.#disk.run(async () => {
+      const startMs = this.#clock.monotonic()
+      const bytes = await this.#inner.read(target, position)
+      this.#cache.recordRead(bytes, this.#clock.monotonic() - startMs)
+      return bytes
+    })
   }
 }

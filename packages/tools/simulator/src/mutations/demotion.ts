@@ -179,6 +179,16 @@ const probeRules: readonly Mutation[] = [
     to: 'clock.monotonic()',
     test: diskProbe,
   }),
+  rule('a disk probe excludes the wait behind other work', diskProbe, {
+    from: 'latencyMs < slowDiskMs || !mayBeBusy',
+    to: 'true',
+    test: diskProbe,
+  }),
+  rule('light work does not excuse a slow probe', diskProbe, {
+    from: ' || !mayBeBusy',
+    to: '',
+    test: diskProbe,
+  }),
   rule('a link probe needs packets of the full size', linkProbes, {
     from: 'Buffer.alloc(16 << 10)',
     to: 'Buffer.alloc(16)',

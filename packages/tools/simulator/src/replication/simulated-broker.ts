@@ -188,8 +188,8 @@ export class SimulatedBroker implements NodeProgram {
 
   #instrumentCompactor(compactor: LogCompactor): LogCompactor {
     const begin = compactor.begin.bind(compactor)
-    compactor.begin = async (request) => {
-      const endOffset = await begin(request)
+    compactor.begin = async (request, disk) => {
+      const endOffset = await begin(request, disk)
       const logName = request.dirty[0]?.path.split('/').at(-2)
       if (logName !== undefined) this.#cluster.onCompacting(logName, endOffset)
       return endOffset
