@@ -1,6 +1,7 @@
 /** The components that can be simulated, by name. */
 import { simulateApplications } from './applications/application-simulation.ts'
 import { simulateBitFlips } from './bit-flips/bit-flip-simulation.ts'
+import { simulateBusyDisks, simulateSlowBusyDisk } from './busy-disks/busy-disk-simulation.ts'
 import { simulateClient } from './client/client-simulation.ts'
 import { simulateCluster } from './cluster/cluster-simulation.ts'
 import { simulateDisasters } from './disasters/disaster-simulation.ts'
@@ -40,6 +41,7 @@ function withoutSummary(simulation: (seed: number) => Promise<void>): Simulation
 
 export const components: ReadonlyMap<string, Simulation> = new Map([
   ['bit-flips', simulateBitFlips],
+  ['busy-disks', simulateBusyDisks],
   ['client', simulateApplications],
   ['client-failover', simulateClient],
   ['cluster', simulateCluster],
@@ -57,6 +59,7 @@ export const components: ReadonlyMap<string, Simulation> = new Map([
   ['restore', simulateRestore],
   ['shares', simulateShares],
   ['sick-brokers', simulateSickBrokers],
+  ['slow-busy-disk', simulateSlowBusyDisk],
   ['tiering', simulateTiering],
   ['transactions', simulateTransactions],
 ])

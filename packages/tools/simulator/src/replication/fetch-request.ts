@@ -10,7 +10,7 @@ export type FetchedPartition = ResponseOf<
 export function fetchRequest(
   { topic, topicId, partition }: TopicIdPartition,
   fetchOffset: bigint,
-  { currentLeaderEpoch = -1, isolationLevel = 0 },
+  { currentLeaderEpoch = -1, isolationLevel = 0, partitionMaxBytes = 2_000 },
 ): RequestOf<typeof apis.fetch> {
   const fetchPartition = {
     partition,
@@ -18,7 +18,7 @@ export function fetchRequest(
     fetchOffset,
     lastFetchedEpoch: -1,
     logStartOffset: -1n,
-    partitionMaxBytes: 2_000,
+    partitionMaxBytes,
     replicaDirectoryId: zeroTopicId,
     highWatermark: -1n,
   }
@@ -28,7 +28,7 @@ export function fetchRequest(
     replicaId: -1,
     maxWaitMs: 200,
     minBytes: 1,
-    maxBytes: 4_000,
+    maxBytes: 2 * partitionMaxBytes,
     isolationLevel,
     sessionId: 0,
     sessionEpoch: -1,

@@ -3,7 +3,7 @@ import { readBatchHeader, recordsOf } from '@naru/records'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { CommittedLog } from './committed-log.ts'
 
-interface Acknowledgement {
+export interface Acknowledgement {
   readonly producer: number
   /** The sequence number of the first record. */
   readonly first: number

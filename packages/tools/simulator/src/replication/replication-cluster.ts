@@ -126,7 +126,9 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   }
 
   override diskLatencyMs(node: ClusterNode): number {
-    return super.diskLatencyMs(node) + this.metadataDiskOf(node).stallMs(true)
+    // By default, the metadata log is in the first log directory.
+    const deviceMs = this.disksOf(node)[0]?.disk.device?.transfer(4_096) ?? 0
+    return super.diskLatencyMs(node) + deviceMs + this.metadataDiskOf(node).stallMs(true)
   }
 
   override start(node: ClusterNode): void {

@@ -11,6 +11,7 @@ import type { Acks } from '@naru/replicas'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { ClientConnection } from './client-connection.ts'
 import { LeaderCache, type TopicIdPartition } from './leader-cache.ts'
+import type { Acknowledgement } from './record-history.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'
 
 interface Batch {
@@ -34,6 +35,7 @@ export interface ProducerOptions {
   readonly minPaddingBytes?: number
   /** The mean delay before a retry. Default: 20. */
   readonly retryBackoffMs?: number
+  readonly onAcknowledged?: (ack: Acknowledgement) => void
 }
 
 const retriable: ReadonlySet<KafkaError> = new Set([
@@ -185,14 +187,9 @@ export class SimulatedProducer {
     const { id, acks } = this.options
     this.#pending = this.#pending.filter((other) => other !== batch)
     this.acknowledged += batch.count
-    if (acks === -1) {
-      this.#cluster.history.recordAck(topicId, partition, {
-        baseOffset,
-        producer: id,
-        first: batch.first,
-        count: batch.count,
-      })
-    }
+    const ack = { baseOffset, producer: id, first: batch.first, count: batch.count }
+    if (acks === -1) this.#cluster.history.recordAck(topicId, partition, ack)
+    this.options.onAcknowledged?.(ack)
     if (this.#pending.every(({ wasRetried }) => !wasRetried)) this.#isRetrying = false
     this.#send()
   }

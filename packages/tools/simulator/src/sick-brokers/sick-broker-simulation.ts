@@ -197,7 +197,10 @@ class SickBrokerSimulation implements ClusterSimulation {
   }
 }
 
-function clusterOptions(random: SeededRandom, hasDedicatedControllers: boolean): ClusterOptions {
+export function clusterOptions(
+  random: SeededRandom,
+  hasDedicatedControllers: boolean,
+): ClusterOptions {
   const brokers = random.pick([3, 3, 3, 4, 5])
   const voters = brokers === 5 && !hasDedicatedControllers ? random.pick([3, 5]) : 3
   return {
@@ -220,7 +223,10 @@ function clusterOptions(random: SeededRandom, hasDedicatedControllers: boolean):
   }
 }
 
-function dataOptions(random: SeededRandom, hasDedicatedControllers: boolean): ReplicationOptions {
+export function dataOptions(
+  random: SeededRandom,
+  hasDedicatedControllers: boolean,
+): ReplicationOptions {
   return {
     hasDedicatedControllers,
     directories: random.pick([1, 1, 2]),
