@@ -20,7 +20,10 @@ class FakeLeader {
   }
   readonly leaderReplica = {
     core: this.core,
-    recent: { from: () => ({ batches: [this.batch], nextOffset: this.core.logEndOffset }) },
+    recent: {
+      startOffset: 0n,
+      from: () => ({ batches: [this.batch], nextOffset: this.core.logEndOffset }),
+    },
     subscribe: () => ({ kind: 'accepted', progress: {} }),
     addFeed: (feed: Feed) => {
       this.feed = feed

@@ -1,6 +1,6 @@
 /**
  * The timing of a capped volume. Reads and writes share a bandwidth and an IOPS budget, and are
- * served in arrival order. Each method queues a request, and returns the milliseconds until it ends.
+ * served in arrival order. Each method queues a request, and returns its duration in ms.
  */
 import type { Clock } from '@naru/base'
 import type { SimulatedFile } from './simulated-file.ts'

@@ -1,6 +1,6 @@
 /**
- * Simulates a cluster with production timeouts on equal, capped disks. Replays, a rebalance or a hot
- * partition saturate one disk, which must not be taken for a fault. See decision record 0016.
+ * Simulates a cluster with production timeouts on equal, capped disks. Replays, a rebalance or a
+ * hot partition saturate one disk, which must not be taken for a fault. See decision record 0016.
  */
 import { type DeviceLimits, type SeededRandom, SimulatedDevice } from '@naru/fakes'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
