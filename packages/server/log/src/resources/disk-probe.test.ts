@@ -103,6 +103,7 @@ function setUpLoad({ bytesPerSecond = 25e6, iops = 3_000, writers = 20, bytes = 
 
 it.each([
   ['bandwidth', {}],
+  ['bandwidth of a small volume', { bytesPerSecond: 2e6, writers: 2 }],
   ['IOPS', { iops: 100, bytes: 4_096 }],
   ['time for one long flush', { writers: 1, bytes: 256 << 20 }],
 ])('reports neither slowness nor a hang if writes use up the %s', async (_, load) => {
@@ -110,7 +111,7 @@ it.each([
   for (let check = 0; check < 60; check++) {
     await sleep(500)
     expect(probe.latencyMs).toBeLessThan(50)
-    expect(probe.stalledMs).toBeLessThan(1_000)
+    expect(probe.stalledMs).toBe(0)
   }
 })
 

@@ -20,6 +20,8 @@ const slowDiskMs = 50
 const slowBytesPerMs = 1_000
 /** A probe is not stalled while a disk of 5 MB/s would still be writing what was ahead of it. */
 const stalledBytesPerMs = 5_000
+/** Half of the time after which a disk is hung, so a hang that all brokers share shows on each. */
+const maxBusyWaitMs = 2_000
 const maxPausedWrites = 3
 /** A pause is costly on a slow disk, so its result is reused for this multiple of the latency. */
 const reuseFactor = 10
@@ -128,7 +130,7 @@ export class DiskProbe implements Disposable {
 
   async #watchWrite(): Promise<number> {
     const { disk } = this.#options
-    this.#countStall(stallCheckMs, disk.flushingBytes / stalledBytesPerMs)
+    this.#countStall(stallCheckMs, expectedWaitMs(disk.flushingBytes))
     disk.background.addForeground(block.length)
     try {
       return await this.#timeWrite()
@@ -193,4 +195,12 @@ export class DiskProbe implements Disposable {
       await file.close()
     }
   }
+}
+
+/**
+ * How long a probe may wait behind flushes before it counts as stalled. Short waits matter too: a
+ * stalled disk is no faster peer, so it would restart the diagnosis of another broker's slow disk.
+ */
+function expectedWaitMs(bytes: number): number {
+  return Math.max(Math.min(bytes / slowBytesPerMs, maxBusyWaitMs), bytes / stalledBytesPerMs)
 }
