@@ -51,6 +51,12 @@ export type { PartitionImage } from './partition-image.ts'
 export type { AlteredPartition, ProposedIsr } from './partitions/alter-partition.ts'
 export type { ElectionType } from './partitions/elections.ts'
 export { recoverFromStore } from './partitions/elections.ts'
+export {
+  type Handover,
+  handoversIn,
+  type PrepareHandovers,
+  unknownLag,
+} from './partitions/handovers.ts'
 export { minIsrOf } from './partitions/partition-change.ts'
 export type { PartitionResult } from './partitions/partition-results.ts'
 export { type ImbalancedPartition, imbalancedPartitions } from './partitions/preferred-leaders.ts'

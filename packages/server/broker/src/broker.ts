@@ -14,7 +14,7 @@ import { BrokerMetrics } from '@naru/metrics'
 import { publicClusterId } from '@naru/model'
 import { RequestGate } from '@naru/network'
 import { RequestPipeline } from '@naru/pipeline'
-import { defaultTopicConfig, fetchCandidates } from '@naru/replicas'
+import { defaultTopicConfig, fetchCandidates, handoverClient } from '@naru/replicas'
 import { BrokerOperations } from '@naru/rpc/operations'
 import { ClientPolicy } from './access/client-policy.ts'
 import { createCleanupTasks } from './cleanup.ts'
@@ -331,6 +331,7 @@ function metadataHooks(
       components.replication === undefined ? stream.reset() : components.replication.accept(stream),
     handlePeerCall: (operation, payload) => operations.dispatch(operation, payload),
     logEnds: (replicas) => fetchCandidates(operations, replicas),
+    prepareHandovers: handoverClient(operations),
   }
 }
 

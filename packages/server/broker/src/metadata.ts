@@ -35,6 +35,7 @@ interface MetadataDependencies
     | 'acceptReplication'
     | 'handlePeerCall'
     | 'logEnds'
+    | 'prepareHandovers'
     | 'onEvents'
     | 'prepareSnapshot'
     | 'onApplied'

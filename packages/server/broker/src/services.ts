@@ -12,7 +12,7 @@ import {
   Topics,
 } from '@naru/admin'
 import { IsolationMonitor, type MetadataRuntime } from '@naru/consensus'
-import { fetchCandidates, ReplicaLogEnds, type ReplicaRepairs } from '@naru/replicas'
+import { fetchCandidates, ReplicaLogEnds, type ReplicaRepairs, serveHandovers } from '@naru/replicas'
 import type { BrokerContext } from './context.ts'
 import type { LogDirAdmin } from './log-dir-admin.ts'
 import type { PartitionComponents } from './partitions.ts'
@@ -46,6 +46,7 @@ export function createServices(
 ): Services {
   const { metadata, partitions, history, topicConfigs, markers, logDirs, storage } = dependencies
   const logEnds = new ReplicaLogEnds({ metadata, operations, partitions })
+  serveHandovers(operations, partitions)
   const directories = [...dependencies.directories.values()]
   const { repairs } = dependencies.replication
   const { failedPaths } = storage

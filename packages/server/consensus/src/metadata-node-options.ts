@@ -4,6 +4,7 @@ import type {
   LivenessTiming,
   LogEnds,
   MetadataRecord,
+  PrepareHandovers,
   SupportedFeature,
   TimelineEvent,
 } from '@naru/metadata'
@@ -57,6 +58,8 @@ export interface MetadataNodeOptions {
   readonly handlePeerCall?: (operation: string, payload: Buffer) => Promise<Buffer> | undefined
   /** Queries the log end offsets of replicas. Required for automatic unclean elections. */
   readonly logEnds?: LogEnds
+  /** Without it, a planned leader change does not wait for the new leader to catch up. */
+  readonly prepareHandovers?: PrepareHandovers
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger

@@ -248,6 +248,7 @@ export class MetadataNode implements AsyncDisposable {
       silentLeader: node.silentLeader,
       rebalanceIntervalMs: this.#options.rebalanceIntervalMs,
       logEnds: this.#options.logEnds,
+      prepareHandovers: this.#options.prepareHandovers,
       connect: async (id) => void (await this.#startedMember.links.connect(id)),
       onReady: () => this.#events.leaderChanged(),
       sessions: {

@@ -4,15 +4,16 @@
  */
 import { assert, type Clock, min } from '@naru/base'
 import type { Log, ReadRequest } from '@naru/log'
-import { kafkaErrors, type Result } from '@naru/model'
-import type {
-  FollowerProgress,
-  LeaderEpochs,
-  PartitionLeader,
-  PartitionRegistration,
-  ReplicaOffsets,
-  SubscriptionRequest,
-  SubscriptionResult,
+import { kafkaErrors, type NodeId, type Result } from '@naru/model'
+import {
+  type FollowerProgress,
+  LeaderAcks,
+  type LeaderEpochs,
+  type PartitionLeader,
+  type PartitionRegistration,
+  type ReplicaOffsets,
+  type SubscriptionRequest,
+  type SubscriptionResult,
 } from '@naru/partition'
 import type { BatchHeader } from '@naru/records'
 import { AppendWindow } from './append-window.ts'
@@ -56,6 +57,7 @@ export class LeaderReplica {
   readonly #feeds = new Set<Feed>()
   readonly #commitWaiters: OffsetWaiters
   readonly #writeWaiters: OffsetWaiters
+  readonly #acks: LeaderAcks
   /** The durable log start offset after the latest deletion. */
   #deletedOffset = 0n
   #isClosed = false
@@ -68,6 +70,7 @@ export class LeaderReplica {
     this.window = new AppendWindow(options.clock, options.core.maxLagMs)
     this.#commitWaiters = new OffsetWaiters(options.clock)
     this.#writeWaiters = new OffsetWaiters(options.clock)
+    this.#acks = new LeaderAcks(options.core)
     assert(!this.log.isTruncating, () => `Cannot lead ${this.log.name} during a truncation`)
     // Rule D1: the epoch begins at the end of the log, even if nothing is written in it.
     options.epochs.assign(this.core.leaderEpoch, this.core.logEndOffset)
@@ -112,9 +115,7 @@ export class LeaderReplica {
   }
 
   onLogConfirmed(): void {
-    const { confirmedOffset } = this.log
     this.evictSentBatches()
-    this.#writeWaiters.completeUpTo(confirmedOffset)
     this.#afterUpdate(this.core.updateLocalOffsets(offsetsOf(this.log)))
     for (const feed of this.#feeds) feed.onAppend()
   }
@@ -126,10 +127,16 @@ export class LeaderReplica {
     else this.#commitWaiters.wait(endOffset, timeoutMs, done)
   }
 
-  /** Like `whenCommitted`, but waits only for the leader's log (acks=1). */
+  /** Like `whenCommitted`, but waits only for the leader's log and any successor (acks=1). */
   whenWritten(endOffset: bigint, timeoutMs: number, done: WaitCallback): void {
-    if (this.log.confirmedOffset >= endOffset) done(undefined)
+    this.#acks.onRequest(endOffset)
+    if (this.#acks.acknowledge(this.log.confirmedOffset) >= endOffset) done(undefined)
     else this.#writeWaiters.wait(endOffset, timeoutMs, done)
+  }
+
+  /** See {@link LeaderAcks.prepareHandover}. */
+  prepareHandover(successor: NodeId): bigint {
+    return this.#acks.prepareHandover(successor, this.#nowMs())
   }
 
   subscribe(request: SubscriptionRequest): Result<SubscriptionResult> {
@@ -183,6 +190,7 @@ export class LeaderReplica {
   }
 
   tick(): void {
+    this.#acks.tick(this.#nowMs())
     this.#afterUpdate(this.core.tick(this.#nowMs()))
   }
 
@@ -220,6 +228,7 @@ export class LeaderReplica {
   }
 
   #afterUpdate(hasAdvanced: boolean): void {
+    this.#writeWaiters.completeUpTo(this.#acks.acknowledge(this.log.confirmedOffset))
     if (hasAdvanced) {
       // Rule D9. The log of a former leader may have been truncated.
       assert(

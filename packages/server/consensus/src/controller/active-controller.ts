@@ -3,16 +3,19 @@
  * an image that includes uncommitted records, so they can be pipelined; responses wait until the
  * records are applied. Each new leader starts from a copy of the committed image.
  */
-import { type Clock, type Logger, TimeSlicer } from '@naru/base'
+import { TimeSlicer } from '@naru/base'
 import {
   type Command,
   type ControllerSettings,
   cloneImage,
+  type DecideContext,
   type Decision,
   decide,
   encodeMetadataRecords,
   encodeResult,
   encodingLevel,
+  type Handover,
+  handoversIn,
   historyIdOf,
   isActive,
   type LogEnds,
@@ -28,13 +31,14 @@ import { nodeOf, replicaKey } from '../quorum/replica-key.ts'
 import { AbsentBrokers } from './absent-brokers.ts'
 import { ControllerSessions, type SessionPorts } from './controller-sessions.ts'
 import { DemotedController } from './demoted-controller.ts'
+import { HandoverBarrier, type HandoverBarrierOptions } from './handover-barrier.ts'
 import { LeaderRebalance } from './leader-rebalance.ts'
 import { rejectOversized } from './payload-limit.ts'
 import { ThrottleExpiry } from './throttle-expiry.ts'
 import { UncleanElections } from './unclean-elections.ts'
 import { VoterReplacement } from './voter-replacement.ts'
 
-export interface ActiveControllerOptions {
+export interface ActiveControllerOptions extends HandoverBarrierOptions {
   readonly nodeId: number
   readonly incarnationId: string
   readonly node: Pick<
@@ -49,8 +53,6 @@ export interface ActiveControllerOptions {
   >
   /** The committed metadata, as applied on this node. */
   readonly image: MetadataImage
-  readonly clock: Clock
-  readonly logger: Logger
   readonly settings: ControllerSettings
   readonly features: readonly SupportedFeature[]
   readonly sessions: SessionPorts
@@ -229,13 +231,17 @@ export class ActiveController {
 
   /** Splits large changes into several batches, so that other commands can interleave. */
   async #decide(image: MetadataImage, command: Command): Promise<Outcome> {
+    const barrier = new HandoverBarrier(command, this.#options)
     let decision = this.#decideBatch(image, command)
-    // Serialized: two brokers in controlled shutdown would otherwise keep transferring leadership
-    // of shared partitions to each other.
-    while (decision.isPartial === true && this.#multiBatchDecision !== undefined) {
-      await this.#multiBatchDecision
+    for (;;) {
+      // Serialized: two brokers in controlled shutdown would otherwise keep transferring leadership
+      // of shared partitions to each other.
+      const previous = decision.isPartial === true ? this.#multiBatchDecision : undefined
+      const wait = previous ?? barrier.check(() => this.#handoversOf(image, command, decision))
+      if (wait === undefined) break
+      await wait
       this.#ensureActive()
-      decision = this.#decideBatch(image, command)
+      decision = this.#decideBatch(image, barrier.command)
     }
     if (decision.isPartial !== true) return this.#proposeDecision(image, decision)
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -254,12 +260,22 @@ export class ActiveController {
     }
   }
 
-  /** Rejects a decision whose log entry or response could not be sent to other nodes. */
-  #decideBatch(image: MetadataImage, command: Command): EncodedDecision {
+  /** The handovers of all batches of a command, so that it never waits between two of them. */
+  #handoversOf(image: MetadataImage, command: Command, first: Decision<object>): Handover[] {
+    if (first.isPartial !== true) return handoversIn(image, first.records)
+    const settings = { ...this.#options.settings, changesPerBatch: Number.POSITIVE_INFINITY }
+    return handoversIn(image, decide(image, command, { ...this.#context(), settings }).records)
+  }
+
+  #context(): DecideContext {
     const { node, clock, settings, features } = this.#options
     const voterIds = node.raft.voters.map(nodeOf)
-    const context = { index: node.nextIndex, nowMs: clock.now(), settings, features, voterIds }
-    const decision = decide(image, this.#withSessionState(command), context)
+    return { index: node.nextIndex, nowMs: clock.now(), settings, features, voterIds }
+  }
+
+  /** Rejects a decision whose log entry or response could not be sent to other nodes. */
+  #decideBatch(image: MetadataImage, command: Command): EncodedDecision {
+    const decision = decide(image, this.#withSessionState(command), this.#context())
     const { type } = command
     const entry = encodeEntry(image, decision.records)
     const rejection =

@@ -1,0 +1,67 @@
+/**
+ * Decides when a leader acknowledges `acks=1` writes. Normally its own log suffices. Once the
+ * controller has named a successor, that replica must have the records too (rule D23), so what it
+ * lacks of the acknowledged records can only shrink. Appends continue: a handover that is abandoned
+ * costs latency, but rejects nothing.
+ */
+import { max, min } from '@naru/base'
+import type { NodeId } from '@naru/model'
+import type { PartitionLeader } from './partition-leader.ts'
+
+/**
+ * How long a successor is awaited after it was last named. A leader that has not learned of its
+ * replacement by then has been fenced.
+ */
+const successorTimeoutMs = 15_000
+
+type Leader = Pick<PartitionLeader, 'epochStartOffset' | 'highWatermark' | 'followers' | 'isr'>
+
+export class LeaderAcks {
+  readonly #leader: Leader
+  /** When each successor expires. Concurrent commands may name different ones. */
+  #successors: Map<NodeId, number> | undefined
+  #requestedOffset = 0n
+  #acknowledgedOffset: bigint
+
+  constructor(leader: Leader) {
+    this.#leader = leader
+    // An earlier leader may have acknowledged any of the records that this one began with.
+    this.#acknowledgedOffset = leader.epochStartOffset
+  }
+
+  /** Called when a write that ends at `endOffset` asks for an acknowledgement. */
+  onRequest(endOffset: bigint): void {
+    this.#requestedOffset = max(this.#requestedOffset, endOffset)
+  }
+
+  /** Returns the offset up to which the caller acknowledges, given that of the leader's log. */
+  acknowledge(confirmedOffset: bigint): bigint {
+    let offset = min(confirmedOffset, this.#requestedOffset)
+    if (this.#successors !== undefined) {
+      for (const nodeId of this.#leader.isr.maximal)
+        if (this.#successors.has(nodeId)) offset = min(offset, this.#endOffsetOf(nodeId))
+    }
+    this.#acknowledgedOffset = max(this.#acknowledgedOffset, offset)
+    return offset
+  }
+
+  /** Names a successor, and returns the number of acknowledged offsets that it lacks. */
+  prepareHandover(successor: NodeId, nowMs: number): bigint {
+    this.#successors ??= new Map()
+    this.#successors.set(successor, nowMs + successorTimeoutMs)
+    return max(0n, this.#acknowledgedOffset - this.#endOffsetOf(successor))
+  }
+
+  /** Forgets the successors of abandoned handovers. */
+  tick(nowMs: number): void {
+    if (this.#successors === undefined) return
+    for (const [nodeId, expiryMs] of this.#successors)
+      if (nowMs >= expiryMs) this.#successors.delete(nodeId)
+  }
+
+  /** A member of the ISR has the committed records, even if it has not subscribed yet. */
+  #endOffsetOf(nodeId: NodeId): bigint {
+    const { followers, highWatermark } = this.#leader
+    return max(followers.get(nodeId)?.logEndOffset ?? 0n, highWatermark)
+  }
+}
