@@ -23,6 +23,19 @@ tests:
           - { labels: '{alertname="NaruBrokerFenced"}', value: 1 }
           - { labels: '{alertname="NaruUnderReplicated"}', value: 1 }
 
+  - name: a diagnosis is named while automatic demotion is disabled
+    interval: 30s
+    input_series:
+      - series: naru_demotion_warning{job="naru",instance="b2",reason="disk-slow",dir="/a"}
+        values: 1+0x3
+    alert_rule_test:
+      - alertname: NaruDemotionWarning
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: naru, instance: b2, reason: disk-slow, dir: /a }
+            exp_annotations:
+              summary: b2 would be demoted (disk-slow /a); see naru cluster health
+
   - name: a demotion is named across a change of controller, also as the cause of under-replication
     interval: 30s
     input_series:

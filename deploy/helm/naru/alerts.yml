@@ -33,6 +33,13 @@ groups:
         annotations:
           summary: 'Broker {{ $labels.node_id }} is demoted ({{ $labels.reason }}{{ with $labels.dir }} {{ . }}{{ end }}); see naru cluster health'
 
+      - alert: NaruDemotionWarning
+        expr: naru_demotion_warning > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} would be demoted ({{ $labels.reason }}{{ with $labels.dir }} {{ . }}{{ end }}); see naru cluster health'
+
       - alert: NaruBrokerNotReady
         expr: naru_broker_ready == 0
         for: 5m

@@ -8,6 +8,7 @@ import { topicConfigKeys } from './topic-config.ts'
 const unlimited = '9223372036854775807'
 
 export const cordonKey = 'cordoned.log.dirs'
+export const autoDemotionKey = 'naru.auto.demotion.enable'
 export const moveThrottleKey = 'replica.alter.log.dirs.io.max.bytes.per.second'
 export const reassignmentThrottleKey = 'naru.reassignment.throttled.rate'
 
@@ -47,6 +48,14 @@ const dynamicOnlyKeys = [
     effect: 'supported',
     documentation:
       'Maximum bytes per second that each broker receives for the replicas that reassignments add to it. Cluster-wide only. The controller deletes it within 10 seconds of the end of the last reassignment.',
+  },
+  {
+    name: autoDemotionKey,
+    type: 'boolean',
+    default: 'true',
+    effect: 'supported',
+    documentation:
+      'Whether the controller demotes brokers with a sick disk or network. If false, it only reports them, and lifts the demotions that no operator has requested. Cluster-wide only.',
   },
 ] as const satisfies readonly ConfigKey[]
 

@@ -54,6 +54,7 @@ export type { BrokerDemotion } from './demotion-text.ts'
 export { describeDemotion, describeFault, formatDemotion } from './demotion-text.ts'
 export {
   brokerKeyFallbacks,
+  autoDemotionKey,
   cordonKey,
   type DynamicOnlyKeyName,
   dynamicBrokerConfigKey,

@@ -3,7 +3,7 @@ import type { Timer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { DiskProbe, LogDirectory } from '@naru/log'
 import type { DiskReport } from '@naru/metadata'
-import type { NodeId } from '@naru/model'
+import { type BrokerDemotion, formatDemotion, type NodeId } from '@naru/model'
 import type { Partitions } from '@naru/replicas'
 import { type LinkProbes, linkProbeTickMs } from '@naru/replication'
 import type { BrokerContext } from './context.ts'
@@ -22,6 +22,7 @@ export class HealthMonitor implements Disposable {
   readonly #monitored: Monitored
   readonly #probes = new Map<string, { readonly path: string; readonly probe: DiskProbe }>()
   #unreachablePeers: readonly NodeId[] = []
+  #warnings: readonly BrokerDemotion[] = []
   #timer: Timer | undefined
 
   constructor(context: BrokerContext, monitored: Monitored) {
@@ -47,6 +48,10 @@ export class HealthMonitor implements Disposable {
 
   get unreachablePeers(): readonly NodeId[] {
     return this.#unreachablePeers
+  }
+
+  get warnings(): readonly BrokerDemotion[] {
+    return this.#warnings
   }
 
   [Symbol.dispose](): void {
@@ -81,7 +86,19 @@ export class HealthMonitor implements Disposable {
       this.#unreachablePeers = unreachablePeers
       partitions.reviewFollowers().catch(this.#context.onFatal)
     }
+    this.#updateWarnings(metadata.membership.warnings)
     this.#timer = this.#context.clock.setTimer(linkProbeTickMs, () => this.#tick())
+  }
+
+  #updateWarnings(warnings: readonly BrokerDemotion[]): void {
+    const { logger } = this.#context
+    const lacks = (all: readonly BrokerDemotion[], warning: BrokerDemotion) =>
+      !all.map(formatDemotion).includes(formatDemotion(warning))
+    for (const warning of warnings)
+      if (lacks(this.#warnings, warning)) logger.warn('demotion-warning', { ...warning })
+    for (const warning of this.#warnings)
+      if (lacks(warnings, warning)) logger.info('demotion-warning-cleared', { ...warning })
+    this.#warnings = warnings
   }
 
   #logChanges(unreachablePeers: readonly NodeId[]): void {

@@ -9,7 +9,7 @@ import type {
   SessionState,
   SupportedFeature,
 } from '@naru/metadata'
-import type { NodeId, Result } from '@naru/model'
+import type { BrokerDemotion, NodeId, Result } from '@naru/model'
 import { BrokerSession } from './broker-session.ts'
 import type { Frame } from './peers/frame.ts'
 
@@ -64,6 +64,7 @@ export class BrokerMembership {
   #onUnfenced: () => void = () => {}
   #health: Omit<HealthReport, 'appliedIndex'> | undefined
   #unreachablePeers: readonly NodeId[] = []
+  #warnings: readonly BrokerDemotion[] = []
   #retryTimer: Timer | undefined
   #isStopped = false
 
@@ -105,6 +106,11 @@ export class BrokerMembership {
   /** The peers with which this broker cannot exchange records, according to the controller. */
   get unreachablePeers(): readonly NodeId[] {
     return this.#unreachablePeers
+  }
+
+  /** The demotions that `naru.auto.demotion.enable=false` spares this broker. */
+  get warnings(): readonly BrokerDemotion[] {
+    return this.#warnings
   }
 
   /**
@@ -190,6 +196,7 @@ export class BrokerMembership {
 
   handleSessionState(state: SessionState): void {
     this.#unreachablePeers = state.unreachablePeers ?? []
+    this.#warnings = state.warnings ?? []
     // An image that lacks the fencing also lacks the new leaders, so the lease must run out.
     const isImageStale = state.isFenced && !state.isStale && !state.shouldShutDown && this.#isActive
     if (!isImageStale) this.#session.handleSessionState(state)

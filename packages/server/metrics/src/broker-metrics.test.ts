@@ -17,6 +17,7 @@ function setUp() {
       measurements: {
         disks: [{ directoryId: 'a', path: '/a', isFull: true, latencyMs: 3, stalledMs: 4_250 }],
         unreachablePeers: [2],
+        warnings: [{ reason: 'disk-slow', directory: '/a' }],
       },
     },
     memory: { usedBytes: 7 },
@@ -53,6 +54,7 @@ it('reports what the broker has measured about its disks and links', async () =>
       'naru_log_dir_probe_latency_seconds{dir="/a"} 0.003',
       'naru_log_dir_probe_stalled_seconds{dir="/a"} 4.25',
       'naru_unreachable_peers 1',
+      'naru_demotion_warning{reason="disk-slow",dir="/a"} 1',
     ]),
   )
 })

@@ -117,8 +117,14 @@ export class BrokerMetrics implements AsyncDisposable {
   }
 }
 
-function collectMeasurements(samples: Samples, { disks, unreachablePeers }: Measurements): void {
+function collectMeasurements(
+  samples: Samples,
+  { disks, unreachablePeers, warnings = [] }: Measurements,
+): void {
   samples.set('naru_unreachable_peers', unreachablePeers.length)
+  samples.declare('naru_demotion_warning')
+  for (const { reason, directory: dir } of warnings)
+    samples.add('naru_demotion_warning', { reason, dir }, 1)
   for (const { path: dir, isFull, latencyMs, stalledMs } of disks) {
     samples.add('naru_log_dir_full', { dir }, Number(isFull))
     samples.add('naru_log_dir_probe_latency_seconds', { dir }, latencyMs / 1_000)

@@ -85,6 +85,11 @@ const replication = {
   kafka_server_replicamanager_isrexpands_total: counter('ISR expansions of led partitions.'),
   naru_damaged_logs: gauge('Local logs with damage that has been found and is not yet repaired.'),
   naru_repaired_ranges_total: counter('Damaged ranges of local logs that were repaired.'),
+  naru_demotion_warning: gauge(
+    'Always 1, for each demotion that naru.auto.demotion.enable=false spares this broker.',
+    'reason',
+    'dir',
+  ),
   naru_unreachable_peers: gauge('Brokers with which this one cannot exchange records.'),
   kafka_topic_partition_current_offset: gauge('High watermark of a led partition.', ...partition),
   kafka_topic_partition_oldest_offset: gauge('Log start offset of a led partition.', ...partition),

@@ -236,6 +236,7 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
         sequence: '0',
         isStale: false,
         unreachablePeers: [],
+        warnings: [],
       },
       calls: [],
       results: [],

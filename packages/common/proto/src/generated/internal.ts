@@ -60,6 +60,11 @@ export interface Credit {
   readonly bytes: number
 }
 
+export interface DemotionWarning {
+  readonly reason: string
+  readonly directory: string
+}
+
 export interface DiskReport {
   readonly directoryId: string
   readonly path: string
@@ -231,6 +236,7 @@ export interface SessionState {
   readonly sequence: string
   readonly isStale: boolean
   readonly unreachablePeers: readonly number[]
+  readonly warnings: readonly DemotionWarning[]
 }
 
 export interface ShutdownNotice {

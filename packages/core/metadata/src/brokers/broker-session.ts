@@ -1,5 +1,5 @@
 import { AdaptiveTimeout } from '@naru/base'
-import type { NodeId } from '@naru/model'
+import type { BrokerDemotion, NodeId } from '@naru/model'
 import type { Command } from '../commands/commands.ts'
 import type { BrokerImage } from '../image.ts'
 import type { HealthReport } from './health-report.ts'
@@ -35,6 +35,8 @@ export interface SessionState {
   readonly isStale: boolean
   /** The peers with which this broker cannot exchange records. Default: none. */
   readonly unreachablePeers?: readonly NodeId[]
+  /** The demotions that `naru.auto.demotion.enable=false` spares this broker. Default: none. */
+  readonly warnings?: readonly BrokerDemotion[]
   readonly sequence: bigint
 }
 

@@ -1,3 +1,4 @@
+import { autoDemotionKey } from '@naru/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { directoryOfBroker, idOf, TestCluster } from '../testing/cluster.ts'
@@ -58,6 +59,32 @@ class Controller {
   }
 }
 
+function setAutoDemotion(value: string, broker = '') {
+  const changes = [{ name: autoDemotionKey, operation: 'set', value }] as const
+  return { type: 'alterBrokerConfig', broker, changes, validateOnly: false } as const
+}
+
+describe(autoDemotionKey, () => {
+  it('lifts the automatic demotion of a fenced broker, but not that of an operator', () => {
+    const controller = new Controller()
+    const { cluster } = controller
+    for (const reason of ['operator', 'network'] as const) {
+      const demotion = { ...wholeBroker, reason }
+      cluster.runOrThrow({ type: 'setDemotion', nodeId: 2, demotion, isDemoted: true, cause: '' })
+    }
+    cluster.runOrThrow({ type: 'fenceBroker', ...cluster.key(2), cause: 'test' })
+    cluster.runOrThrow(setAutoDemotion('FALSE'))
+    expect(controller.run(400)).toEqual(['2 operator'])
+  })
+
+  it('is rejected for one broker, and while a controller could ignore it', () => {
+    const { cluster } = new Controller()
+    expect(() => cluster.runOrThrow(setAutoDemotion('false', '1'))).toThrow('cluster-wide')
+    cluster.image.features.set('naru.version', 14)
+    expect(() => cluster.runOrThrow(setAutoDemotion('false'))).toThrow('naru.version >= 15, got 14')
+  })
+})
+
 const symptoms = [
   ['disk-full', { isFull: true }, 2_200],
   ['disk-hung', { stalledMs: 4_000 }, 1_400],
@@ -73,6 +100,18 @@ describe.each(symptoms)('%s', (reason, symptom, detectionMs) => {
     controller.disks.clear()
     expect(controller.run(9_800)).toEqual([`2 ${reason}`])
     expect(controller.run(800)).toEqual([])
+  })
+
+  it('only warns, for as long, while automatic demotion is disabled', () => {
+    const controller = new Controller()
+    controller.cluster.runOrThrow(setAutoDemotion('false'))
+    controller.disks.set(2, symptom)
+    expect(controller.run(detectionMs)).toEqual([])
+    controller.disks.clear()
+    expect(controller.run(9_800)).toEqual([])
+    expect(controller.policy.warningsOf(2)).toEqual([{ reason, directory: '/data' }])
+    controller.run(800)
+    expect(controller.policy.warningsOf(2)).toEqual([])
   })
 
   it('demotes no broker if all have it', () => {

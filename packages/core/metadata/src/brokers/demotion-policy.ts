@@ -2,11 +2,19 @@
  * Decides when the active controller demotes and reinstates brokers: a diagnosis must persist
  * before it demotes, and stay away before the demotion ends. See decision record 0013. The state
  * is soft, so a new controller starts these times afresh.
+ *
+ * With `naru.auto.demotion.enable=false`, the same rules start and end warnings instead.
  */
-import type { DemotionReason, NodeId } from '@naru/model'
+import {
+  autoDemotionKey,
+  type BrokerDemotion,
+  type DemotionReason,
+  type NodeId,
+  resourceTypes,
+} from '@naru/model'
 import type { Command } from '../commands/commands.ts'
-import type { Demotion, MetadataImage } from '../image.ts'
-import { isSameDemotion } from './demotions.ts'
+import { configKey, type Demotion, type MetadataImage } from '../image.ts'
+import { demotionsOf, isSameDemotion } from './demotions.ts'
 import { diagnose, type ReportingBroker, unreachablePeersOf } from './diagnosis.ts'
 import type { HealthReport } from './health-report.ts'
 
@@ -51,13 +59,15 @@ interface BrokerHistory {
   discrepancies: readonly Discrepancy[]
   probationMs: number
   reinstatedMs: number
-  /** A command for this broker is in flight. */
-  isPending: boolean
 }
 
 export class DemotionPolicy {
   readonly #image: MetadataImage
   readonly #histories = new Map<NodeId, BrokerHistory>()
+  /** The brokers for which a command is in flight. */
+  readonly #pending = new Set<NodeId>()
+  /** The demotions that would be in force. Undefined while automatic demotion is enabled. */
+  #warnings: Pick<MetadataImage, 'demotions'> | undefined
   /** The brokers of the last evaluation. */
   #reporting: readonly ReportingBroker[] = []
   #lastInputMs: number | undefined
@@ -82,13 +92,19 @@ export class DemotionPolicy {
     this.#histories.set(nodeId, Object.assign(history, { report, reportedMs: this.#observedMs }))
     if (this.#observedMs - this.#evaluatedMs < evaluationIntervalMs) return []
     this.#evaluatedMs = this.#observedMs
-    return this.#evaluate()
+    const commands = this.#isEnabled ? this.#demote() : this.#warn()
+    for (const command of commands) this.#pending.add(command.nodeId)
+    return commands
   }
 
   /** Called when a command is applied or has failed. */
   onCommandSettled({ nodeId }: DemotionCommand): void {
-    const history = this.#histories.get(nodeId)
-    if (history !== undefined) history.isPending = false
+    this.#pending.delete(nodeId)
+  }
+
+  /** The demotions that a broker is spared because automatic demotion is disabled. */
+  warningsOf(nodeId: NodeId): BrokerDemotion[] {
+    return this.#warnings === undefined ? [] : demotionsOf(this.#warnings, nodeId)
   }
 
   /** The peers with which a broker cannot exchange records. */
@@ -96,10 +112,41 @@ export class DemotionPolicy {
     return unreachablePeersOf(nodeId, this.#reporting)
   }
 
+  get #isEnabled(): boolean {
+    const defaults = this.#image.configs.get(configKey(resourceTypes.broker, ''))
+    return defaults?.get(autoDemotionKey) !== 'false'
+  }
+
+  /** The demotions or the warnings that earlier diagnoses have led to. */
+  get #verdicts(): Pick<MetadataImage, 'demotions'> {
+    return this.#warnings ?? this.#image
+  }
+
+  #demote(): DemotionCommand[] {
+    this.#warnings = undefined
+    return this.#evaluate()
+  }
+
+  /** Updates the warnings, and lifts automatic demotions, also of brokers that are down. */
+  #warn(): DemotionCommand[] {
+    const demoted = [...this.#image.demotions].map(([id, all]) => [id, automaticOf(all)] as const)
+    this.#warnings ??= { demotions: new Map(demoted) }
+    const warnings = this.#warnings.demotions
+    for (const { nodeId, demotion, isDemoted } of this.#evaluate()) {
+      const others = without(warnings.get(nodeId) ?? [], [demotion])
+      warnings.set(nodeId, isDemoted ? [...others, demotion] : others)
+    }
+    return demoted.flatMap(([nodeId, [demotion]]) =>
+      demotion === undefined || this.#pending.has(nodeId)
+        ? []
+        : setDemotion(nodeId, demotion, false),
+    )
+  }
+
   #evaluate(): DemotionCommand[] {
     this.#reporting = [...this.#reportingBrokers()]
     // With no peer to compare it to, a broker would appear healthy however sick it is.
-    const diagnoses = diagnose(this.#reporting.length > 1 ? this.#reporting : [], this.#image)
+    const diagnoses = diagnose(this.#reporting.length > 1 ? this.#reporting : [], this.#verdicts)
     const isSpared = ({ broker, report }: ReportingBroker) =>
       report.disks.some(({ isFull }) => isFull) &&
       diagnoses.get(broker.nodeId)?.every(({ reason }) => reason !== 'disk-full')
@@ -110,7 +157,7 @@ export class DemotionPolicy {
       const due = history.discrepancies.find(
         (discrepancy) => this.#dueMs(discrepancy, history) <= this.#observedMs,
       )
-      if (due !== undefined && !history.isPending)
+      if (due !== undefined && !this.#pending.has(nodeId))
         commands.push(this.#resolve(nodeId, history, due))
     }
     return commands
@@ -132,8 +179,7 @@ export class DemotionPolicy {
     diagnosis: readonly Demotion[] | undefined,
   ): Discrepancy[] {
     if (diagnosis === undefined) return []
-    const current = this.#image.demotions.get(nodeId) ?? []
-    const automatic = current.filter(({ reason }) => reason !== 'operator')
+    const automatic = automaticOf(this.#verdicts.demotions.get(nodeId) ?? [])
     // A controller whose disks all fall sick may resign before it has demoted the last of them.
     // Its successor does not wait again for a symptom that has already demoted another disk.
     const isInherited = ({ reason }: Demotion) =>
@@ -170,7 +216,6 @@ export class DemotionPolicy {
 
   #resolve(nodeId: NodeId, history: BrokerHistory, due: Discrepancy): DemotionCommand {
     const { demotion, isDemoted } = due
-    history.isPending = true
     if (isDemoted) history.reinstatedMs = this.#observedMs
     else if (history.reinstatedMs > Number.NEGATIVE_INFINITY) {
       const isRelapse = this.#observedMs - history.reinstatedMs <= relapseWindowMs
@@ -179,9 +224,17 @@ export class DemotionPolicy {
         : probation.initialMs
       history.reinstatedMs = Number.NEGATIVE_INFINITY
     }
-    const cause = `broker ${nodeId} ${isDemoted ? 'reinstated' : 'demoted'}: ${demotion.reason}`
-    return { type: 'setDemotion', nodeId, demotion, isDemoted: !isDemoted, cause }
+    return setDemotion(nodeId, demotion, !isDemoted)
   }
+}
+
+function setDemotion(nodeId: NodeId, demotion: Demotion, isDemoted: boolean): DemotionCommand {
+  const cause = `broker ${nodeId} ${isDemoted ? 'demoted' : 'reinstated'}: ${demotion.reason}`
+  return { type: 'setDemotion', nodeId, demotion, isDemoted, cause }
+}
+
+function automaticOf(demotions: readonly Demotion[]): Demotion[] {
+  return demotions.filter(({ reason }) => reason !== 'operator')
 }
 
 function newHistory(report: HealthReport): BrokerHistory {
@@ -192,7 +245,6 @@ function newHistory(report: HealthReport): BrokerHistory {
     discrepancies: [],
     probationMs: probation.initialMs,
     reinstatedMs: Number.NEGATIVE_INFINITY,
-    isPending: false,
   }
 }
 

@@ -1,5 +1,6 @@
 /** Validates changes of dynamic broker configs and applies them to partitions. */
 import {
+  autoDemotionKey,
   cordonKey,
   dynamicBrokerConfigKey,
   isError,
@@ -20,6 +21,7 @@ import { topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { replay } from '../records/replay.ts'
 import { validateTieredDefaults } from '../topics/remote-logs.ts'
+import { firstReleaseLevel, naruLevelOf } from './feature-levels.ts'
 import { applyOperation, type ConfigChange, configRecords } from './setting-changes.ts'
 
 const { INVALID_CONFIG, INVALID_REQUEST } = kafkaErrors
@@ -77,8 +79,13 @@ function resolveValue(image: MetadataImage, broker: string, change: ConfigChange
       `Broker-level ${name} cannot be altered; set it cluster-wide or per topic`,
     )
   }
-  const rejection = validateScalingKey(broker, name)
+  const rejection = validateScope(broker, name)
   if (rejection !== undefined) return rejection
+  // A controller of the baseline would ignore the setting.
+  if (name === autoDemotionKey && naruLevelOf(image) < firstReleaseLevel) {
+    const message = `${name} requires naru.version >= ${firstReleaseLevel}, got ${naruLevelOf(image)}`
+    return kafkaErrors.UNSUPPORTED_VERSION.withMessage(message)
+  }
   const current = image.configs.get(configKey(resourceTypes.broker, broker))?.get(name)
   const rawValue = applyOperation(
     change,
@@ -94,11 +101,11 @@ function resolveValue(image: MetadataImage, broker: string, change: ConfigChange
   return validated.value
 }
 
-function validateScalingKey(broker: string, name: string): KafkaError | undefined {
+function validateScope(broker: string, name: string): KafkaError | undefined {
   if (name === cordonKey && broker === '') {
     return INVALID_CONFIG.withMessage(`${name} must be set per broker, not cluster-wide`)
   }
-  if (name === reassignmentThrottleKey && broker !== '') {
+  if ((name === reassignmentThrottleKey || name === autoDemotionKey) && broker !== '') {
     return INVALID_CONFIG.withMessage(`${name} must be set cluster-wide, not per broker`)
   }
   return undefined

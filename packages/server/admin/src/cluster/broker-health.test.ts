@@ -371,6 +371,15 @@ describe('a sick broker', () => {
     expect(await health.clusterHealth()).toEqual({ isHealthy: false, status: 'degraded', reasons })
   })
 
+  it('names each diagnosis once while automatic demotion is disabled', async () => {
+    const warnings = ['disk-full', 'disk-slow'].map((reason) => ({ reason, directory: '/data' }))
+    health.measurements = { disks: [{ ...disk, isFull: true }], unreachablePeers: [], warnings }
+    const reasons = warnings.map(({ reason }) =>
+      expect.stringContaining(`Broker 1 would be demoted (${reason}): /data`),
+    )
+    expect(await health.clusterHealth()).toEqual({ isHealthy: false, status: 'degraded', reasons })
+  })
+
   it('is not mistaken for a broker with a short stall or a demoted peer', () => {
     demote(2, { ...wholeBroker, reason: 'network' })
     health.measurements = { disks: [{ ...disk, stalledMs: 3_750 }], unreachablePeers: [2] }

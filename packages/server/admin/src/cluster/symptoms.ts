@@ -1,6 +1,6 @@
 /**
  * The faults that a broker measures itself. They matter where no demotion follows: on a single
- * broker, if all brokers share the fault, or if one link is broken.
+ * broker, if all brokers share the fault, if one link is broken, or if demotion is disabled.
  */
 import { pluralize } from '@naru/base'
 import { type DiskReport, hungDiskMs } from '@naru/metadata'
@@ -12,6 +12,8 @@ export interface Measurements {
   readonly disks: readonly DiskReport[]
   /** The brokers with which this one cannot exchange records. */
   readonly unreachablePeers: readonly NodeId[]
+  /** The demotions that `naru.auto.demotion.enable=false` spares this broker. Default: none. */
+  readonly warnings?: readonly BrokerDemotion[]
 }
 
 /** A broker's coordinators, by type. */
@@ -32,11 +34,11 @@ const symptoms = defineOperation({
 /** Describes the measured faults that no demotion of the broker or of a peer accounts for. */
 export function describeSymptoms(
   nodeId: NodeId,
-  { disks, unreachablePeers }: Measurements,
+  { disks, unreachablePeers, warnings = [] }: Measurements,
   demotionsOf: (nodeId: NodeId) => readonly BrokerDemotion[],
 ): string[] {
-  const isDemoted = (id: NodeId, fault: BrokerDemotion) =>
-    demotionsOf(id).some(
+  const isReported = (id: NodeId, fault: BrokerDemotion) =>
+    [...demotionsOf(id), ...(id === nodeId ? warnings : [])].some(
       ({ reason, directory }) => reason === fault.reason && directory === fault.directory,
     )
   const described = disks
@@ -44,14 +46,14 @@ export function describeSymptoms(
       ...(isFull ? [{ reason: 'disk-full', directory }] : []),
       ...(stalledMs >= hungDiskMs ? [{ reason: 'disk-hung', directory }] : []),
     ])
-    .filter((fault) => !isDemoted(nodeId, fault))
+    .filter((fault) => !isReported(nodeId, fault))
     .map((fault) => describeFault(nodeId, 'cannot write', fault))
   const network = { reason: 'network', directory: '' }
   for (const peer of unreachablePeers) {
-    if (!isDemoted(nodeId, network) && !isDemoted(peer, network))
+    if (!isReported(nodeId, network) && !isReported(peer, network))
       described.push(describeFault(nodeId, `cannot reach broker ${peer}`, network))
   }
-  return described
+  return [...warnings.map((it) => describeFault(nodeId, 'would be demoted', it)), ...described]
 }
 
 /**

@@ -169,7 +169,7 @@ export class ControllerSessions {
     // A response renews the lease of a broker, which a successor may have fenced.
     if (!leadsMajority(timing.sessionTimeoutMs * leaseFraction)) return
     const unreachablePeers = this.#demotions.unreachablePeersOf(to)
-    const session = unreachablePeers.length > 0 ? { ...response, unreachablePeers } : response
+    const session = { ...response, unreachablePeers, warnings: this.#demotions.warningsOf(to) }
     // Routine responses are piggybacked on the next Raft heartbeat, which halves the message count
     // of an idle cluster.
     const isUrgent = response.isFenced || response.shouldShutDown || response.isStale

@@ -105,8 +105,14 @@ function healthFromWire(wire: proto.HealthReport): HealthReport {
 }
 
 function sessionToWire(session: SessionState): proto.SessionState {
-  const { brokerEpoch, sequence, unreachablePeers = [], ...rest } = session
-  return { ...rest, unreachablePeers, brokerEpoch: `${brokerEpoch}`, sequence: `${sequence}` }
+  const { brokerEpoch, sequence, unreachablePeers = [], warnings = [], ...rest } = session
+  return {
+    ...rest,
+    unreachablePeers,
+    warnings,
+    brokerEpoch: `${brokerEpoch}`,
+    sequence: `${sequence}`,
+  }
 }
 
 function sessionFromWire(wire: proto.SessionState): SessionState {
@@ -117,6 +123,7 @@ function sessionFromWire(wire: proto.SessionState): SessionState {
     sequence: BigInt(wire.sequence),
     isStale: wire.isStale,
     ...(wire.unreachablePeers.length > 0 && { unreachablePeers: wire.unreachablePeers }),
+    ...(wire.warnings.length > 0 && { warnings: wire.warnings }),
   }
 }
 

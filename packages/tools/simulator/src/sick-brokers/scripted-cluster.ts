@@ -96,6 +96,13 @@ export class ScriptedCluster extends ReplicationCluster implements Disposable {
     void this.leader?.runtime?.submit(command, 60_000)
   }
 
+  /** Sets a config of the topic, or a cluster-wide one. */
+  configure(scope: 'topic' | 'cluster', name: string, value: string): void {
+    const request = { changes: [{ name, operation: 'set', value } as const], validateOnly: false }
+    if (scope === 'topic') this.send({ type: 'alterTopicConfig', topic, ...request })
+    else this.send({ type: 'alterBrokerConfig', broker: '', ...request })
+  }
+
   /** Offers a record to every broker, so that one that wrongly believes to lead gets it too. */
   write(partition: number, value: Buffer, acks: Acks, onAck: (offset: bigint) => void): void {
     const record = {
