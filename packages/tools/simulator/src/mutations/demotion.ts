@@ -20,6 +20,25 @@ function rule(
   return { rule: name, file: `packages/${module}.ts`, ...edit, ...detection }
 }
 
+const handovers = 'tools/simulator/src/sick-brokers/handovers'
+
+const handoverRules: readonly Mutation[] = [
+  rule(
+    'D23: a planned leader change waits for the successor',
+    'server/consensus/src/controller/handover-barrier',
+    {
+      from: 'if (behind.length === 0) return undefined',
+      to: 'if (behind.length >= 0) return undefined',
+      test: handovers,
+    },
+  ),
+  rule('D23: a leader acknowledges only what its successor has', 'core/partition/src/leader-acks', {
+    from: 'if (this.#successors.has(nodeId))',
+    to: 'if (false)',
+    test: handovers,
+  }),
+]
+
 const diagnosisRules: readonly Mutation[] = [
   rule('a full disk is demoted', diagnosis, {
     from: "found.push(demotion('disk-full'))",
@@ -211,6 +230,7 @@ const probeRules: readonly Mutation[] = [
 ]
 
 export const demotionMutations: readonly Mutation[] = [
+  ...handoverRules,
   ...diagnosisRules,
   ...policyRules,
   ...effectRules,

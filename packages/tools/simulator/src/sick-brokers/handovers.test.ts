@@ -143,6 +143,19 @@ it('loses no acks=1 record below min.insync.replicas', async () => {
   expect(await lossOf(cluster, change)).toBe(0)
 })
 
+it('loses no acks=1 record that arrives while the change is being committed', async () => {
+  using cluster = await start()
+  const load = startLoad(cluster)
+  await cluster.runFor(100)
+  for (const id of [1, 2, 3])
+    cluster.metadataDiskOf(cluster.node(id)).stallMs = (isDurable) => (isDurable ? 200 : 0)
+  demote(cluster)
+  await cluster.runFor(50)
+  await lag(cluster, old)
+  await replaced(cluster, old, 500)
+  expect(await load.countLost()).toBe(0)
+})
+
 it('does not wait for a follower that is not the successor', async () => {
   using cluster = await start()
   const load = startLoad(cluster)
