@@ -1,11 +1,12 @@
 // A log directory fails or fills up. Requires permission to mount.
 
+import { setTimeout } from 'node:timers/promises'
 import { apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { createReplicated, partitionsOf, waitForFullIsr } from '../support/replicated-topic.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
-import { batch, produce } from '../support/requests.ts'
+import { alter, batch, operations, produce } from '../support/requests.ts'
 import { SmallDisk } from '../support/small-disk.ts'
 import { SteadySender } from '../support/steady-sender.ts'
 
@@ -72,3 +73,44 @@ it('a follower with a full disk leaves the ISR and catches up when there is spac
   disk.free()
   await waitForFullIsr(cluster, 'orders')
 })
+
+it.for([
+  { full: 'two', sizesMb: [140, 100, 104] },
+  { full: 'all', sizesMb: [100, 100, 100] },
+])(
+  'a lower retention frees $full disks that hold one segment and the metadata',
+  async ({ sizesMb }, context) => {
+    using disks = new DisposableStack()
+    const paths = sizesMb.flatMap((size) => disks.use(SmallDisk.mount(size))?.path ?? [])
+    if (paths.length === 0) return context.skip('mounting is not permitted')
+    await using cluster = await prepareCluster()
+    for (const [index, path] of paths.entries())
+      cluster.broker(index + 1).settings.set('log.dirs', path)
+    await cluster.startAll()
+    await createReplicated(cluster, 'logs', 1)
+    const records = batch(['x'.repeat(500_000)])
+    const request = {
+      ...produce([{ topic: 'logs', partition: 0, records }]),
+      acks: -1,
+      timeoutMs: 3_000,
+    }
+    const write = async () => {
+      const [state] = (await partitionsOf(cluster, 'logs')) ?? []
+      const { responses } = await cluster
+        .broker(state?.leaderId ?? 1)
+        .request(apis.produce, 9, request)
+      return responses[0]?.partitionResponses[0]?.errorCode === 0
+    }
+    await eventually('the first write succeeds', async () => (await write()) || undefined)
+    // Writes resume after the first disk has filled, until the second does.
+    for (let failures = 0; failures < 6; ) {
+      failures = (await write()) ? 0 : failures + 1
+      if (failures > 0) await setTimeout(1_000)
+    }
+
+    const change = alter('logs', [['retention.ms', operations.set, '1000']])
+    await cluster.broker(1).request(apis.incrementalAlterConfigs, 1, change)
+    await eventually('writes resume', async () => (await write()) || undefined)
+    await waitForFullIsr(cluster, 'logs')
+  },
+)

@@ -14,6 +14,7 @@ interface Leader {
   readonly registration: PartitionRegistration
   readonly followers: ReadonlyMap<NodeId, FollowerProgress>
   readonly epochStartOffset: bigint
+  readonly logStartOffset: bigint
   readonly highWatermark: bigint
   readonly end: LeaderEnd
   readonly maxLagMs: number
@@ -111,7 +112,19 @@ export class IsrPolicy {
     if (nodeId === this.#nodeId) return false
     const progress = this.#leader.followers.get(nodeId)
     if (progress === undefined) return nowMs - this.#startedMs > this.#leader.maxLagMs
-    return this.hasLagged(progress, nowMs)
+    return this.hasLagged(progress, nowMs) && !this.#unblocksDeletion(progress)
+  }
+
+  /**
+   * Rule D12. Once all committed records are deleted, a follower with a full disk may be left with
+   * a segment that ends above the high watermark. The follower cannot catch up until that is
+   * deleted, and below `minIsr` nothing more is committed or deleted until the follower has joined.
+   */
+  #unblocksDeletion(progress: FollowerProgress): boolean {
+    const { registration, logStartOffset, highWatermark, end } = this.#leader
+    const isAllDeleted = logStartOffset > 0n && logStartOffset === highWatermark
+    const isNeeded = this.#members.length < registration.minIsr
+    return isAllDeleted && isNeeded && progress.offset(end.isFlushed) > highWatermark
   }
 
   /**

@@ -40,7 +40,12 @@ export { DiskQueue } from './resources/disk-queue.ts'
 export { DiskReserve } from './resources/disk-reserve.ts'
 export { retryingFileSystem } from './resources/retrying-file-system.ts'
 export type { RetainedSegment } from './retention.ts'
-export { expiredSegments, isActiveSegmentExpired, type RetentionPolicy } from './retention.ts'
+export {
+  expiredOffset,
+  isActiveSegmentExpired,
+  isRetentionLowered,
+  type RetentionPolicy,
+} from './retention.ts'
 export { bytesFrom, describeSegments } from './segment-metadata.ts'
 export { readSnapshots } from './snapshot-loader.ts'
 export { AbortIndex } from './transactions/abort-index.ts'

@@ -64,6 +64,8 @@ export class LogDeletion {
     const isDone = offset <= log.logStartOffset && !log.hasSegmentBelowStart
     if (offset > log.logEndOffset || isDone) return
     log.advanceStartOffset(offset)
+    // Only closed segments are removed, and a full disk gets no append that would close this one.
+    if (offset === log.logEndOffset && log.isLoaded) log.roll()
     await this.#pipeline.flusher.flush(log)
     // The checkpoint refers to this segment or a later one, even after further appends.
     const { segmentBaseOffset } = this.#pipeline.flusher.recoveryPointOf(log)

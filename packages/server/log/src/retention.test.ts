@@ -1,5 +1,10 @@
 import { expect, it } from 'vitest'
-import { expiredSegments, isActiveSegmentExpired, type RetainedSegment } from './retention.ts'
+import {
+  expiredOffset,
+  isActiveSegmentExpired,
+  isRetentionLowered,
+  type RetainedSegment,
+} from './retention.ts'
 
 const segment = (baseOffset: number, largestTimestampMs: number): RetainedSegment => ({
   baseOffset: BigInt(baseOffset),
@@ -15,45 +20,45 @@ it.each([
     policy: unlimited,
     nowMs: 1e9,
     highWatermark: 40n,
-    count: 0,
+    offset: 0n,
   },
   {
     title: 'expires segments older than retention.ms',
     policy: { ...unlimited, retentionMs: 5_000 },
     nowMs: 7_500,
     highWatermark: 40n,
-    count: 2,
+    offset: 20n,
   },
   {
     title: 'never expires the active segment',
     policy: { ...unlimited, retentionMs: 0 },
     nowMs: 1e9,
     highWatermark: 40n,
-    count: 3,
+    offset: 30n,
   },
   {
     title: 'expires segments beyond retention.bytes',
     policy: { ...unlimited, retentionBytes: 200 },
     nowMs: 0,
     highWatermark: 40n,
-    count: 2,
+    offset: 20n,
   },
   {
     title: 'never shrinks the log below retention.bytes',
     policy: { ...unlimited, retentionBytes: 350 },
     nowMs: 0,
     highWatermark: 40n,
-    count: 0,
+    offset: 0n,
   },
   {
-    title: 'retains segments that extend past the high watermark',
+    title: 'stops at a high watermark inside an expired segment',
     policy: { ...unlimited, retentionMs: 0 },
     nowMs: 1e9,
     highWatermark: 15n,
-    count: 1,
+    offset: 15n,
   },
-])('expiredSegments() $title', ({ policy, nowMs, highWatermark, count }) => {
-  expect(expiredSegments(segments, policy, { nowMs, highWatermark })).toBe(count)
+])('expiredOffset() $title', ({ policy, nowMs, highWatermark, offset }) => {
+  expect(expiredOffset(segments, policy, { nowMs, highWatermark })).toBe(offset)
 })
 
 it('isActiveSegmentExpired() is true for an old active segment unless it is empty', () => {
@@ -61,4 +66,17 @@ it('isActiveSegmentExpired() is true for an old active segment unless it is empt
   expect(isActiveSegmentExpired(segment(0, 1_000), policy, 1_101)).toBe(true)
   expect(isActiveSegmentExpired(segment(0, 1_000), policy, 1_100)).toBe(false)
   expect(isActiveSegmentExpired({ ...segment(0, 0), sizeBytes: 0 }, policy, 1e9)).toBe(false)
+})
+
+it.each([
+  [-1, 5, true],
+  [5, 0, true],
+  [5, 5, false],
+  [5, 6, false],
+  [5, -1, false],
+])('isRetentionLowered() from %d to %d is %s', (from, to, isLowered) => {
+  for (const limit of ['retentionMs', 'retentionBytes']) {
+    const policyOf = (value: number) => ({ ...unlimited, [limit]: value })
+    expect(isRetentionLowered(policyOf(from), policyOf(to))).toBe(isLowered)
+  }
 })

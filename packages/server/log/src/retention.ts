@@ -1,4 +1,5 @@
 /** Decides which segments expire. */
+import { min } from '@naru/base'
 
 export interface RetainedSegment {
   readonly baseOffset: bigint
@@ -15,33 +16,30 @@ export interface RetentionPolicy {
 }
 
 /**
- * Returns the number of leading segments that breach retention: all their records are older than
- * `retentionMs`, or the remaining log still has `retentionBytes`. The active segment and segments
- * that extend past the high watermark never expire.
+ * Returns the end of the leading segments that breach retention, or 0 if none does: all their
+ * records are older than `retentionMs`, or the remaining log still has `retentionBytes`. The active
+ * segment never expires.
+ *
+ * The result is at most the high watermark, even if that is inside a segment. Waiting for the rest
+ * to be committed could take forever: a follower with a full disk needs the deletion to fetch it.
  */
-export function expiredSegments(
+export function expiredOffset(
   segments: readonly RetainedSegment[],
   policy: RetentionPolicy,
   { nowMs, highWatermark }: { nowMs: number; highWatermark: bigint },
-): number {
+): bigint {
   let totalBytes = 0
   for (const segment of segments) totalBytes += segment.sizeBytes
   let count = 0
   while (count + 1 < segments.length) {
     const segment = segments[count] as RetainedSegment
-    const next = segments[count + 1] as RetainedSegment
-    if (next.baseOffset > highWatermark) break
-    const breachesTime =
-      policy.retentionMs >= 0 &&
-      segment.largestTimestampMs !== undefined &&
-      nowMs - segment.largestTimestampMs > policy.retentionMs
     const breachesSize =
       policy.retentionBytes >= 0 && totalBytes - segment.sizeBytes >= policy.retentionBytes
-    if (!breachesTime && !breachesSize) break
+    if (!isTooOld(segment, policy, nowMs) && !breachesSize) break
     totalBytes -= segment.sizeBytes
     count++
   }
-  return count
+  return count === 0 ? 0n : min((segments[count] as RetainedSegment).baseOffset, highWatermark)
 }
 
 /** Whether all records of the active segment have expired, so that the log must roll. */
@@ -50,10 +48,22 @@ export function isActiveSegmentExpired(
   policy: RetentionPolicy,
   nowMs: number,
 ): boolean {
+  return segment.sizeBytes > 0 && (policy.retentionBytes === 0 || isTooOld(segment, policy, nowMs))
+}
+
+/** Whether `after` may expire records that `before` retains. */
+export function isRetentionLowered(before: RetentionPolicy, after: RetentionPolicy): boolean {
+  const isLower = (limit: keyof RetentionPolicy) =>
+    after[limit] >= 0 && (before[limit] < 0 || after[limit] < before[limit])
+  return isLower('retentionMs') || isLower('retentionBytes')
+}
+
+function isTooOld(
+  { largestTimestampMs }: RetainedSegment,
+  { retentionMs }: RetentionPolicy,
+  nowMs: number,
+): boolean {
   return (
-    policy.retentionMs >= 0 &&
-    segment.sizeBytes > 0 &&
-    segment.largestTimestampMs !== undefined &&
-    nowMs - segment.largestTimestampMs > policy.retentionMs
+    retentionMs >= 0 && largestTimestampMs !== undefined && nowMs - largestTimestampMs > retentionMs
   )
 }

@@ -1,13 +1,15 @@
-/** Deletes expired segments, every `log.retention.check.interval.ms`. */
+/** Deletes expired segments every `log.retention.check.interval.ms` and when a limit drops. */
 import { mapConcurrently, runSliced } from '@naru/async'
 import { type Clock, crashOnAssertion, type Logger, min, type Timer, TimeSlicer } from '@naru/base'
 import {
   describeSegments,
-  expiredSegments,
+  expiredOffset,
   isActiveSegmentExpired,
+  isRetentionLowered,
   type LogDirectory,
   LogDirectoryError,
 } from '@naru/log'
+import type { TopicConfig } from '@naru/model'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { advanceStartOffset } from '../partitions/record-deletion.ts'
@@ -25,6 +27,12 @@ interface RetentionTaskOptions {
 
 /** Minimum time between expedited checks. */
 const minIntervalMs = 3_000
+/**
+ * One check after a limit is lowered is not enough: the last records expire a little later, a
+ * deletion lets full followers advance the high watermark, and leaders move. The check is repeated
+ * after this share of the time since the change, until the periodic ones are as frequent.
+ */
+const recheck = { share: 1 / 4, minDelayMs: 500 }
 
 export class RetentionTask {
   readonly #options: RetentionTaskOptions
@@ -33,6 +41,13 @@ export class RetentionTask {
   #running: Promise<void> | undefined
   /** The checks in progress. That of a stalled directory outlasts its run. */
   readonly #checks = new Map<LogDirectory, Promise<void>>()
+  /** When a limit of each replica was lowered. Includes followers, which may come to lead. */
+  readonly #lowered = new Map<LocalReplica, number>()
+  /** The lowered replicas whose active segment has not been closed for that reason. */
+  readonly #unrolled = new Set<LocalReplica>()
+  #lastLoweredMs = 0
+  /** When the next check of all replicas is due, and that of the lowered ones. */
+  readonly #dueMs = { all: Number.POSITIVE_INFINITY, lowered: Number.POSITIVE_INFINITY }
   #lastRunMs = Number.NEGATIVE_INFINITY
   #isStopped = false
 
@@ -42,24 +57,73 @@ export class RetentionTask {
   }
 
   start(): void {
-    const { clock, intervalMs } = this.#options
-    this.#timer = clock.setTimer(intervalMs, () => this.#run())
+    const { clock, intervalMs, partitions } = this.#options
+    partitions.watchConfigs((replica, before) => this.#onConfigChanged(replica, before))
+    this.#dueMs.all = clock.monotonic() + intervalMs
+    this.#schedule()
   }
 
   /** Runs the next check early, because disk space or room for producers is needed. */
   expedite(): void {
-    if (this.#timer === undefined || this.#running !== undefined) return
-    if (this.#options.clock.monotonic() < this.#lastRunMs + minIntervalMs) return
-    this.#timer.cancel()
-    this.#run()
+    const nowMs = this.#options.clock.monotonic()
+    if (this.#timer === undefined || nowMs < this.#lastRunMs + minIntervalMs) return
+    this.#advance('all', nowMs)
   }
 
-  #run(): void {
-    this.#running = this.runOnce().finally(() => {
-      this.#running = undefined
-      this.#lastRunMs = this.#options.clock.monotonic()
-      if (this.#timer !== undefined) this.start()
+  #onConfigChanged(replica: LocalReplica, before: TopicConfig): void {
+    const { config, isTiered } = replica
+    const isLowered =
+      isRetentionLowered(before, config) ||
+      (isTiered && isRetentionLowered(before.tiering.localRetention, config.tiering.localRetention))
+    if (!isLowered) return
+    this.#lastLoweredMs = this.#options.clock.monotonic()
+    this.#lowered.set(replica, this.#lastLoweredMs)
+    this.#unrolled.add(replica)
+    this.#advance('lowered', this.#lastLoweredMs + recheck.minDelayMs)
+  }
+
+  #advance(check: 'all' | 'lowered', dueMs: number): void {
+    if (dueMs >= this.#dueMs[check]) return
+    this.#dueMs[check] = dueMs
+    this.#schedule()
+  }
+
+  #schedule(): void {
+    if (this.#running !== undefined || this.#isStopped) return
+    const { clock } = this.#options
+    const { all, lowered } = this.#dueMs
+    this.#timer?.cancel()
+    this.#timer = clock.setTimer(Math.max(0, Math.min(all, lowered) - clock.monotonic()), () => {
+      this.#running = (all <= lowered ? this.#runAll() : this.#runLowered()).finally(() => {
+        this.#running = undefined
+        this.#schedule()
+      })
     })
+  }
+
+  async #runAll(): Promise<void> {
+    await this.runOnce()
+    this.#lastRunMs = this.#options.clock.monotonic()
+    this.#dueMs.all = this.#lastRunMs + this.#options.intervalMs
+  }
+
+  async #runLowered(): Promise<void> {
+    await this.runOnce(this.#recentlyLowered())
+    const nowMs = this.#options.clock.monotonic()
+    const delayMs = Math.max(recheck.minDelayMs, (nowMs - this.#lastLoweredMs) * recheck.share)
+    this.#dueMs.lowered = this.#lowered.size > 0 ? nowMs + delayMs : Number.POSITIVE_INFINITY
+  }
+
+  *#recentlyLowered(): Generator<LocalReplica> {
+    const { clock, intervalMs } = this.#options
+    const oldestMs = clock.monotonic() - intervalMs / recheck.share
+    for (const [replica, loweredMs] of this.#lowered) {
+      if (replica.isRemoved || loweredMs < oldestMs) {
+        this.#lowered.delete(replica)
+        this.#unrolled.delete(replica)
+      }
+      yield replica
+    }
   }
 
   async stop(): Promise<void> {
@@ -70,8 +134,8 @@ export class RetentionTask {
     await Promise.all(this.#checks.values())
   }
 
-  async runOnce(): Promise<void> {
-    const byDirectory = await runSliced(groupByDirectory(this.#options.partitions), this.#slicer)
+  async runOnce(selected: Iterable<LocalReplica> = this.#options.partitions.all()): Promise<void> {
+    const byDirectory = await runSliced(groupByDirectory(selected), this.#slicer)
     for (const [directory, replicas] of byDirectory) {
       if (this.#checks.has(directory)) continue
       const check = this.#check(replicas).finally(() => this.#checks.delete(directory))
@@ -116,7 +180,9 @@ export class RetentionTask {
     const active = segments.at(-1)
     if (active === undefined) return
     const isIdle = log.confirmedOffset === log.logEndOffset
-    if (isIdle && isActiveSegmentExpired(active, policy(), nowMs)) {
+    // A missing follower may have a full disk, which new writes to this segment would keep full.
+    const mustRoll = replica.isUnderReplicated && this.#unrolled.delete(replica)
+    if (mustRoll || (isIdle && isActiveSegmentExpired(active, policy(), nowMs))) {
       log.roll()
       segments = await describeSegments(log, dating)
     }
@@ -124,17 +190,17 @@ export class RetentionTask {
     // Rule T4.
     const uploadedOffset = isTiered ? (replica.remoteLog?.range?.endOffset ?? 0n) : undefined
     const highWatermark = min(leader.highWatermark, uploadedOffset ?? leader.highWatermark)
-    const count = expiredSegments(segments, policy(), { nowMs, highWatermark })
-    const next = segments[count]
-    if (count === 0 || next === undefined) return
-    await advanceStartOffset(replica, next.baseOffset)
-    this.#options.logger.info('segments-deleted', { log: log.name, count, start: next.baseOffset })
+    const start = expiredOffset(segments, policy(), { nowMs, highWatermark })
+    const count = segments.slice(1).filter(({ baseOffset }) => baseOffset <= start).length
+    if (count === 0 && start <= log.logStartOffset) return
+    await advanceStartOffset(replica, start)
+    this.#options.logger.info('segments-deleted', { log: log.name, count, start })
   }
 }
 
-function* groupByDirectory(partitions: Partitions) {
+function* groupByDirectory(replicas: Iterable<LocalReplica>) {
   const groups = new Map<LogDirectory, LocalReplica[]>()
-  for (const replica of partitions.all()) {
+  for (const replica of replicas) {
     const group = groups.get(replica.directory) ?? []
     group.push(replica)
     groups.set(replica.directory, group)

@@ -4,7 +4,13 @@ import { SerialQueue } from '@naru/async'
 import { TimeSlicer } from '@naru/base'
 import type { LogDirectory } from '@naru/log'
 import type { MetadataRecord } from '@naru/metadata'
-import { kafkaErrors, type Result, resourceTypes, type TopicId } from '@naru/model'
+import {
+  kafkaErrors,
+  type Result,
+  resourceTypes,
+  type TopicConfig,
+  type TopicId,
+} from '@naru/model'
 import type { LeaderReplica } from '@naru/replication'
 import type { LocalReplica } from './local-replica.ts'
 import type { Rejections } from './rejections.ts'
@@ -48,6 +54,11 @@ export class Partitions {
 
   all(): Generator<LocalReplica> {
     return this.#replicas.all()
+  }
+
+  /** Calls `listener` after the config of a replica may have changed. */
+  watchConfigs(listener: (replica: LocalReplica, before: TopicConfig) => void): void {
+    this.#replicas.configListeners.add(listener)
   }
 
   /** See {@link ReplicaSet.missingReplicas}. */

@@ -87,6 +87,7 @@ export class ReplicaSet {
   /** The second log of each replica whose handover awaits the controller. */
   readonly #copies = new Map<LocalReplica, { directory: LogDirectory; log: Log }>()
   uncommittedMoves: readonly UncommittedMove[] = []
+  readonly configListeners = new Set<(replica: LocalReplica, before: TopicConfig) => void>()
 
   /** `onOverdueEnd` must have the topic reconciled and configured. See {@link LogChanges}. */
   constructor(options: PartitionsOptions, onOverdueEnd: (topic: string) => void) {
@@ -293,12 +294,14 @@ export class ReplicaSet {
     })
     await mapConcurrently(changes, parallelLogs, async ({ replica, config }) => {
       if (this.#slicer.shouldYield()) await this.#slicer.yield()
+      const before = replica.config
       replica.config = config
       replica.log.config = config
       const { directory, log, isOnline } = replica
       if (isOnline && log.flushMode !== config.flush && !this.#logChanges.isOverdue(replica))
         await this.#changeLog(replica, () => directory.setFlushMode(log, config.flush))
       replica.onConfigChanged()
+      for (const listener of this.configListeners) listener(replica, before)
       if (replica.isTiered) this.#loader.add(replica)
     })
   }

@@ -2,7 +2,7 @@ import { max } from '@naru/base'
 import {
   bytesFrom,
   describeSegments,
-  expiredSegments,
+  expiredOffset,
   type RetainedSegment,
   type RetentionPolicy,
 } from '@naru/log'
@@ -21,8 +21,8 @@ export async function retainedStartOffset(
   const { leader, deps } = replica
   const highWatermark = leader?.highWatermark ?? 0n
   const policy = retentionPolicyOf(replica)
-  const count = expiredSegments(segments, policy, { nowMs: deps.clock.now(), highWatermark })
-  return count === 0 ? manifest.startOffset : (segments[count] as RetainedSegment).baseOffset
+  const offset = expiredOffset(segments, policy, { nowMs: deps.clock.now(), highWatermark })
+  return max(manifest.startOffset, offset)
 }
 
 /**
@@ -41,8 +41,8 @@ export async function provenStartOffset(
   const segments = deletedOffset < logStartOffset ? [remote, ...local] : local
   const highWatermark = leader?.highWatermark ?? 0n
   const policy = retentionPolicyOf(replica)
-  const count = expiredSegments(segments, policy, { nowMs: deps.clock.now(), highWatermark })
-  return count === 0 ? deletedOffset : (segments[count] as RetainedSegment).baseOffset
+  const offset = expiredOffset(segments, policy, { nowMs: deps.clock.now(), highWatermark })
+  return max(deletedOffset, offset)
 }
 
 /** A lower bound for a log without a local tail, since a page counts as one segment. */
@@ -53,8 +53,8 @@ export function retainedRemoteOffset(
 ): bigint {
   const tail = { baseOffset: endOffset, sizeBytes: 0, largestTimestampMs: undefined }
   const segments = [...extents.map(describe), tail]
-  const count = expiredSegments(segments, policy, { nowMs, highWatermark: endOffset })
-  return max(startOffset, (segments[count] as RetainedSegment).baseOffset)
+  const offset = expiredOffset(segments, policy, { nowMs, highWatermark: endOffset })
+  return max(startOffset, max(offset, (segments[0] as RetainedSegment).baseOffset))
 }
 
 function describe({ baseOffset, sizeBytes, retainedFromMs }: Extent): RetainedSegment {
