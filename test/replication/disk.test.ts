@@ -96,10 +96,8 @@ it.for([
     }
     const write = async () => {
       const [state] = (await partitionsOf(cluster, 'logs')) ?? []
-      const { responses } = await cluster
-        .broker(state?.leaderId ?? 1)
-        .request(apis.produce, 9, request)
-      return responses[0]?.partitionResponses[0]?.errorCode === 0
+      const response = await cluster.broker(state?.leaderId ?? 1).request(apis.produce, 9, request)
+      return response?.responses[0]?.partitionResponses[0]?.errorCode === 0
     }
     await eventually('the first write succeeds', async () => (await write()) || undefined)
     // Writes resume after the first disk has filled, until the second does.

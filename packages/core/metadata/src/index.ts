@@ -26,7 +26,7 @@ export {
 } from './commands/command-codec.ts'
 export type { Command, CommandType, RequestOf, ResponseOf } from './commands/commands.ts'
 export { decide, isIdempotent } from './commands/commands.ts'
-export type { ControllerSettings } from './controller-settings.ts'
+export type { ControllerSettings, DecideContext } from './controller-settings.ts'
 export { defaultChangesPerBatch } from './controller-settings.ts'
 export type { Decision } from './decision.ts'
 export { fenceRequestedCause, formatCause } from './events/cause.ts'

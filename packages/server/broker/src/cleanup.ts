@@ -61,6 +61,7 @@ export function createCleanupTasks(
   return {
     start: () => {
       retention.start()
+      partitions.watchConfigs((replica, before) => retention.onConfigChanged(replica, before))
       if (options.objectStore !== undefined) eviction.start(services.directories.values())
       if (!config.get('log.cleaner.enable')) return
       compaction.start()

@@ -57,8 +57,7 @@ export class RetentionTask {
   }
 
   start(): void {
-    const { clock, intervalMs, partitions } = this.#options
-    partitions.watchConfigs((replica, before) => this.#onConfigChanged(replica, before))
+    const { clock, intervalMs } = this.#options
     this.#dueMs.all = clock.monotonic() + intervalMs
     this.#schedule()
   }
@@ -70,7 +69,8 @@ export class RetentionTask {
     this.#advance('all', nowMs)
   }
 
-  #onConfigChanged(replica: LocalReplica, before: TopicConfig): void {
+  /** Checks a replica soon if one of its limits was lowered. */
+  onConfigChanged(replica: LocalReplica, before: TopicConfig): void {
     const { config, isTiered } = replica
     const isLowered =
       isRetentionLowered(before, config) ||
