@@ -182,7 +182,9 @@ export class RetentionTask {
     const isIdle = log.confirmedOffset === log.logEndOffset
     // A missing follower may have a full disk, which new writes to this segment would keep full.
     const mustRoll = replica.isUnderReplicated && this.#unrolled.delete(replica)
-    if (mustRoll || (isIdle && isActiveSegmentExpired(active, policy(), nowMs))) {
+    // `local.retention.bytes=0` does not roll, which would cost an upload at every check.
+    const rollPolicy = { ...policy(), retentionBytes: config.retentionBytes }
+    if (mustRoll || (isIdle && isActiveSegmentExpired(active, rollPolicy, nowMs))) {
       log.roll()
       segments = await describeSegments(log, dating)
     }
