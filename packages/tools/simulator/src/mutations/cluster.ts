@@ -297,8 +297,8 @@ export const clusterMutations: readonly Mutation[] = [
   {
     rule: 'multi-batch commands run one at a time',
     file: consensus('controller/active-controller'),
-    from: 'decision.isPartial === true && this.#multiBatchDecision !== undefined',
-    to: 'decision.isPartial === true && this.#isStopped',
+    from: 'decision.isPartial === true ? this.#multiBatchDecision : undefined',
+    to: 'undefined',
     detectedBy: 'packages/server/consensus/src/controller/active-controller.test.ts',
   },
   {
