@@ -1,4 +1,4 @@
-import { exitCodes, Failure, type Format, printRows, table, type View } from '@naru/cli-kit'
+import { exitCodes, Failure, type Format, printRows, table, type View, warn } from '@naru/cli-kit'
 import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import { clientCommand, examples, Option, type OptionsOf } from '@naru/cli-kit/program'
 import {
@@ -11,6 +11,8 @@ import {
 import { styledByHealth } from '../cluster/health-style.ts'
 import { withHiddenTopics } from '../cluster/hidden-topics.ts'
 
+/** Brokers that recover their logs or catch up take far longer than a request. */
+const defaultWaitMs = 600_000
 const pollIntervalMs = 250
 /** With less time, the last poll would report a healthy broker as unresponsive. */
 const minPollTimeoutMs = 1000
@@ -28,7 +30,10 @@ const view: View<HealthCheck> = {
 export const command = clientCommand('health', view)
   .description('check the quorum, brokers and partitions; exits with 10 if unhealthy')
   .addOption(
-    new Option('--until <state>', 'poll until the cluster reaches this state').choices(['healthy']),
+    new Option(
+      '--until <state>',
+      'poll until the cluster reaches this state, for 10m or --timeout',
+    ).choices(['healthy']),
   )
   .addHelpText(
     'after',
@@ -57,14 +62,22 @@ function checkHealth(options: ConnectionOptions): Promise<HealthCheck[]> {
 
 /** A cluster that is starting may be unreachable at first, so only the last failure counts. */
 async function waitUntilHealthy(options: HealthOptions): Promise<HealthCheck[]> {
-  const deadline = performance.now() + options.timeout
+  const waitMs =
+    command.getOptionValueSource('timeout') === 'default' ? defaultWaitMs : options.timeout
+  const deadline = performance.now() + waitMs
+  let nextReport = performance.now() + options.timeout
   for (;;) {
     const remainingMs = Math.ceil(deadline - performance.now())
-    const timeout = Math.max(remainingMs, minPollTimeoutMs)
+    const timeout = Math.max(Math.min(remainingMs, options.timeout), minPollTimeoutMs)
     const result = await checkHealth({ ...options, timeout }).catch(asRetriableFailure)
     if (!(result instanceof Failure) && overallStatus(result) !== 'failing')
       return confirmed(result)
-    if (deadline - performance.now() < pollIntervalMs) throw timeoutFailure(result, options)
+    if (deadline - performance.now() < pollIntervalMs) throw timeoutFailure(result, waitMs)
+    // The cluster may be waiting for the operator, who must not learn that only at the deadline.
+    if (performance.now() >= nextReport) {
+      warn(`still waiting. ${summaryOf(result)}`)
+      nextReport = performance.now() + options.timeout
+    }
     await new Promise((resolve) => setTimeout(resolve, pollIntervalMs))
   }
 }
@@ -81,15 +94,15 @@ function asRetriableFailure(error: unknown): Failure {
   throw error
 }
 
-function timeoutFailure(
-  result: Failure | readonly HealthCheck[],
-  { timeout }: HealthOptions,
-): Failure {
-  const last = result instanceof Failure ? result.message : healthSummary(result)
+function timeoutFailure(result: Failure | readonly HealthCheck[], waitMs: number): Failure {
   const where = result instanceof Failure ? result.where : undefined
-  const message = `The cluster did not become healthy in ${timeout} ms. ${last}`
+  const message = `The cluster did not become healthy in ${waitMs} ms. ${summaryOf(result)}`
   const hint = 'Increase --timeout; `naru cluster health` shows each check'
   return new Failure('REQUEST_TIMEOUT', message, { exitCode: exitCodes.timedOut, where, hint })
+}
+
+function summaryOf(result: Failure | readonly HealthCheck[]): string {
+  return result instanceof Failure ? result.message : healthSummary(result)
 }
 
 function formatText(checks: readonly HealthCheck[], format: Format): string {
