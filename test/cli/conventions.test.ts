@@ -377,7 +377,7 @@ describe('topics', () => {
       apiVersion: 'naru/v1',
       kind: 'TopicDeletion',
       applied: false,
-      items: [{ name: 'sales', partitions: 3, records: '5' }],
+      items: [{ name: 'sales', partitions: 3, records: '5', retainedUntil: null }],
       errors: [],
     })
     expect(await ok(['topic', 'delete', 'sales', '--dry-run'])).toBe(

@@ -178,6 +178,18 @@ it('a restore brings back settings and committed data, and fences the old cluste
     expect.objectContaining({ name: 'cleanup.policy', value: 'compact' }),
   )
   for (const name of ['orders-old', 'prices-old']) await before.admin.deleteTopic(name)
+
+  // A deleted topic is listed and erased under the ACLs of its name.
+  const sasl = { mechanism: 'SCRAM-SHA-512', username: 'ada', password: 'secret' } as const
+  await using ada = await connect(oldCluster.bootstrap, {
+    ...(await adminOptions(oldCluster.security)),
+    sasl,
+  })
+  const { storage } = ada.admin
+  expect((await storage.listDeleted('orders')).topics).toEqual([])
+  await expect(storage.listDeleted()).rejects.toThrow('CLUSTER_AUTHORIZATION_FAILED')
+  await expect(storage.listDeleted('orders-old')).rejects.toThrow('TOPIC_AUTHORIZATION_FAILED')
+  await expect(storage.erase('orders', 'any')).rejects.toThrow('TOPIC_AUTHORIZATION_FAILED')
   {
     await using drillCluster = await launch(`naru.remote.storage.url=${drillUrl}`)
     await using drill = await connectAsAdmin(drillCluster)
@@ -250,6 +262,10 @@ it('a restore brings back settings and committed data, and fences the old cluste
 
   // The new cluster has resumed backups, and with them deletions.
   for (const topic of ['orders', 'audit']) await after.admin.deleteTopic(topic)
+  for (const topic of ['orders', 'audit'])
+    expect((await after.admin.storage.listDeleted(topic)).topics, topic).toHaveLength(1)
+  for (const { topic, topicId } of (await after.admin.storage.listDeleted()).topics)
+    await after.admin.storage.erase(topic, topicId)
   await eventually('the remote log is deleted', () => {
     const entries = existsSync(join(bucket.path, 'logs'))
       ? readdirSync(join(bucket.path, 'logs'), { recursive: true })

@@ -163,6 +163,12 @@ it.runIf(hasHistory)(
     await verify('upgraded')
     // At the next level, this would write a record that the baseline cannot read.
     await client.admin.createPartitions('created-1', 2)
+    const retainsDeletion = async (name: string) => {
+      await client.admin.createTopic(name, { assignments, configs: tiered })
+      await client.admin.deleteTopic(name)
+      return (await client.admin.storage.listDeleted(name)).topics.length > 0
+    }
+    expect(await retainsDeletion('before')).toBe(false)
 
     // After SIGKILL, the old code has to replay the journal that the current code wrote.
     await roll(second, baseline, 'kill')
@@ -178,6 +184,7 @@ it.runIf(hasHistory)(
       async () => (await levelOf(client)) === latestLevel || undefined,
     )
     await verify('finalized')
+    expect(await retainsDeletion('after')).toBe(true)
     expect(await run('storage', 'verify')).toMatchObject({ code: 0 })
 
     const acks = await recorder.stop()

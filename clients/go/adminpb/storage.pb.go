@@ -852,6 +852,291 @@ func (*ReplaceStoreResponse) Descriptor() ([]byte, []int) {
 	return file_naru_admin_v1_storage_proto_rawDescGZIP(), []int{10}
 }
 
+// Request message for ListDeletedTopics.
+type ListDeletedTopicsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A topic name. If empty, selects all names, and the response may lack the latest changes.
+	Topic         string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeletedTopicsRequest) Reset() {
+	*x = ListDeletedTopicsRequest{}
+	mi := &file_naru_admin_v1_storage_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeletedTopicsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeletedTopicsRequest) ProtoMessage() {}
+
+func (x *ListDeletedTopicsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_admin_v1_storage_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeletedTopicsRequest.ProtoReflect.Descriptor instead.
+func (*ListDeletedTopicsRequest) Descriptor() ([]byte, []int) {
+	return file_naru_admin_v1_storage_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ListDeletedTopicsRequest) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+// Response message for ListDeletedTopics.
+type ListDeletedTopicsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The selected topics, in the order of their deletion.
+	Topics []*DeletedTopic `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	// For how long the existing topic of the selected name would be retained if it were deleted now,
+	// in milliseconds. 0 if its deletion would be final, or if there is no such topic.
+	DeleteDelayMs int64 `protobuf:"varint,2,opt,name=delete_delay_ms,json=deleteDelayMs,proto3" json:"delete_delay_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeletedTopicsResponse) Reset() {
+	*x = ListDeletedTopicsResponse{}
+	mi := &file_naru_admin_v1_storage_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeletedTopicsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeletedTopicsResponse) ProtoMessage() {}
+
+func (x *ListDeletedTopicsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_admin_v1_storage_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeletedTopicsResponse.ProtoReflect.Descriptor instead.
+func (*ListDeletedTopicsResponse) Descriptor() ([]byte, []int) {
+	return file_naru_admin_v1_storage_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ListDeletedTopicsResponse) GetTopics() []*DeletedTopic {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+func (x *ListDeletedTopicsResponse) GetDeleteDelayMs() int64 {
+	if x != nil {
+		return x.DeleteDelayMs
+	}
+	return 0
+}
+
+// A deleted tiered topic whose objects the store retains.
+type DeletedTopic struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Topic name.
+	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// Distinguishes the topics that have had the same name.
+	TopicId string `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	// Number of partitions.
+	Partitions int32 `protobuf:"varint,3,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	// When the topic was deleted, in milliseconds since the Unix epoch.
+	DeletedAtMs int64 `protobuf:"varint,4,opt,name=deleted_at_ms,json=deletedAtMs,proto3" json:"deleted_at_ms,omitempty"`
+	// When its objects are erased, in milliseconds since the Unix epoch.
+	ExpiresAtMs int64 `protobuf:"varint,5,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"`
+	// Whether an unfinished restore reads the objects, which postpones their expiry.
+	Restoring     bool `protobuf:"varint,6,opt,name=restoring,proto3" json:"restoring,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeletedTopic) Reset() {
+	*x = DeletedTopic{}
+	mi := &file_naru_admin_v1_storage_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletedTopic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletedTopic) ProtoMessage() {}
+
+func (x *DeletedTopic) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_admin_v1_storage_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletedTopic.ProtoReflect.Descriptor instead.
+func (*DeletedTopic) Descriptor() ([]byte, []int) {
+	return file_naru_admin_v1_storage_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *DeletedTopic) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *DeletedTopic) GetTopicId() string {
+	if x != nil {
+		return x.TopicId
+	}
+	return ""
+}
+
+func (x *DeletedTopic) GetPartitions() int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
+func (x *DeletedTopic) GetDeletedAtMs() int64 {
+	if x != nil {
+		return x.DeletedAtMs
+	}
+	return 0
+}
+
+func (x *DeletedTopic) GetExpiresAtMs() int64 {
+	if x != nil {
+		return x.ExpiresAtMs
+	}
+	return 0
+}
+
+func (x *DeletedTopic) GetRestoring() bool {
+	if x != nil {
+		return x.Restoring
+	}
+	return false
+}
+
+// Request message for EraseDeletedTopic.
+type EraseDeletedTopicRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Topic name.
+	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The id that the deleted topic of that name had.
+	TopicId       string `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseDeletedTopicRequest) Reset() {
+	*x = EraseDeletedTopicRequest{}
+	mi := &file_naru_admin_v1_storage_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseDeletedTopicRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseDeletedTopicRequest) ProtoMessage() {}
+
+func (x *EraseDeletedTopicRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_admin_v1_storage_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseDeletedTopicRequest.ProtoReflect.Descriptor instead.
+func (*EraseDeletedTopicRequest) Descriptor() ([]byte, []int) {
+	return file_naru_admin_v1_storage_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *EraseDeletedTopicRequest) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *EraseDeletedTopicRequest) GetTopicId() string {
+	if x != nil {
+		return x.TopicId
+	}
+	return ""
+}
+
+// Response message for EraseDeletedTopic.
+type EraseDeletedTopicResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseDeletedTopicResponse) Reset() {
+	*x = EraseDeletedTopicResponse{}
+	mi := &file_naru_admin_v1_storage_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseDeletedTopicResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseDeletedTopicResponse) ProtoMessage() {}
+
+func (x *EraseDeletedTopicResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_admin_v1_storage_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseDeletedTopicResponse.ProtoReflect.Descriptor instead.
+func (*EraseDeletedTopicResponse) Descriptor() ([]byte, []int) {
+	return file_naru_admin_v1_storage_proto_rawDescGZIP(), []int{15}
+}
+
 // Consecutive offsets of a partition.
 type OffsetRange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -865,7 +1150,7 @@ type OffsetRange struct {
 
 func (x *OffsetRange) Reset() {
 	*x = OffsetRange{}
-	mi := &file_naru_admin_v1_storage_proto_msgTypes[11]
+	mi := &file_naru_admin_v1_storage_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -877,7 +1162,7 @@ func (x *OffsetRange) String() string {
 func (*OffsetRange) ProtoMessage() {}
 
 func (x *OffsetRange) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_admin_v1_storage_proto_msgTypes[11]
+	mi := &file_naru_admin_v1_storage_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -890,7 +1175,7 @@ func (x *OffsetRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetRange.ProtoReflect.Descriptor instead.
 func (*OffsetRange) Descriptor() ([]byte, []int) {
-	return file_naru_admin_v1_storage_proto_rawDescGZIP(), []int{11}
+	return file_naru_admin_v1_storage_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *OffsetRange) GetStartOffset() int64 {
@@ -987,16 +1272,36 @@ const file_naru_admin_v1_storage_proto_rawDesc = "" +
 	"\x13ReplaceStoreRequest\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\"\x16\n" +
-	"\x14ReplaceStoreResponse\"O\n" +
+	"\x14ReplaceStoreResponse\"0\n" +
+	"\x18ListDeletedTopicsRequest\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\"x\n" +
+	"\x19ListDeletedTopicsResponse\x123\n" +
+	"\x06topics\x18\x01 \x03(\v2\x1b.naru.admin.v1.DeletedTopicR\x06topics\x12&\n" +
+	"\x0fdelete_delay_ms\x18\x02 \x01(\x03R\rdeleteDelayMs\"\xc5\x01\n" +
+	"\fDeletedTopic\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
+	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x03 \x01(\x05R\n" +
+	"partitions\x12\"\n" +
+	"\rdeleted_at_ms\x18\x04 \x01(\x03R\vdeletedAtMs\x12\"\n" +
+	"\rexpires_at_ms\x18\x05 \x01(\x03R\vexpiresAtMs\x12\x1c\n" +
+	"\trestoring\x18\x06 \x01(\bR\trestoring\"K\n" +
+	"\x18EraseDeletedTopicRequest\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
+	"\btopic_id\x18\x02 \x01(\tR\atopicId\"\x1b\n" +
+	"\x19EraseDeletedTopicResponse\"O\n" +
 	"\vOffsetRange\x12!\n" +
 	"\fstart_offset\x18\x01 \x01(\x03R\vstartOffset\x12\x1d\n" +
 	"\n" +
-	"end_offset\x18\x02 \x01(\x03R\tendOffset2\x88\x03\n" +
+	"end_offset\x18\x02 \x01(\x03R\tendOffset2\xd8\x04\n" +
 	"\x0eStorageService\x12c\n" +
 	"\x10GetStorageStatus\x12&.naru.admin.v1.GetStorageStatusRequest\x1a'.naru.admin.v1.GetStorageStatusResponse\x12\\\n" +
 	"\rVerifyStorage\x12#.naru.admin.v1.VerifyStorageRequest\x1a$.naru.admin.v1.VerifyStorageResponse0\x01\x12Z\n" +
 	"\rRepairStorage\x12#.naru.admin.v1.RepairStorageRequest\x1a$.naru.admin.v1.RepairStorageResponse\x12W\n" +
-	"\fReplaceStore\x12\".naru.admin.v1.ReplaceStoreRequest\x1a#.naru.admin.v1.ReplaceStoreResponseBJ\n" +
+	"\fReplaceStore\x12\".naru.admin.v1.ReplaceStoreRequest\x1a#.naru.admin.v1.ReplaceStoreResponse\x12f\n" +
+	"\x11ListDeletedTopics\x12'.naru.admin.v1.ListDeletedTopicsRequest\x1a(.naru.admin.v1.ListDeletedTopicsResponse\x12f\n" +
+	"\x11EraseDeletedTopic\x12'.naru.admin.v1.EraseDeletedTopicRequest\x1a(.naru.admin.v1.EraseDeletedTopicResponseBJ\n" +
 	"\x11dev.naru.admin.v1B\fStorageProtoP\x01Z\x15naru.dev/naru/adminpb\xaa\x02\rNaru.Admin.V1b\x06proto3"
 
 var (
@@ -1011,41 +1316,51 @@ func file_naru_admin_v1_storage_proto_rawDescGZIP() []byte {
 	return file_naru_admin_v1_storage_proto_rawDescData
 }
 
-var file_naru_admin_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_naru_admin_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_naru_admin_v1_storage_proto_goTypes = []any{
-	(*GetStorageStatusRequest)(nil),  // 0: naru.admin.v1.GetStorageStatusRequest
-	(*GetStorageStatusResponse)(nil), // 1: naru.admin.v1.GetStorageStatusResponse
-	(*StoreRequests)(nil),            // 2: naru.admin.v1.StoreRequests
-	(*PartitionStorage)(nil),         // 3: naru.admin.v1.PartitionStorage
-	(*VerifyStorageRequest)(nil),     // 4: naru.admin.v1.VerifyStorageRequest
-	(*VerifyStorageResponse)(nil),    // 5: naru.admin.v1.VerifyStorageResponse
-	(*StorageFinding)(nil),           // 6: naru.admin.v1.StorageFinding
-	(*RepairStorageRequest)(nil),     // 7: naru.admin.v1.RepairStorageRequest
-	(*RepairStorageResponse)(nil),    // 8: naru.admin.v1.RepairStorageResponse
-	(*ReplaceStoreRequest)(nil),      // 9: naru.admin.v1.ReplaceStoreRequest
-	(*ReplaceStoreResponse)(nil),     // 10: naru.admin.v1.ReplaceStoreResponse
-	(*OffsetRange)(nil),              // 11: naru.admin.v1.OffsetRange
+	(*GetStorageStatusRequest)(nil),   // 0: naru.admin.v1.GetStorageStatusRequest
+	(*GetStorageStatusResponse)(nil),  // 1: naru.admin.v1.GetStorageStatusResponse
+	(*StoreRequests)(nil),             // 2: naru.admin.v1.StoreRequests
+	(*PartitionStorage)(nil),          // 3: naru.admin.v1.PartitionStorage
+	(*VerifyStorageRequest)(nil),      // 4: naru.admin.v1.VerifyStorageRequest
+	(*VerifyStorageResponse)(nil),     // 5: naru.admin.v1.VerifyStorageResponse
+	(*StorageFinding)(nil),            // 6: naru.admin.v1.StorageFinding
+	(*RepairStorageRequest)(nil),      // 7: naru.admin.v1.RepairStorageRequest
+	(*RepairStorageResponse)(nil),     // 8: naru.admin.v1.RepairStorageResponse
+	(*ReplaceStoreRequest)(nil),       // 9: naru.admin.v1.ReplaceStoreRequest
+	(*ReplaceStoreResponse)(nil),      // 10: naru.admin.v1.ReplaceStoreResponse
+	(*ListDeletedTopicsRequest)(nil),  // 11: naru.admin.v1.ListDeletedTopicsRequest
+	(*ListDeletedTopicsResponse)(nil), // 12: naru.admin.v1.ListDeletedTopicsResponse
+	(*DeletedTopic)(nil),              // 13: naru.admin.v1.DeletedTopic
+	(*EraseDeletedTopicRequest)(nil),  // 14: naru.admin.v1.EraseDeletedTopicRequest
+	(*EraseDeletedTopicResponse)(nil), // 15: naru.admin.v1.EraseDeletedTopicResponse
+	(*OffsetRange)(nil),               // 16: naru.admin.v1.OffsetRange
 }
 var file_naru_admin_v1_storage_proto_depIdxs = []int32{
 	3,  // 0: naru.admin.v1.GetStorageStatusResponse.partitions:type_name -> naru.admin.v1.PartitionStorage
 	2,  // 1: naru.admin.v1.GetStorageStatusResponse.requests:type_name -> naru.admin.v1.StoreRequests
 	6,  // 2: naru.admin.v1.VerifyStorageResponse.findings:type_name -> naru.admin.v1.StorageFinding
-	11, // 3: naru.admin.v1.RepairStorageRequest.skip:type_name -> naru.admin.v1.OffsetRange
-	11, // 4: naru.admin.v1.RepairStorageResponse.reuploaded:type_name -> naru.admin.v1.OffsetRange
-	11, // 5: naru.admin.v1.RepairStorageResponse.skipped:type_name -> naru.admin.v1.OffsetRange
-	0,  // 6: naru.admin.v1.StorageService.GetStorageStatus:input_type -> naru.admin.v1.GetStorageStatusRequest
-	4,  // 7: naru.admin.v1.StorageService.VerifyStorage:input_type -> naru.admin.v1.VerifyStorageRequest
-	7,  // 8: naru.admin.v1.StorageService.RepairStorage:input_type -> naru.admin.v1.RepairStorageRequest
-	9,  // 9: naru.admin.v1.StorageService.ReplaceStore:input_type -> naru.admin.v1.ReplaceStoreRequest
-	1,  // 10: naru.admin.v1.StorageService.GetStorageStatus:output_type -> naru.admin.v1.GetStorageStatusResponse
-	5,  // 11: naru.admin.v1.StorageService.VerifyStorage:output_type -> naru.admin.v1.VerifyStorageResponse
-	8,  // 12: naru.admin.v1.StorageService.RepairStorage:output_type -> naru.admin.v1.RepairStorageResponse
-	10, // 13: naru.admin.v1.StorageService.ReplaceStore:output_type -> naru.admin.v1.ReplaceStoreResponse
-	10, // [10:14] is the sub-list for method output_type
-	6,  // [6:10] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	16, // 3: naru.admin.v1.RepairStorageRequest.skip:type_name -> naru.admin.v1.OffsetRange
+	16, // 4: naru.admin.v1.RepairStorageResponse.reuploaded:type_name -> naru.admin.v1.OffsetRange
+	16, // 5: naru.admin.v1.RepairStorageResponse.skipped:type_name -> naru.admin.v1.OffsetRange
+	13, // 6: naru.admin.v1.ListDeletedTopicsResponse.topics:type_name -> naru.admin.v1.DeletedTopic
+	0,  // 7: naru.admin.v1.StorageService.GetStorageStatus:input_type -> naru.admin.v1.GetStorageStatusRequest
+	4,  // 8: naru.admin.v1.StorageService.VerifyStorage:input_type -> naru.admin.v1.VerifyStorageRequest
+	7,  // 9: naru.admin.v1.StorageService.RepairStorage:input_type -> naru.admin.v1.RepairStorageRequest
+	9,  // 10: naru.admin.v1.StorageService.ReplaceStore:input_type -> naru.admin.v1.ReplaceStoreRequest
+	11, // 11: naru.admin.v1.StorageService.ListDeletedTopics:input_type -> naru.admin.v1.ListDeletedTopicsRequest
+	14, // 12: naru.admin.v1.StorageService.EraseDeletedTopic:input_type -> naru.admin.v1.EraseDeletedTopicRequest
+	1,  // 13: naru.admin.v1.StorageService.GetStorageStatus:output_type -> naru.admin.v1.GetStorageStatusResponse
+	5,  // 14: naru.admin.v1.StorageService.VerifyStorage:output_type -> naru.admin.v1.VerifyStorageResponse
+	8,  // 15: naru.admin.v1.StorageService.RepairStorage:output_type -> naru.admin.v1.RepairStorageResponse
+	10, // 16: naru.admin.v1.StorageService.ReplaceStore:output_type -> naru.admin.v1.ReplaceStoreResponse
+	12, // 17: naru.admin.v1.StorageService.ListDeletedTopics:output_type -> naru.admin.v1.ListDeletedTopicsResponse
+	15, // 18: naru.admin.v1.StorageService.EraseDeletedTopic:output_type -> naru.admin.v1.EraseDeletedTopicResponse
+	13, // [13:19] is the sub-list for method output_type
+	7,  // [7:13] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_naru_admin_v1_storage_proto_init() }
@@ -1060,7 +1375,7 @@ func file_naru_admin_v1_storage_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_naru_admin_v1_storage_proto_rawDesc), len(file_naru_admin_v1_storage_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

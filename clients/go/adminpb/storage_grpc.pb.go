@@ -19,10 +19,12 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	StorageService_GetStorageStatus_FullMethodName = "/naru.admin.v1.StorageService/GetStorageStatus"
-	StorageService_VerifyStorage_FullMethodName    = "/naru.admin.v1.StorageService/VerifyStorage"
-	StorageService_RepairStorage_FullMethodName    = "/naru.admin.v1.StorageService/RepairStorage"
-	StorageService_ReplaceStore_FullMethodName     = "/naru.admin.v1.StorageService/ReplaceStore"
+	StorageService_GetStorageStatus_FullMethodName  = "/naru.admin.v1.StorageService/GetStorageStatus"
+	StorageService_VerifyStorage_FullMethodName     = "/naru.admin.v1.StorageService/VerifyStorage"
+	StorageService_RepairStorage_FullMethodName     = "/naru.admin.v1.StorageService/RepairStorage"
+	StorageService_ReplaceStore_FullMethodName      = "/naru.admin.v1.StorageService/ReplaceStore"
+	StorageService_ListDeletedTopics_FullMethodName = "/naru.admin.v1.StorageService/ListDeletedTopics"
+	StorageService_EraseDeletedTopic_FullMethodName = "/naru.admin.v1.StorageService/EraseDeletedTopic"
 )
 
 // StorageServiceClient is the client API for StorageService service.
@@ -45,6 +47,11 @@ type StorageServiceClient interface {
 	// Gives up the cluster's store for the empty one that this broker is configured with. Fails while
 	// a topic is tiered.
 	ReplaceStore(ctx context.Context, in *ReplaceStoreRequest, opts ...grpc.CallOption) (*ReplaceStoreResponse, error)
+	// Returns the deleted tiered topics whose objects the store retains for `naru topic restore`.
+	ListDeletedTopics(ctx context.Context, in *ListDeletedTopicsRequest, opts ...grpc.CallOption) (*ListDeletedTopicsResponse, error)
+	// Gives up a deleted topic before it expires. Its objects are removed in the background. Fails if
+	// the topic is not retained, or is being restored.
+	EraseDeletedTopic(ctx context.Context, in *EraseDeletedTopicRequest, opts ...grpc.CallOption) (*EraseDeletedTopicResponse, error)
 }
 
 type storageServiceClient struct {
@@ -104,6 +111,26 @@ func (c *storageServiceClient) ReplaceStore(ctx context.Context, in *ReplaceStor
 	return out, nil
 }
 
+func (c *storageServiceClient) ListDeletedTopics(ctx context.Context, in *ListDeletedTopicsRequest, opts ...grpc.CallOption) (*ListDeletedTopicsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListDeletedTopicsResponse)
+	err := c.cc.Invoke(ctx, StorageService_ListDeletedTopics_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *storageServiceClient) EraseDeletedTopic(ctx context.Context, in *EraseDeletedTopicRequest, opts ...grpc.CallOption) (*EraseDeletedTopicResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EraseDeletedTopicResponse)
+	err := c.cc.Invoke(ctx, StorageService_EraseDeletedTopic_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // StorageServiceServer is the server API for StorageService service.
 // All implementations must embed UnimplementedStorageServiceServer
 // for forward compatibility.
@@ -124,6 +151,11 @@ type StorageServiceServer interface {
 	// Gives up the cluster's store for the empty one that this broker is configured with. Fails while
 	// a topic is tiered.
 	ReplaceStore(context.Context, *ReplaceStoreRequest) (*ReplaceStoreResponse, error)
+	// Returns the deleted tiered topics whose objects the store retains for `naru topic restore`.
+	ListDeletedTopics(context.Context, *ListDeletedTopicsRequest) (*ListDeletedTopicsResponse, error)
+	// Gives up a deleted topic before it expires. Its objects are removed in the background. Fails if
+	// the topic is not retained, or is being restored.
+	EraseDeletedTopic(context.Context, *EraseDeletedTopicRequest) (*EraseDeletedTopicResponse, error)
 	mustEmbedUnimplementedStorageServiceServer()
 }
 
@@ -145,6 +177,12 @@ func (UnimplementedStorageServiceServer) RepairStorage(context.Context, *RepairS
 }
 func (UnimplementedStorageServiceServer) ReplaceStore(context.Context, *ReplaceStoreRequest) (*ReplaceStoreResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReplaceStore not implemented")
+}
+func (UnimplementedStorageServiceServer) ListDeletedTopics(context.Context, *ListDeletedTopicsRequest) (*ListDeletedTopicsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListDeletedTopics not implemented")
+}
+func (UnimplementedStorageServiceServer) EraseDeletedTopic(context.Context, *EraseDeletedTopicRequest) (*EraseDeletedTopicResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method EraseDeletedTopic not implemented")
 }
 func (UnimplementedStorageServiceServer) mustEmbedUnimplementedStorageServiceServer() {}
 func (UnimplementedStorageServiceServer) testEmbeddedByValue()                        {}
@@ -232,6 +270,42 @@ func _StorageService_ReplaceStore_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _StorageService_ListDeletedTopics_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListDeletedTopicsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StorageServiceServer).ListDeletedTopics(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: StorageService_ListDeletedTopics_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StorageServiceServer).ListDeletedTopics(ctx, req.(*ListDeletedTopicsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _StorageService_EraseDeletedTopic_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EraseDeletedTopicRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StorageServiceServer).EraseDeletedTopic(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: StorageService_EraseDeletedTopic_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StorageServiceServer).EraseDeletedTopic(ctx, req.(*EraseDeletedTopicRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // StorageService_ServiceDesc is the grpc.ServiceDesc for StorageService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -250,6 +324,14 @@ var StorageService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReplaceStore",
 			Handler:    _StorageService_ReplaceStore_Handler,
+		},
+		{
+			MethodName: "ListDeletedTopics",
+			Handler:    _StorageService_ListDeletedTopics_Handler,
+		},
+		{
+			MethodName: "EraseDeletedTopic",
+			Handler:    _StorageService_EraseDeletedTopic_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

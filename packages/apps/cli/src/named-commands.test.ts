@@ -21,6 +21,7 @@ const withoutCondition: Readonly<Record<string, RegExp>> = {
   'keep what exists already': /^(schema import|security services)$/,
   'end a transaction, whose id remains': /^txn abort$/,
   'replace lost objects, and fail if there are none': /^storage repair$/,
+  'remove the objects of a topic that no longer exists': /^storage erase$/,
   'create a topic, or continue an unfinished one': /^topic restore$/,
   'create or extend a mirror, as needed': /^mirror reverse$/,
 }

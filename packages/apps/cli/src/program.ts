@@ -135,13 +135,14 @@ export const sections: Readonly<Record<string, CommandTable>> = {
       },
     },
     storage: {
-      description: 'tiered storage: status, verify, repair, replace, copy',
+      description: 'tiered storage: status, verify, repair, replace, copy, erase',
       commands: {
         status: () => import('./commands/storage-status.ts'),
         verify: () => import('./commands/storage-verify.ts'),
         repair: () => import('./commands/storage-repair.ts'),
         replace: () => import('./commands/storage-replace.ts'),
         copy: () => import('./commands/storage-copy.ts'),
+        erase: () => import('./commands/storage-erase.ts'),
       },
     },
     group: {

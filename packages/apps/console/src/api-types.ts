@@ -461,3 +461,8 @@ export interface SampleTraffic extends SampleProgress {
   /** The user may run it, and the cluster has either the sample topic or no user topic. */
   readonly isOffered: boolean
 }
+
+export interface TopicDeletion {
+  /** For how long the store would retain the topic's uploaded records. 0 if not at all. */
+  readonly deleteDelayMs: number
+}

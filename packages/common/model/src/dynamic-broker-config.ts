@@ -9,6 +9,7 @@ const unlimited = '9223372036854775807'
 
 export const cordonKey = 'cordoned.log.dirs'
 export const autoDemotionKey = 'naru.auto.demotion.enable'
+export const deleteDelayKey = 'naru.remote.storage.delete.delay.ms'
 export const moveThrottleKey = 'replica.alter.log.dirs.io.max.bytes.per.second'
 export const reassignmentThrottleKey = 'naru.reassignment.throttled.rate'
 
@@ -56,6 +57,16 @@ const dynamicOnlyKeys = [
     effect: 'supported',
     documentation:
       'Whether the controller demotes brokers with a sick disk or network. If false, it only reports them, and lifts the demotions that no operator has requested. Cluster-wide only.',
+  },
+  {
+    name: deleteDelayKey,
+    type: 'long',
+    default: '86400000',
+    min: 0,
+    max: 3_650 * 86_400_000,
+    effect: 'supported',
+    documentation:
+      'How long the objects of a deleted tiered topic stay in the store for `naru topic restore`. 0 erases them at once. A change applies to later deletions. Cluster-wide only.',
   },
 ] as const satisfies readonly ConfigKey[]
 

@@ -57,6 +57,7 @@ export {
   autoDemotionKey,
   cordonKey,
   type DynamicOnlyKeyName,
+  deleteDelayKey,
   dynamicBrokerConfigKey,
   dynamicBrokerConfigKeys,
   moveThrottleKey,
@@ -93,6 +94,7 @@ export {
   mirrorTransactionalId,
   mirrorTruncationConfig,
   parseMirrorTruncations,
+  retainedOriginSuffix,
 } from './mirror.ts'
 export type { NaruErrorEntry, NaruErrorName } from './naru-errors.ts'
 export { naruErrors } from './naru-errors.ts'

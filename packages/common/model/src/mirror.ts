@@ -13,8 +13,13 @@ export type MirrorState = (typeof mirrorStates)[number]
  */
 export const mirrorTruncationConfig = 'naru.mirror.truncation'
 
-/** Identifies what `naru topic restore` copies into a mirror topic, until it has promoted that. */
+/**
+ * Identifies what `naru topic restore` copies into a mirror topic, until it has promoted that. The
+ * value starts with the id of the source's remote log or backup, and a slash.
+ */
 export const mirrorOriginConfig = 'naru.mirror.origin'
+/** Ends an origin that is a deleted topic of the same cluster, which must still retain it. */
+export const retainedOriginSuffix = '/retained'
 
 /** The definitions of these topic configs. */
 export const mirrorKeys = [

@@ -45,6 +45,7 @@ export {
   int64,
   nullableArray,
   nullableString,
+  nullableStruct,
   since,
   string,
   struct,

@@ -152,6 +152,13 @@ export { placeReplicas } from './topics/placement.ts'
 export { remoteLogIdOf } from './topics/remote-logs.ts'
 export { remoteStartOffsetOf, type StartOffsetUpdate } from './topics/remote-start-offsets.ts'
 export {
+  deleteDelayOf,
+  isRetained,
+  type RetainedLog,
+  retainedLogs,
+  unfinishedRestores,
+} from './topics/retained-logs.ts'
+export {
   activeRetentionHolds,
   effectiveRetention,
   raiseRetentionHold,

@@ -74,6 +74,8 @@ export type {
   RecordDeletionRequest,
 } from './admin/record-deletion.ts'
 export type {
+  DeletedTopic,
+  DeletedTopics,
   OffsetRange,
   PartitionStorage,
   StorageAdmin,

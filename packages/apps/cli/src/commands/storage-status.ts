@@ -1,7 +1,15 @@
 import { escapeLine, exitCodes, jsonItem, printRows, styled, table, type View } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
 import { clientCommand, examples } from '@naru/cli-kit/program'
-import { formatPartition, type PartitionStorage, type StoreRequests } from '@naru/client'
+import {
+  type Client,
+  type DeletedTopic,
+  formatPartition,
+  NaruError,
+  type PartitionStorage,
+  type StoreRequests,
+} from '@naru/client'
+import { deletedTopicView } from '../storage/deleted-topics.ts'
 
 const numbers = [
   'localBytes',
@@ -52,8 +60,11 @@ export const command = clientCommand('status', view)
 
 command.action(async (topic, options) => {
   const { format } = options
-  const status = await withClient(options, 'get the storage status', (client) =>
-    client.admin.storage.status(topic),
+  const [status, deleted] = await withClient(options, 'get the storage status', (client) =>
+    Promise.all([
+      client.admin.storage.status(topic),
+      topic === undefined ? listDeleted(client) : [],
+    ]),
   )
   const { partitions, problems, requests, uncountedBrokerIds, untieredTopics } = status
   const healthy = problems.length === 0
@@ -61,6 +72,9 @@ command.action(async (topic, options) => {
     [
       partitions.length === 0 ? 'No topic is tiered\n' : table(view, partitions, format),
       ...(requests.length === 0 ? [] : [table(requestsView, requests, format)]),
+      ...(deleted.length === 0
+        ? []
+        : [`Deleted topics that can be restored:\n${table(deletedTopicView, deleted, format)}`]),
       ...note('Brokers whose requests are not counted', uncountedBrokerIds),
       ...note('Topics that a restore would bring back empty', untieredTopics),
       ...problems.map((problem) => `${styled('yellow', `Unhealthy: ${escapeLine(problem)}`)}\n`),
@@ -71,10 +85,21 @@ command.action(async (topic, options) => {
     requests: requests.map((row) => jsonItem(requestsView, row)),
     uncountedBrokerIds,
     untieredTopics,
+    deletedTopics: deleted.map((row) => jsonItem(deletedTopicView, row)),
   }
   await printRows(view, partitions, { format, text, document })
   if (!healthy) process.exitCode = exitCodes.unhealthy
 })
+
+async function listDeleted({ admin }: Client): Promise<readonly DeletedTopic[]> {
+  try {
+    return (await admin.storage.listDeleted()).topics
+  } catch (error) {
+    // While a broker lacks the method, the cluster is at a level that retains no topics.
+    if (NaruError.is(error, 'NARU_UNSUPPORTED')) return []
+    throw error
+  }
+}
 
 /** No line if there are no subjects. */
 function note(label: string, subjects: readonly (string | number)[]): string[] {

@@ -6,6 +6,7 @@ import {
   planLine,
   successLine,
   type View,
+  warn,
 } from '@naru/cli-kit'
 import { requireTopic, withClient } from '@naru/cli-kit/client'
 import {
@@ -15,8 +16,9 @@ import {
   ifExistsOption,
   yesOption,
 } from '@naru/cli-kit/program'
-import type { TopicView } from '@naru/client'
+import { type Client, NaruError, type TopicView } from '@naru/client'
 import { topicType } from '../cluster/resource-types.ts'
+import { formatTime } from '../storage/deleted-topics.ts'
 
 interface Deletion {
   readonly name: string
@@ -25,6 +27,8 @@ interface Deletion {
   readonly records: bigint
   /** Whether `records` covers all partitions. */
   readonly isExact: boolean
+  /** When the objects that the store retains expire, if that is known. */
+  readonly retainedUntil?: string | undefined
 }
 
 const view: View<Deletion> = {
@@ -38,12 +42,14 @@ const view: View<Deletion> = {
       type: 'int64',
       value: ({ records, isExact }) => (isExact ? records : null),
     },
+    { name: 'retainedUntil', type: 'string', value: ({ retainedUntil }) => retainedUntil },
   ],
 }
 
 export const command = clientCommand('delete', view)
   .description('delete topics and their records')
   .argument('<name...>')
+  .option('--erase', 'also remove the objects of a tiered topic, so that it cannot be restored')
   .addOption(ifExistsOption(topicType))
   .addOption(yesOption())
   .addOption(dryRunOption())
@@ -58,19 +64,77 @@ export const command = clientCommand('delete', view)
 
 command.action((names, options) =>
   changeEach({ type: topicType, view, options }, names, (name) => {
-    const { dryRun: isDryRun = false } = options
+    const { dryRun: isDryRun = false, erase: isErased = false } = options
     const operation = `delete topic ${name}`
     return withClient(options, operation, async (client) => {
       const topic = await requireTopic(client, name, operation)
       const plan = planOf(topic, await client.admin.availableOffsets(topic))
-      await confirm(options, describePlan(plan), confirmationPrompt(plan))
-      if (!isDryRun) await client.admin.deleteTopic(name)
-      const text = () =>
-        isDryRun ? planLine(`delete ${lineOf(plan)}`) : successLine(`deleted ${lineOf(plan)}`)
-      return { rows: [plan], text }
+      const isRetained = await wouldBeRetained(client, name, isErased)
+      const erasure = isErased ? ', and erase its objects' : ''
+      await confirm(options, describePlan(plan) + erasure, confirmationPrompt(plan))
+      if (isDryRun) {
+        const note =
+          isRetained && !isErased ? '  Its uploaded records would stay in the store\n' : ''
+        return { rows: [plan], text: () => planLine(`delete ${lineOf(plan)}${erasure}`) + note }
+      }
+      await client.admin.deleteTopic(name)
+      const { retainedUntil, note = '' } = isRetained
+        ? await settleObjects(client, topic, isErased)
+        : {}
+      const text = () => successLine(`deleted ${lineOf(plan)}`) + note
+      return { rows: [{ ...plan, retainedUntil }], text }
     })
   }),
 )
+
+/** Only an erasure depends on the answer, which needs Naru's gRPC API. A deletion does not. */
+async function wouldBeRetained(
+  { admin }: Client,
+  name: string,
+  isErased: boolean,
+): Promise<boolean> {
+  // The permission to delete a topic does not include its configs.
+  const configs = await admin.describeTopicConfigs(name).catch(() => undefined)
+  const isTiered = configs?.some((it) => it.name === 'remote.storage.enable' && it.value === 'true')
+  if (isTiered === false) return false
+  try {
+    return (await admin.storage.listDeleted(name)).deleteDelayMs > 0
+  } catch (error) {
+    if (isErased || !(error instanceof NaruError)) throw error
+    if (isTiered)
+      warn(`cannot tell whether the objects of ${name} stay in the store: ${error.message}`)
+    return false
+  }
+}
+
+/** Erases the objects of a topic that has just been deleted, or describes what can be done. */
+async function settleObjects(
+  { admin: { storage } }: Client,
+  { name, topicId }: TopicView,
+  isErased: boolean,
+): Promise<{ retainedUntil?: string; note?: string }> {
+  try {
+    if (isErased) {
+      await storage.erase(name, topicId)
+      return { note: '  Its objects are being erased\n' }
+    }
+    const { topics } = await storage.listDeleted(name)
+    const deleted = topics.find((it) => it.topicId === topicId)
+    if (deleted === undefined) return {}
+    const retainedUntil = formatTime(deleted.expiresAtMs)
+    const selector = topics.length > 1 ? `${name} --id ${topicId}` : name
+    const lines = [
+      `Its uploaded records stay in the store until ${retainedUntil}`,
+      `To bring it back:  naru topic restore ${selector}`,
+      `To erase them now: naru storage erase ${selector}`,
+    ]
+    return { retainedUntil, note: lines.map((line) => `  ${line}\n`).join('') }
+  } catch (error) {
+    warn(`${name} is deleted, but its objects may stay in the store; see naru storage status`)
+    if (isErased || !(error instanceof NaruError)) throw error
+    return {}
+  }
+}
 
 function planOf(
   { name, partitions }: TopicView,

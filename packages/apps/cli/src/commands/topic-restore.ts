@@ -1,14 +1,24 @@
 import { pathToFileURL } from 'node:url'
 import { formatBytes, pluralize } from '@naru/base'
 import { openStoredTopic, type StoredPartition, type StoredTopic } from '@naru/broker/node'
-import { planLine, printRows, successLine, table, usageError, type View, warn } from '@naru/cli-kit'
+import {
+  Failure,
+  planLine,
+  printRows,
+  successLine,
+  table,
+  usageError,
+  type View,
+  warn,
+} from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
 import { clientCommand, dryRunOption, examples, integer, keyValue } from '@naru/cli-kit/program'
-import { formatPartition, type TopicPartition } from '@naru/client'
+import { type Client, formatPartition, NaruError, type TopicPartition } from '@naru/client'
 import { createTemporaryDirectory } from '@naru/launcher'
 import { importTopic } from '@naru/mirror'
-import { isInternalTopic } from '@naru/model'
+import { isInternalTopic, kafkaErrors } from '@naru/model'
 import { foregroundClock, systemRandom } from '@naru/platform'
+import { requireDeletedTopic, topicIdOption } from '../storage/deleted-topics.ts'
 import {
   asStoreFailure,
   openStore,
@@ -30,11 +40,13 @@ const view: View<Row> = {
 }
 
 export const command = clientCommand('restore', view)
-  .description(
-    'create a topic from a tiered or compacted one in an object store, which is only read',
-  )
+  .description('bring back a deleted tiered topic, or copy a tiered or compacted one from a store')
   .argument('<name>', 'the name of the topic in the store')
-  .requiredOption('--from <url>', 'the store, in the form of naru.remote.storage.url')
+  .option(
+    '--from <url>',
+    "a store, as in naru.remote.storage.url (default: the cluster's deleted topics)",
+  )
+  .addOption(topicIdOption())
   .option('--as <name>', 'the name of the new topic (default: the same)')
   .option(
     '-r, --replicas <n>',
@@ -47,6 +59,7 @@ export const command = clientCommand('restore', view)
   .addHelpText(
     'after',
     examples(
+      'naru topic restore orders',
       'naru topic restore orders --from s3://events-replica/production --dry-run',
       'naru topic restore orders --from file:///mnt/copy --as orders-old -c retention.ms=-1',
     ),
@@ -56,15 +69,24 @@ command.action(async (name, options) => {
   const { format, as: topic = name, config = {}, dryRun: validateOnly = false } = options
   const operation = `restore topic ${topic}`
   if (isInternalTopic(topic)) throw usageError(`Cannot ${operation}: it is an internal topic`)
-  await using source = await openStore(options.from, '--from', options.storeConfig)
+  const { url, ...selector } =
+    options.from === undefined
+      ? await withClient(options, operation, (client) => locateDeleted(client, name, options.id))
+      : { url: options.from, name, topicId: options.id }
+  await using source = await openStore(url, '--from', options.storeConfig)
   await using directory = await createTemporaryDirectory('naru-restore-')
   await using scratch = await openStore(`${pathToFileURL(directory.path)}`, 'TMPDIR', undefined)
   const rethrow = (error: unknown): never => {
+    if (NaruError.is(error) && error.kafka?.name === 'TOPIC_ALREADY_EXISTS') {
+      const message = `Cannot ${operation}: a topic of that name already exists`
+      const hint = 'Choose another name with --as, or delete that topic first'
+      throw new Failure(kafkaErrors.TOPIC_ALREADY_EXISTS, message, { hint, cause: error })
+    }
     throw asStoreFailure(error, operation)
   }
   await withClient(options, operation, async (client) => {
     const ports = { source, scratch, clock: foregroundClock, random: systemRandom }
-    const stored = await openStoredTopic(ports, name, config).catch(rethrow)
+    const stored = await openStoredTopic(ports, selector, config).catch(rethrow)
     const rows = stored.partitions.map((it, partition) => ({ ...it, topic, partition }))
     warnOfLosses(stored, rows)
     const replicationFactor = options.replicas ?? stored.replicationFactor
@@ -76,10 +98,24 @@ command.action(async (name, options) => {
     const summary = validateOnly
       ? planLine(`restore ${subject}`)
       : successLine(`restored ${subject}`)
-    const text = () => `${table(view, rows, 'table')}${summary}`
+    const text = () => `${table(view, rows, 'table')}${summary}${deletionNote(stored)}`
     await printRows(view, rows, { format, text, document: { applied: !validateOnly } })
   })
 })
+
+async function locateDeleted(client: Client, name: string, id: string | undefined) {
+  const { topicId } = await requireDeletedTopic(client, name, id)
+  const [broker] = (await client.admin.cluster.describe()).brokers
+  const configs = await client.admin.configs.describe({ kind: 'broker', name: `${broker?.nodeId}` })
+  const url = configs.find((it) => it.name === 'naru.remote.storage.url')?.value
+  if (!url) throw usageError(`Broker ${broker?.nodeId} has no object store`, 'Name one with --from')
+  return { url, name, topicId, isDeleted: true }
+}
+
+function deletionNote({ deletedAt }: StoredTopic): string {
+  if (deletedAt === undefined) return ''
+  return `  Deleted ${deletedAt.toISOString()}. Any records from the end offsets on were not uploaded, and are lost\n`
+}
 
 function warnOfLosses({ configs }: StoredTopic, rows: readonly Row[]): void {
   const incomplete = rows.filter(({ isIncomplete }) => isIncomplete).map(formatPartition)

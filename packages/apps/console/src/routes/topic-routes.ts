@@ -1,7 +1,7 @@
-import type { Client } from '@naru/client'
+import { type Client, NaruError } from '@naru/client'
 import { type ClusterState, measured, sumOf } from '@naru/monitoring'
 import { HttpError, Type } from '@naru/service-kit'
-import type { Config, ListedTopic, PartitionStorage, Topic } from '../api-types.ts'
+import type { Config, ListedTopic, PartitionStorage, Topic, TopicDeletion } from '../api-types.ts'
 import type { Monitor } from '../cluster/monitor.ts'
 import { topicSummaries } from '../cluster/summaries.ts'
 import { type ConsoleContext, requires } from '../context.ts'
@@ -50,6 +50,21 @@ export function addTopicRoutes({ app, monitors }: ConsoleContext, sources: FlowS
     ({ caller, params }) => describeTopic(caller.client, monitors.of(caller), params.topic),
   )
 
+  app.get(
+    '/api/topics/:topic/deletion',
+    { config: requires.topic('describe'), schema },
+    async ({ caller, params }): Promise<TopicDeletion> => {
+      try {
+        const { deleteDelayMs } = await caller.client.admin.storage.listDeleted(params.topic)
+        return { deleteDelayMs }
+      } catch (error) {
+        // Apache Kafka, or a cluster without a gRPC listener.
+        if (NaruError.is(error, 'NARU_UNSUPPORTED')) return { deleteDelayMs: 0 }
+        throw error
+      }
+    },
+  )
+
   app.delete(
     '/api/topics/:topic',
     { config: requires.topic('delete'), schema },
@@ -60,6 +75,11 @@ export function addTopicRoutes({ app, monitors }: ConsoleContext, sources: FlowS
     },
   )
 
+  addConfigRoutes(app)
+}
+
+function addConfigRoutes(app: ConsoleContext['app']): void {
+  const schema = { params: topicParams }
   app.get(
     '/api/topics/:topic/configs',
     { config: requires.topic('describe-configs'), schema },

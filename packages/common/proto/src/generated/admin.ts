@@ -143,6 +143,15 @@ export interface DeleteTopicRequest {
 export interface DeleteTopicResponse {
 }
 
+export interface DeletedTopic {
+  readonly topic: string
+  readonly topicId: string
+  readonly partitions: number
+  readonly deletedAtMs: string
+  readonly expiresAtMs: string
+  readonly restoring: boolean
+}
+
 export interface DemoteBrokerRequest {
   readonly nodeId: number
 }
@@ -192,6 +201,14 @@ export type ElectionType =
   | 'ELECTION_TYPE_UNSPECIFIED'
   | 'ELECTION_TYPE_PREFERRED'
   | 'ELECTION_TYPE_UNCLEAN'
+
+export interface EraseDeletedTopicRequest {
+  readonly topic: string
+  readonly topicId: string
+}
+
+export interface EraseDeletedTopicResponse {
+}
 
 export interface EventPartition {
   readonly topic: string
@@ -340,6 +357,15 @@ export interface ListBrokersRequest {
 
 export interface ListBrokersResponse {
   readonly brokers: readonly BrokerSummary[]
+}
+
+export interface ListDeletedTopicsRequest {
+  readonly topic: string
+}
+
+export interface ListDeletedTopicsResponse {
+  readonly topics: readonly DeletedTopic[]
+  readonly deleteDelayMs: string
 }
 
 export interface ListOperationsRequest {

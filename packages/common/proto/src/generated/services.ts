@@ -38,7 +38,9 @@ export interface Services {
     MovePartition: { kind: 'Unary'; request: admin.MovePartitionRequest; response: admin.MovePartitionResponse }
   }
   'naru.admin.v1.StorageService': {
+    EraseDeletedTopic: { kind: 'Unary'; request: admin.EraseDeletedTopicRequest; response: admin.EraseDeletedTopicResponse }
     GetStorageStatus: { kind: 'Unary'; request: admin.GetStorageStatusRequest; response: admin.GetStorageStatusResponse }
+    ListDeletedTopics: { kind: 'Unary'; request: admin.ListDeletedTopicsRequest; response: admin.ListDeletedTopicsResponse }
     RepairStorage: { kind: 'Unary'; request: admin.RepairStorageRequest; response: admin.RepairStorageResponse }
     ReplaceStore: { kind: 'Unary'; request: admin.ReplaceStoreRequest; response: admin.ReplaceStoreResponse }
     VerifyStorage: { kind: 'ServerStreaming'; request: admin.VerifyStorageRequest; response: admin.VerifyStorageResponse }

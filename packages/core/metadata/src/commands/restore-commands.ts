@@ -5,18 +5,14 @@ import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
 import { historyCause, type MetadataRecord, restoreChoice } from '../records/records.ts'
+import { configList } from '../records/remote-log-codecs.ts'
 import {
   decideBeginRestore,
   decideClearTopics,
   decideFinishRestore,
 } from '../restore/cluster-restore.ts'
 import { decideStartHistory, historyIdOf } from '../restore/history.ts'
-import {
-  backupTopic,
-  configList,
-  deletedRemoteLogList,
-  featureList,
-} from '../restore/metadata-backup.ts'
+import { backupTopic, deletedRemoteLogList, featureList } from '../restore/metadata-backup.ts'
 import { decideRestoreSettings, decideRestoreTopic } from '../restore/restored-contents.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 

@@ -1,10 +1,11 @@
 import { max } from '@naru/base'
-import { kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors } from '@naru/model'
 import { array, boolean, int32, int64, string, struct, tagged, uuid } from '@naru/protocol'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { isRestoring, validateNotHeld, wasEmpty } from '../restore/cluster-restore.ts'
 import { decideStartOffsets } from '../topics/remote-start-offsets.ts'
+import { decideRelease } from '../topics/retained-logs.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
 export const tieringCommands = {
@@ -29,13 +30,24 @@ export const tieringCommands = {
       }
     },
   }),
-  /** Rule T9: forgets a deleted remote log, whose prefix is empty. Ignores any other id. */
+  /** Rule T13: gives up a retained remote log, because it has expired or an operator erases it. */
+  releaseRemoteLog: defineCommand({
+    request: struct({ remoteLogId: string, isExpiry: boolean }),
+    response: struct({}),
+    isIdempotent: true,
+    decide(image, request, { nowMs }) {
+      const records = decideRelease(image, request, nowMs)
+      return isError(records) ? rejectCommand(records) : { records, response: {} }
+    },
+  }),
+  /** Rule T9: forgets a released remote log, whose prefix is empty. Ignores any other id. */
   confirmRemoteLogDeletion: defineCommand({
     request: struct({ remoteLogId: string }),
     response: struct({}),
     isIdempotent: true,
     decide(image, { remoteLogId }) {
-      if (!image.deletedRemoteLogs.has(remoteLogId)) return { records: [], response: {} }
+      if (image.deletedRemoteLogs.get(remoteLogId)?.retained !== null)
+        return { records: [], response: {} }
       return { records: [{ type: 'remoteLogDeletionConfirmed', remoteLogId }], response: {} }
     },
   }),

@@ -16,6 +16,7 @@ import { retentionHold } from '../records/records.ts'
 import { validateNotHeld } from '../restore/cluster-restore.ts'
 import { validateDeletion } from '../topics/coordinator-topics.ts'
 import { expansionRecords } from '../topics/expansions.ts'
+import { retainRemoteLog } from '../topics/retained-logs.ts'
 import { raiseRetentionHold } from '../topics/retention-holds.ts'
 import {
   decideCreatePartitions,
@@ -59,7 +60,7 @@ export const topicCommands = {
     request: struct({ name: nullableString, topicId: uuid }),
     response: struct({ topicId: uuid, name: string }),
     isIdempotent: false,
-    decide(image, request, { settings }) {
+    decide(image, request, { settings, nowMs }) {
       if (!settings.isDeletionEnabled) {
         const message = 'Topic deletion is disabled: delete.topic.enable is false'
         return rejectCommand(kafkaErrors.TOPIC_DELETION_DISABLED.withMessage(message))
@@ -70,7 +71,10 @@ export const topicCommands = {
       const rejected = validateNotHeld(image, `delete topic ${name}`) ?? validateDeletion(name)
       if (rejected !== undefined) return rejectCommand(rejected)
       return {
-        records: [{ type: 'removeTopic', topicId, pendingBrokers: null }],
+        records: [
+          ...retainRemoteLog(image, topic, nowMs),
+          { type: 'removeTopic', topicId, pendingBrokers: null },
+        ],
         response: { topicId, name },
       }
     },

@@ -30,6 +30,7 @@ import { baselineLevel, firstReleaseLevel, latestLevel } from '../settings/featu
 import { acl, quotaEntity } from './access-codecs.ts'
 import { demotion } from './demotion-codec.ts'
 import { compactPartition, partitionStates } from './partition-codecs.ts'
+import { deletedRemoteLog } from './remote-log-codecs.ts'
 
 /** Why a cluster has started a new history. */
 export const historyCause = enumeration([
@@ -175,8 +176,8 @@ const schemas = {
     /** Partitions whose first manifest has been written. */
     manifests: tagged(0, 0, array(int32), []),
   }),
-  /** Makes a remote log a tombstone. `removeTopic` implies this record. */
-  removeRemoteLog: struct({ remoteLogId: string, topicId: uuid, topic: string }),
+  /** Makes a remote log a tombstone, or replaces that. `removeTopic` implies this record. */
+  removeRemoteLog: deletedRemoteLog,
   remoteLogDeletionConfirmed: struct({ remoteLogId: string }),
   remoteStore: struct({ storeId: string, backupStamp: tagged(0, 0, int64, -1n) }),
   clusterRestore: struct({

@@ -102,7 +102,13 @@ const handlers: ReplayHandlers = {
     trackDeletedId(image, topicId)
     const remoteLogId = image.remoteLogIds.get(topicId)
     if (remoteLogId !== undefined)
-      replay(image, { type: 'removeRemoteLog', remoteLogId, topicId, topic: topic.name })
+      replay(image, {
+        type: 'removeRemoteLog',
+        remoteLogId,
+        topicId,
+        topic: topic.name,
+        retained: null,
+      })
     // An unregistered broker will not confirm. If it returns, its data is quarantined, not deleted.
     const remaining =
       pendingBrokers ?? replicaBrokersOf(topic).filter((id) => image.brokers.has(id))

@@ -27,6 +27,7 @@ import type { ReadonlyDeep } from '../readonly-deep.ts'
 import { encodingLevel } from '../records/encoding-level.ts'
 import { captureImage } from '../records/image-records.ts'
 import { encodeMetadataRecords, type MetadataRecord, retentionHold } from '../records/records.ts'
+import { configList, deletedRemoteLog } from '../records/remote-log-codecs.ts'
 import { allRemoteStartOffsets } from '../topics/remote-start-offsets.ts'
 import { highestLeaderEpoch } from './history.ts'
 
@@ -49,11 +50,8 @@ const accessRecords: ReadonlySet<MetadataRecord['type']> = new Set([
   'removeScramCredential',
 ])
 
-export const configList = array(struct({ name: string, value: string }))
 export const featureList = array(struct({ name: string, level: int16 }))
-export const deletedRemoteLogList = array(
-  struct({ remoteLogId: string, topicId: uuid, topic: string }),
-)
+export const deletedRemoteLogList = array(deletedRemoteLog)
 
 const startOffsetList = array(
   struct({ remoteLogId: string, partition: int32, startOffset: int64, leaderEpoch: int32 }),
@@ -129,8 +127,8 @@ export function* backUpInSteps(
     otherTopicDefaults: otherKeys.map((name) => ({ name, value: defaultOf(name) })),
     topics: [...image.topics.values()]
       .filter(({ name }) => name !== transactionStateTopic)
-      .map((it) => backUp(image, it)),
-    deletedRemoteLogs: [...image.deletedRemoteLogs.values()],
+      .map((it) => backUpTopic(image, it)),
+    deletedRemoteLogs: [...image.deletedRemoteLogs.values()] as MetadataBackup['deletedRemoteLogs'],
     deletedTopicIds: [...image.deletedIds],
     remoteStartOffsets: allRemoteStartOffsets(image),
     retentionHolds: [...image.retentionHolds.values()],
@@ -199,7 +197,7 @@ function cleanupSetting({ topicDefaults }: Defaults, { configs }: BackupTopic, k
   return [...configs, ...topicDefaults].find(({ name }) => name === key)?.value
 }
 
-function backUp(image: MetadataImage, { topicId, name, partitions }: TopicImage) {
+export function backUpTopic(image: MetadataImage, { topicId, name, partitions }: TopicImage) {
   const [first] = partitions
   const overrides = image.configs.get(configKey(resourceTypes.topic, name)) ?? []
   return {

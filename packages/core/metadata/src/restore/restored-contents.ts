@@ -103,7 +103,13 @@ function remoteLogRecords(
   const currentId = image.remoteLogIds.get(topicId)
   const records: MetadataRecord[] = []
   if (currentId !== undefined && currentId !== remoteLogId)
-    records.push({ type: 'removeRemoteLog', remoteLogId: currentId, topicId, topic })
+    records.push({
+      type: 'removeRemoteLog',
+      remoteLogId: currentId,
+      topicId,
+      topic,
+      retained: null,
+    })
   if (remoteLogId !== null) records.push({ type: 'remoteLog', remoteLogId, topicId, manifests })
   return records
 }

@@ -2,6 +2,7 @@
 import {
   autoDemotionKey,
   cordonKey,
+  deleteDelayKey,
   dynamicBrokerConfigKey,
   isError,
   type KafkaError,
@@ -105,7 +106,8 @@ function validateScope(broker: string, name: string): KafkaError | undefined {
   if (name === cordonKey && broker === '') {
     return INVALID_CONFIG.withMessage(`${name} must be set per broker, not cluster-wide`)
   }
-  if ((name === reassignmentThrottleKey || name === autoDemotionKey) && broker !== '') {
+  const isClusterWide = [reassignmentThrottleKey, autoDemotionKey, deleteDelayKey].includes(name)
+  if (isClusterWide && broker !== '') {
     return INVALID_CONFIG.withMessage(`${name} must be set cluster-wide, not per broker`)
   }
   return undefined

@@ -5,7 +5,7 @@ import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { shareVersion } from './feature-levels.ts'
+import { firstReleaseLevel, naruVersion, shareVersion } from './feature-levels.ts'
 
 export interface FeatureUpdate {
   readonly name: string
@@ -32,7 +32,9 @@ export function decideUpdateFeatures(
     const reason =
       name === shareVersion.name
         ? `it is always ${shareVersion.level}`
-        : (validateDirection(image, update) ?? validateSupported(image, update, context))
+        : (validateDirection(image, update) ??
+          validateSupported(image, update, context) ??
+          validateUnused(image, update))
     if (reason !== undefined) {
       const message = `Cannot set ${name} to ${level}: ${reason}`
       return { records: [], response: kafkaErrors.INVALID_UPDATE_VERSION.withMessage(message) }
@@ -57,6 +59,16 @@ function validateDirection(image: MetadataImage, update: FeatureUpdate): string 
     return `the current level is ${current}, and a downgrade cannot raise it`
   }
   return undefined
+}
+
+/** A broker of the baseline would delete the objects of a retained remote log at once. */
+function validateUnused(image: MetadataImage, { name, level }: FeatureUpdate): string | undefined {
+  if (name !== naruVersion || level >= firstReleaseLevel) return undefined
+  const log = image.deletedRemoteLogs.values().find(({ retained }) => retained !== null)
+  return (
+    log &&
+    `the store retains the deleted topic ${log.topic}. Wait until it expires, or run naru storage erase ${log.topic}`
+  )
 }
 
 /** Checks all registered nodes, including fenced ones, which will read the log later. */

@@ -55,7 +55,7 @@ export function decideTiering(
   if (overrides('remote.storage.enable') !== 'true') {
     if (currentId === undefined) return []
     if (overrides('remote.log.delete.on.disable') === 'true')
-      return [{ type: 'removeRemoteLog', remoteLogId: currentId, topicId, topic }]
+      return [{ type: 'removeRemoteLog', remoteLogId: currentId, topicId, topic, retained: null }]
     return INVALID_CONFIG.withMessage(
       `Cannot disable tiered storage on topic ${topic} and keep its remote records. To delete them, set remote.log.delete.on.disable=true. To only stop uploads, set remote.log.copy.disable=true instead`,
     )

@@ -26,6 +26,7 @@ import { validateGrowth } from './coordinator-topics.ts'
 import { validateConfigs } from './new-topic-configs.ts'
 import { decideTiering } from './remote-logs.ts'
 import { assignReplicas } from './replica-assignment.ts'
+import { validateRestoreSource } from './retained-logs.ts'
 
 export const maxPartitionsPerRequest = 10_000
 
@@ -55,7 +56,10 @@ export function decideCreateTopic(
   options: DecideContext & { topicId: TopicId },
 ): Result<CreatedTopic> {
   const { name } = topic
-  const rejection = validateNotHeld(image, `create topic ${name}`) ?? validateName(image, name)
+  const rejection =
+    validateNotHeld(image, `create topic ${name}`) ??
+    validateName(image, name) ??
+    validateRestoreSource(image, topic.configs)
   if (rejection !== undefined) return rejection
   const configs = validateConfigs(image, topic, options)
   if (isError(configs)) return configs

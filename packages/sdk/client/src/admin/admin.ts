@@ -129,7 +129,10 @@ export class Admin {
     return createTopic(this.#cluster, name, options)
   }
 
-  /** Deletes a topic and its records. Rejects with UNKNOWN_TOPIC_OR_PARTITION if it is missing. */
+  /**
+   * Deletes a topic and its records. Rejects with UNKNOWN_TOPIC_OR_PARTITION if it is missing. The
+   * uploaded records of a tiered topic stay for a day by default: see `storage.listDeleted`.
+   */
   async deleteTopic(name: string): Promise<void> {
     checkArguments('deleteTopic', arguments, { name: is.string })
     const response = await this.#cluster.sendToAnyBroker(apis.deleteTopics, {

@@ -104,6 +104,31 @@ export interface StorageRepair extends TopicPartition {
   readonly skipped: readonly OffsetRange[]
 }
 
+/** A deleted tiered topic whose objects the store retains for `naru topic restore`. */
+export interface DeletedTopic {
+  readonly topic: string
+  /** Distinguishes the topics that have had the same name. */
+  readonly topicId: string
+  readonly partitions: number
+  /** In epoch milliseconds. */
+  readonly deletedAtMs: number
+  /** When the objects are erased, in epoch milliseconds. */
+  readonly expiresAtMs: number
+  /** Whether an unfinished restore reads the objects, which postpones their expiry. */
+  readonly isRestoring: boolean
+}
+
+/** The result of `StorageAdmin.listDeleted`. */
+export interface DeletedTopics {
+  /** In the order of their deletion. */
+  readonly topics: readonly DeletedTopic[]
+  /**
+   * For how long the existing topic of the given name would be retained if it were deleted now. 0
+   * if its deletion would be final, or if there is no such topic.
+   */
+  readonly deleteDelayMs: number
+}
+
 /**
  * Inspects tiered storage. Methods cover all tiered topics unless one is given, and reject with
  * UNKNOWN_TOPIC_OR_PARTITION or INVALID_REQUEST if that does not exist or is not tiered. They use
@@ -199,6 +224,42 @@ export class StorageAdmin {
       reuploaded: reuploaded.map(toOffsetRange),
       skipped: skipped.map(toOffsetRange),
     }
+  }
+
+  /**
+   * Returns the deleted topics that can be restored, which may be none. Needs DESCRIBE on `topic`,
+   * or on the cluster to list all names. The list of all names may lack the latest changes.
+   */
+  async listDeleted(topic = ''): Promise<DeletedTopics> {
+    checkArguments('listDeleted', arguments, { topic: is.optional(is.string) })
+    const response = await callAnyBroker(this.#cluster, {
+      service,
+      method: 'ListDeletedTopics',
+      request: { topic },
+      operation: 'list the deleted topics',
+    })
+    const topics = response.topics.map(({ restoring, ...entry }) => ({
+      ...entry,
+      deletedAtMs: Number(entry.deletedAtMs),
+      expiresAtMs: Number(entry.expiresAtMs),
+      isRestoring: restoring,
+    }))
+    return { topics, deleteDelayMs: Number(response.deleteDelayMs) }
+  }
+
+  /**
+   * Gives up a deleted topic before it expires. The brokers remove its objects in the background.
+   * Needs DELETE on the topic. Rejects with UNKNOWN_TOPIC_OR_PARTITION unless `listDeleted` has it,
+   * and with INVALID_REQUEST while it is being restored.
+   */
+  async erase(topic: string, topicId: string): Promise<void> {
+    checkArguments('erase', arguments, { topic: is.name, topicId: is.string })
+    await callAnyBroker(this.#cluster, {
+      service,
+      method: 'EraseDeletedTopic',
+      request: { topic, topicId },
+      operation: `erase topic ${topic}`,
+    })
   }
 
   /**

@@ -15,6 +15,13 @@ import {
   type SharedUploads,
   type VerificationOptions,
 } from '@naru/tiering'
+import {
+  type DeletedTopicKey,
+  type DeletedTopics,
+  type DeletionMetadata,
+  eraseDeletedTopic,
+  listDeletedTopics,
+} from './deleted-topics.ts'
 import { type PartitionRepairRequest, repairPartition, serveRepairs } from './repair-partition.ts'
 import {
   fetchStorageStatus,
@@ -42,6 +49,7 @@ import {
 const maxVerifications = 2
 
 export interface StorageAdminOptions extends VerificationSources {
+  readonly metadata: VerificationSources['metadata'] & DeletionMetadata
   readonly operations: Pick<BrokerOperations, 'call' | 'register'>
   readonly partitions: Pick<Partitions, 'all' | 'get'>
   /** Whether this broker is configured with an object store. */
@@ -198,6 +206,14 @@ export class StorageAdmin {
   async repair(request: PartitionRepairRequest): Promise<Result<Repair>> {
     const { operations, metadata } = this.#options
     return this.#validate(request.topic) ?? repairPartition(operations, metadata.image, request)
+  }
+
+  listDeleted(topic: string): Promise<Result<DeletedTopics>> {
+    return listDeletedTopics(this.#options.metadata, topic)
+  }
+
+  erase(key: DeletedTopicKey): Promise<KafkaError | undefined> {
+    return eraseDeletedTopic(this.#options.metadata, key)
   }
 
   /** Compacted topics have a backup instead. */

@@ -52,7 +52,7 @@ export interface LocalAdminPorts {
   readonly topicConfigs: Pick<TopicConfigs, 'describe'>
   readonly brokerConfigs: Pick<BrokerConfigs, 'describe' | 'describeClusterDefaults' | 'alter'>
   readonly restorer: Pick<ClusterRestorer, 'restore'>
-  readonly storageAdmin: Pick<StorageAdmin, 'repair'>
+  readonly storageAdmin: Pick<StorageAdmin, 'repair' | 'erase'>
   readonly replaceStore: (request: StoreReplacement) => Promise<KafkaError | undefined>
   readonly describeLogDirs: () => Promise<DescribedLogDir[]>
 }
@@ -263,6 +263,15 @@ export class LocalAdmin {
       audit: { api: 'ReplaceStore', change: '*' },
       validateOnly,
       run: () => this.#ports.replaceStore({ url, validateOnly }),
+    })
+  }
+
+  eraseDeletedTopic(topic: string, topicId: string): Promise<Result<undefined>> {
+    return this.#perform<undefined>({
+      description: `erase topic ${topic}`,
+      strings: [topic, topicId],
+      audit: { api: 'EraseDeletedTopic', change: topic },
+      run: () => this.#ports.storageAdmin.erase({ topic, topicId }),
     })
   }
 

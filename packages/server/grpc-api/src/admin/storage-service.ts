@@ -6,7 +6,7 @@ import { nodeIdOf } from '../data/topic-message.ts'
 import type { AdminFor } from './local-admin.ts'
 import { offsetRangeMessage } from './restore-message.ts'
 
-export type StorageInspector = Pick<StorageAdmin, 'status' | 'verify'>
+export type StorageInspector = Pick<StorageAdmin, 'status' | 'verify' | 'listDeleted'>
 
 export function storageService(
   storage: StorageInspector,
@@ -44,6 +44,19 @@ export function storageService(
         }
       },
       ReplaceStore: async (request, call) => (await adminFor(call).replaceStore(request)) ?? {},
+      ListDeletedTopics: async ({ topic }) => {
+        const deleted = await storage.listDeleted(topic)
+        if (isError(deleted)) return deleted
+        const topics = deleted.topics.map(({ isRestoring, ...entry }) => ({
+          ...entry,
+          deletedAtMs: String(entry.deletedAtMs),
+          expiresAtMs: String(entry.expiresAtMs),
+          restoring: isRestoring,
+        }))
+        return { topics, deleteDelayMs: String(deleted.deleteDelayMs) }
+      },
+      EraseDeletedTopic: async ({ topic, topicId }, call) =>
+        (await adminFor(call).eraseDeletedTopic(topic, topicId)) ?? {},
     },
     streams: {
       async *VerifyStorage({ topic, deep }, { caller, signal }) {

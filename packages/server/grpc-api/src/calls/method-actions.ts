@@ -116,6 +116,10 @@ const naruServices: ActionTable = {
     VerifyStorage: alterCluster,
     RepairStorage: ({ topic }) => [onTopic('DELETE', topic)],
     ReplaceStore: alterCluster,
+    ListDeletedTopics: ({ topic }) => [
+      topic === '' ? onCluster('DESCRIBE') : onTopic('DESCRIBE', topic),
+    ],
+    EraseDeletedTopic: ({ topic }) => [onTopicDeletion(topic)],
   },
   'naru.admin.v1.OperationService': {
     ListOperations: describeCluster,

@@ -66,7 +66,7 @@ it('the next broker takes over while the store fails the first, and reports what
   await deletionState()
   expect(store.keys()).toEqual([metadataKey])
   for (const key of [metadataKey, manifestKey]) store.write(key, Buffer.from('damaged'))
-  broker.deleteTopic('orders')
+  broker.eraseTopic('orders')
   expect(await deletionState()).toBe('blocked')
   const { reason } = await clock.drive(backups.condition())
   expect(reason).toContain(`delete ${store.location}/${metadataKey}`)

@@ -107,7 +107,8 @@ export class Backups {
   /** Why this broker cannot delete the objects of a deleted topic (T9). */
   deletionCondition(): Condition {
     if (!this.#isResponsible) return conditionOf(undefined)
-    const [deleted] = this.#ports.metadata.image.deletedRemoteLogs.values()
+    const { deletedRemoteLogs } = this.#ports.metadata.image
+    const deleted = deletedRemoteLogs.values().find(({ retained }) => retained === null)
     const { failure } = this.#metadataBackup.status
     if (failure === undefined || deleted === undefined)
       return conditionOf(this.#deleter.failure ?? this.#sharedDeleter.status.failure)

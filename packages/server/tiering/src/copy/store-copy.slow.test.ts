@@ -209,3 +209,12 @@ it('changes no manifest once a later attempt has taken the destination', async (
   await expect(copy()).rejects.toThrow('Another copy')
   expect(target.read(key)).toBe(inUse)
 })
+
+it('neither has nor offers the deleted topics that its source retains', async () => {
+  const { old, backUp, target, copy } = await setUpCopy()
+  old.deleteTopic('orders')
+  await backUp()
+  await copy()
+  const { backup } = storedMetadataCodec.decode(target.read(metadataKey) as Buffer)
+  expect([target.keys('logs/'), backup.deletedRemoteLogs]).toMatchObject([[], [{ retained: null }]])
+})

@@ -116,7 +116,19 @@ class StoreCopier {
     const topics = selected.filter(isRemaining)
     // The copied records may have producer ids and leader epochs that were issued meanwhile.
     const { nextProducerId, leaderEpoch, features } = latest.backup
-    const backup = { ...state.backup, topics, nextProducerId, leaderEpoch, features }
+    // The objects of deleted topics are not copied, so the copy must not offer to restore them.
+    const deletedRemoteLogs = state.backup.deletedRemoteLogs.map((it) => ({
+      ...it,
+      retained: null,
+    }))
+    const backup = {
+      ...state.backup,
+      topics,
+      deletedRemoteLogs,
+      nextProducerId,
+      leaderEpoch,
+      features,
+    }
     await this.#commit(state, backup as MetadataBackup)
     return {
       ...this.#progress,

@@ -21,9 +21,11 @@ async function setUpTopic() {
   const cluster = await setUpSource()
   const { clock, source } = cluster
   const random = new SeededRandom(4)
-  const open = (name = 'orders', overrides = {}) => {
+  const open = (name = 'orders', overrides = {}, selector = {}) => {
     const scratch = new SimulatedObjectStore(clock, random).connect()
-    return clock.drive(openStoredTopic({ source, scratch, clock, random }, name, overrides))
+    return clock.drive(
+      openStoredTopic({ source, scratch, clock, random }, { name, ...selector }, overrides),
+    )
   }
   /** Like an import, continues after the last of `batches`, and keeps what it has on a failure. */
   const resume = async (batches: Buffer[] = [], name = 'orders', partition = 1) => {
@@ -184,4 +186,43 @@ it('never continues a backup from one that has been rewritten', async () => {
   }
   await expect(resume([], 'prices', 0)).rejects.toThrow('were replaced while they were read')
   expect((await open('prices')).origin).not.toBe(origin)
+})
+
+it('reads a deleted topic from its recorded start to the end of its shared objects', async () => {
+  const { store, old, backUp, remoteLogId, resume } = await setUpTopic()
+  share(store, remoteLogId, 21n)
+  const deletion = { remoteLogId, partition: 1, startOffset: 6n, leaderEpoch: 99 }
+  replay(old.cluster.image, { type: 'remoteStartOffset', ...deletion })
+  old.deleteTopic('orders')
+  await backUp()
+  expect(await resume()).toEqual(range(6n, 24n))
+})
+
+it('asks which topic is meant if a name has been reused', async () => {
+  const { old, backUp, open } = await setUpTopic()
+  const topicId = old.cluster.image.topics.get('orders')?.topicId
+  old.deleteTopic('orders')
+  const laterId = old.createTopic('orders', { 'remote.storage.enable': 'true' })
+  await backUp()
+  await expect(open()).rejects.toThrow(`--id ${laterId} (not deleted)`)
+  expect(await open('orders', {}, { topicId })).toMatchObject({
+    replicationFactor: 3,
+    partitions: [{ endOffset: 3n }, { endOffset: 21n }],
+  })
+})
+
+it('waits until the backup of the metadata has a deletion', async () => {
+  const { clock, old, writer, open } = await setUpTopic()
+  old.deleteTopic('orders')
+  await expect(open('orders', {}, { isDeleted: true })).rejects.toThrow('does not list')
+  void clock.sleep(3_000).then(() => writer.runOnce())
+  expect((await open('orders', {}, { isDeleted: true })).origin).toMatch(/retained$/)
+})
+
+it('does not take a deleted topic whose objects are gone for an empty one', async () => {
+  const { store, old, backUp, open } = await setUpTopic()
+  old.deleteTopic('orders')
+  await backUp()
+  for (const key of store.keys('logs/')) store.remove(key)
+  await expect(open()).rejects.toThrow('no objects of the deleted topic orders')
 })

@@ -2,7 +2,12 @@
 import { mapConcurrently } from '@naru/async'
 import { type Clock, crc32c, type ObjectStore, type Random } from '@naru/base'
 import { type BackupTopic, recordSourceOf, retentionOf } from '@naru/metadata'
-import { expandUnit, mirrorTruncationConfig, parseMirrorTruncations } from '@naru/model'
+import {
+  expandUnit,
+  mirrorTruncationConfig,
+  parseMirrorTruncations,
+  retainedOriginSuffix,
+} from '@naru/model'
 import {
   applyStartOffset,
   applyTruncation,
@@ -18,15 +23,9 @@ import { listPartitions } from '../listing.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import { foldSharedObjects } from '../shared/fold.ts'
 import { listSharedObjects } from '../shared/shared-objects.ts'
-import {
-  placeOf,
-  readOnly,
-  readSourceState,
-  rejection,
-  requireTopic,
-  type SourceState,
-} from './source-store.ts'
+import { placeOf, readOnly, rejection, type SourceState } from './source-store.ts'
 import { type PartitionSource, readCommitted } from './stored-batches.ts'
+import { type SourceTopic, selectTopic, type TopicSelector } from './topic-selection.ts'
 
 const maxConcurrentPartitions = 8
 const maxFolds = 3
@@ -43,6 +42,8 @@ export interface StoredTopicPorts {
 export interface StoredTopic {
   /** Stays the same for as long as a copy of a prefix of each partition can be continued. */
   readonly origin: string
+  /** Undefined unless the source is a deleted topic. */
+  readonly deletedAt: Date | undefined
   readonly replicationFactor: number
   /** The topic's own, and the defaults of its cluster that decide which records it keeps. */
   readonly configs: Readonly<Record<string, string>>
@@ -66,13 +67,13 @@ export interface StoredPartition {
  */
 export async function openStoredTopic(
   ports: StoredTopicPorts,
-  name: string,
+  selector: TopicSelector,
   overrides: StoredTopic['configs'] = {},
 ): Promise<StoredTopic> {
   const source = readOnly(ports.source, ports.clock)
-  const state = await readSourceState(source)
+  const { state, topic } = await selectTopic(source, ports.clock, selector)
   const { backup } = state
-  const topic = requireTopic(source, backup, name)
+  const { name, deletedAt } = topic
   if (recordSourceOf(backup, topic) === 'none')
     throw rejection(
       `Topic ${name} is neither tiered nor compacted, so the store has no records of it`,
@@ -82,15 +83,16 @@ export async function openStoredTopic(
   )
   const truncations = configs[mirrorTruncationConfig] ?? ''
   const sources = await foldedSources({ ...ports, source }, state, topic)
+  // Metadata from restored disks may still retain a log that was erased after their backup.
+  if (deletedAt !== undefined && sources.every(({ manifest }) => manifest.sequence === 0n))
+    throw rejection(`The store has no objects of the deleted topic ${name}`)
   const changes = Object.entries(overrides).map(([name, text]) => {
     return { name, value: expandUnit({ name }, text.trim()) }
   })
   const retention = retentionOf(backup, { ...topic, configs: [...changes, ...topic.configs] })
   const partitions = sources.map((it, partition) => {
     const truncated = applyTruncation(it.folded, parseMirrorTruncations(truncations)[partition])
-    const deletion = backup.remoteStartOffsets.findLast(
-      (entry) => entry.remoteLogId === topic.remoteLogId && entry.partition === partition,
-    )
+    const deletion = topic.startOffsets.findLast((entry) => entry.partition === partition)
     const folded = applyStartOffset(truncated, deletion)
     const { startOffset, endOffset, lostEndOffset } = folded
     const retained = retainedRemoteOffset(folded, retention, ports.clock.now())
@@ -110,7 +112,8 @@ export async function openStoredTopic(
   const own = Object.entries(configs).filter(([key]) => !key.startsWith('naru.mirror.'))
   const tiering = topic.remoteLogId === null ? {} : { 'remote.storage.enable': 'true' }
   return {
-    origin: `${placeOf(topic).id}/${lineage.toString(16)}`,
+    origin: `${placeOf(topic).id}/${lineage.toString(16)}${selector.isDeleted ? retainedOriginSuffix : ''}`,
+    deletedAt,
     replicationFactor: topic.replicationFactor,
     configs: { ...Object.fromEntries(own), ...tiering, ...overrides },
     partitions,
@@ -124,12 +127,12 @@ export async function openStoredTopic(
 async function foldedSources(
   ports: StoredTopicPorts,
   state: SourceState,
-  topic: BackupTopic,
+  topic: SourceTopic,
 ): Promise<PartitionSource[]> {
   const { source, scratch } = ports
   const { id, root } = placeOf(topic)
   const objects = await listSharedObjects(source)
-  const count = await countPartitions(source, state, topic)
+  const count = topic.deletedAt ? topic.partitions : await countPartitions(source, state, topic)
   const sources: PartitionSource[] = []
   let pending = Array.from({ length: count }, (_, partition) => partition)
   for (let folds = 0; folds < maxFolds && pending.length > 0; folds++) {

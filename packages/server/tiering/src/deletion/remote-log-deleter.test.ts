@@ -33,7 +33,7 @@ function setUp(seed = 1, brokerCount = 1) {
     }
     return clock.drive(Promise.all(deleters.map(repeat)))
   }
-  return { store, broker, image, prefix, write, backUp, run }
+  return { clock, store, broker, image, prefix, write, backUp, run }
 }
 
 it.each([1, 2, 3, 4, 5])(
@@ -54,7 +54,7 @@ it.each([1, 2, 3, 4, 5])(
         : ours().some(isLive)
       if (after === undefined && isEarly) violations.push(key)
     }
-    broker.deleteTopic('orders')
+    broker.eraseTopic('orders')
     await run(600_000)
     expect(violations).toEqual([])
     expect(store.keys()).toEqual(
@@ -66,7 +66,7 @@ it.each([1, 2, 3, 4, 5])(
 
 it('confirms only after the prefix has stayed empty, and removes a late upload', async () => {
   const { store, broker, image, prefix, run } = setUp()
-  broker.deleteTopic('orders')
+  broker.eraseTopic('orders')
   await run(9_000)
   expect(store.keys()).toEqual([])
   store.write(`${prefix}1/${segment}`, Buffer.of(1))
@@ -81,7 +81,7 @@ it('deletes no object while a restored cluster has one of the manifests', async 
   const { store, broker, image, prefix, write, run } = setUp()
   write(`${prefix}1/`, 1)
   const keys = store.keys()
-  broker.deleteTopic('orders')
+  broker.eraseTopic('orders')
   await run(30_000)
   expect(store.keys()).toEqual(keys)
   expect(image.deletedRemoteLogs.size).toBe(1)
@@ -92,7 +92,7 @@ it('deletes only what the backup of the metadata has given up, and no unknown ba
   write(`backups/topics/${broker.createTopic('prices', { 'cleanup.policy': 'compact' })}/0/`)
   write('backups/topics/unknown/0/')
   const [keys, outdated] = [store.keys(), backUp()]
-  broker.deleteTopic('orders')
+  broker.eraseTopic('orders')
   broker.deleteTopic('prices')
   await run(1_000, outdated)
   expect(store.keys()).toEqual(keys)
@@ -108,4 +108,22 @@ it('keeps the backup of a topic that is newer than its backup of the metadata', 
   broker.deleteTopic('prices')
   await run(1_000, outdated)
   expect(store.keys()).toEqual(keys)
+})
+
+it('sends no request for a retained topic, and deletes it once the backup has its expiry', async () => {
+  const { clock, store, broker, prefix, run } = setUp()
+  const { cluster } = broker
+  const requested: string[] = []
+  store.fault = ({ key }) => void requested.push(key)
+  cluster.nowMs = clock.now()
+  broker.deleteTopic('orders')
+  const { index } = cluster
+  await clock.drive(clock.sleep(86_400_000 - 31_000))
+  await run(30_000)
+  expect(cluster.index).toBe(index)
+  cluster.nowMs += 86_400_000
+  await run(5_000)
+  expect(requested.filter((key) => key.startsWith(prefix))).toEqual([])
+  await run(5_000)
+  expect(store.keys()).toEqual([])
 })

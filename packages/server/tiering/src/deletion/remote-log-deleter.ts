@@ -1,4 +1,5 @@
-import type { MetadataBackup } from '@naru/metadata'
+import { type MetadataBackup, retainedLogs, unfinishedRestores } from '@naru/metadata'
+import { isError } from '@naru/model'
 import { backupsRoot, logsRoot } from '@naru/remote-log'
 import type { TieringError } from '../errors.ts'
 import { listDirectories } from '../listing.ts'
@@ -46,10 +47,25 @@ export class RemoteLogDeleter {
     const { deletedRemoteLogs } = metadata.image
     for (const id of this.#deletions.keys())
       if (!deletedRemoteLogs.has(id)) this.#deletions.delete(id)
-    for (const { remoteLogId, topic } of backup.deletedRemoteLogs)
-      if (deletedRemoteLogs.has(remoteLogId) && !signal.aborted)
-        await this.#delete(remoteLogId, topic)
+    for (const { remoteLogId, topic, retained } of backup.deletedRemoteLogs) {
+      const isReleased = retained === null && deletedRemoteLogs.get(remoteLogId)?.retained === null
+      if (isReleased && !signal.aborted) await this.#delete(remoteLogId, topic)
+    }
     await this.#deleteBackups(backup)
+    await this.#releaseExpired()
+  }
+
+  /** Rule T13. Sends no request, to the controller or the store, until a log can be released. */
+  async #releaseExpired(): Promise<void> {
+    const { metadata, clock, signal } = this.#ports
+    const nowMs = clock.now()
+    const expired = retainedLogs(metadata.image).filter((it) => it.retained.expiresAtMs <= nowMs)
+    if (expired.length === 0) return
+    const restores = unfinishedRestores(metadata.image)
+    for (const { remoteLogId } of expired.filter((it) => !restores.has(it.remoteLogId))) {
+      const command = { type: 'releaseRemoteLog', remoteLogId, isExpiry: true } as const
+      if (signal.aborted || isError(await metadata.submit(command))) return
+    }
   }
 
   async #delete(remoteLogId: string, topic: string): Promise<void> {

@@ -15,6 +15,8 @@ import type { RestorePorts } from '../ports.ts'
 import type { RestoreReport } from './restore-report.ts'
 
 const maxConcurrentCommands = 16
+/** A retained log has the configs of its topic, and a log entry has a size limit. */
+const deletedLogsPerCommand = 100
 const pollIntervalMs = 100
 /** After this long, the controller's rejection names the broker that has not deleted its logs. */
 const deletionTimeoutMs = 30_000
@@ -53,18 +55,20 @@ export async function applyRestore(
 }
 
 function settingCommands(ports: RestorePorts, { historyId, report, backup }: Restore): Command[] {
-  if (report.keepsMetadata) return []
   const { image } = ports.metadata
-  const current = backUpMetadata(image, ports.topicDefault)
-  const { deletedRemoteLogs, deletedTopicIds } = backup
+  const { deletedRemoteLogs: logs, deletedTopicIds } = backup
   const none = { settings: [], deletedRemoteLogs: [], deletedTopicIds: [] }
   const command = { type: 'restoreSettings', historyId, ...none } as const
-  return [
-    ...(wasEmpty(image) ? addSettings : replaceSettings)(current, backup).map((batch) => {
-      return { ...command, settings: [batch] }
-    }),
-    { ...command, deletedRemoteLogs, deletedTopicIds },
-  ]
+  const deletions: Command[] = [{ ...command, deletedTopicIds }]
+  for (let from = 0; from < logs.length; from += deletedLogsPerCommand)
+    deletions.push({
+      ...command,
+      deletedRemoteLogs: logs.slice(from, from + deletedLogsPerCommand),
+    })
+  if (report.keepsMetadata) return deletions
+  const current = backUpMetadata(image, ports.topicDefault)
+  const batches = (wasEmpty(image) ? addSettings : replaceSettings)(current, backup)
+  return [...batches.map((batch) => ({ ...command, settings: [batch] })), ...deletions]
 }
 
 function topicCommands({ historyId, report, backup }: Restore): Command[] {

@@ -1,5 +1,5 @@
 import { max } from '@naru/base'
-import { backUpMetadata, type ClusterRestore, wasEmpty } from '@naru/metadata'
+import { backUpMetadata, type ClusterRestore, type MetadataBackup, wasEmpty } from '@naru/metadata'
 import { metadataKey, readMetadataBackup, type StoredMetadata } from '../backup/stored-metadata.ts'
 import { missingError, withRemedy } from '../errors.ts'
 import type { RestorePorts } from '../ports.ts'
@@ -49,11 +49,28 @@ export async function chooseMetadata(
   )
   // A hold loses nothing, so it needs no choice.
   const retentionHolds = [...own.retentionHolds, ...(stored?.backup.retentionHolds ?? [])]
+  const deleted = isKnown ? {} : inheritDeletedLogs(own, stored.backup)
   return {
     ...(stored ?? noBackup),
     timestampMs: BigInt(Math.floor(clock.now())),
-    backup: { ...own, leaderEpoch, nextProducerId, remoteStartOffsets, retentionHolds },
+    backup: { ...own, ...deleted, leaderEpoch, nextProducerId, remoteStartOffsets, retentionHolds },
     isFromDisks: true,
     conflicts: [],
   }
+}
+
+/**
+ * Rule T13: adds the deleted topics that the disks have never known, whose objects could otherwise
+ * be neither restored nor erased. A log that either side has released stays released.
+ */
+function inheritDeletedLogs(own: MetadataBackup, stored: MetadataBackup) {
+  const existingIds = new Set([...own.topics, ...stored.topics].map(({ topicId }) => topicId))
+  const logs = new Map(own.deletedRemoteLogs.map((log) => [log.remoteLogId, log]))
+  const topicIds = new Set(own.deletedTopicIds)
+  for (const log of stored.deletedRemoteLogs) {
+    if (existingIds.has(log.topicId) || logs.get(log.remoteLogId)?.retained === null) continue
+    logs.set(log.remoteLogId, log)
+    topicIds.add(log.topicId)
+  }
+  return { deletedRemoteLogs: [...logs.values()], deletedTopicIds: [...topicIds] }
 }

@@ -468,3 +468,13 @@ it.each([true, false])(
     })
   },
 )
+
+it('leaves a deleted topic deleted, and retains it until the same deadline', async () => {
+  const { old, backUp, newCluster } = await setUp()
+  old.deleteTopic('orders')
+  await backUp()
+  const { image, restore } = newCluster('new')
+  await restore()
+  expect([image.topics.has('plain'), image.topics.has('orders')]).toEqual([true, false])
+  expect(image.deletedRemoteLogs).toEqual(old.cluster.image.deletedRemoteLogs)
+})

@@ -1,6 +1,6 @@
 /** Describes what each choice between the disks and the store loses (rule H2). */
 import { min, pluralize } from '@naru/base'
-import { countOwnSettings, type MetadataBackup, topicDifferences } from '@naru/metadata'
+import { countOwnSettings, isRetained, type MetadataBackup, topicDifferences } from '@naru/metadata'
 import type { TopicPartition } from '@naru/model'
 import type { Manifest } from '@naru/remote-log'
 import type { LogComparison } from '../ports.ts'
@@ -20,11 +20,13 @@ export function metadataConflicts(disks: MetadataBackup, store: MetadataBackup):
     { lostBy: 'disks', lost: store, kept: disks, place: 'in the store' },
     { lostBy: 'store', lost: disks, kept: store, place: 'on the disks' },
   ] as const
+  const retainedIds = new Set(store.deletedRemoteLogs.filter(isRetained).map((it) => it.topicId))
   const conflicts = sides.flatMap(({ lostBy, lost, kept, place }) => {
     const keptTopics = new Map(kept.topics.map((topic) => [topic.topicId, topic]))
     const topics = lost.topics.flatMap((topic) => {
       const other = keptTopics.get(topic.topicId)
-      // The deletion of a tiered topic has removed its objects, whatever the operator chooses.
+      if (lostBy === 'store' && retainedIds.has(topic.topicId)) return retainedConflicts(topic.name)
+      // The objects of any other deleted tiered topic are gone, whatever the operator chooses.
       const records = lostBy === 'store' && topic.remoteLogId !== null ? 'local records' : 'records'
       if (other === undefined)
         return conflictOver(
@@ -43,6 +45,22 @@ export function metadataConflicts(disks: MetadataBackup, store: MetadataBackup):
   if (conflicts.length > 0 && conflicts.every(({ lostBy }) => lostBy === 'store'))
     conflicts.unshift(conflictOver('disks', '', 'the deletions since the backup'))
   return conflicts
+}
+
+/** The disks bring the topic back, which cuts its retained log back to them like any other. */
+function retainedConflicts(topic: string): Conflict[] {
+  return [
+    conflictOver(
+      'disks',
+      topic,
+      'its deletion, and any records in the store that are newer than the disks',
+    ),
+    conflictOver(
+      'store',
+      topic,
+      'the topic and its local records. Until it expires, naru topic restore brings back the uploaded ones',
+    ),
+  ]
 }
 
 /** `undefined` if the leader has not compared its log, and `absent` if the disks have none. */

@@ -1,6 +1,6 @@
 // A cluster on its own disks, in a new history, with a store that may be ahead of them.
 import { ObjectStoreError } from '@naru/base'
-import { configKey, imageRecords, isHeld, replay, restoreImage } from '@naru/metadata'
+import { configKey, imageRecords, isHeld, replay, restoreImage, retainedLogs } from '@naru/metadata'
 import { isError, offsetsTopic, resourceTypes } from '@naru/model'
 import { advanceStart, manifestCodec } from '@naru/remote-log'
 import { expect, it } from 'vitest'
@@ -448,4 +448,41 @@ it('takes a retention hold that only the store has, without a choice', async () 
   await restore()
   expect(image.restore).toMatchObject({ phase: 'complete', choice: 'none' })
   expect([...image.retentionHolds.values()]).toMatchObject([values])
+})
+
+it('gives a retained log back to disks that predate its deletion', async () => {
+  const { image, ends, restore, losses, manifestAt, logPrefix } = await hold(({ old }) =>
+    old.deleteTopic('orders'),
+  )
+  ends.set('orders-0', 2n)
+  expect(await losses()).toContain(
+    'disks orders: its deletion, and any records in the store that are newer than the disks',
+  )
+  await restore('disks')
+  expect([isHeld(image), image.topics.has('orders'), image.deletedRemoteLogs.size]).toEqual([
+    false,
+    true,
+    0,
+  ])
+  expect(manifestAt(`${logPrefix}0/`)).toMatchObject({ startOffset: 0n, endOffset: 2n })
+})
+
+it('keeps a topic deleted and retained if the store is chosen', async () => {
+  const { image, restore } = await hold(({ old }) => old.deleteTopic('orders'))
+  await restore('store')
+  expect([image.topics.has('orders'), retainedLogs(image)]).toMatchObject([
+    false,
+    [{ topic: 'orders' }],
+  ])
+})
+
+it('inherits a retained topic that the disks have never known, without a choice', async () => {
+  const { image, restore } = await hold(({ old, upload }) => {
+    const topicId = old.createTopic('brief', { 'remote.storage.enable': 'true' })
+    upload(`logs/${old.cluster.image.remoteLogIds.get(topicId)}/0/`)
+    old.deleteTopic('brief')
+  })
+  await restore()
+  expect(image.restore).toMatchObject({ phase: 'complete', choice: 'none' })
+  expect(retainedLogs(image)).toMatchObject([{ topic: 'brief' }])
 })

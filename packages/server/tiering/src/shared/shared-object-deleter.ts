@@ -1,4 +1,5 @@
 import { maxKeysPerRequest } from '@naru/base'
+import { retainedLogs } from '@naru/metadata'
 import type { SharedObject } from '@naru/remote-log'
 import { RemoteLogError } from '../errors.ts'
 import { PartitionObjects } from '../partition-objects.ts'
@@ -52,6 +53,7 @@ export class SharedObjectDeleter {
     if (remainders.size > 0 && !(await metadata.isCurrent())) return
     const { remoteLogIds, topicsById } = metadata.image
     const logIds = new Set(remoteLogIds.values())
+    for (const { remoteLogId } of retainedLogs(metadata.image)) logIds.add(remoteLogId)
     const kept = [...remainders.values()].filter(({ id }) => logIds.has(id) || topicsById.has(id))
     const needed = new Set([...corrupt.keys(), ...kept.flatMap(({ keys }) => [...keys])])
     const keys = objects.map(({ key }) => key).filter((key) => !needed.has(key))

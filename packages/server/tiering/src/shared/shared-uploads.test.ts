@@ -263,6 +263,7 @@ it('an expired object is folded first if its partitions have no leader', async (
   await advance(102 * intervalMs)
   await collect()
   expect([objects(), valuesOf(0), valuesOf(1)]).toEqual([[], upTo(3), upTo(3)])
+  expect(valuesOf(2), 'the retained topic').toEqual(upTo(3))
 })
 
 it('an expired object stays while a partition needs it, and cannot take it', async () => {
@@ -274,6 +275,10 @@ it('an expired object stays while a partition needs it, and cannot take it', asy
   await collect()
   expect(objects()).toHaveLength(3)
   broker.deleteTopic('t0')
+  await advance(settings.sweepIntervalMs)
+  await collect()
+  expect(objects()).toHaveLength(3)
+  broker.eraseTopic('t0')
   await advance(settings.sweepIntervalMs)
   await collect()
   expect(objects()).toEqual([])

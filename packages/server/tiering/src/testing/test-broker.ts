@@ -1,6 +1,6 @@
 import { type ObjectStore, silentLogger } from '@naru/base'
 import { SeededRandom, type SimulatedClock, type SimulatedObjectStore } from '@naru/fakes'
-import { type Command, decide, decodeCommand, encodeCommand } from '@naru/metadata'
+import { type Command, decide, decodeCommand, encodeCommand, retainedLogs } from '@naru/metadata'
 import { idOf, settingsWith, TestCluster } from '@naru/metadata/testing'
 import type { Bucket, ClusterPorts, Leadership } from '../ports.ts'
 
@@ -71,6 +71,15 @@ export class TestBroker {
     const topic = { name, partitions: 2, replicationFactor, assignments: [], configs: entries }
     this.cluster.runOrThrow({ type: 'createTopic', topic, topicId, validateOnly: false })
     return topicId
+  }
+
+  /** Deletes the topic if it exists, and releases every retained log of that name. */
+  eraseTopic(name: string): void {
+    const { cluster } = this
+    if (cluster.image.topics.has(name)) this.deleteTopic(name)
+    for (const { topic, remoteLogId } of retainedLogs(cluster.image))
+      if (topic === name)
+        cluster.runOrThrow({ type: 'releaseRemoteLog', remoteLogId, isExpiry: false })
   }
 
   deleteTopic(name: string): void {

@@ -4,6 +4,7 @@ import type { SeededRandom } from '@naru/fakes'
 import { type Command, configKey, type MetadataImage } from '@naru/metadata'
 import { isInternalTopic, resourceTypes } from '@naru/model'
 import { fixedTopic } from '../replication/fixed-topic.ts'
+import { changeDeleteDelay } from '../tiering/retained-topics.ts'
 import type { History } from './history.ts'
 
 type Configs = Readonly<Record<string, string>>
@@ -86,6 +87,7 @@ export class TopicChanges {
     for (const [name, configs] of permanentTopics)
       if (!image.topics.has(name)) return this.#create(name, configs)
     if (!this.isEnabled || !random.chance(0.15)) return undefined
+    if (random.chance(0.15)) return changeDeleteDelay(random)
     const name = random.pick([...permanentTopics.keys(), ...temporaryTopics])
     const topic = image.topics.get(name)
     if (topic === undefined) return this.#create(name, random.pick([tiered, compacted, {}]))

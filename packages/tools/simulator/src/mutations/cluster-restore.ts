@@ -75,6 +75,13 @@ export const clusterRestoreMutations: readonly Mutation[] = [
     detectedBy: `${source}/deletion`,
   },
   {
+    rule: 'T13: a log is deleted only once the stored metadata has released it',
+    file: `${source}/deletion/remote-log-deleter.ts`,
+    from: 'retained === null && ',
+    to: '',
+    detectedBy: `${source}/deletion`,
+  },
+  {
     rule: 'B1: no backup is written during a restore',
     file: `${source}/backup/backups.ts`,
     from: ' && !isRestoring(image)\n',

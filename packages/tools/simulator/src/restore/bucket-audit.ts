@@ -33,6 +33,8 @@ export class BucketAudit {
   readonly #writers = new Map<string, number>()
   /** The topic ids and remote log ids that any backup of the metadata has listed as deleted. */
   readonly #deletedIds = new Set<string>()
+  /** The remote logs that any backup has retained. Until their release, they count as in use. */
+  readonly #retainedIds = new Set<string>()
   /** By remote log id. */
   readonly #topicIds = new Map<string, string>()
   #violation: unknown
@@ -70,7 +72,11 @@ export class BucketAudit {
   /** The objects of deleted topics, and of topics that a backup had but `liveTopicIds` lacks. */
   leftovers(liveTopicIds: { has(topicId: string): boolean }): string[] {
     const gone = this.backup?.topics.filter(({ topicId }) => !liveTopicIds.has(topicId)) ?? []
-    const ids = new Set([...this.#deletedIds, ...gone.map((it) => it.remoteLogId ?? it.topicId)])
+    const ids = new Set([
+      ...this.#deletedIds,
+      ...this.#retainedIds,
+      ...gone.map((it) => it.remoteLogId ?? it.topicId),
+    ])
     return this.#store.keys().filter((key) => {
       const [, , id = '', name] = keyPattern.exec(key) ?? []
       const runs = runsIn(key, this.#store.read(key))
@@ -115,7 +121,10 @@ export class BucketAudit {
     const { backup } = storedMetadataCodec.decode(bytes)
     if (writer === 0) this.backup = backup
     for (const topicId of backup.deletedTopicIds) this.#deletedIds.add(topicId)
-    for (const { remoteLogId } of backup.deletedRemoteLogs) this.#deletedIds.add(remoteLogId)
+    for (const { remoteLogId, retained } of backup.deletedRemoteLogs) {
+      if (retained === null) this.#deletedIds.add(remoteLogId)
+      else this.#retainedIds.add(remoteLogId)
+    }
   }
 
   #onManifest(prefix: string, { after }: ObjectChange, writer: number): void {

@@ -14,6 +14,7 @@ import type { RestoreReport } from '@naru/tiering'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { SimulatedBroker } from '../replication/simulated-broker.ts'
 import { watchGarbage } from '../tiering/merge-audit.ts'
+import { eraseLongRetained } from '../tiering/retained-topics.ts'
 import { BucketAudit, prefixOf } from './bucket-audit.ts'
 import { RestoreCluster } from './restore-cluster.ts'
 import {
@@ -150,13 +151,14 @@ class RestoreSimulation {
     workload.close()
   }
 
-  /** Rule T9, for the deletions of the lost cluster and of the restored one. */
+  /** Rules T9 and T13, for the deletions of the lost cluster and of the restored one. */
   async #checkDeletions(): Promise<void> {
     const cluster = this.#current
     await this.#waitFor('deleted topics leave no object', () => {
       const { topics, topicsById } = cluster.committedMetadata.image
       const remaining = temporaryTopics.flatMap((name) => topics.get(name)?.topicId ?? [])
       for (const topicId of remaining) deleteTopic(cluster, topicId)
+      eraseLongRetained(cluster, this.#random)
       return [...remaining, ...this.#audit.leftovers(topicsById)]
     })
   }

@@ -6,6 +6,7 @@ import { encodeBatch, type ProducerIdAndEpoch } from '@naru/records'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import type { TopicIdPartition } from '../replication/leader-cache.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
+import { changeDeleteDelay } from '../tiering/retained-topics.ts'
 import { TransactionClient } from '../transactions/transaction-client.ts'
 
 const tiered = { 'remote.storage.enable': 'true', 'local.retention.bytes': '1' }
@@ -41,6 +42,7 @@ export class RestoreWorkload {
     const { topics } = this.#cluster.committedMetadata.image
     if (!topics.has(fixedTopic.name)) this.#create(fixedTopic.name, tiered, fixedTopic.topicId)
     if (!topics.has('balances')) this.#create('balances', compacted)
+    if (random.chance(0.03)) this.#cluster.submit(changeDeleteDelay(random), random)
     const name = random.pick(temporaryTopics)
     const topic = topics.get(name)
     if (topic === undefined) {

@@ -8,6 +8,7 @@ import { checkInvariant } from '../raft/raft-history.ts'
 import type { CommittedLog } from '../replication/committed-log.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { checkMerge } from './merge-audit.ts'
+import { retains } from './retained-topics.ts'
 import { runsIn, type SharedRun, storedEndOffset } from './stored-runs.ts'
 
 const keyPattern = /^(logs\/([^/]+)\/(\d+)\/)(.+)$/
@@ -86,7 +87,8 @@ export class BucketHistory {
     const { committedMetadata, invariants } = this.#cluster
     const isLive = remoteLogIdOf(committedMetadata.image, topic.topicId) === id
     if (after === undefined) {
-      const isNeeded = isLive && this.neededKeys(prefix).has(key)
+      const isKept = isLive || retains(committedMetadata.image, id)
+      const isNeeded = isKept && this.neededKeys(prefix).has(key)
       checkInvariant(!isNeeded, 'an object is deleted only when no manifest needs it', () => key)
       if (name === 'manifest') this.#manifests.delete(prefix)
     } else if (name === 'manifest') {
@@ -120,8 +122,9 @@ export class BucketHistory {
   #checkKept({ id, prefix }: Pick<SharedRun, 'id' | 'prefix'>): void {
     const { topicId = '' } = this.#topics.get(id) ?? {}
     const manifest = this.#manifests.get(prefix)
-    const isLive = remoteLogIdOf(this.#cluster.committedMetadata.image, topicId) === id
-    if (!isLive || manifest === undefined) return
+    const { image } = this.#cluster.committedMetadata
+    const isKept = remoteLogIdOf(image, topicId) === id || retains(image, id)
+    if (!isKept || manifest === undefined) return
     const [endOffset, expected = 0n] = [
       storedEndOffset(this.#store, prefix, manifest),
       this.#sharedEnds.get(prefix),

@@ -15,6 +15,7 @@ import { SimulatedConsumer } from '../replication/simulated-consumer.ts'
 import type { Workload } from '../replication/workload.ts'
 import { BucketHistory, type Expiry } from './bucket-history.ts'
 import { DeletionHistory } from './deletion-history.ts'
+import { changeDeleteDelay, eraseLongRetained } from './retained-topics.ts'
 
 /** Above the reserve of a simulated disk, but within its margin. */
 const lowSpaceBytes = 512 << 20
@@ -76,6 +77,7 @@ export class TieringWorkload implements Workload {
     this.#deletions.check()
     this.#inner.step()
     if (this.#isDone) return
+    if (random.chance(0.02)) this.#cluster.submit(changeDeleteDelay(random), random)
     if (this.#warmUpSegments > 0) this.#checkWarmUp()
     else if (random.chance(this.#store.isDown ? this.#recoveryChance : this.#outageChance))
       this.#store.isDown = !this.#store.isDown
@@ -107,6 +109,7 @@ export class TieringWorkload implements Workload {
     yield* this.#inner.problems()
     yield* this.#deletions.problems()
     const cluster = this.#cluster
+    eraseLongRetained(cluster, this.#random)
     if (this.#store.pendingWrites > 0) yield 'the store has writes in flight'
     const unneeded = new Set([logsRoot, sharedRoot].flatMap((root) => this.#store.keys(root)))
     for (const topic of this.#topics()) {

@@ -1,7 +1,9 @@
+import type { TopicDeletion } from '../../../src/api-types.ts'
 import { Field } from '../../components/controls.tsx'
 import { type Fields, FormButton } from '../../components/dialog.tsx'
 import { path } from '../../lib/api.ts'
-import { mutate } from '../../lib/query.ts'
+import { formatDuration } from '../../lib/format.ts'
+import { mutate, useQuery } from '../../lib/query.ts'
 
 export function DeleteTopic({ name }: { name: string }) {
   const remove = async (field: Fields) => {
@@ -17,10 +19,25 @@ export function DeleteTopic({ name }: { name: string }) {
       isDestructive
       onSubmit={remove}
     >
-      <p>This deletes every record of the topic, and cannot be undone.</p>
+      <Consequences name={name} />
       <Field label="Type the name of the topic">
         <input name="name" autocomplete="off" required />
       </Field>
     </FormButton>
+  )
+}
+
+/** Promises a way back only once the cluster has confirmed that there is one. */
+function Consequences({ name }: { name: string }) {
+  const { data } = useQuery<TopicDeletion>(path`/topics/${name}/deletion`)
+  if (!data?.deleteDelayMs)
+    return <p>This deletes every record of the topic, and cannot be undone.</p>
+  return (
+    <p>
+      This deletes the topic, and the records that are not uploaded yet. The others stay in the
+      object store for {formatDuration(data.deleteDelayMs)}. Until then,{' '}
+      <code>naru topic restore {name}</code> brings them back, and{' '}
+      <code>naru storage erase {name}</code> removes them.
+    </p>
   )
 }

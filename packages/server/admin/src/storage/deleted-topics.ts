@@ -1,0 +1,65 @@
+/** Rule T13: lists and erases the deleted topics whose objects the store retains. */
+import { deleteDelayOf, retainedLogs, unfinishedRestores } from '@naru/metadata'
+import { isError, type KafkaError, kafkaErrors, type Result, type TopicId } from '@naru/model'
+import type { ClusterPorts } from '@naru/tiering'
+
+export type DeletionMetadata = Pick<ClusterPorts['metadata'], 'image' | 'isCurrent' | 'submit'>
+
+export interface DeletedTopicKey {
+  readonly topic: string
+  readonly topicId: TopicId
+}
+
+interface DeletedTopic extends DeletedTopicKey {
+  readonly partitions: number
+  readonly deletedAtMs: bigint
+  readonly expiresAtMs: bigint
+  readonly isRestoring: boolean
+}
+
+export interface DeletedTopics {
+  readonly topics: readonly DeletedTopic[]
+  /** For how long the existing topic of the selected name would be retained. */
+  readonly deleteDelayMs: number
+}
+
+const noController = kafkaErrors.REQUEST_TIMED_OUT.withMessage('No controller responded')
+
+/**
+ * An empty `name` selects all topics, and works without a controller. The list for one name is up
+ * to date, because its caller goes on to restore or erase the only entry.
+ */
+export async function listDeletedTopics(
+  metadata: DeletionMetadata,
+  name: string,
+): Promise<Result<DeletedTopics>> {
+  if (name !== '' && !(await metadata.isCurrent())) return noController
+  const { image } = metadata
+  const restores = unfinishedRestores(image)
+  const topics = retainedLogs(image)
+    .filter(({ topic }) => name === '' || topic === name)
+    .map(({ topic, topicId, remoteLogId, retained: { partitions, deletedAtMs, expiresAtMs } }) => {
+      const isRestoring = restores.has(remoteLogId)
+      return { topic, topicId, partitions, deletedAtMs, expiresAtMs, isRestoring }
+    })
+  const existing = image.topics.get(name)
+  return { topics, deleteDelayMs: existing ? deleteDelayOf(image, existing) : 0 }
+}
+
+/** The caller is authorized for the name, so the id alone must not select a topic. */
+export async function eraseDeletedTopic(
+  metadata: DeletionMetadata,
+  { topic, topicId }: DeletedTopicKey,
+): Promise<KafkaError | undefined> {
+  if (!(await metadata.isCurrent())) return noController
+  const log = retainedLogs(metadata.image).find(
+    (it) => it.topic === topic && it.topicId === topicId,
+  )
+  if (log === undefined)
+    return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(
+      `The store retains no deleted topic ${topic} with id ${topicId}`,
+    )
+  const { remoteLogId } = log
+  const result = await metadata.submit({ type: 'releaseRemoteLog', remoteLogId, isExpiry: false })
+  return isError(result) ? result : undefined
+}

@@ -1,0 +1,25 @@
+/** Exercises rule T13, under which the objects of a deleted topic expire or are erased. */
+import type { SeededRandom } from '@naru/fakes'
+import { type Command, type MetadataImage, retainedLogs } from '@naru/metadata'
+import { deleteDelayKey } from '@naru/model'
+import type { ReplicationCluster } from '../replication/replication-cluster.ts'
+
+/** The longest delay that ends within a run. */
+const maxShortDelayMs = 2_000
+
+export function changeDeleteDelay(random: SeededRandom): Command {
+  const value = String(random.pick([0, 300, maxShortDelayMs, 86_400_000]))
+  const changes = [{ name: deleteDelayKey, operation: 'set', value }] as const
+  return { type: 'alterBrokerConfig', broker: '', changes, validateOnly: false }
+}
+
+/** Erases the topics that would outlast the run. The others must expire by themselves. */
+export function eraseLongRetained(cluster: ReplicationCluster, random: SeededRandom): void {
+  for (const { remoteLogId, retained } of retainedLogs(cluster.committedMetadata.image))
+    if (retained.expiresAtMs - retained.deletedAtMs > maxShortDelayMs)
+      cluster.submit({ type: 'releaseRemoteLog', remoteLogId, isExpiry: false }, random)
+}
+
+export function retains({ deletedRemoteLogs }: MetadataImage, remoteLogId: string): boolean {
+  return Boolean(deletedRemoteLogs.get(remoteLogId)?.retained)
+}
