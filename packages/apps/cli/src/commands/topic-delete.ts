@@ -87,7 +87,7 @@ command.action((names, options) =>
   }),
 )
 
-/** Only an erasure depends on the answer, which needs Naru's gRPC API. A deletion does not. */
+/** Only an erasure depends on the result, which needs Naru's gRPC API. A deletion does not. */
 async function wouldBeRetained(
   { admin }: Client,
   name: string,

@@ -18,7 +18,7 @@ import { createTemporaryDirectory } from '@naru/launcher'
 import { importTopic } from '@naru/mirror'
 import { isInternalTopic, kafkaErrors } from '@naru/model'
 import { foregroundClock, systemRandom } from '@naru/platform'
-import { requireDeletedTopic, topicIdOption } from '../storage/deleted-topics.ts'
+import { formatTime, requireDeletedTopic, topicIdOption } from '../storage/deleted-topics.ts'
 import {
   asStoreFailure,
   openStore,
@@ -112,9 +112,9 @@ async function locateDeleted(client: Client, name: string, id: string | undefine
   return { url, name, topicId, isDeleted: true }
 }
 
-function deletionNote({ deletedAt }: StoredTopic): string {
-  if (deletedAt === undefined) return ''
-  return `  Deleted ${deletedAt.toISOString()}. Any records from the end offsets on were not uploaded, and are lost\n`
+function deletionNote({ deletedAtMs }: StoredTopic): string {
+  if (deletedAtMs === undefined) return ''
+  return `  Deleted ${formatTime(deletedAtMs)}. Any records from the end offsets on were not uploaded, and are lost\n`
 }
 
 function warnOfLosses({ configs }: StoredTopic, rows: readonly Row[]): void {

@@ -43,7 +43,7 @@ export interface StoredTopic {
   /** Stays the same for as long as a copy of a prefix of each partition can be continued. */
   readonly origin: string
   /** Undefined unless the source is a deleted topic. */
-  readonly deletedAt: Date | undefined
+  readonly deletedAtMs: number | undefined
   readonly replicationFactor: number
   /** The topic's own, and the defaults of its cluster that decide which records it keeps. */
   readonly configs: Readonly<Record<string, string>>
@@ -73,7 +73,7 @@ export async function openStoredTopic(
   const source = readOnly(ports.source, ports.clock)
   const { state, topic } = await selectTopic(source, ports.clock, selector)
   const { backup } = state
-  const { name, deletedAt } = topic
+  const { name, deletedAtMs } = topic
   if (recordSourceOf(backup, topic) === 'none')
     throw rejection(
       `Topic ${name} is neither tiered nor compacted, so the store has no records of it`,
@@ -84,7 +84,7 @@ export async function openStoredTopic(
   const truncations = configs[mirrorTruncationConfig] ?? ''
   const sources = await foldedSources({ ...ports, source }, state, topic)
   // Metadata from restored disks may still retain a log that was erased after their backup.
-  if (deletedAt !== undefined && sources.every(({ manifest }) => manifest.sequence === 0n))
+  if (deletedAtMs !== undefined && sources.every(({ manifest }) => manifest.sequence === 0n))
     throw rejection(`The store has no objects of the deleted topic ${name}`)
   const changes = Object.entries(overrides).map(([name, text]) => {
     return { name, value: expandUnit({ name }, text.trim()) }
@@ -113,7 +113,7 @@ export async function openStoredTopic(
   const tiering = topic.remoteLogId === null ? {} : { 'remote.storage.enable': 'true' }
   return {
     origin: `${placeOf(topic).id}/${lineage.toString(16)}${selector.isDeleted ? retainedOriginSuffix : ''}`,
-    deletedAt,
+    deletedAtMs,
     replicationFactor: topic.replicationFactor,
     configs: { ...Object.fromEntries(own), ...tiering, ...overrides },
     partitions,
@@ -132,7 +132,8 @@ async function foldedSources(
   const { source, scratch } = ports
   const { id, root } = placeOf(topic)
   const objects = await listSharedObjects(source)
-  const count = topic.deletedAt ? topic.partitions : await countPartitions(source, state, topic)
+  const count =
+    topic.deletedAtMs !== undefined ? topic.partitions : await countPartitions(source, state, topic)
   const sources: PartitionSource[] = []
   let pending = Array.from({ length: count }, (_, partition) => partition)
   for (let folds = 0; folds < maxFolds && pending.length > 0; folds++) {

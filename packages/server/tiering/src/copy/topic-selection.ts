@@ -1,5 +1,5 @@
 /** Finds the topic that a restore reads, among the existing and the retained ones of a store. */
-import { type Clock, type ObjectStore, sleep } from '@naru/base'
+import { type Clock, type ObjectStore, pluralize, sleep } from '@naru/base'
 import { type BackupTopic, isRetained, type MetadataBackup, type RetainedLog } from '@naru/metadata'
 import { readSourceState, rejection, type SourceState } from './source-store.ts'
 
@@ -17,7 +17,7 @@ export interface TopicSelector {
 
 export interface SourceTopic extends BackupTopic {
   /** Undefined for a topic that exists. */
-  readonly deletedAt: Date | undefined
+  readonly deletedAtMs: number | undefined
   readonly startOffsets: RetainedLog['retained']['startOffsets']
 }
 
@@ -36,7 +36,7 @@ export async function selectTopic(
     )
     if (matches.length > 1)
       throw rejection(
-        `The store has ${matches.length} topics named ${name}. Choose one: ${matches.map(formatChoice).join(', ')}`,
+        `The store has ${matches.length} topics named ${name}. Choose one: ${matches.map((it) => formatChoice(it, clock.now())).join(', ')}`,
       )
     const [topic] = matches
     if (topic !== undefined) return { state, topic }
@@ -59,7 +59,7 @@ function existingTopics(
     .filter((topic) => topic.name === name)
     .map((topic) => {
       const startOffsets = remoteStartOffsets.filter((it) => it.remoteLogId === topic.remoteLogId)
-      return { ...topic, startOffsets, deletedAt: undefined }
+      return { ...topic, startOffsets, deletedAtMs: undefined }
     })
 }
 
@@ -68,11 +68,13 @@ function deletedTopics({ deletedRemoteLogs }: MetadataBackup, name: string): Sou
     .filter(isRetained)
     .filter(({ topic }) => topic === name)
     .map(({ topicId, remoteLogId, retained }) => {
-      const deletedAt = new Date(Number(retained.deletedAtMs))
-      return { ...retained, name, topicId, remoteLogId, deletedAt }
+      const deletedAtMs = Number(retained.deletedAtMs)
+      return { ...retained, name, topicId, remoteLogId, deletedAtMs }
     })
 }
 
-function formatChoice({ topicId, deletedAt }: SourceTopic): string {
-  return `--id ${topicId} (${deletedAt ? `deleted ${deletedAt.toISOString()}` : 'not deleted'})`
+function formatChoice({ topicId, deletedAtMs }: SourceTopic, nowMs: number): string {
+  if (deletedAtMs === undefined) return `--id ${topicId} (not deleted)`
+  const seconds = Math.max(0, Math.round((nowMs - deletedAtMs) / 1_000))
+  return `--id ${topicId} (deleted ${pluralize(seconds, 'second')} ago)`
 }
