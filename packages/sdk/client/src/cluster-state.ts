@@ -1,6 +1,6 @@
 /** The connections and cached metadata that all `Cluster` views of one client share. */
 import type { Address } from '@naru/base'
-import { zeroTopicId } from '@naru/model'
+import { kafkaErrors, zeroTopicId } from '@naru/model'
 import { type Api, apis, type ResponseOf } from '@naru/protocol'
 import { BrokerSelector } from './connection/broker-selector.ts'
 import type { Connection, ConnectionOptions } from './connection/connection.ts'
@@ -9,6 +9,7 @@ import { isSameAddress } from './connection/diagnosis.ts'
 import { type CoordinatorType, overdueMs, type Route } from './connection/overdue.ts'
 import { checkErrorCode, NaruError } from './errors.ts'
 import { FailoverWatch, type SecondOpinion } from './failover-watch.ts'
+import { nextSweepSize } from './topic-sweep.ts'
 import { mergeMetadata, type TopicView, topicViewOf } from './topic-view.ts'
 
 export type MetadataResponse = ResponseOf<typeof apis.metadata>
@@ -22,6 +23,12 @@ const keyTypes = { group: 0, transaction: 1 }
 /** Generous, because another broker's metadata may not include the client's last change yet. */
 const hedgeDelayMs = 1_000
 const secondOpinionHedgeDelayMs = 250
+const topicsPerSweepRequest = 100
+/** A topic that was deleted together with its ACLs is reported as forbidden. */
+const deletedTopicCodes = [
+  kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.code,
+  kafkaErrors.TOPIC_AUTHORIZATION_FAILED.code,
+]
 
 export class ClusterState {
   readonly connections: ConnectionPool
@@ -35,6 +42,7 @@ export class ClusterState {
   readonly #probes: ConnectionPool
   readonly #selector: BrokerSelector
   readonly #failovers: FailoverWatch
+  #sweepSize = nextSweepSize(0)
 
   constructor(options: Options) {
     const { clock, forwardedFor } = options
@@ -115,6 +123,7 @@ export class ClusterState {
   cacheTopic(name: string, result: MetadataResponse['topics'][number]): TopicView {
     const view = mergeMetadata(this.topics.get(name)?.view, topicViewOf(result))
     this.topics.set(name, { view, fetchedAtMs: this.#options.clock.monotonic() })
+    if (this.topics.size >= this.#sweepSize) void this.#forgetDeletedTopics()
     return view
   }
 
@@ -122,6 +131,30 @@ export class ClusterState {
     this.closing.abort()
     const all = [this.connections, this.#probes, ...this.#dedicated]
     await Promise.all(all.map((connections) => connections.close()))
+  }
+
+  /**
+   * Asks which of the cached topics still exist. Topics that are merely idle stay, because their
+   * leader epochs expose stale metadata (KIP-320) and restored logs.
+   */
+  async #forgetDeletedTopics(): Promise<void> {
+    this.#sweepSize = Infinity
+    const send: Send = (api, request) =>
+      this.onAnyBroker((connection) => connection.request(api, request))
+    try {
+      for (const entries = [...this.topics]; entries.length > 0; ) {
+        const asked = new Map(entries.splice(-topicsPerSweepRequest))
+        const { topics } = await this.fetchMetadata(send, [...asked.keys()], false)
+        for (const { name, errorCode } of topics) {
+          if (name === null || !deletedTopicCodes.includes(errorCode)) continue
+          // An entry that was replaced meanwhile may belong to a new topic of the same name.
+          if (this.topics.get(name) === asked.get(name)) this.topics.delete(name)
+        }
+      }
+    } catch {
+      // No call depends on a sweep, and the next one covers the same topics.
+    }
+    this.#sweepSize = nextSweepSize(this.topics.size)
   }
 
   /** Keeps the map in order of updates, because another broker may take over an address. */

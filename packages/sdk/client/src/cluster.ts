@@ -280,6 +280,11 @@ export class Cluster {
     return cached.view
   }
 
+  /** Whether the topic has been looked up, and has not been forgotten after its deletion. */
+  isCached(name: string): boolean {
+    return this.#state.topics.has(name)
+  }
+
   /** A connection to the leader of a partition. */
   async leader(
     topic: string,

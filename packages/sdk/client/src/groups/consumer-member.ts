@@ -230,12 +230,20 @@ export class ConsumerMember implements Membership {
         if (this.#target !== target || this.#isStopped) return
         await this.#handler.add(difference(target, this.#handler.partitions))
         this.#needsAck = true
+        this.#forgetUnusedTopics()
       } catch (error) {
         this.#failure = { error }
       } finally {
         this.#wakeup.abort()
       }
     })
+  }
+
+  /** A pattern can match ever new topics. Must not run while partitions are being added. */
+  #forgetUnusedTopics(): void {
+    const partitions = [...this.#handler.partitions, ...(this.#target ?? [])]
+    const used = new Set([...this.#subscription.topics, ...partitions.map(({ topic }) => topic)])
+    for (const name of this.#topicIds.keys()) if (!used.has(name)) this.#topicIds.delete(name)
   }
 
   /** Leaves the group until the slow record is processed. */

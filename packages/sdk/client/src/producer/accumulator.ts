@@ -4,6 +4,7 @@ import type { Record as KafkaRecord } from '@naru/records'
 import type { WriteResult } from '../encoded-batch.ts'
 import { NaruError } from '../errors.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
+import { nextSweepSize } from '../topic-sweep.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import { sizeOf } from './producer-record.ts'
 import { WaitGroup } from './wait-group.ts'
@@ -32,8 +33,12 @@ export interface PendingSend {
   readonly delivery: Delivery
 }
 
-/** Writes a batch and settles its sends. Must not reject. */
-type Deliver = (target: TopicPartition, batch: readonly PendingSend[]) => Promise<void>
+interface BatchSender {
+  /** Writes a batch and settles its sends. Must not reject. */
+  deliver(target: TopicPartition, batch: readonly PendingSend[]): Promise<void>
+  /** Drops the state of an idle partition if its topic is deleted. Returns whether it did. */
+  forget(target: TopicPartition): boolean
+}
 
 interface PartitionQueue extends TopicPartition {
   readonly queued: PendingSend[]
@@ -64,22 +69,23 @@ export class Accumulator {
   readonly #clock: Clock
   readonly #random: Random
   readonly #settings: ProducerSettings
-  readonly #deliver: Deliver
+  readonly #sender: BatchSender
   readonly #topics = new Map<string, TopicQueues>()
   readonly #lingering = new Set<PartitionQueue>()
   readonly #blocked = new Set<PartitionQueue>()
   #bufferedBytes = 0
   #flushesInProgress = 0
+  #sweepSize = nextSweepSize(0)
 
   constructor(
     { clock, random }: { clock: Clock; random: Random },
     settings: ProducerSettings,
-    deliver: Deliver,
+    sender: BatchSender,
   ) {
     this.#clock = clock
     this.#random = random
     this.#settings = settings
-    this.#deliver = deliver
+    this.#sender = sender
   }
 
   /** The partition for a record without a key. It advances with each batch (KIP-480). */
@@ -199,7 +205,7 @@ export class Accumulator {
     while (queue.queued.length > 0) {
       const { batch, bytes } = takeBatch(queue, this.#settings.batchSize)
       if (queues.sticky.partition === queue.partition) advanceSticky(queues)
-      await this.#deliver(queue, batch)
+      await this.#sender.deliver(queue, batch)
       this.#bufferedBytes -= bytes
       for (const blocked of [...this.#blocked]) this.#unblock(blocked, this.#clock.monotonic())
     }
@@ -209,11 +215,23 @@ export class Accumulator {
   #queuesOf(topic: string): TopicQueues {
     let queues = this.#topics.get(topic)
     if (queues === undefined) {
+      if (this.#topics.size >= this.#sweepSize) this.#forgetDeletedTopics()
       // Random, so that short-lived producers do not all write to the same partition.
       queues = { partitions: new Map(), sticky: { partition: this.#random.uint32(), bytes: 0 } }
       this.#topics.set(topic, queues)
     }
     return queues
+  }
+
+  #forgetDeletedTopics(): void {
+    for (const [topic, { partitions }] of this.#topics) {
+      for (const queue of partitions.values()) {
+        const isIdle = !queue.isSending && queue.queued.length + queue.blocked.length === 0
+        if (isIdle && this.#sender.forget(queue)) partitions.delete(queue.partition)
+      }
+      if (partitions.size === 0) this.#topics.delete(topic)
+    }
+    this.#sweepSize = nextSweepSize(this.#topics.size)
   }
 
   #queueOf(topic: string, partition: number): PartitionQueue {

@@ -37,6 +37,12 @@ export interface ProducerSession {
   epochFor(target: TopicPartition, call: Cluster): Promise<Epoch>
   /** Reports a failed batch, whose sequence numbers the broker may or may not have consumed. */
   invalidate(epoch: Epoch, error: unknown): void
+  /**
+   * Gives up the sequence of an idle partition, or returns false if it is still needed. A sequence
+   * must never restart within an epoch: if the topic was only hidden, or is restored, its leader
+   * would acknowledge the next batch as a duplicate without storing it.
+   */
+  forget(target: TopicPartition): boolean
 }
 
 /** The session of a producer without transactions. It takes a new id after a failure. */
@@ -63,6 +69,11 @@ export class IdempotentSession implements ProducerSession {
     if (this.#current !== epoch) return
     this.#current = undefined
     this.#allocation = undefined
+  }
+
+  forget(target: TopicPartition): boolean {
+    if (this.#current?.nextSequences.has(target)) this.invalidate(this.#current)
+    return true
   }
 
   async #allocate(): Promise<Epoch> {

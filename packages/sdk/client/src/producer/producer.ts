@@ -42,10 +42,11 @@ export class Producer<K = Bytes, V = Bytes> implements RecordSink<K, V>, AsyncDi
       this.#session = new TransactionalSession(cluster, options.transactionalId, settings)
     this.transactionTimeoutMs = settings.transactionTimeoutMs
     this.#sender = new Sender(cluster, settings, this.#session)
-    // Through this closure, pending sends keep the producer alive for its client to flush.
-    const accumulator = new Accumulator(cluster, settings, (target, batch) =>
-      this.#sender.deliver(target, batch),
-    )
+    // Through these closures, pending sends keep the producer alive for its client to flush.
+    const accumulator = new Accumulator(cluster, settings, {
+      deliver: (target, batch) => this.#sender.deliver(target, batch),
+      forget: (target) => this.#sender.forget(target),
+    })
     this.#intake = new TracedIntake(cluster, accumulator, options)
     this.#cluster = cluster
   }

@@ -66,6 +66,13 @@ export class Sender {
     }
   }
 
+  /** Drops the state of an idle partition if its topic is deleted. Returns whether it did. */
+  forget(target: TopicPartition): boolean {
+    if (this.#cluster.isCached(target.topic) || !this.#session.forget(target)) return false
+    this.#progress.delete(target)
+    return true
+  }
+
   /**
    * A batch that the broker rejects as too large is split and sent again. One with invalid records
    * is sent again without their sends, unless it belongs to a transaction.

@@ -72,6 +72,10 @@ export class TransactionalSession implements ProducerSession, TransactionScope {
     this.writeFailed(error)
   }
 
+  forget(target: TopicPartition): boolean {
+    return !this.#participants.has(target) && !this.#epoch.nextSequences.has(target)
+  }
+
   writeFailed(error: unknown): void {
     this.#needsNewEpoch ||= this.#participants.size > 0
     this.state.writeFailed(error)
