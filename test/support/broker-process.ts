@@ -7,7 +7,7 @@ import { startupTimeoutMs, testSettings } from './cluster-broker.ts'
 import { within } from './eventually.ts'
 import { type Readiness, type ServerOptions, ServerProcess } from './server-process.ts'
 
-type BrokerOptions = Pick<ServerOptions, 'maxDescriptors'>
+type BrokerOptions = Pick<ServerOptions, 'maxDescriptors' | 'env'>
 
 export class BrokerProcess implements AsyncDisposable {
   readonly directory = mkdtempSync(join(tmpdir(), 'naru-test-'))

@@ -21,6 +21,7 @@ export { capitalize } from './capitalize.ts'
 export type { Clock, Timer } from './clock.ts'
 export type { ConnectionQuota, TrackedConnection } from './connection-quota.ts'
 export { admitSocket, unlimitedConnections } from './connection-quota.ts'
+export { copyBytes } from './copy-bytes.ts'
 export { crc32c } from './crc32c.ts'
 export type { Cryptography, HashAlgorithm } from './cryptography.ts'
 export {

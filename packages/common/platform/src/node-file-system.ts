@@ -191,7 +191,8 @@ export const nodeFileSystem: FileSystem = {
  * as the call.
  */
 async function readAll(fd: number, path: string): Promise<Buffer> {
-  const content = Buffer.allocUnsafe(fs.fstatSync(fd).size)
+  // Not from the pool, because callers keep the content of files such as indexes.
+  const content = Buffer.allocUnsafeSlow(fs.fstatSync(fd).size)
   const size = await new NodeFile(fd, path).read(content, 0)
   return content.subarray(0, size)
 }

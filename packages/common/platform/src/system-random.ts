@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import type { Random } from '@naru/base'
+import { copyBytes, type Random } from '@naru/base'
 
 const poolBytes = 4_096
 let pool = Buffer.alloc(0)
@@ -10,7 +10,7 @@ let position = 0
  */
 export const systemRandom: Random = {
   uint32: () => nextBytes(4).readUInt32LE(0),
-  bytes: nextBytes,
+  bytes: (length) => copyBytes(nextBytes(length)),
 }
 
 /** Never returns the same range of the pool twice. */

@@ -185,13 +185,21 @@ describe('scalars', () => {
     expect(() => encoded(s.uuid, classic, 'orders')).toThrow('not 16 bytes')
   })
 
-  test('bytes are a view of the message and are written without a copy when large', () => {
+  test('records are a view of the message and are written without a copy when large', () => {
     const message = Buffer.alloc(2004)
     message.writeInt32BE(2000)
-    const value = codecOf(s.bytes, classic).read(new ByteReader(message))
+    const value = codecOf(s.records, classic).read(new ByteReader(message))
     expect(value.buffer).toBe(message.buffer)
     const writer = new ByteWriter()
-    codecOf(s.bytes, classic).write(writer, value)
+    codecOf(s.records, classic).write(writer, value)
     expect(writer.finishChunks()[1]).toBe(value)
   })
+})
+
+test('decodes bytes into memory of their own, and records as views', () => {
+  const message = Buffer.from('030708', 'hex')
+  const memoryOf = (type: s.Type<Buffer | null>) =>
+    codecOf(type, flexible).read(new ByteReader(message))?.buffer
+  for (const type of [s.bytes, s.nullableBytes]) expect(memoryOf(type)?.byteLength).toBe(2)
+  for (const type of [s.records, s.nullableRecords]) expect(memoryOf(type)).toBe(message.buffer)
 })

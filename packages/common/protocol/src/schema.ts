@@ -3,7 +3,7 @@
  * and resolved into one codec per version, so decoding needs no version checks. Flexible versions
  * (KIP-482) use compact lengths and tagged fields.
  */
-import { assert, ByteReader, ByteWriter, DecodeError } from '@naru/base'
+import { assert, ByteReader, ByteWriter, copyBytes, DecodeError } from '@naru/base'
 import { maxStringBytes, type TopicId, topicIdFromBytes, topicIdToBytes } from '@naru/model'
 import { BoundedReader } from './bounded-reader.ts'
 
@@ -153,25 +153,30 @@ export const errorMessage: Type<string | null> = {
   },
 }
 
-export const nullableBytes: Type<Buffer | null> = {
-  resolve: ({ isFlexible }) => ({
-    shape: { kind: 'bytes', isNullable: true },
-    read(reader) {
-      const length = readLength(reader, isFlexible, false)
-      return length < 0 ? null : reader.bytes(length)
-    },
-    write(writer, value) {
-      writeLength(writer, value === null ? -1 : value.length, { isFlexible, isShort: false })
-      if (value !== null) writer.reference(value)
-    },
-  }),
+function bytesType(decode: (view: Buffer) => Buffer): Type<Buffer | null> {
+  return {
+    resolve: ({ isFlexible }) => ({
+      shape: { kind: 'bytes', isNullable: true },
+      read(reader) {
+        const length = readLength(reader, isFlexible, false)
+        return length < 0 ? null : decode(reader.bytes(length))
+      },
+      write(writer, value) {
+        writeLength(writer, value === null ? -1 : value.length, { isFlexible, isShort: false })
+        if (value !== null) writer.reference(value)
+      },
+    }),
+  }
 }
 
-/** Record batches in their on-disk format. */
-export const records = nullableBytes
+/** Decoded as a copy, which may be kept without retaining its message. */
+export const nullableBytes = bytesType(copyBytes)
+/** Record batches in their on-disk format. Decoded as a view of the message. */
+export const nullableRecords = bytesType((view) => view)
 
 export const string: Type<string> = notNull(nullableString)
 export const bytes: Type<Buffer> = notNull(nullableBytes)
+export const records: Type<Buffer> = notNull(nullableRecords)
 
 export function nullableArray<T>(inner: Type<T>): Type<T[] | null> {
   return {

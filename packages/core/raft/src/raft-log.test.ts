@@ -414,3 +414,13 @@ describe('RaftLog assertions', () => {
     expect(() => new RaftLog({ index: 2n, term: 1n }, entriesOf([1n], 3n))).toThrow('has a gap')
   })
 })
+
+it('retains only the payloads of loaded, appended and merged entries', () => {
+  const payload = Buffer.alloc(1_000).subarray(0, 3)
+  const at = (index: bigint): Entry[] => [{ index, term: 1n, kind: 'data', payload }]
+  const log = new RaftLog({ index: 0n, term: 0n }, at(1n))
+  log.append(at(2n))
+  log.merge(at(3n))
+  const retainedBytes = (entry: Entry) => entry.kind === 'data' && entry.payload.buffer.byteLength
+  expect(log.slice(1n, Infinity).map(retainedBytes)).toEqual([3, 3, 3])
+})

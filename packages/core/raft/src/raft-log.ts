@@ -3,7 +3,7 @@
  * Invariants: base <= commitIndex, base <= durableIndex, and
  * applyingIndex <= commitIndex.
  */
-import { assert, max, min } from '@naru/base'
+import { assert, copyBytes, max, min } from '@naru/base'
 import { type Entry, entryBytes, type Snapshot } from './entry.ts'
 
 interface Base {
@@ -28,7 +28,7 @@ export class RaftLog {
   /** `entries` must be durable and contiguous from `base`. */
   constructor(base: Base, entries: readonly Entry[]) {
     this.#base = { index: base.index, term: base.term }
-    this.#entries = [...entries]
+    this.#entries = entries.map(withOwnPayload)
     entries.forEach((entry, position) => {
       assert(
         entry.index === base.index + BigInt(position + 1),
@@ -116,7 +116,7 @@ export class RaftLog {
         entry.term >= this.lastTerm,
         `Entry term must be >= ${this.lastTerm}, got ${entry.term}`,
       )
-      this.#entries.push(entry)
+      this.#entries.push(withOwnPayload(entry))
     }
   }
 
@@ -227,4 +227,9 @@ export class RaftLog {
     if (this.#unsavedFrom > from) this.#unsavedFrom = from
     if (this.#saving !== undefined && this.#saving.validTo > last) this.#saving.validTo = last
   }
+}
+
+/** An entry stays until the next snapshot, so it must not retain a message or a pooled buffer. */
+function withOwnPayload(entry: Entry): Entry {
+  return entry.kind === 'data' ? { ...entry, payload: copyBytes(entry.payload) } : entry
 }

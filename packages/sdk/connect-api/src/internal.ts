@@ -1,5 +1,6 @@
 /** For Naru's own packages. Not part of the public API: any release may change it. */
 
+export { copyBytes } from '@naru/base'
 export { namesOf } from '@naru/model'
 export type { ParsedConfig } from './config.ts'
 export { isCommentKey, parseConfig, unknownKeys } from './config.ts'

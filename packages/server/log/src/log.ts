@@ -3,7 +3,7 @@
  * memory and written by the next group-commit round. Records below `confirmedOffset` may be
  * acknowledged.
  */
-import { assert } from '@naru/base'
+import { assert, copyBytes } from '@naru/base'
 import type { BatchHeader } from '@naru/records'
 import { LogDamage } from './damage/log-damage.ts'
 import type { DerivedState } from './derived-state.ts'
@@ -66,8 +66,8 @@ export class Log {
   constructor(options: LogOptions, onPending: (log: Log) => void) {
     this.name = options.name
     this.path = options.path
-    this.#logId = options.logId
-    this.movedFrom = options.movedFrom
+    this.#logId = copyBytes(options.logId)
+    this.movedFrom = options.movedFrom && copyBytes(options.movedFrom)
     this.storage = options.storage
     this.config = options.config
     this.flushMode = options.flushMode

@@ -89,7 +89,7 @@ export const fetchApi = defineApi({
             ),
             /** -1 unless the consumer should fetch from another replica. */
             preferredReadReplica: s.since(11, s.int32, -1),
-            records: s.records,
+            records: s.nullableRecords,
           }),
         ),
       }),

@@ -20,7 +20,7 @@ export const produceApi = defineApi({
       s.struct({
         name: s.until(12, s.string, ''),
         topicId: s.since(13, s.uuid, zeroTopicId),
-        partitionData: s.array(s.struct({ index: s.int32, records: s.records })),
+        partitionData: s.array(s.struct({ index: s.int32, records: s.nullableRecords })),
       }),
     ),
   }),

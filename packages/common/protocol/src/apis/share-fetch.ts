@@ -48,7 +48,7 @@ export const shareFetchApi = defineApi({
             acknowledgeErrorMessage: s.errorMessage,
             currentLeader,
             /** Whole batches, which may include records that were not acquired. */
-            records: s.bytes,
+            records: s.records,
             acquiredRecords: s.array(
               s.struct({ firstOffset: s.int64, lastOffset: s.int64, deliveryCount: s.int16 }),
             ),

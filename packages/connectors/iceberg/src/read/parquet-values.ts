@@ -2,6 +2,7 @@
  * Assembles the columns of any writer's Parquet file into the values of a schema (table spec,
  * "Column Projection"; Melnik et al., "Dremel", §4). The names in the file are never used as keys.
  */
+import { copyBytes } from '@naru/base'
 import { ConnectError } from '@naru/connect-api'
 import type { SchemaElement, SchemaTree } from 'hyparquet'
 import { fromTwosComplement } from '../spec/literals.ts'
@@ -138,7 +139,7 @@ function primitiveDecoder(element: SchemaElement, type: string): Decoder {
     case 'fixed':
     case 'binary':
       // A copy, because a view would keep its whole page in memory.
-      return (bytes: Uint8Array) => Buffer.from(bytes)
+      return (bytes: Uint8Array) => copyBytes(bytes)
     case 'decimal':
       return (value: Uint8Array | number | bigint) =>
         typeof value === 'object' ? fromTwosComplement(view(value)) : BigInt(value)

@@ -1,4 +1,5 @@
 /** Converts the values of records to the primitive types of columns, exactly or not at all. */
+import { copyBytes } from '@naru/base'
 import { type DataSchema, Decimal, isStruct, stringifyJson, type Value } from '@naru/data'
 import { formatFloat32, formatVariableDecimal, isVariableDecimal } from '@naru/data/internal'
 import type { DecimalType, Literal, Primitive } from '../spec/schema.ts'
@@ -137,7 +138,7 @@ function hasJsonForm(value: Value, depth = 0): boolean {
 /** JSON carries bytes as base64. */
 function toBytes(value: Value): Buffer | undefined {
   // A copy, because a view would keep a whole fetch response in memory.
-  if (value instanceof Buffer) return Buffer.from(value)
+  if (value instanceof Buffer) return copyBytes(value)
   if (typeof value !== 'string') return undefined
   const bytes = Buffer.from(value, 'base64')
   return bytes.toString('base64') === value ? bytes : undefined

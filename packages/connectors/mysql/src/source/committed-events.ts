@@ -4,6 +4,7 @@
  * the start of the stream, is read from the log again, so offsets need no state for it.
  */
 import { DataError } from '@naru/connect-api'
+import { copyBytes } from '@naru/connect-api/internal'
 import type { BinlogEvent, FilePosition } from './binlog/events.ts'
 import type { BinlogFiles } from './binlog-stream.ts'
 
@@ -134,7 +135,7 @@ export class CommittedEvents {
 
 /** Copies an event's bytes, which would otherwise keep a whole network buffer alive. */
 function detached(event: BinlogEvent): BinlogEvent {
-  if (event.kind === 'statement') return { ...event, sql: Buffer.from(event.sql) }
+  if (event.kind === 'statement') return { ...event, sql: copyBytes(event.sql) }
   if (event.kind !== 'rows' && event.kind !== 'tableMap') return event
-  return { ...event, body: Buffer.from(event.body) }
+  return { ...event, body: copyBytes(event.body) }
 }

@@ -1,4 +1,5 @@
 import { DataError, type SourcePosition } from '@naru/connect-api'
+import { copyBytes } from '@naru/connect-api/internal'
 import type { CapturedTable } from '@naru/relational'
 import type { AddedColumn } from './added-columns.ts'
 import { codecOf } from './binlog/columns.ts'
@@ -55,7 +56,7 @@ export class LoggedTables {
 
   /** `at` is the start of the transaction. */
   async load(tableMap: Buffer, at: FilePosition): Promise<LoggedTable> {
-    const map = decodeTableMap(Buffer.from(tableMap))
+    const map = decodeTableMap(copyBytes(tableMap))
     const capture = this.#catalog.isCaptured(map) ? await this.#captureOf(map, at) : undefined
     const table = { ...map, capture }
     if (this.#tables.size === maxCachedTables) this.#tables.clear()

@@ -15,17 +15,3 @@ export type StoredScramCredential = Readonly<ValueOf<typeof scramCredential>>
 export function scramCredentialKey(name: string, mechanism: number): string {
   return `${mechanism}:${name}`
 }
-
-/** Decoded bytes are views, which would retain a whole batch or snapshot. */
-export function copyCredential(credential: StoredScramCredential): StoredScramCredential {
-  const { name, mechanism, iterations, salt, storedKey, serverKey } = credential
-  const copy = (view: Buffer) => Buffer.from(new Uint8Array(view).buffer)
-  return {
-    name,
-    mechanism,
-    iterations,
-    salt: copy(salt),
-    storedKey: copy(storedKey),
-    serverKey: copy(serverKey),
-  }
-}

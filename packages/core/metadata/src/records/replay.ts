@@ -9,7 +9,7 @@ import {
   type TopicId,
 } from '@naru/model'
 import { parseQuotaEntity } from '@naru/protocol'
-import { copyCredential, scramCredentialKey } from '../access/scram-credentials.ts'
+import { scramCredentialKey } from '../access/scram-credentials.ts'
 import { configKey, type DeletedTopic, type MetadataImage, type TopicImage } from '../image.ts'
 import { partitionWith } from '../partition-image.ts'
 import { firstReleaseLevel, naruVersion } from '../settings/feature-levels.ts'
@@ -173,8 +173,8 @@ const handlers: ReplayHandlers = {
     if (record.values.length === 0) clientQuotas.delete(quotaEntityKey(entity))
     else clientQuotas.set(quotaEntityKey(entity), { entity, values })
   },
-  scramCredential({ scramCredentials }, record) {
-    scramCredentials.set(scramCredentialKey(record.name, record.mechanism), copyCredential(record))
+  scramCredential({ scramCredentials }, { type: _, ...credential }) {
+    scramCredentials.set(scramCredentialKey(credential.name, credential.mechanism), credential)
   },
   removeScramCredential({ scramCredentials }, { name, mechanism }) {
     scramCredentials.delete(scramCredentialKey(name, mechanism))

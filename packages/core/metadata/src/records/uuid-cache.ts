@@ -2,7 +2,7 @@
  * Caches the string form of recurring UUIDs, such as directory and topic ids. A lookup is 10x
  * faster than a conversion and deduplicates the strings.
  */
-import { assert, type ByteReader, type ByteWriter } from '@naru/base'
+import { assert, type ByteReader, type ByteWriter, copyBytes } from '@naru/base'
 import { topicIdToBytes } from '@naru/model'
 
 const uuidBytes = 16
@@ -32,7 +32,7 @@ export function readUuid(reader: ByteReader): string {
 export function writeUuid(writer: ByteWriter, text: string): void {
   let bytes = bytesOf.get(text)
   if (bytes === undefined) {
-    bytes = topicIdToBytes(text)
+    bytes = copyBytes(topicIdToBytes(text))
     assert(bytes.length === uuidBytes, `UUID must be ${uuidBytes} bytes, got ${text}`)
     if (bytesOf.size >= slotCount) bytesOf.clear()
     bytesOf.set(text, bytes)

@@ -1,4 +1,4 @@
-import { max, type SharedLimit } from '@naru/base'
+import { copyBytes, max, type SharedLimit } from '@naru/base'
 import { type KafkaError, kafkaErrors, type Result, type TopicId } from '@naru/model'
 import type { LogLineage } from '../log-lineage.ts'
 import type { EncodedPage, PageChanges, StoredPage } from '../snapshot.ts'
@@ -287,7 +287,7 @@ export class ShareCoordinator {
     if (entry.state !== undefined) this.#charge(entry.state.owner, -entry.sizeBytes)
     const state = 'state' in record ? record.state : undefined
     if ('page' in record) this.#replayPage(entry, record)
-    else entry.state = state ? { ...state, snapshot: detach(state.snapshot) } : undefined
+    else entry.state = state ? { ...state, snapshot: copyBytes(state.snapshot) } : undefined
     if (entry.state !== undefined) {
       entry.sizeBytes = sizeBytes(groupId, entry.state) + (entry.pages?.sizeBytes ?? 0)
       this.#charge(entry.state.owner, entry.sizeBytes)
@@ -398,11 +398,4 @@ function validateLeaderEpoch(stored: ShareState, leaderEpoch: number): KafkaErro
 
 function sizeBytes(groupId: string, state: Pick<ShareState, 'owner' | 'snapshot'>): number {
   return overheadBytes + 2 * (groupId.length + state.owner.length) + state.snapshot.length
-}
-
-/** A view would keep a whole request or log read in memory. */
-function detach(bytes: Buffer): Buffer {
-  const copy = Buffer.alloc(bytes.length)
-  copy.set(bytes)
-  return copy
 }

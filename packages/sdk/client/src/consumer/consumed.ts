@@ -6,7 +6,8 @@ import { formatPartition, type TopicPartition } from '../partition-views.ts'
 
 /**
  * A consumed record. A null `value` is a tombstone. Buffers are views of a fetch response: copy
- * those that you keep.
+ * those that you keep, with `new Uint8Array(bytes)`. A small result of `Buffer.from` would retain
+ * 64 KiB of Node's buffer pool.
  */
 export interface BatchRecord<K = Buffer, V = Buffer> extends Omit<StoredRecord, 'key' | 'value'> {
   readonly key: K | null

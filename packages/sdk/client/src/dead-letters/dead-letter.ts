@@ -1,4 +1,5 @@
 /** Parses the dead letters of KIP-1191. Anyone who may write to their topic can forge one. */
+import { copyBytes } from '@naru/base'
 import { deadLetterErrorHeader } from '@naru/model'
 import type { RecordHeader, StoredRecord } from '@naru/records'
 import type { FailedJob } from './options.ts'
@@ -34,13 +35,13 @@ function isJobHeader({ key }: RecordHeader): boolean {
 
 /** The result has buffers of its own, so that it does not retain a whole response. */
 export function copyContent({ key, value, headers }: Content): Content {
-  const copy = (bytes: Buffer | null) => bytes && Buffer.from(bytes)
+  const copy = (bytes: Buffer | null) => bytes && copyBytes(bytes)
   return {
     key: copy(key),
     value: copy(value),
     headers: headers.map((header) => ({
       ...header,
-      ...(header.rawKey && { rawKey: Buffer.from(header.rawKey) }),
+      ...(header.rawKey && { rawKey: copyBytes(header.rawKey) }),
       value: copy(header.value),
     })),
   }

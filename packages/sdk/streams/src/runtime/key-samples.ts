@@ -1,4 +1,5 @@
 /** Reads the first keys of the inputs that tasks check (docs/internals/PARTITION-GROWTH.md). */
+import { copyBytes } from '@naru/base'
 import type { Client, CommittedOffset, TopicView } from '@naru/client'
 import {
   checkedTopicsOf,
@@ -75,7 +76,7 @@ async function sample(
       const count = counts.get(partition) ?? 0
       // A copy, so that the sample does not keep whole fetches in memory.
       for (const { key } of records.slice(0, Math.max(0, sampleSize - count)))
-        keys.push({ partition, key: key && Buffer.from(key) })
+        keys.push({ partition, key: key && copyBytes(key) })
       counts.set(partition, count + records.length)
     }
     consumer.unassign(consumer.assignment.filter(isDone))

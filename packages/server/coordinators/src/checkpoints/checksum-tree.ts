@@ -4,6 +4,7 @@
  * value. So the position has the checksum of each bucket, and a bucket has that of each of its ids.
  */
 import { hash } from 'node:crypto'
+import { copyBytes } from '@naru/base'
 import { type CheckpointFormat, ChecksumError, checksumOf, unseal } from './checkpoint-format.ts'
 import type { StoreChange } from './state-store.ts'
 
@@ -69,7 +70,7 @@ export class ChecksumTree {
 
   /** Returns the writes of the changed buckets, and the root that vouches for them. */
   finish(format: CheckpointFormat): { writes: StoreChange[]; root: Buffer } {
-    const root = Buffer.from(this.#root)
+    const root = copyBytes(this.#root)
     const writes = Array.from(this.#changed, ([bucket, entries]) => {
       const write = format.putBucket(bucket, entries)
       root.writeUInt32BE(checksumOf(write[1]) ?? 0, bucket * checksumBytes)

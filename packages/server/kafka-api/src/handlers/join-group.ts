@@ -23,10 +23,7 @@ export function joinGroup({ groups }: Pick<Ports, 'groups'>) {
       clientHost: memberHost(clientAddress),
       rebalanceTimeoutMs: apiVersion === 0 ? sessionTimeoutMs : rebalanceTimeoutMs,
       protocolType: request.protocolType,
-      // Copy, because the group retains the metadata and a view would pin the whole socket buffer.
-      protocols: request.protocols.map(({ name, metadata }) => {
-        return { name, metadata: Buffer.from(metadata) }
-      }),
+      protocols: request.protocols,
       requireKnownMemberId: apiVersion >= 4,
       canSkipAssignment: apiVersion >= 9,
     }

@@ -9,7 +9,7 @@ const noAssignment = Buffer.alloc(0)
 export function syncGroup({ groups }: Pick<Ports, 'groups'>) {
   return defineHandler(apis.syncGroup, async (request, { principal }) => {
     const assignments = new Map(
-      request.assignments.map(({ memberId, assignment }) => [memberId, Buffer.from(assignment)]),
+      request.assignments.map(({ memberId, assignment }) => [memberId, assignment]),
     )
     const synced = await groups.execute<SyncedGroup>(
       request.groupId,

@@ -5,7 +5,7 @@
  */
 
 import { KeyedQueue } from '@naru/async'
-import { crashOnAssertion, FileSystemError } from '@naru/base'
+import { copyBytes, crashOnAssertion, FileSystemError } from '@naru/base'
 import { writeSegment } from '../damage/segment-repair.ts'
 import { surveySegment } from '../damage/survey.ts'
 import type { DelayedRemovals } from '../delayed-removals.ts'
@@ -294,8 +294,8 @@ function segmentOf(log: Log, baseOffset: bigint, rewritten: RewrittenSegment): S
   const { sizeBytes, offsetIndex, timeIndex } = rewritten
   const segment = new Segment({ directory: log.path, baseOffset, sizeBytes, isNew: false })
   segment.load({
-    offset: new OffsetIndex(Buffer.from(offsetIndex)),
-    time: new TimeIndex(Buffer.from(timeIndex)),
+    offset: new OffsetIndex(copyBytes(offsetIndex)),
+    time: new TimeIndex(copyBytes(timeIndex)),
   })
   return segment
 }

@@ -2,7 +2,7 @@
  * The checkpoint file of a log directory: the journal replay position and the recovery point of
  * each log, followed by a CRC-32C.
  */
-import { ByteReader, ByteWriter, crc32c, DecodeError } from '@naru/base'
+import { ByteReader, ByteWriter, copyBytes, crc32c, DecodeError } from '@naru/base'
 import type { RoundLocation } from './journal-round.ts'
 
 export const checkpointName = 'naru-checkpoint'
@@ -165,7 +165,7 @@ export function decodeCheckpoint(bytes: Buffer): DirectoryCheckpoint | undefined
 function readCheckpoint(reader: ByteReader): DirectoryCheckpoint | undefined {
   const magic = reader.uint32()
   if (!Object.values(magics).includes(magic)) return undefined
-  const runId = Buffer.from(reader.bytes(16))
+  const runId = copyBytes(reader.bytes(16))
   const first = readLocation(reader)
   const durableLsn = reader.int64()
   const flagBits = reader.int8()
@@ -175,7 +175,7 @@ function readCheckpoint(reader: ByteReader): DirectoryCheckpoint | undefined {
     remaining > 0;
     remaining--
   ) {
-    const previousRunId = Buffer.from(reader.bytes(16))
+    const previousRunId = copyBytes(reader.bytes(16))
     previousRuns.push({ runId: previousRunId, first: readLocation(reader), endLsn: reader.int64() })
   }
   const logs: LogCheckpoint[] = []
@@ -191,7 +191,7 @@ function readLocation(reader: ByteReader): RoundLocation {
 
 function readLog(reader: ByteReader): LogCheckpoint {
   const log = {
-    logId: Buffer.from(reader.bytes(16)),
+    logId: copyBytes(reader.bytes(16)),
     endOffset: reader.int64(),
     segmentBaseOffset: reader.int64(),
     position: reader.int32(),

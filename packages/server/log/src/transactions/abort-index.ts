@@ -3,7 +3,7 @@
  * immutable pages on disk. A snapshot holds the former and two offsets per page, so restoring it
  * also rewinds the index. See docs/internals/TRANSACTIONAL-LOG.md.
  */
-import { assert, ByteReader, ByteWriter, min } from '@naru/base'
+import { assert, ByteReader, ByteWriter, copyBytes, min } from '@naru/base'
 import type { TransactionRange } from '@naru/records'
 import { entriesFrom, entryBytes, readEntries, writeEntry } from './abort-entries.ts'
 
@@ -44,7 +44,9 @@ export class AbortIndex {
 
   append(range: TransactionRange): void {
     if (this.#tailBytes === this.#buffer.length) {
-      this.#buffer = Buffer.concat([this.#buffer], 2 * this.#tailBytes + entryBytes)
+      const larger = Buffer.alloc(2 * this.#tailBytes + entryBytes)
+      larger.set(this.#buffer)
+      this.#buffer = larger
     }
     writeEntry(this.#buffer, this.#tailBytes, range)
     this.#tailBytes += entryBytes
@@ -118,7 +120,7 @@ export class AbortIndex {
   }
 
   #setTail(entries: Buffer): void {
-    this.#buffer = entries.length === 0 ? empty : Buffer.from(entries)
+    this.#buffer = entries.length === 0 ? empty : copyBytes(entries)
     this.#tailBytes = entries.length
   }
 

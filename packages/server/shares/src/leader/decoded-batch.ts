@@ -1,3 +1,4 @@
+import { copyBytes } from '@naru/base'
 import { deliverAtHeader } from '@naru/model'
 import {
   type BatchHeader,
@@ -69,11 +70,12 @@ export class DecodedBatch {
 
   /** A copy that outlives the pooled buffer of its read. */
   detach(): DecodedBatch {
-    const { header } = this
-    const bytes = Buffer.allocUnsafeSlow(this.bytes.length)
-    this.bytes.copy(bytes)
-    const isCompressed = compressionOf(header.attributes) !== 'none'
-    const content = isCompressed ? this.content : bytes.subarray(batchHeaderBytes)
-    return new DecodedBatch(bytes, header, content)
+    const { header, content } = this
+    const bytes = copyBytes(this.bytes)
+    if (compressionOf(header.attributes) === 'none')
+      return new DecodedBatch(bytes, header, bytes.subarray(batchHeaderBytes))
+    // Small content is a slice of Node's pool or of the decompressor's output.
+    const isSlice = content !== undefined && content.buffer.byteLength > 2 * content.length
+    return new DecodedBatch(bytes, header, isSlice ? copyBytes(content) : content)
   }
 }

@@ -2,7 +2,7 @@
  * Rule B3: a group may have consumed records that were never uploaded. New records take their
  * offsets, so a position beyond the restored end would skip those.
  */
-import { DecodeError } from '@naru/base'
+import { copyBytes, DecodeError } from '@naru/base'
 import { groupRecordCodec } from '@naru/group-coordinator'
 import { offsetsTopic, shareGroupStateTopic, type TopicId, zeroTopicId } from '@naru/model'
 import { encodeBatch, recordsOf } from '@naru/records'
@@ -149,7 +149,8 @@ class PositionClamp {
     const { key } = record
     const name = JSON.stringify(key)
     const stored = this.#shareStates.get(name) ?? { key, state: null, pages: new Map() }
-    if ('state' in record) stored.state = record.state
+    if ('state' in record)
+      stored.state = record.state && { ...record.state, snapshot: copyBytes(record.state.snapshot) }
     else if (record.page === null) stored.pages.delete(record.offset)
     else stored.pages.set(record.offset, record.page)
     if (stored.state === null && stored.pages.size === 0) this.#shareStates.delete(name)

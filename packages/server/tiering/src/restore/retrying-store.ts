@@ -1,5 +1,5 @@
 import { retry } from '@naru/async'
-import { type ObjectStore, ObjectStoreError } from '@naru/base'
+import { copyBytes, type ObjectStore, ObjectStoreError } from '@naru/base'
 import type { Bucket, ClusterPorts } from '../ports.ts'
 
 const maxRetries = 4
@@ -16,13 +16,12 @@ export function retryingStore({ bucket: { store }, clock, signal }: Ports): Obje
     error instanceof ObjectStoreError && error.code === 'UNAVAILABLE'
   const repeat = <T>(request: () => Promise<T>) =>
     retry(request, { clock, backoff, maxRetries, signal, isRetriable })
-  // The store may take over the memory of what it writes.
-  const copy = (part: Buffer) => Buffer.from(new Uint8Array(part).buffer)
   return {
     location: store.location,
     get: (key) => repeat(() => store.get(key)),
     getRange: (key, range) => repeat(() => store.getRange(key, range)),
-    put: (key, parts) => repeat(() => store.put(key, parts.map(copy))),
+    // The store may take over the memory of what it writes.
+    put: (key, parts) => repeat(() => store.put(key, parts.map(copyBytes))),
     replace: (key, bytes, version) => repeat(() => store.replace(key, bytes, version)),
     list: (prefix, startAfter) => repeat(() => store.list(prefix, startAfter)),
     delete: (keys) => repeat(() => store.delete(keys)),

@@ -1,5 +1,5 @@
 /** Reads the objects below `shared/`. Functions reject with ObjectStoreError and RemoteLogError. */
-import { DecodeError, type ObjectStore } from '@naru/base'
+import { copyBytes, DecodeError, type ObjectStore } from '@naru/base'
 import {
   findIndexFault,
   isRunIntact,
@@ -52,7 +52,7 @@ export async function loadRuns(
     if (bytes === undefined) return undefined
     const position = run.position - start
     // A copy, so that one small run does not retain the whole download.
-    const batches = Buffer.from(bytes.subarray(position, position + run.sizeBytes))
+    const batches = copyBytes(bytes.subarray(position, position + run.sizeBytes))
     if (isRunIntact(run, batches)) return { run, batches }
     return corruptObject(store, object, 'The checksum of a run does not match')
   })

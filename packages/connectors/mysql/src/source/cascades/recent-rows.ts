@@ -1,3 +1,4 @@
+import { copyBytes } from '@naru/connect-api/internal'
 import type { ForeignKey, LinkedTable } from './foreign-keys.ts'
 
 export type Row = readonly unknown[]
@@ -93,7 +94,7 @@ export class RecentRows {
   #put(key: string, table: LinkedTable, values: Row | null, generation: number): void {
     this.#remove(key)
     // A slice would keep a whole network buffer alive.
-    const row = values?.map((it) => (Buffer.isBuffer(it) ? Buffer.from(it) : it)) ?? null
+    const row = values?.map((it) => (Buffer.isBuffer(it) ? copyBytes(it) : it)) ?? null
     const bytes = entryOverhead + key.length + (row === null ? 0 : sizeOf(row))
     this.#entries.set(key, { table, row, generation, bytes })
     this.#bytes += bytes
