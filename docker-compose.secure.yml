@@ -25,6 +25,7 @@ x-service: &service
 x-cluster: &cluster
   KAFKA_LISTENERS: SASL_SSL://:9092,HOST://:19092
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: HOST:SASL_SSL,CONTROLLER:SSL
+  KAFKA_INTER_BROKER_LISTENER_NAME: SASL_SSL
   KAFKA_LOG_DIRS: /data
   NARU_HTTP_LISTENERS: :9392
   # Schema validation needs a login for the registry; see docs/guides/SCHEMA-VALIDATION.md.

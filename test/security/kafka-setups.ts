@@ -60,6 +60,7 @@ export const kafkaSetups: readonly KafkaSetup[] = [
     mechanism: 'PLAIN',
     environment: {
       ...node('KAFKA', 'OUTER_HOST', 'SASL_PLAINTEXT', 'SASL_PLAINTEXT'),
+      NARU_CLIENT_LISTENER_NAME: 'OUTER_HOST',
       KAFKA_SASL_ENABLED_MECHANISMS: 'PLAIN',
       KAFKA_SASL_MECHANISM_CONTROLLER_PROTOCOL: 'PLAIN',
       KAFKA_OPTS: '-Xss1m -Djava.security.auth.login.config=ROOT/jaas.conf',
@@ -76,6 +77,7 @@ export const kafkaSetups: readonly KafkaSetup[] = [
     mechanism: 'PLAIN',
     environment: {
       ...node('KAFKA', 'OUTER', 'SASL_SSL', 'SASL_SSL'),
+      NARU_CLIENT_LISTENER_NAME: 'OUTER',
       APP_PASSWORD: 'app-secret',
       KAFKA_CONFIG_PROVIDERS: 'vars,file,mounted',
       KAFKA_CONFIG_PROVIDERS_VARS_CLASS: `${providers}.EnvVarConfigProvider`,
@@ -100,6 +102,7 @@ export const kafkaSetups: readonly KafkaSetup[] = [
     mechanism: 'SCRAM-SHA-512',
     environment: {
       ...node('KAFKA_CFG', 'SASL_PLAINTEXT', 'SASL_PLAINTEXT', 'SASL_PLAINTEXT'),
+      NARU_CLIENT_LISTENER_NAME: 'SASL_PLAINTEXT',
       KAFKA_CFG_SASL_MECHANISM_CONTROLLER_PROTOCOL: 'SCRAM-SHA-512',
       KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL: 'SCRAM-SHA-512',
       KAFKA_CFG_LISTENER_NAME_SASL_PLAINTEXT_SASL_ENABLED_MECHANISMS: 'SCRAM-SHA-512',

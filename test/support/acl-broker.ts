@@ -50,6 +50,7 @@ export function startAclBroker(
   return startSecuredBroker({
     listeners: 'SASL_PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0,PLAINTEXT://127.0.0.1:0',
     'inter.broker.listener.name': 'SASL_PLAINTEXT',
+    'naru.client.listener.name': 'SASL_PLAINTEXT',
     'sasl.mechanism.inter.broker.protocol': 'PLAIN',
     'ssl.client.auth': 'none',
     'sasl.jaas.config': jaasOf(users),

@@ -21,6 +21,8 @@ export async function startSecuredBroker(
   const settings = {
     ...pki.settings,
     listeners: 'SASL_SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0',
+    'inter.broker.listener.name': 'SASL_SSL',
+    'naru.client.listener.name': 'SASL_SSL',
     'naru.grpc.listeners': '127.0.0.1:0',
     'naru.http.listeners': '127.0.0.1:0',
     'ssl.client.auth': 'required',

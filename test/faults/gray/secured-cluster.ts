@@ -43,6 +43,7 @@ export async function configureBroker(
     listeners: 'CLIENT://:9092,BROKER://:9093,CONTROLLER://:9094',
     'advertised.listeners': `CLIENT://${host}:9092,BROKER://${host}:9093`,
     'inter.broker.listener.name': 'BROKER',
+    'naru.client.listener.name': 'CLIENT',
     'controller.listener.names': 'CONTROLLER',
     'listener.security.protocol.map': 'CLIENT:SASL_SSL,BROKER:SSL,CONTROLLER:SSL',
     'controller.quorum.voters': nodeIds.map((id) => `${id}@${hostNameOf(id)}:9094`).join(','),

@@ -44,6 +44,7 @@
 {{- end }}
 {{- if $tls.secretName }}
 {{- $_ := set $config "listener.name.broker.ssl.client.auth" "required" }}
+{{- $_ := set $config "naru.client.listener.name" "CLIENT" }}
 {{- end }}
 {{- if $isBrokerOnly }}
 {{- $key := "controller.quorum.bootstrap.servers" }}

@@ -90,14 +90,21 @@ const keys = [
     ...list,
     default: 'PLAINTEXT:PLAINTEXT',
     documentation:
-      'Security protocol of each listener name: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. CONTROLLER is the internal listener. GRPC and HTTP default to the first secured listener.',
+      'Security protocol of each listener name: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. CONTROLLER is the internal listener. GRPC and HTTP default to the listener of `naru.client.listener.name`.',
   },
   {
     name: 'inter.broker.listener.name',
     ...string,
     default: '',
     documentation:
-      'Listener through which brokers forward the requests of gRPC clients. Defaults to PLAINTEXT if present, otherwise to the first of `listeners`.',
+      'Listener through which brokers forward the requests of gRPC clients. Defaults to PLAINTEXT if present, otherwise to the first of `listeners`, provided that all have the same security.',
+  },
+  {
+    name: 'naru.client.listener.name',
+    ...string,
+    default: '',
+    documentation:
+      'Listener whose protocol and security settings apply to the HTTP port and the unnamed gRPC port, unless `listener.security.protocol.map` lists HTTP or GRPC. Required if the listeners differ in their security. Ignored by a dedicated controller.',
   },
   ...authenticationKeys,
   ...quorumKeys,

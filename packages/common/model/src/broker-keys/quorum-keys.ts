@@ -76,7 +76,7 @@ export const quorumKeys = [
     ...list,
     default: '',
     documentation:
-      'The host:port to bind for gRPC; an empty host binds every address. Disabled if not set. A further entry `NAME://host:port` binds a port for the clients of the Kafka listener NAME, such as those on another network.',
+      'The host:port to bind for gRPC; an empty host binds every address. Disabled if not set. A further entry `NAME://host:port` binds a port for the clients of the Kafka listener NAME, such as those on another network, with the security of that listener.',
   },
   {
     name: 'naru.grpc.advertised.listeners',

@@ -78,9 +78,13 @@ export function resolveInterBrokerListener(
 /** The first listener of `controller.listener.names`. */
 export function resolveControllerListener(settings: ListenerSettings): ListenAddress | undefined {
   const controllers = controllersOf(settings)
-  const isForControllers = ({ listener }: Endpoint) => controllers.includes(listener)
-  const endpoint = parseListeners(settings.listeners).find(isForControllers)
-  if (endpoint === undefined) return undefined
+  const endpoints = parseListeners(settings.listeners)
+  if (!endpoints.some(({ listener }) => controllers.includes(listener))) return undefined
+  const endpoint = endpoints.find(({ listener }) => listener === controllers[0])
+  if (endpoint === undefined) {
+    const message = `listeners must include ${controllers[0]}, the first of controller.listener.names`
+    throw new ConfigError('NARU-CFG-003', { message, where: settings.listeners.where })
+  }
   const explicitAdvertised = parseListeners(settings.advertised).find(
     ({ listener }) => listener === endpoint.listener,
   )

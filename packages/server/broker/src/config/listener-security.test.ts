@@ -1,5 +1,5 @@
 import { parseProperties } from '@naru/model'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { resolveConfig } from './config.ts'
 
 const keys = [
@@ -10,10 +10,11 @@ const keys = [
 const quorum = 'controller.quorum.voters=1@host:9292'
 const parse = (...lines: string[]) => resolveConfig(parseProperties(lines.join('\n'), 'test'))
 
-it('secures gRPC and HTTP like the first secured listener, unless they are mapped', () => {
+it('secures gRPC and HTTP like the client listener, unless they are mapped', () => {
   const lines = [
     ...keys,
     'listeners=PLAINTEXT://:1,SASL_SSL://:2',
+    'naru.client.listener.name=sasl_ssl',
     'listener.name.sasl_ssl.sasl.enabled.mechanisms=SCRAM-SHA-512',
     'naru.grpc.listeners=:3',
     'naru.http.listeners=:4',
@@ -42,13 +43,71 @@ it('prefers the key of the mechanism, then of the listener, and reports unused p
 
 it('applies the unprefixed ssl.client.auth to SSL only, and always verifies peers', () => {
   const map = 'listener.security.protocol.map=CONTROLLER:SSL'
-  const lines = ['listeners=SSL://:1,SASL_SSL://:2', 'ssl.client.auth=requested']
+  const lines = [
+    'listeners=SSL://:1,SASL_SSL://:2',
+    'ssl.client.auth=requested',
+    'inter.broker.listener.name=SSL',
+  ]
   const { listeners } = parse(...keys, ...lines, quorum, map).security
   const modes = [...listeners.values()].map(({ clientAuth }) => clientAuth)
   expect(modes).toEqual(['requested', 'none', 'required'])
 })
 
+describe('an unnamed port beside two listeners', () => {
+  const lines = [
+    ...keys,
+    'listeners=A://:1,B://:2',
+    'inter.broker.listener.name=A',
+    'listener.security.protocol.map=A:SASL_SSL,B:SASL_SSL',
+    'sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512,OAUTHBEARER',
+    'naru.grpc.listeners=:3',
+  ]
+
+  it.each([
+    ['', 'ssl.client.auth', 'required'],
+    ['', 'ssl.keystore.location', 'other'],
+    ['', 'ssl.truststore.location', 'other'],
+    ['', 'ssl.enabled.protocols', 'TLSv1.3'],
+    ['', 'ssl.principal.mapping.rules', 'RULE:^.*$/a/'],
+    ['', 'sasl.enabled.mechanisms', 'PLAIN'],
+    ['plain.', 'sasl.jaas.config', 'secret'],
+    ['oauthbearer.', 'sasl.oauthbearer.expected.audience', 'other'],
+  ])('is rejected if they differ in %s%s, unless it has its own value', (mechanism, key, value) => {
+    const override = (name: string) => `listener.name.${name}.${mechanism}${key}=${value}`
+    expect(() => parse(...lines, override('b'))).toThrow(
+      expect.objectContaining({
+        message: `The security of the GRPC port is ambiguous: listeners A and B differ in ${key}`,
+        hint: expect.stringContaining('Set naru.client.listener.name to one of A, B'),
+      }),
+    )
+    expect(() => parse(...lines, override('b'), override('grpc'))).not.toThrow()
+  })
+
+  it.each([
+    'listener.name.a.sasl.enabled.mechanisms=OAUTHBEARER,PLAIN,SCRAM-SHA-512',
+    'listener.name.a.scram-sha-512.sasl.jaas.config=login',
+  ])('is accepted with %s, which no client notices', (line) => {
+    expect(parse(...lines, line).security.listeners.get('GRPC')?.protocol).toBe('SASL_SSL')
+  })
+})
+
 it.each([
+  [
+    [...keys, 'listeners=PLAINTEXT://:1,SSL://:2', 'naru.http.listeners=:3'],
+    'HTTP port is ambiguous',
+  ],
+  [[...keys, 'listeners=SASL_SSL://:1,SSL://:2'], 'inter-broker listener is ambiguous'],
+  [['naru.client.listener.name=A'], 'must name a listener (PLAINTEXT), got A'],
+  [['listeners=A://:1,C://:2', 'controller.listener.names=B,C', quorum], 'must include B'],
+  [
+    [
+      ...keys,
+      'listeners=HTTP://:1',
+      'listener.security.protocol.map=HTTP:SSL',
+      'naru.http.listeners=:2',
+    ],
+    'name of the HTTP port',
+  ],
   [['listeners=SSL://:1'], 'requires ssl.keystore.location'],
   [['listeners=SSL://:1', 'ssl.keystore.key=k', 'ssl.client.auth=required'], 'ssl.truststore'],
   [['listeners=SASL_PLAINTEXT://:1', 'sasl.enabled.mechanisms=GSSAPI'], 'got "GSSAPI"'],

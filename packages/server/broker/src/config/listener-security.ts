@@ -1,4 +1,8 @@
-/** Resolves the security protocol and the `ssl.*` and `sasl.*` settings of each listener. */
+/**
+ * Resolves the security protocol and the `ssl.*` and `sasl.*` settings of each port. A port gets
+ * them by name, so the order of `listeners` never decides who may connect to it.
+ */
+import type { Address } from '@naru/base'
 import {
   type BrokerKeyName,
   ConfigError,
@@ -10,15 +14,26 @@ import {
 } from '@naru/model'
 import { type SaslMechanism, saslMechanisms } from '@naru/sasl'
 import type { ListenAddress, SourcedSetting } from './addresses.ts'
+import type { Endpoint } from './endpoints.ts'
+import type { GrpcAddresses } from './grpc-addresses.ts'
 
 /** The names of Naru's own listeners in `listener.security.protocol.map` and in key prefixes. */
 export const grpcListenerName = 'GRPC'
 export const httpListenerName = 'HTTP'
 
-export interface SecuredListener {
+/** The name of the gRPC port that is named after a Kafka listener. No listener can have it. */
+export const namedGrpcPort = (listener: string) => `${grpcListenerName}/${listener}`
+
+export interface Port {
   readonly name: string
-  /** The listener whose settings apply where this one has none. Usually `name`. */
+  readonly api: 'kafka' | 'grpc' | 'internal' | 'http'
+  readonly address: Address
+  /** The listener whose settings apply where this port has none. Usually `name`. */
   readonly source: string
+  readonly protocol: string
+}
+
+export interface SecuredListener extends Port {
   readonly usesTls: boolean
   readonly clientAuth: 'none' | 'requested' | 'required'
   /** Empty without SASL. */
@@ -28,7 +43,8 @@ export interface SecuredListener {
 }
 
 export interface SecurityConfig {
-  /** The secured listeners by name. A PLAINTEXT listener is absent. */
+  readonly ports: readonly Port[]
+  /** The secured ports by name. A PLAINTEXT port is absent. */
   readonly listeners: ReadonlyMap<string, SecuredListener>
   /** The name of the internal listener. */
   readonly controller: string
@@ -38,44 +54,150 @@ export interface SecuritySettings {
   /** All keys that are set. */
   readonly explicit: ReadonlyMap<string, Setting>
   readonly getSetting: (name: BrokerKeyName) => SourcedSetting
-  readonly listeners: readonly { readonly listener: string }[]
+  readonly listeners: readonly Endpoint[]
+  readonly interBrokerListener: string
   readonly internal: ListenAddress | undefined
-  readonly grpc: ListenAddress | undefined
+  readonly grpc: GrpcAddresses | undefined
   readonly http: ListenAddress | undefined
 }
 
 const protocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
 const keysByName = new Map<string, ConfigKey>(listenerSecurityKeys.map((key) => [key.name, key]))
 
-/** Once one listener is secured, no other becomes PLAINTEXT by omission. */
+/** @throws ConfigError if the settings leave the security of a port open to interpretation. */
 export function resolveSecurity(settings: SecuritySettings): SecurityConfig {
-  const kafkaListeners = settings.listeners.map(({ listener }) => listener)
+  const { internal, grpc, http } = settings
   const controller = controllerOf(settings)
-  const map = settings.getSetting('listener.security.protocol.map')
-  const mapped = parseProtocols(map)
-  const protocolOf = (name: string) => mapped.get(name) ?? protocols.find((known) => known === name)
-  const isSecured = (name: string) => (protocolOf(name) ?? 'PLAINTEXT') !== 'PLAINTEXT'
-  // A dedicated controller has no Kafka listener.
-  const template = (kafkaListeners.length > 0 ? kafkaListeners : [controller]).find(isSecured)
-  const listeners = new Map<string, SecuredListener>()
-  const add = (name: string, { inherits = false } = {}) => {
-    const source = inherits && template && !mapped.has(name) ? template : name
-    const protocol = protocolOf(source)
-    if (protocol === undefined && template !== undefined) {
-      const message = `Listener ${name} must be in ${map.name}, because ${template} is secured`
-      throw invalid(map, message, `Add ${name}:SSL, or ${name}:PLAINTEXT to leave it open`)
-    }
-    if (protocol === undefined || protocol === 'PLAINTEXT') return
-    listeners.set(name, resolveListener([name, source], protocol, settings))
+  const mapped = parseProtocols(settings.getSetting('listener.security.protocol.map'))
+  const protocolOf = protocolLookup(settings, mapped)
+  const portOf = (api: Port['api'], name: string, address: Address, source = name): Port => ({
+    name,
+    api,
+    address,
+    source,
+    protocol: protocolOf(source),
+  })
+  const kafka = settings.listeners.map((endpoint) => portOf('kafka', endpoint.listener, endpoint))
+  const clientListeners = clientListenersOf(settings)
+  const unnamed = (api: Port['api'], name: string, { listen }: ListenAddress) => {
+    const sources = mapped.has(name) ? [name] : clientListeners
+    const candidates = sources.map((source) => portOf(api, name, listen, source))
+    rejectAmbiguity(candidates, settings, {
+      subject: `The security of the ${name} port`,
+      hint: `Set naru.client.listener.name to one of ${sources.join(', ')}, or add ${name} to listener.security.protocol.map`,
+    })
+    return candidates[0] as Port
   }
-  for (const name of kafkaListeners) add(name)
-  if (settings.internal) add(controller)
-  if (settings.grpc) add(grpcListenerName, { inherits: true })
-  if (settings.http) add(httpListenerName, { inherits: true })
+  const ports = [
+    ...kafka,
+    ...(internal ? [portOf('internal', controller, internal.listen)] : []),
+    ...(grpc ? [unnamed('grpc', grpcListenerName, grpc)] : []),
+    ...(grpc?.named ?? []).map(({ listener, listen }) =>
+      portOf('grpc', namedGrpcPort(listener), listen, listener),
+    ),
+    ...(http ? [unnamed('http', httpListenerName, http)] : []),
+  ]
+  if (!isInterBrokerListenerNamed(settings)) {
+    rejectAmbiguity(kafka, settings, {
+      subject: 'The inter-broker listener',
+      hint: `Set inter.broker.listener.name to one of ${kafka.map(({ name }) => name).join(', ')}`,
+    })
+  }
+  const secured = ports.filter(({ protocol }) => protocol !== 'PLAINTEXT')
+  rejectSharedNames(secured, settings)
+  const listeners = new Map(secured.map((port) => [port.name, resolveListener(port, settings)]))
   // A dedicated controller often shares its file with brokers, whose listeners it lacks.
-  const shared = kafkaListeners.length > 0 ? [] : [...mapped.keys()].filter(isSecured)
+  const shared =
+    kafka.length > 0 ? [] : [...mapped.keys()].filter((name) => protocolOf(name) !== 'PLAINTEXT')
   rejectUnusedClientAuth(settings, [...listeners.keys(), controller, ...shared])
-  return { listeners, controller }
+  return { ports, listeners, controller }
+}
+
+/** The Kafka listeners in alphabetical order. A dedicated controller has only its own listener. */
+function listenerNamesOf(settings: SecuritySettings): string[] {
+  const names = settings.listeners.map(({ listener }) => listener).sort()
+  return names.length > 0 ? names : [controllerOf(settings)]
+}
+
+/** Once one listener is secured, no other becomes PLAINTEXT by omission. */
+function protocolLookup(settings: SecuritySettings, mapped: ReadonlyMap<string, string>) {
+  const stated = (name: string) => mapped.get(name) ?? protocols.find((known) => known === name)
+  const isSecured = (name: string) => (stated(name) ?? 'PLAINTEXT') !== 'PLAINTEXT'
+  const secured = listenerNamesOf(settings).find(isSecured)
+  return (name: string): string => {
+    const protocol = stated(name)
+    if (protocol !== undefined || secured === undefined) return protocol ?? 'PLAINTEXT'
+    const map = settings.getSetting('listener.security.protocol.map')
+    const message = `Listener ${name} must be in ${map.name}, because ${secured} is secured`
+    throw invalid(map, message, `Add ${name}:SSL, or ${name}:PLAINTEXT to leave it open`)
+  }
+}
+
+/** The listeners from which a port without a listener name could take its security. */
+function clientListenersOf(settings: SecuritySettings): string[] {
+  const names = listenerNamesOf(settings)
+  const selected = settings.getSetting('naru.client.listener.name')
+  const name = selected.text.toUpperCase()
+  if (name === '' || settings.listeners.length === 0) return names
+  if (names.includes(name)) return [name]
+  const message = `${selected.name} must name a listener (${names.join(', ')}), got ${name}`
+  throw invalid(selected, message)
+}
+
+function isInterBrokerListenerNamed({ getSetting, interBrokerListener }: SecuritySettings) {
+  const keys = ['inter.broker.listener.name', 'security.inter.broker.protocol'] as const
+  return keys.some((key) => getSetting(key).text.toUpperCase() === interBrokerListener)
+}
+
+/**
+ * A choice among listeners may be left to a default only if it makes no difference. With
+ * `INTERNAL:SSL,EXTERNAL:SASL_SSL`, a guess could give external clients a port without a login.
+ */
+function rejectAmbiguity(
+  [first, ...others]: readonly Port[],
+  settings: SecuritySettings,
+  { subject, hint }: { subject: string; hint: string },
+): void {
+  if (first === undefined) return
+  const expected = effectiveSettings(first, settings)
+  for (const other of others) {
+    const actual = effectiveSettings(other, settings)
+    const [key] = expected.find(([, value], index) => value !== actual[index]?.[1]) ?? []
+    if (key === undefined) continue
+    const message = `${subject} is ambiguous: listeners ${first.source} and ${other.source} differ in ${key}`
+    throw invalid(settings.getSetting('listeners'), message, hint)
+  }
+}
+
+/** All that a client of the port depends on. Earlier entries determine the keys of later ones. */
+function effectiveSettings(port: Port, settings: SecuritySettings): [string, string][] {
+  const entries: [string, string][] = [['their protocol', port.protocol]]
+  if (port.protocol === 'PLAINTEXT') return entries
+  const { usesTls, clientAuth, setting, ...listener } = resolveListener(port, settings)
+  const mechanisms = listener.mechanisms.toSorted()
+  entries.push(['ssl.client.auth', clientAuth], ['sasl.enabled.mechanisms', mechanisms.join()])
+  for (const { name: key } of listenerSecurityKeys) {
+    if (key === 'ssl.client.auth' || key === 'sasl.enabled.mechanisms') continue
+    if (key.startsWith('ssl.')) {
+      if (usesTls) entries.push([key, setting(key).text])
+      continue
+    }
+    for (const mechanism of [undefined, ...mechanisms]) {
+      // Only the entry of PLAIN defines users. Any other holds the broker's own login.
+      if (key === 'sasl.jaas.config' && mechanism !== 'PLAIN') continue
+      entries.push([key, setting(key, mechanism).text])
+    }
+  }
+  return entries
+}
+
+/** A Kafka listener named HTTP would share that port's handshake, which needs no certificate. */
+function rejectSharedNames(ports: readonly Port[], { getSetting }: SecuritySettings): void {
+  const names = ports.map(({ name }) => name)
+  const name = names.find((candidate, index) => names.indexOf(candidate) !== index)
+  if (name === undefined) return
+  const message = `A secured listener must not have the name of the ${name} port`
+  throw invalid(getSetting('listeners'), message, 'Rename the listener')
 }
 
 /** A mistyped listener name must not turn off the verification of clients. */
@@ -98,17 +220,12 @@ export function isListenerKey({ listeners }: SecurityConfig, key: string): boole
   )
 }
 
-/** `names` are the listener and the one whose settings it inherits. */
-function resolveListener(
-  names: readonly [string, string],
-  protocol: string,
-  settings: SecuritySettings,
-): SecuredListener {
+function resolveListener(port: Port, settings: SecuritySettings): SecuredListener {
   const { explicit, getSetting } = settings
-  const [name, source] = names
+  const { name, source, protocol } = port
   const isController = name === controllerOf(settings)
   const setting = (key: BrokerKeyName, mechanism?: string): SourcedSetting => {
-    const prefixes = names.flatMap((listener) => [
+    const prefixes = [name, source].flatMap((listener) => [
       prefixOf(listener, mechanism),
       prefixOf(listener),
     ])
@@ -135,7 +252,7 @@ function resolveListener(
     // Otherwise every public authority could issue client certificates.
     requireOne('verifies certificates', 'ssl.truststore.location', 'ssl.truststore.certificates')
   }
-  const listener = { name, source, usesTls, clientAuth, setting }
+  const listener = { ...port, usesTls, clientAuth, setting }
   if (!usesSasl) return { ...listener, mechanisms: [] }
   if (source === controllerOf(settings))
     return { ...listener, mechanisms: [controllerMechanismOf(listener)] }

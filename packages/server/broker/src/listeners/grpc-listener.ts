@@ -5,7 +5,7 @@ import type { ListenAddress } from '../config/addresses.ts'
 import type { BoundAddresses } from '../config/bound-addresses.ts'
 import type { Endpoint } from '../config/endpoints.ts'
 import type { GrpcAddresses, NamedGrpcPort } from '../config/grpc-addresses.ts'
-import { grpcListenerName } from '../config/listener-security.ts'
+import { grpcListenerName, namedGrpcPort } from '../config/listener-security.ts'
 import type { BrokerContext } from '../context.ts'
 import type { Services } from '../services.ts'
 import { connectToCluster, listenInProcess } from './cluster-connection.ts'
@@ -45,17 +45,19 @@ export async function startGrpcListener(
   }
   const quota = options.connectionQuotas.addListener('grpc', 'client')
   const cluster = await connectToCluster(options, { ...services, quota }, disposables)
-  const { tls, authenticator } = options.security.of(grpcListenerName)
   // Each port counts its own streams, so they divide the limit.
   const maxStreams = Math.ceil(config.get('naru.grpc.max.streams') / (1 + named.length))
 
-  const main = await bind(grpcListener, config.grpc)
+  const main = await bind(grpcListener, grpcListenerName, config.grpc)
   const bound: NamedGrpcPort[] = []
-  for (const port of named)
-    bound.push({ ...port, ...(await bind(grpcListenerFor(port.listener), port)) })
+  for (const port of named) {
+    const addresses = await bind(grpcListenerFor(port.listener), namedGrpcPort(port.listener), port)
+    bound.push({ ...port, ...addresses })
+  }
   return { ...main, named: bound }
 
-  async function bind(name: string, { listen, advertised }: ListenAddress): Promise<ListenAddress> {
+  async function bind(name: string, portName: string, { listen, advertised }: ListenAddress) {
+    const { tls, authenticator } = options.security.of(portName)
     // Kafka connections tunneled over gRPC use their own listener, which advertises the gRPC ports.
     const acceptKafka = await listenInProcess(options, dispatcher, { name, quota, disposables })
     let { port } = listen

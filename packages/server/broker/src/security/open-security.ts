@@ -12,7 +12,7 @@ import { type AuditLog, silentLogger } from '@naru/base'
 import { isSnapshot, type MetadataImage, scramCredentialKey } from '@naru/metadata'
 import { systemCryptography as cryptography } from '@naru/platform'
 import { scramMechanisms } from '@naru/sasl'
-import { grpcListenerName, type SecuredListener } from '../config/listener-security.ts'
+import type { SecuredListener } from '../config/listener-security.ts'
 import type { BrokerContext } from '../context.ts'
 import {
   configuredBrokers,
@@ -88,12 +88,11 @@ export async function openSecurity(
 }
 
 function warnOfGaps({ config, logger }: Options, listeners: ReadonlyMap<string, ListenerSecurity>) {
-  const { controller } = config.security
-  const open = [
-    ...config.listeners.map(({ listener }) => listener),
-    ...(config.internal ? [controller] : []),
-    ...(config.grpc ? [grpcListenerName] : []),
-  ].filter((name) => !(listeners.get(name)?.authenticator ?? listeners.get(name)?.peerLogin))
+  const { controller, ports } = config.security
+  const open = ports
+    .filter(({ api }) => api !== 'http')
+    .map(({ name }) => name)
+    .filter((name) => !(listeners.get(name)?.authenticator ?? listeners.get(name)?.peerLogin))
   if (open.length > 0) logger.warn('listeners-not-authenticated', { listeners: open })
   // Kafka replicates through the inter-broker listener, so its TLS suggests more than it covers.
   const expectsTls = listeners.get(config.interBrokerListener)?.tls !== undefined

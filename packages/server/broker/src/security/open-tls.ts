@@ -2,11 +2,7 @@ import { ListenerTls } from '@naru/authenticator'
 import type { AuditLog, CertificateSubject } from '@naru/base'
 import { KeyMaterialError } from '@naru/platform/tls'
 import { invalidSetting } from '../config/addresses.ts'
-import {
-  grpcListenerName,
-  httpListenerName,
-  type SecuredListener,
-} from '../config/listener-security.ts'
+import type { SecuredListener } from '../config/listener-security.ts'
 import type { BrokerContext } from '../context.ts'
 import { ciphersOf, configuredBrokers, listenerIn, mappingRulesOf } from './listener-settings.ts'
 import type { SecretWatch } from './secret-watch.ts'
@@ -44,8 +40,8 @@ function peerAddressOf(config: Options['config'], { name }: SecuredListener) {
 }
 
 function createTls({ config, clock, logger, audit, secrets }: Options, listener: SecuredListener) {
-  const { name, clientAuth, setting } = listener
-  const isInternal = name === config.security.controller
+  const { name, api, clientAuth, setting } = listener
+  const isInternal = api === 'internal'
   const mapSubject = mappingRulesOf(listener)
   const brokers = configuredBrokers(config)
   const isOtherBroker = ({ name, legacyName }: CertificateSubject) =>
@@ -60,8 +56,8 @@ function createTls({ config, clock, logger, audit, secrets }: Options, listener:
       settings: (key) =>
         listenerIn(secrets.config, listener).setting(key as ListenerKey).text || undefined,
       // Health probes have no certificate, so the HTTP listener enforces it per request.
-      clientAuth: name === httpListenerName && clientAuth !== 'none' ? 'requested' : clientAuth,
-      alpn: isInternal || name === grpcListenerName ? 'h2' : undefined,
+      clientAuth: api === 'http' && clientAuth !== 'none' ? 'requested' : clientAuth,
+      alpn: isInternal || api === 'grpc' ? 'h2' : undefined,
       ciphers,
       checkHostname,
       isOtherBroker: acceptsSubject,
