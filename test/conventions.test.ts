@@ -66,6 +66,24 @@ describe('code', () => {
     expect(linesOf(handwritten, (line) => line.includes('...{'))).toEqual([])
   })
 
+  it('passes authorities to TLS only through trustOptions', () => {
+    const shipped = handwritten.filter(
+      ({ path }) => /^packages\/(?!tools\/)/.test(path) && !path.endsWith('.test.ts'),
+    )
+    const setsTrust =
+      /(?<!readonly )\bca:|[{,] ca[, ].*\}[,)]|createSecureContext\(|createSsl\(|httpsAgent/
+    const others = shipped.filter(
+      ({ text }) => setsTrust.test(text) && !text.includes('trustOptions('),
+    )
+    // None of these files opens a connection.
+    expect(others.map(({ path }) => path).sort()).toEqual([
+      'packages/common/platform/src/tls/cipher-suites.ts',
+      'packages/common/platform/src/tls/key-material.ts',
+      'packages/kits/launcher/src/security/security-files.ts',
+      'packages/sdk/client/src/security/security-options.ts',
+    ])
+  })
+
   it('checks results only with isError', () => {
     const adHoc =
       /'(code|error|failure|rejection)' in \w|instanceof (KafkaError|LocalReplica|Rejection)\b/

@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { isIP, type Socket, connect as tcpConnect } from 'node:net'
 import { connect as tlsConnect } from 'node:tls'
 import { ConnectError, RetriableError, type TaskContext } from '@naru/connect-api'
+import { trustOptions } from '@naru/platform/trust'
 import rhea, { type Connection, type EventContext } from 'rhea'
 import type { CommonConfig } from './config.ts'
 
@@ -67,7 +68,7 @@ export class AmqpConnection {
     const connect = (_port: number, _host: string, _options: unknown, onConnect: () => void) => {
       const servername = isIP(host) === 0 ? host : undefined
       this.#socket = isSecure
-        ? tlsConnect({ host, port, ca, servername }, onConnect)
+        ? tlsConnect({ host, port, servername, ...trustOptions(ca) }, onConnect)
         : tcpConnect({ host, port }, onConnect)
       return this.#socket.setNoDelay()
     }

@@ -5,6 +5,7 @@
 import http from 'node:http'
 import https from 'node:https'
 import { ConnectError, RetriableError } from '@naru/connect-api'
+import { trustOptions } from '@naru/platform/trust'
 
 export interface WebHdfsOptions {
   /** The base directory on each NameNode of one name service, as HTTP URLs. */
@@ -106,7 +107,13 @@ export class WebHdfs {
   async #send(method: string, url: URL, content?: Buffer): Promise<Response> {
     const message = await new Promise<http.IncomingMessage>((resolve, reject) => {
       const headers = { 'content-type': 'application/octet-stream' }
-      const options = { method, headers, signal: this.#options.signal, timeout: idleTimeoutMs }
+      const options = {
+        method,
+        headers,
+        signal: this.#options.signal,
+        timeout: idleTimeoutMs,
+        ...trustOptions(),
+      }
       const request = (url.protocol === 'https:' ? https : http).request(url, options, resolve)
       request.on('timeout', () => request.destroy(new Error(`no response from ${url.host}`)))
       request.on('error', reject).end(content)

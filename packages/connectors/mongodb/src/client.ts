@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises'
 import {
   type ConfigProblem,
   ConnectError,
@@ -5,6 +6,7 @@ import {
   type TaskContext,
 } from '@naru/connect-api'
 import { keyStoreKeys, loadKeyStores } from '@naru/connect-api/internal'
+import { trustOptions } from '@naru/platform/trust'
 import {
   MongoClient,
   type MongoClientOptions,
@@ -77,10 +79,13 @@ export async function connect(
 ): Promise<MongoClient> {
   const { signal, resources, resolvePath } = context
   const stores = await loadKeyStores(context)
-  const tls = Object.keys(stores).length === 0 ? {} : { ...stores, tls: true }
+  const tls = { ...stores, ...((stores.ca ?? stores.key) !== undefined && { tls: true }) }
   const options = new URLSearchParams()
   for (const [name, value] of optionsOf(uri)) {
-    options.append(name, fileOption.test(name) ? await resolvePath(value) : value)
+    const resolved = fileOption.test(name) ? await resolvePath(value) : value
+    options.append(name, resolved)
+    if (name.toLowerCase() === 'tlscafile' && stores.ca === undefined)
+      Object.assign(tls, trustOptions(await readFile(resolved)))
   }
   const query = options.toString().replaceAll('+', '%20')
   const client = new MongoClient(

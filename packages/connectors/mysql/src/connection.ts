@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { createConnection } from 'node:net'
 import { ConnectError, type TaskContext } from '@naru/connect-api'
 import { type KeyMaterial, KeyMaterialError, readKeyMaterial } from '@naru/platform/key-material'
+import { trustOptions } from '@naru/platform/trust'
 import mysql from 'mysql2'
 
 export const sslModes = [
@@ -109,7 +110,7 @@ async function endpointOf(context: Context, settings: ConnectionSettings): Promi
   if (sslMode === 'disabled') return { ...account, tls: undefined }
   const tls = {
     ...(await readStore(context, 'keystore', keystore)),
-    ...(await readStore(context, 'truststore', truststore)),
+    ...trustOptions((await readStore(context, 'truststore', truststore)).ca),
     rejectUnauthorized: sslMode.startsWith('verify'),
     verifyIdentity: sslMode === 'verify_identity',
   }

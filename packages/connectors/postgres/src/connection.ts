@@ -1,7 +1,8 @@
 import { createPrivateKey } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
-import { createSecureContext, type SecureContextOptions } from 'node:tls'
+import { createSecureContext } from 'node:tls'
 import { ConnectError, type TaskContext } from '@naru/connect-api'
+import { trustOptions } from '@naru/platform/trust'
 import pg from 'pg'
 
 export type Client = pg.Client
@@ -63,7 +64,7 @@ async function secureContextOf(context: Context, settings: ConnectionSettings) {
   const read = async (path: string) =>
     path === '' ? undefined : await readFile(await context.resolvePath(path))
   try {
-    const options: SecureContextOptions = { ca: await read(settings.sslRootCert) }
+    const options = trustOptions(await read(settings.sslRootCert))
     const [cert, key] = [await read(settings.sslCert), await read(settings.sslKey)]
     const passphrase = settings.sslPassword
     if (/\.(p12|pfx)$/.test(settings.sslKey)) {

@@ -3,6 +3,7 @@ import { Agent as HttpsAgent } from 'node:https'
 import { S3 } from '@aws-sdk/client-s3'
 import { fromNodeProviderChain, fromTemporaryCredentials } from '@aws-sdk/credential-providers'
 import { awsFilesVersion } from '@naru/platform/config-providers'
+import { trustOptions } from '@naru/platform/trust'
 import type { S3ConnectionConfig } from './s3-keys.ts'
 
 /** Called again shortly before the `expiration` of its last result. */
@@ -69,15 +70,18 @@ export function defaultChain() {
 function transportOf(config: S3ConnectionConfig) {
   return {
     maxAttempts: config['s3.part.retries'] + 1,
-    requestHandler: { connectionTimeout: 10_000, socketTimeout: 60_000, ...proxyAgentsOf(config) },
+    requestHandler: { connectionTimeout: 10_000, socketTimeout: 60_000, ...agentsOf(config) },
   }
 }
 
-function proxyAgentsOf(config: S3ConnectionConfig) {
-  if (config['s3.proxy.url'] === '') return {}
+function agentsOf(config: S3ConnectionConfig) {
+  if (config['s3.proxy.url'] === '') return { httpsAgent: trustOptions() }
   const url = new URL(config['s3.proxy.url'])
   url.username = encodeURIComponent(config['s3.proxy.user'])
   url.password = encodeURIComponent(config['s3.proxy.password'])
   const options = { keepAlive: true, proxyEnv: { HTTP_PROXY: url.href, HTTPS_PROXY: url.href } }
-  return { httpAgent: new HttpAgent(options), httpsAgent: new HttpsAgent(options) }
+  return {
+    httpAgent: new HttpAgent(options),
+    httpsAgent: new HttpsAgent({ ...options, ...trustOptions() }),
+  }
 }

@@ -1,5 +1,6 @@
 /** Kafka's `ssl.*` keys, for the connectors that make their own TLS connections. */
 import { type KeyMaterial, KeyMaterialError, readKeyMaterial } from '@naru/platform/key-material'
+import { type TrustOptions, trustOptions } from '@naru/platform/trust'
 import { ignoredKeys } from './config.ts'
 import type { TaskContext } from './connector.ts'
 import { ConnectError } from './errors.ts'
@@ -39,19 +40,20 @@ export function keyStoreKeys(javaPrefix: string) {
 type StoreKeys = ReturnType<typeof keyStoreKeys>
 
 /**
- * Returns the options of `tls.connect`, which are empty without stores.
+ * Returns the options of `tls.connect`.
  * @throws ConnectError if a store is unreadable, or outside the worker's allowed directories.
  */
 export async function loadKeyStores({
   config,
   resolvePath,
-}: Pick<TaskContext<StoreKeys>, 'config' | 'resolvePath'>): Promise<KeyMaterial> {
+}: Pick<TaskContext<StoreKeys>, 'config' | 'resolvePath'>): Promise<KeyMaterial & TrustOptions> {
   const settings: Record<string, unknown> = { ...config }
   for (const key of ['ssl.truststore.location', 'ssl.keystore.location'] as const) {
     if (config[key] !== '') settings[key] = await resolvePath(config[key])
   }
   try {
-    return readKeyMaterial((name) => (settings[name] as string | undefined) || undefined)
+    const stores = readKeyMaterial((name) => (settings[name] as string | undefined) || undefined)
+    return { ...stores, ...trustOptions(stores.ca) }
   } catch (cause) {
     throw cause instanceof KeyMaterialError ? new ConnectError(cause.message, { cause }) : cause
   }

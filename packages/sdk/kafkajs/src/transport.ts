@@ -3,6 +3,7 @@ import net from 'node:net'
 import tls from 'node:tls'
 import { type ByteSocket, type ByteTransport, TransportError } from '@naru/base'
 import { systemClock, TcpSocket } from '@naru/platform'
+import { trustOptions } from '@naru/platform/trust'
 import type { ISocketFactory, KafkaConfig } from './types/client.ts'
 
 const keepAliveDelayMs = 60_000
@@ -30,11 +31,16 @@ export function createTransport(
   }
 }
 
+/** An application that sets `allowPartialTrustChain` itself gets Node's behavior. */
+function trustOf(ssl: tls.ConnectionOptions) {
+  return ssl.allowPartialTrustChain === undefined ? trustOptions(ssl.ca) : {}
+}
+
 const openSocket: ISocketFactory = ({ host, port, ssl, onConnect }) => {
   // RFC 6066 §3 forbids an IP address as the server name.
   const serverName = net.isIP(host) === 0 && { servername: host }
   const socket = ssl
-    ? tls.connect({ host, port, ...serverName, ...ssl }, onConnect)
+    ? tls.connect({ host, port, ...serverName, ...ssl, ...trustOf(ssl) }, onConnect)
     : net.connect({ host, port }, onConnect)
   return socket.setNoDelay(true).setKeepAlive(true, keepAliveDelayMs)
 }

@@ -12,6 +12,7 @@ import {
   type TlsClientOptions,
   tlsConnector,
 } from '@naru/platform/tls'
+import { trustOptions } from '@naru/platform/trust'
 
 export interface ListenerTlsOptions extends Omit<TlsAcceptorOptions, 'context' | 'acceptsClient'> {
   readonly listener: string
@@ -72,7 +73,7 @@ export class ListenerTls implements TlsClientOptions {
   }
 
   #contextOf(material: KeyMaterial) {
-    const contextOptions = { ...material, ...this.#options.ciphers }
+    const contextOptions = { ...material, ...trustOptions(material.ca), ...this.#options.ciphers }
     const subject = subjectOf(new X509Certificate(material.cert as string))
     return { contextOptions, context: createSecureContext(contextOptions), subject }
   }

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { abortable } from '@naru/async'
 import type { Clock, Cryptography, Logger } from '@naru/base'
 import { isError, kafkaErrors, type Result } from '@naru/model'
-import { readResponse } from '@naru/platform/http'
+import { defaultFetch, readResponse } from '@naru/platform/http'
 import { fileVersion } from '@naru/platform/tls'
 import { authenticationFailed } from '@naru/sasl'
 import type { FetchImplementation, JWTVerifyGetKey } from 'jose'
@@ -119,7 +119,7 @@ async function keySet(options: TokenVerifierOptions): Promise<JWTVerifyGetKey> {
   const load: FetchImplementation = async (url, request) => {
     if (clock.monotonic() < retryAtMs) throw new Error('The last request for the JWKS failed')
     try {
-      const response = await fetch(url, request)
+      const response = await defaultFetch(url, request)
       if (!response.ok) throw new Error(`The JWKS endpoint returned HTTP ${response.status}`)
       const keys = (await readResponse(response, maxJwksBytes)).json<{ keys?: unknown }>()
       if (!Array.isArray(keys.keys)) throw new Error('The JWKS must have an array of keys')

@@ -8,6 +8,7 @@ import type {
   StorageClass,
 } from '@aws-sdk/client-s3'
 import { type ByteRange, maxKeysPerRequest, maxObjectBytes, type ObjectListing } from '@naru/base'
+import { trustOptions } from '@naru/platform/trust'
 import { statusOf } from './s3-errors.ts'
 import {
   type HttpRequest,
@@ -67,7 +68,7 @@ export async function createClient(options: S3Options): Promise<S3> {
     requestHandler: {
       socketTimeout: Math.ceil(timeoutMs / maxAttempts),
       httpAgent: { maxSockets },
-      httpsAgent: { maxSockets },
+      httpsAgent: { maxSockets, ...trustOptions() },
       logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },
     },
   })

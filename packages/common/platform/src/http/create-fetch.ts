@@ -3,6 +3,7 @@ import type { ConnectionOptions } from 'node:tls'
 import { abortable } from '@naru/async'
 import type { Dispatcher } from 'undici'
 import { distantAddressTimeoutMs, hostLookups } from '../host-lookups.ts'
+import { trustOptions } from '../tls/trust.ts'
 
 /** The part of the global `fetch` that Naru uses. */
 export type Fetch = (url: string, init?: RequestInit) => Promise<Response>
@@ -60,6 +61,15 @@ export function createFetch(loadTls?: LoadTls, options: FetchOptions = {}): Fetc
   return (url, init) => abortable(send(url, init), init?.signal ?? undefined)
 }
 
+const partialChainFetch = createFetch(undefined, { allowsProxy: true })
+
+/**
+ * For a caller without a truststore. This is the global `fetch`, unless `NODE_EXTRA_CA_CERTS` has
+ * an authority without its root, which the global one cannot be told to trust.
+ */
+export const defaultFetch: Fetch = (url, init) =>
+  trustOptions().allowPartialTrustChain ? partialChainFetch(url, init) : fetch(url, init)
+
 function hasSameValues(a: ConnectionOptions = {}, b: ConnectionOptions = {}): boolean {
   const names = Object.keys({ ...a, ...b }) as (keyof ConnectionOptions)[]
   return names.every((name) => a[name] === b[name])
@@ -78,7 +88,12 @@ async function createDispatchers(
   const undici = await import('undici')
   const { Agent, EnvHttpProxyAgent, ProxyAgent, interceptors } = undici
   const { lookup } = hostLookups
-  const connect = { lookup, autoSelectFamilyAttemptTimeout: distantAddressTimeoutMs, ...tls }
+  const connect = {
+    lookup,
+    autoSelectFamilyAttemptTimeout: distantAddressTimeoutMs,
+    ...tls,
+    ...trustOptions(tls?.ca),
+  }
   const options = { connect: connect as object, headersTimeout: 0, bodyTimeout: 0 }
   const DefaultAgent = allowsProxy && isEnvProxyEnabled() ? EnvHttpProxyAgent : Agent
   // Proxies commonly allow tunnels only to TLS ports.

@@ -1,5 +1,5 @@
 export { type BaseUrl, parseBaseUrl } from './base-url.ts'
-export { createFetch, type Fetch } from './create-fetch.ts'
+export { createFetch, defaultFetch, type Fetch } from './create-fetch.ts'
 export {
   type HttpRequest,
   HttpRequestError,

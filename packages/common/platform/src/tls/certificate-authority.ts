@@ -18,6 +18,8 @@ export interface CertificateRequest {
   readonly delayDays?: number
   /** Restricts the certificate to these extended key usages. */
   readonly usages?: readonly ('serverAuth' | 'clientAuth')[]
+  /** Whether the certificate may issue others. Default: only if it is self-signed. */
+  readonly isAuthority?: boolean
   /** The private key to certify. Default: a new RSA key. */
   readonly key?: string
 }
@@ -30,6 +32,7 @@ const nameTypes = { dns: 2, ip: 7 }
 export function issueCertificate(request: CertificateRequest, issuer?: KeyPair): KeyPair {
   const { commonName, hosts = [], validDays = 825, key = generateKey() } = request
   const { delayDays = Math.min(validDays, 0) - 1, usages = [] } = request
+  const { isAuthority = issuer === undefined } = request
   const { md, pki } = loadForge()
   const certificate = pki.createCertificate()
   const publicKey = createPublicKey(key).export({ type: 'spki', format: 'pem' })
@@ -43,10 +46,12 @@ export function issueCertificate(request: CertificateRequest, issuer?: KeyPair):
   const altNames = hosts.map((host) =>
     isIP(host) === 0 ? { type: nameTypes.dns, value: host } : { type: nameTypes.ip, ip: host },
   )
-  const usage = issuer ? { digitalSignature: true, keyEncipherment: true } : { keyCertSign: true }
+  const usage = isAuthority
+    ? { keyCertSign: true }
+    : { digitalSignature: true, keyEncipherment: true }
   const keyIdentifier = authority.generateSubjectKeyIdentifier().getBytes()
   certificate.setExtensions([
-    { name: 'basicConstraints', cA: issuer === undefined, critical: true },
+    { name: 'basicConstraints', cA: isAuthority, critical: true },
     { name: 'keyUsage', ...usage, critical: true },
     { name: 'subjectKeyIdentifier' },
     { name: 'authorityKeyIdentifier', keyIdentifier },

@@ -6,6 +6,7 @@ import tls from 'node:tls'
 import type { CertificateSubject } from '@naru/base'
 import { certificatesOf, type KeyMaterial, validityProblem } from './key-material.ts'
 import { subjectOf } from './subject.ts'
+import { trustOptions } from './trust.ts'
 
 export interface KeyPurpose {
   /** The TLS versions and cipher suites. */
@@ -64,7 +65,8 @@ export async function findKeyProblems(
   }
   try {
     // The truststore of any other listener is that of its clients' certificates.
-    const errors = await verifyByHandshake({ ...material, ...ciphers, ...(!peers && { ca: cert }) })
+    const trust = trustOptions(peers ? material.ca : cert)
+    const errors = await verifyByHandshake({ ...material, ...ciphers, ...trust })
     for (const side of peers ? sides : []) {
       const code = errors[side]
       if (code) add(kindOf(code, side), `other brokers would reject the certificate: ${code}`)

@@ -10,7 +10,7 @@ export interface KeyMaterial {
   readonly key?: string
   /** The certificate of `key`, followed by its chain. */
   readonly cert?: string
-  /** Undefined to trust the system's authorities. */
+  /** Undefined to trust the system's authorities. Pass it through `trustOptions`. */
   readonly ca?: string
 }
 

@@ -3,6 +3,7 @@ import { type Clock, type Logger, silentLogger } from '@naru/base'
 import { systemClock } from '@naru/platform'
 import { createFetch, type Fetch } from '@naru/platform/http'
 import { followKeyMaterial, type KeyMaterial, ListenerKeys } from '@naru/platform/tls'
+import { trustOptions } from '@naru/platform/trust'
 import type { ServiceConfig } from '../config.ts'
 import { invalid } from './cluster-security.ts'
 import { listenerPrefix } from './keys.ts'
@@ -61,7 +62,10 @@ function trustingFetch(trust: () => KeyMaterial): Fetch {
     if (ca === undefined) return undefined
     // An explicit list replaces Node's authorities, and the truststore only adds to them.
     if (ca !== loaded?.ca)
-      loaded = { ca, secureContext: createSecureContext({ ca: [...getCACertificates(), ca] }) }
+      loaded = {
+        ca,
+        secureContext: createSecureContext(trustOptions([...getCACertificates(), ca])),
+      }
     return { secureContext: loaded.secureContext }
   }
   return createFetch(loadTls, { allowsProxy: true })

@@ -1,6 +1,7 @@
 import type { Address, ByteTransport, Random } from '@naru/base'
 import { systemCryptography, tcpTransport } from '@naru/platform'
 import type { TlsClientOptions } from '@naru/platform/tls'
+import { trustOptions } from '@naru/platform/trust'
 import { NaruError } from '../errors.ts'
 import { SaslClient } from './sasl-client.ts'
 import { type SecurityOptions, type SslOptions, validateSasl } from './security-options.ts'
@@ -53,7 +54,8 @@ async function loadTls(options: SslOptions): Promise<TlsClientOptions> {
   const ciphers = cipherSuites && (await loadCiphers(cipherSuites))
   const { createSecureContext } = await import('node:tls')
   try {
-    return { context: createSecureContext({ ...keys, ...ciphers }), checkHostname }
+    const context = createSecureContext({ ...keys, ...trustOptions(keys.ca), ...ciphers })
+    return { context, checkHostname }
   } catch (cause) {
     const message = `ssl must have valid PEM keys and certificates: ${(cause as Error).message}`
     throw new NaruError('NARU_INVALID', message, { cause })

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import type { Clock } from '@naru/base'
-import { sendRequest } from '@naru/platform/http'
+import { defaultFetch, sendRequest } from '@naru/platform/http'
 import { NaruError } from '../errors.ts'
 
 export interface TokenEndpoint {
@@ -42,7 +42,7 @@ export function tokenProvider(endpoint: TokenEndpoint, clock: Clock): () => Prom
 }
 
 async function requestToken({ url, clientId, clientSecret, scope }: TokenEndpoint) {
-  const response = await sendRequest(fetch, url.href, {
+  const response = await sendRequest(defaultFetch, url.href, {
     method: 'POST',
     headers: {
       authorization: `Basic ${Buffer.from(`${clientId}:${clientSecret}`).toString('base64')}`,

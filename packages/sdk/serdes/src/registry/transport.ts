@@ -1,6 +1,12 @@
 import { scheduler } from 'node:timers/promises'
 import { backoffMs } from '@naru/base'
-import { type BaseUrl, parseBaseUrl, sendRequest, type TextResponse } from '@naru/platform/http'
+import {
+  type BaseUrl,
+  defaultFetch,
+  parseBaseUrl,
+  sendRequest,
+  type TextResponse,
+} from '@naru/platform/http'
 import { messageOf, SchemaRegistryError } from '../errors.ts'
 
 export interface TransportOptions {
@@ -60,7 +66,7 @@ export class Transport {
   }
 
   async #send(instance: BaseUrl, method: string, path: string, body?: object): Promise<unknown> {
-    const { fetch: send = fetch, requestTimeoutMs: timeoutMs = 10_000 } = this.#options
+    const { fetch: send = defaultFetch, requestTimeoutMs: timeoutMs = 10_000 } = this.#options
     const headers = {
       ...this.#headers,
       ...instance.headers,
