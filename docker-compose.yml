@@ -43,6 +43,8 @@ x-cluster: &cluster
   # One listener for the compose network and one for the host: clients receive the advertised
   # addresses of the listener they connect to.
   KAFKA_LISTENERS: PLAINTEXT://:9092,HOST://:19092
+  # The HTTP ports are published, so each container answers only to its own names.
+  NARU_HTTP_ALLOWED_HOSTS: localhost
   # For topics with schema validation.
   KAFKA_CONFLUENT_SCHEMA_REGISTRY_URL: http://registry:8081
 
@@ -82,7 +84,7 @@ services:
 
   console:
     <<: *service
-    command: [console, start, --host, 0.0.0.0]
+    command: [console, start, --host, 0.0.0.0, --set, allowed.hosts=console]
     environment:
       NARU_BOOTSTRAP: broker-1:9092,broker-2:9092,broker-3:9092
       # The address that the console logs when it is ready.
@@ -99,7 +101,7 @@ services:
   registry:
     <<: *service
     profiles: [registry, rest, connect, sql, all]
-    command: [registry, start, --host, 0.0.0.0]
+    command: [registry, start, --host, 0.0.0.0, --set, allowed.hosts=registry]
     ports: ['127.0.0.1:8081:8081']
     healthcheck:
       <<: *long-poll
@@ -108,7 +110,7 @@ services:
   rest:
     <<: *service
     profiles: [rest, all]
-    command: [rest, start, --host, 0.0.0.0, --set, 'schema.registry.url=http://registry:8081']
+    command: [rest, start, --host, 0.0.0.0, --set, allowed.hosts=rest, --set, 'schema.registry.url=http://registry:8081']
     ports: ['127.0.0.1:8082:8082']
     healthcheck:
       <<: *long-poll
@@ -117,7 +119,7 @@ services:
   connect:
     <<: *service
     profiles: [connect, all]
-    command: [connect, start, --host, 0.0.0.0, --set, 'schema.registry.url=http://registry:8081']
+    command: [connect, start, --host, 0.0.0.0, --set, allowed.hosts=connect, --set, 'schema.registry.url=http://registry:8081']
     environment:
       NARU_BOOTSTRAP: broker-1:9092,broker-2:9092,broker-3:9092
       CONNECT_FILE_ALLOWED_PATHS: /data
@@ -130,7 +132,7 @@ services:
   mirror:
     <<: *service
     profiles: [mirror, all]
-    command: [mirror, start, --host, 0.0.0.0]
+    command: [mirror, start, --host, 0.0.0.0, --set, allowed.hosts=mirror]
     ports: ['127.0.0.1:8084:8084']
     healthcheck:
       <<: *long-poll
@@ -139,7 +141,7 @@ services:
   sql:
     <<: *service
     profiles: [sql, all]
-    command: [sql, start, --host, 0.0.0.0]
+    command: [sql, start, --host, 0.0.0.0, --set, allowed.hosts=sql]
     environment:
       NARU_BOOTSTRAP: broker-1:9092,broker-2:9092,broker-3:9092
       KSQL_KSQL_SCHEMA_REGISTRY_URL: http://registry:8081

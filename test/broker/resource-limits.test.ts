@@ -184,7 +184,7 @@ it('serves new clients and probes while stalled and keep-alive sockets fill the 
   }
   for (let count = 0; count < 100; count++) {
     open(broker.port, '\0')
-    const probe = open(http, 'GET /healthz/ready HTTP/1.1\r\nHost: broker\r\n\r\n')
+    const probe = open(http, 'GET /healthz/ready HTTP/1.1\r\nHost: localhost\r\n\r\n')
     const response = await new Promise((resolve) => probe.on('data', resolve).on('close', resolve))
     expect(String(response)).toContain('HTTP/1.1')
   }

@@ -173,7 +173,7 @@ it("lets a service accept its names in the cluster, and the user's", async () =>
   ]
   const args = ['template', 'naru', chart, '-n', 'kafka', '--set', values.join()]
   expect(await kubernetes.helm(args)).toContain(
-    'allowed.hosts=naru-registry.kafka,naru-registry.kafka.svc.k8s.example,schemas.example',
+    'allowed.hosts=naru-registry,naru-registry.kafka.svc,naru-registry.kafka,naru-registry.kafka.svc.k8s.example,schemas.example',
   )
 })
 

@@ -40,7 +40,7 @@
 {{- end }}
 {{- end }}
 {{- $config = mergeOverwrite $config $service.config }}
-{{- $hosts := list (print $name "." $.Release.Namespace) (print $name "." $domain) (get $config "allowed.hosts") }}
+{{- $hosts := list $name (print $name "." $.Release.Namespace ".svc") (print $name "." $.Release.Namespace) (print $name "." $domain) (get $config "allowed.hosts") }}
 {{- $_ := set $config "allowed.hosts" (compact $hosts | join ",") }}
 {{- $properties := include "naru.properties" $config | trim }}
 {{- if ($service.serviceAccount).create }}

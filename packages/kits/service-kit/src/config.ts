@@ -53,7 +53,7 @@ export const commonKeys = {
     type: 'string',
     default: '',
     documentation:
-      'Comma-separated public names under which clients may reach the service, besides the advertised host, or `*` for any.',
+      'Comma-separated names under which clients may reach the service, besides `localhost` and the advertised host, or `*` for any. Default: none on loopback, otherwise container names.',
   },
   'max.connections': {
     type: 'int',

@@ -56,9 +56,9 @@ async function serve(overrides: Partial<ServiceConfig> = {}) {
   }
 }
 
-const hang = 'GET /hang HTTP/1.1\r\nHost: a\r\n\r\n'
+const hang = 'GET /hang HTTP/1.1\r\nHost: localhost\r\n\r\n'
 const upload =
-  'POST /sum/1 HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: 900000\r\n\r\n'
+  'POST /sum/1 HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 900000\r\n\r\n'
 
 it('converts parameters but not bodies, and reports all errors in one format', async () => {
   const { call } = await serve({ 'max.request.bytes': 100 })

@@ -1,6 +1,7 @@
 import { maxHeaderSize, type ServerOptions } from 'node:http'
 import { fastifySwagger } from '@fastify/swagger'
 import { assert, type Clock, type Logger } from '@naru/base'
+import { hostGuard } from '@naru/platform/http'
 import { addProcessMetrics } from '@naru/runtime/metrics'
 import { fastify } from 'fastify'
 import { Histogram, Registry } from 'prom-client'
@@ -91,7 +92,7 @@ export async function createHttpServer(
     route.schema = { ...route.schema, ...extensions, response }
   })
   audit.watch(app)
-  const guard = browserGuard([advertisedHostOf(config), ...config['allowed.hosts'].split(',')])
+  const guard = browserGuard(hostGuardOf(config))
   app.addHook('onRequest', (request, reply, done) => {
     const mayCrossOrigins = cors?.admit(request, reply)
     guard(request, mayCrossOrigins)
@@ -111,6 +112,14 @@ export async function createHttpServer(
     void (isReady() ? reply.send({ status: 'ready' }) : reply.code(503).send({ status: 'unready' }))
   })
   return { app, metrics: addMetrics(app, clock), audit }
+}
+
+function hostGuardOf(config: ServiceConfig) {
+  return hostGuard({
+    listenHost: new URL(config.listeners).hostname,
+    advertisedHosts: [advertisedHostOf(config)],
+    allowedHosts: config['allowed.hosts'].split(','),
+  })
 }
 
 /** Routes see the same interface over HTTPS, so the server keeps the type of an HTTP server. */

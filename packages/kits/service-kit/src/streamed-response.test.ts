@@ -27,7 +27,7 @@ async function serve(options?: StreamedResponseOptions) {
   /** Sends pipelined requests, and reads nothing. */
   const connectIdle = (requests = 1) => {
     const socket = connect(Number(new URL(url).port), '127.0.0.1').on('error', () => {})
-    socket.pause().write('GET / HTTP/1.1\r\nHost: a\r\n\r\n'.repeat(requests))
+    socket.pause().write('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n'.repeat(requests))
     onTestFinished(() => void socket.destroy())
     return socket
   }

@@ -3,6 +3,7 @@ import net from 'node:net'
 import type { HealthReport } from '@naru/admin'
 import { silentLogger, unlimitedConnections } from '@naru/base'
 import { RequestPipeline } from '@naru/pipeline'
+import { hostGuard } from '@naru/platform/http'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { createHttpApi, type HttpApi } from './http-api.ts'
 import type { Health } from './routes.ts'
@@ -16,6 +17,7 @@ const recovering: HealthReport = {
 }
 
 const metrics = { scrape: async () => Buffer.from('naru_broker_ready 1\n') }
+const acceptsHost = hostGuard({ listenHost: '127.0.0.1', advertisedHosts: [], allowedHosts: [] })
 
 let api: HttpApi
 let reports: Health
@@ -41,6 +43,7 @@ beforeEach(async () => {
     health,
     metrics,
     quota: unlimitedConnections,
+    acceptsHost,
     pipeline: new RequestPipeline(),
     logger: silentLogger,
   })
@@ -55,6 +58,12 @@ it('serves metrics in the Prometheus text format', async () => {
   const response = await request('/metrics')
   expect(response.headers.get('content-type')).toBe('text/plain; version=0.0.4; charset=utf-8')
   expect(await response.text()).toBe('naru_broker_ready 1\n')
+})
+
+it('rejects a request for a host name that is not its own', async () => {
+  const socket = net.connect(api.address)
+  socket.write('GET /metrics HTTP/1.1\r\nHost: evil.example\r\n\r\n')
+  expect((await socket.toArray()).join('')).toMatch(/^HTTP\/1.1 403.*naru.http.allowed.hosts/s)
 })
 
 it('disconnects the oldest of many scrapers that do not read', async () => {
@@ -124,6 +133,7 @@ it('fails with EADDRINUSE when the port is taken', async () => {
     health: reports,
     metrics,
     quota: unlimitedConnections,
+    acceptsHost,
     pipeline: new RequestPipeline(),
     logger: silentLogger,
   }

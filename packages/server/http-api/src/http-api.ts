@@ -11,6 +11,7 @@ import {
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { type Authenticator, type RequestPipeline, throttleTimeHeader } from '@naru/pipeline'
 import { listenOn } from '@naru/platform'
+import type { HostGuard } from '@naru/platform/http'
 import type { TlsAcceptor } from '@naru/platform/tls'
 import { ResponseBacklog } from './response-backlog.ts'
 import { type Reply, type Route, type RouteSources, routes } from './routes.ts'
@@ -21,6 +22,7 @@ const { createServer }: typeof import('node:http') = createRequire(import.meta.u
 export interface HttpApiOptions extends RouteSources {
   readonly quota: ConnectionQuota
   readonly pipeline: RequestPipeline
+  readonly acceptsHost: HostGuard
   readonly tls?: Pick<TlsAcceptor, 'accept'> | undefined
   readonly authenticator?: Authenticator | undefined
   readonly logger: Logger
@@ -89,7 +91,13 @@ function createApiServer(options: HttpApiOptions) {
 }
 
 async function handleRequest(
-  { pipeline, authenticator, backlog, ...sources }: HttpApiOptions & { backlog: ResponseBacklog },
+  {
+    pipeline,
+    authenticator,
+    acceptsHost,
+    backlog,
+    ...sources
+  }: HttpApiOptions & { backlog: ResponseBacklog },
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
@@ -97,6 +105,8 @@ async function handleRequest(
   const route = Object.hasOwn(routes, path) ? routes[path] : undefined
   const clientAddress = request.socket.remoteAddress ?? ''
   const isProbe = route?.actions().length === 0
+  const { host } = request.headers
+  if (!acceptsHost(host, { isProbe })) return send(response, unknownHost(host))
   const identity = await (isProbe ? undefined : authenticator)?.identifyRequest({
     clientAddress,
     certificateSubject: subjects.get(request.socket),
@@ -141,6 +151,10 @@ async function serve(
     return { statusCode: 405, body: {}, headers: { allow: 'GET, HEAD' } }
   }
   return route.handle(sources)
+}
+
+function unknownHost(host = ''): Reply {
+  return { statusCode: 403, body: { message: `Host "${host}" is not in naru.http.allowed.hosts` } }
 }
 
 function unauthenticated(error: KafkaError): Reply {

@@ -109,6 +109,13 @@ export const quorumKeys = [
       'The host:port to bind for HTTP health checks (`/healthz/live`, `/healthz/ready`, `/healthz/caught-up`, `/healthz/may-stop`, `/healthz/cluster`, `/healthz/safe-to-stop`, `/healthz/host-safe-to-stop`) and `/metrics`; an empty host binds every address. Opens before log recovery. Disabled if not set.',
   },
   {
+    name: 'naru.http.allowed.hosts',
+    ...list,
+    default: '',
+    documentation:
+      'Names under which clients may reach the HTTP port, besides `localhost` and the advertised hosts, or `*` for any. Default: none on loopback, otherwise container names. IP addresses are always accepted.',
+  },
+  {
     name: 'naru.shards',
     ...int,
     default: '1',

@@ -119,7 +119,9 @@ it('records a change whose client has disconnected', { timeout: 60_000 }, async 
     void reply.code(204)
   })
   const url = new URL(await app.listen({ host: '127.0.0.1', port: 0 }))
-  client.connect(Number(url.port), url.hostname).write('DELETE /slow HTTP/1.1\r\nHost: a\r\n\r\n')
+  client
+    .connect(Number(url.port), url.hostname)
+    .write('DELETE /slow HTTP/1.1\r\nHost: localhost\r\n\r\n')
   await expect
     .poll(() => events, { timeout: 30_000 })
     .toMatchObject([{ change: '/slow', outcome: 'succeeded', clientAddress: '127.0.0.1' }])

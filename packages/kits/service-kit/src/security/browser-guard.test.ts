@@ -1,7 +1,10 @@
+import { hostGuard } from '@naru/platform/http'
 import { expect, it } from 'vitest'
 import { browserGuard, type GuardedRequest } from './browser-guard.ts'
 
-const check = browserGuard(['', ' Console.example'])
+const check = browserGuard(
+  hostGuard({ listenHost: '0.0.0.0', advertisedHosts: ['Console.example'], allowedHosts: [] }),
+)
 const guard = (url: string, headers: GuardedRequest['headers']) => {
   const config = { access: url.startsWith('/api/') ? {} : 'public' }
   check({ method: 'GET', headers, routeOptions: { url, config } })
@@ -26,6 +29,7 @@ it.each([
   undefined,
 ])('rejects the host %s, except for probes', (host) => {
   expect(() => guard('/', { host })).toThrow('allowed.hosts')
+  expect(() => guard('/metrics', { host })).toThrow('allowed.hosts')
   guard('/healthz/ready', { host })
 })
 

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import { createHttpApi, createUnboundHttpApi } from '@naru/http-api'
+import { hostGuard } from '@naru/platform/http'
 import type { ListenAddress } from '../config/addresses.ts'
 import { httpListenerName } from '../config/listener-security.ts'
 import type { BrokerContext } from '../context.ts'
@@ -18,7 +19,8 @@ export async function startHttpListener(
   const { http } = config
   if (supervisor !== undefined) {
     const api =
-      http && createUnboundHttpApi({ ...apiOptions(context), ...hostSources(context, supervisor) })
+      http &&
+      createUnboundHttpApi({ ...apiOptions(context, http), ...hostSources(context, supervisor) })
     disposables.use(api)
     supervisor.attach({
       report: (kind) =>
@@ -30,7 +32,7 @@ export async function startHttpListener(
     return http
   }
   if (http === undefined) return undefined
-  const options = apiOptions(context)
+  const options = apiOptions(context, http)
   const { host } = http.listen
   let { port } = http.listen
   for (const bindAddress of await addressesOf(host, context.transport)) {
@@ -41,10 +43,16 @@ export async function startHttpListener(
   return { listen: { host, port }, advertised: { host: http.advertised.host, port } }
 }
 
-function apiOptions(context: BrokerContext) {
-  const { logger, pipeline, connectionQuotas, security, health, metrics } = context
+function apiOptions(context: BrokerContext, { listen }: ListenAddress) {
+  const { config, logger, pipeline, connectionQuotas, security, health, metrics } = context
   const { tls, authenticator } = security.of(httpListenerName)
+  const advertised = [...config.advertised, config.internal?.advertised, config.grpc?.advertised]
   return {
+    acceptsHost: hostGuard({
+      listenHost: listen.host,
+      advertisedHosts: advertised.flatMap((address) => address?.host ?? []),
+      allowedHosts: config.get('naru.http.allowed.hosts'),
+    }),
     quota: connectionQuotas.addListener('http', 'probe'),
     health,
     metrics,
