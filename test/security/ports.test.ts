@@ -6,9 +6,9 @@ import tls from 'node:tls'
 import { type Logger, silentLogger } from '@naru/base'
 import { resolveConfig } from '@naru/broker'
 import { startBroker } from '@naru/broker/node'
+import { leasePorts } from '@naru/launcher'
 import fc from 'fast-check'
 import { afterAll, expect, it } from 'vitest'
-import { reservePorts } from '../support/ports.ts'
 import { TestPki } from '../support/test-pki.ts'
 
 const pki = new TestPki()
@@ -127,7 +127,7 @@ async function request(name: string, socket: net.Socket): Promise<boolean> {
     .on('error', () => {})
     .request({
       ':method': 'POST',
-      ':path': '/naru.admin.v1.TopicService/ListTopics',
+      ':path': '/naru.v1.MetadataService/ListTopics',
       'content-type': 'application/grpc',
     })
   const [headers] = await once(call.on('error', () => {}).end(Buffer.alloc(5)), 'response')
@@ -147,12 +147,23 @@ async function isServed(name: string, port: number, usesTls: boolean): Promise<b
   return result
 }
 
+async function speaksTls(port: number): Promise<boolean> {
+  const socket = tls.connect({ host: '127.0.0.1', port, ca: pki.authority.cert })
+  const result = await once(
+    socket.on('error', () => {}),
+    'secureConnect',
+  ).catch(() => undefined)
+  socket.destroy()
+  return result !== undefined
+}
+
 it('serves a caller without credentials only where the config says so', async () => {
   const sample = setups.filter(
     (setup) => setup.namedGrpc.length > 1 && modelOf(setup) !== undefined,
   )
   const property = fc.asyncProperty(sample, async (setup) => {
-    const basePort = await reservePorts(portNames.length)
+    using lease = await leasePorts(portNames.length)
+    const { basePort } = lease
     const logged: unknown[] = []
     const logger: Logger = {
       ...silentLogger,
@@ -166,8 +177,9 @@ it('serves a caller without credentials only where the config says so', async ()
         await isServed(name, port, false),
         await isServed(name, port, true),
       ]
-      expect({ name, plain, encrypted }).toEqual({
+      expect({ name, plain, encrypted, usesTls: await speaksTls(port) }).toEqual({
         name,
+        usesTls: security.protocol.endsWith('SSL'),
         plain: security.protocol === 'PLAINTEXT',
         encrypted: security.protocol === 'SSL' && security.clientAuth === 'none',
       })

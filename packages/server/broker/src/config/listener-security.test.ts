@@ -76,7 +76,9 @@ describe('an unnamed port beside two listeners', () => {
     const override = (name: string) => `listener.name.${name}.${mechanism}${key}=${value}`
     expect(() => parse(...lines, override('b'))).toThrow(
       expect.objectContaining({
-        message: `The security of the GRPC port is ambiguous: listeners A and B differ in ${key}`,
+        message: expect.stringContaining(
+          `The security of the GRPC port is ambiguous: listeners A and B differ in ${key}`,
+        ),
         hint: expect.stringContaining('Set naru.client.listener.name to one of A, B'),
       }),
     )
