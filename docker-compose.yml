@@ -43,7 +43,7 @@ x-cluster: &cluster
   # One listener for the compose network and one for the host: clients receive the advertised
   # addresses of the listener they connect to.
   KAFKA_LISTENERS: PLAINTEXT://:9092,HOST://:19092
-  # The HTTP ports are published, so each container answers only to its own names.
+  # The HTTP ports are published, so each container responds only to its own names.
   NARU_HTTP_ALLOWED_HOSTS: localhost
   # For topics with schema validation.
   KAFKA_CONFLUENT_SCHEMA_REGISTRY_URL: http://registry:8081

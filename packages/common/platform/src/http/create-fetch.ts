@@ -65,7 +65,7 @@ const partialChainFetch = createFetch(undefined, { allowsProxy: true })
 
 /**
  * For a caller without a truststore. This is the global `fetch`, unless `NODE_EXTRA_CA_CERTS` has
- * an authority without its root, which the global one cannot be told to trust.
+ * an authority without its root, which the global one cannot be made to trust.
  */
 export const defaultFetch: Fetch = (url, init) =>
   trustOptions().allowPartialTrustChain ? partialChainFetch(url, init) : fetch(url, init)

@@ -23,9 +23,9 @@ const containerName = /^[^.]+$|\.(localhost|internal|svc|svc\.cluster\.local)$/
  * Accepts addresses, `localhost` and the configured names.
  *
  * A server that is not on loopback may be a container, which does not know the names under which
- * others reach it. Such a server also answers every probe and, until `allowedHosts` lists its names,
+ * others reach it. Such a server also serves all probes and, until `allowedHosts` lists its names,
  * all container names. The list replaces these instead of adding to them: a container's port may be
- * published on a laptop, whose neighbors can answer for a private name through LLMNR or mDNS.
+ * published on a laptop, whose neighbors can claim a private name through LLMNR or mDNS.
  */
 export function hostGuard(options: HostGuardOptions): HostGuard {
   const listenHost = normalize(options.listenHost)
