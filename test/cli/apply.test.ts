@@ -278,6 +278,20 @@ quotas: [{ user: last, request_percentage: 1 }]`
   expect(stdout).toBe('schema s\nquota user=last\n')
 })
 
+it('revokes what a narrowed ACL omits', async () => {
+  const text = (operation: string) => `apiVersion: naru/v1
+acls: [{ principal: 'User:billing', operations: [${operation}], topics: [orders] }]`
+  const others = await target.admin.acls.list()
+  expect((await target.run('apply -f -', text('ALL'))).code).toBe(0)
+  const { code, stdout } = await target.run('diff -f -', text('READ'))
+  expect(code).toBe(11)
+  expect(stdout).toMatch(/- delete ACLs\n +ALLOW User:billing ALL .*\n +! these grants are revoked/)
+  expect((await target.run('apply -f - --yes', text('READ'))).code).toBe(0)
+  expect(new Set(await target.admin.acls.list())).toEqual(
+    new Set([...others, allow('billing', 'READ', 'TOPIC', 'orders')]),
+  )
+})
+
 it('lists what would be lost, and loses it only with the flags', async () => {
   await using producer = target.client.producer()
   const old = BigInt(Date.now() - 60 * 3_600_000)

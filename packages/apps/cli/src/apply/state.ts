@@ -69,14 +69,16 @@ export interface State {
 export interface Declaration extends State {
   /** The topics that pruning leaves alone, with their subjects. A final `*` makes a prefix. */
   readonly unmanagedTopics?: readonly string[]
+  /** The principals in `users` and `acls`. If `acls` is declared, it has all of their ACLs. */
+  readonly principals?: ReadonlySet<string>
 }
 
 export interface Caller {
   /** Undefined if it comes from a certificate or a token, which only the broker maps. */
   readonly principal: string | undefined
   readonly isSuperUser: boolean
-  /** `allow.everyone.if.no.acl.found` */
-  readonly isAllowedByDefault: boolean
+  /** `allow.everyone.if.no.acl.found`. Undefined if the caller may not know. */
+  readonly isAllowedByDefault: boolean | undefined
 }
 
 /** The version that an entry of a file has in the registry, or will get. */

@@ -52,6 +52,8 @@ export const grantees = Object.keys(needs) as Grantee[]
 
 export const userOf = (grantee: Grantee) => `naru-${grantee}`
 
+export const internalResourcesOf = (grantee: Grantee) => needs[grantee].internal ?? []
+
 /** A grant on all topics, except DESCRIBE, does not extend to those of other services. */
 export function aclsOf(grantee: Grantee): Acl[] {
   const { internal = [], shared = {}, copiesInternal } = needs[grantee]
@@ -63,7 +65,7 @@ export function aclsOf(grantee: Grantee): Acl[] {
     !copiesInternal &&
     grants.some(({ operation, resourceName }) => resourceName === '*' && operation !== 'DESCRIBE')
   const others = isRestricted ? grantees.filter((other) => other !== grantee) : []
-  const foreign = others.flatMap((other) => needs[other].internal ?? [])
+  const foreign = others.flatMap(internalResourcesOf)
   return [...acls('ALLOW', 'ALL', internal), ...grants, ...acls('DENY', 'ALL', foreign)]
 }
 

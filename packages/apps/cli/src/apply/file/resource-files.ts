@@ -13,7 +13,15 @@ import {
 } from '@naru/model'
 import { type ConfigKind, validateConfig } from '../config-keys.ts'
 import type { Section } from '../sections.ts'
-import type { Configs, Declaration, Path, Problem, SchemaVersion, Subject } from '../state.ts'
+import {
+  type Configs,
+  type Declaration,
+  entriesOf,
+  type Path,
+  type Problem,
+  type SchemaVersion,
+  type Subject,
+} from '../state.ts'
 import { checkShape } from './check-shape.ts'
 import {
   type AclEntry,
@@ -65,7 +73,12 @@ export class ResourceFiles {
   }
 
   get declaration(): Declaration {
-    return this.#sections
+    const { users, acls }: Declaration = this.#sections
+    const principals = new Set([
+      ...entriesOf(users).map(([name]) => `User:${name}`),
+      ...entriesOf(acls).map(([, { principal }]) => principal),
+    ])
+    return { ...this.#sections, principals }
   }
 
   locate({ path, message }: Problem): LocatedProblem {
@@ -146,7 +159,7 @@ export class ResourceFiles {
       this.#topicNames.set(normalizeTopicName(name), name)
       return { ...entry, configs: this.#configs('topic', [...path, 'configs'], entry.configs) }
     })
-    const { unmanagedTopics = [] } = this.declaration
+    const { unmanagedTopics = [] }: Declaration = this.#sections
     this.#sections['unmanagedTopics'] = unmanagedTopics.concat(file.unmanagedTopics ?? [])
     file.unmanagedTopics?.forEach((pattern, index) => {
       if (!/^[\w.-]*\*?$/.test(pattern))

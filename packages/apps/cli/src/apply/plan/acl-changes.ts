@@ -1,63 +1,133 @@
-/** Creates and deletes ACLs, without locking the caller out. */
+/** Gives each principal that the files name exactly the ACLs that they list. */
 import { isIP } from 'node:net'
+import { pluralize } from '@naru/base'
 import type { Acl } from '@naru/client'
-import {
-  type AccessRequest,
-  aclKey,
-  allowsOperation,
-  clusterResourceName,
-  decidingAcl,
-  formatAcl,
-  matchesAclFilter,
-} from '@naru/model'
-import { type Caller, entriesOf, unlisted } from '../state.ts'
+import { aclKey, allowsOperation, formatAcl } from '@naru/model'
+import { unlisted } from '../state.ts'
+import { checkLockouts, covers, lastAcls } from './acl-checks.ts'
 import type { Change, Planning } from './change.ts'
-import { isPrunablePrincipal } from './ownership.ts'
+import { servicePrincipals, topicOf } from './ownership.ts'
 
-type Need = Pick<AccessRequest, 'resourceType' | 'resourceName' | 'operation'>
-
-export function planAcls(planning: Planning) {
-  const { declared, observed, prune, warnings } = planning
+/**
+ * Returns the `updates`, which create ACLs and then revoke grants, and the `deletions`, which must
+ * follow `removals`, the deletions of topics and schemas.
+ *
+ * New ACLs come first, and old denials go last. At each step, a request is therefore allowed if
+ * both the old and the new ACLs allow it, and denied if both deny it. Narrowing ALL to READ in the
+ * other order would fail a running consumer.
+ */
+export function planAcls(planning: Planning, removals: readonly Change[]) {
+  const { declared, observed, problems } = planning
   const created = unlisted(observed.acls, declared.acls).map(([, acl]) => acl)
   for (const acl of created) {
-    for (const message of mismatchesOf(acl))
-      planning.problems.push({ path: ['acls', aclKey(acl)], message })
+    for (const message of mismatchesOf(acl)) problems.push({ path: ['acls', aclKey(acl)], message })
   }
-  const isUnknownCaller = observed.caller.principal === undefined
-  const deleted = (prune ? unlisted(declared.acls, observed.acls) : [])
+  const deleted = surplusOf(planning)
+  if (created.length + deleted.length === 0) return { updates: [], deletions: [] }
+  const before = [...(observed.acls?.values() ?? [])]
+  const after = [...new Set(before).difference(new Set(deleted)), ...created]
+  checkLockouts({ before, after, created }, planning)
+
+  // A grant on a topic may be what lets the caller delete the topic or its schemas.
+  const topics = [
+    ...new Set(removals.map(({ kind, name }) => (kind === 'topic' ? name : topicOf(name)))),
+  ]
+  const isLate = (acl: Acl) =>
+    acl.permission === 'DENY' ||
+    topics.some((resourceName) => covers(acl, { resourceType: 'TOPIC', resourceName }))
+  const { early = [], late = [] } = Object.groupBy(deleted, (acl) =>
+    isLate(acl) ? 'late' : 'early',
+  )
+  const opening = checkOpenings(lastAcls(deleted, after), removals, planning)
+  const deletionOf = (acls: readonly Acl[]) =>
+    changeOf('delete', acls, [
+      acls.some(({ permission }) => permission === 'ALLOW') && 'these grants are revoked',
+      acls.some(({ permission }) => permission === 'DENY') && 'lifting a denial can widen access',
+      acls.some((acl) => opening.has(acl)) &&
+        `a resource loses its last ACL, and you may not read ${openSetting}`,
+    ])
+  const creation = changeOf('create', created, [
+    mayRestrictUnknownCaller(created, before, planning) &&
+      'these ACLs may end your own access, which cannot be checked for your login',
+  ])
+  return { updates: [...creation, ...deletionOf(early)], deletions: deletionOf(late) }
+}
+
+/** The ACLs to delete. Warns of those that the files omit, but that someone may depend on. */
+function surplusOf({ declared, observed, prune, warnings }: Planning): Acl[] {
+  const isNamed = (principal: string) => declared.principals?.has(principal) === true
+  const omitted = unlisted(declared.acls, observed.acls)
     .map(([, acl]) => acl)
-    .filter((acl) => isPrunablePrincipal(acl.principal, observed))
-    .filter((acl) => {
-      if (!isUnknownCaller || !grantsAdministration(acl)) return true
-      warnings.push(`kept ${formatAcl(acl)}, which may be yours; \`naru acl remove\` deletes it`)
-      return false
-    })
-  if (created.length + deleted.length > 0) checkLockout(created, deleted, planning)
-  const updates = changeOf('create', created)
-  if (!isUnknownCaller || !created.some((acl) => mayRestrict(acl, planning)))
-    return { updates, deletions: changeOf('delete', deleted) }
-  const caution = 'these ACLs may end your own access, which cannot be checked for your login'
-  return {
-    updates: updates.map((change) => ({ ...change, caution })),
-    deletions: changeOf('delete', deleted),
+    .filter(({ principal }) => prune || isNamed(principal))
+  const administration = [...(declared.acls?.values() ?? [])].filter(grantsAdministration)
+  const endsAdministration = (acl: Acl) =>
+    grantsAdministration(acl) &&
+    !administration.some(
+      ({ principal, host }) => principal === acl.principal && (host === '*' || host === acl.host),
+    )
+  const caller = observed.caller.principal
+  return [...Map.groupBy(omitted, ({ principal }) => principal)].flatMap(([principal, acls]) => {
+    const keep = (reason: string, isKept = (_: Acl) => true) => {
+      const kept = acls.filter(isKept)
+      const others = kept.length > 1 ? ` and ${pluralize(kept.length - 1, 'other ACL')}` : ''
+      warnings.push(
+        `kept ${formatAcl(kept[0] as Acl)}${others}, ${reason}; use \`naru acl remove\``,
+      )
+      return acls.filter((acl) => !isKept(acl))
+    }
+    if (servicePrincipals.has(principal)) return keep('which a service may need')
+    if (principal === caller && !isNamed(principal)) return keep('because you are that user')
+    // The denials stay too, because they limit the kept grant.
+    if (caller === undefined && acls.some(endsAdministration))
+      return keep('which may be yours', ({ resourceType }) => resourceType === 'CLUSTER')
+    return acls
+  })
+}
+
+const openSetting = 'allow.everyone.if.no.acl.found'
+
+/** Rejects a revocation that would let everyone in. Returns those for which that is unknown. */
+function checkOpenings(last: readonly Acl[], removals: readonly Change[], planning: Planning) {
+  const { isAllowedByDefault } = planning.observed.caller
+  const topics = new Set(removals.filter(({ kind }) => kind === 'topic').map(({ name }) => name))
+  const opening = last.filter(
+    ({ resourceType, patternType, resourceName }) =>
+      !(resourceType === 'TOPIC' && patternType === 'LITERAL' && topics.has(resourceName)),
+  )
+  for (const acl of isAllowedByDefault ? opening : []) {
+    const message = `Deleting ${formatAcl(acl)} would open its resource to everyone, because ${openSetting} is true. Declare another ACL for the resource, or use \`naru acl remove\``
+    planning.problems.push({ path: ['acls'], message })
   }
+  return new Set(isAllowedByDefault === undefined ? opening : [])
 }
 
 /** The controller applies a request atomically, so a grant never appears without its exception. */
-function changeOf(action: 'create' | 'delete', acls: readonly Acl[]): Change[] {
+function changeOf(
+  action: 'create' | 'delete',
+  acls: readonly Acl[],
+  cautions: readonly (string | false)[],
+): Change[] {
   if (acls.length === 0) return []
   const request = { type: `${action}Acls`, acls } as const
-  return [{ action, kind: 'ACLs', name: '', path: ['acls'], details: acls.map(formatAcl), request }]
+  const caution = cautions.filter(Boolean).join('; ')
+  const change = { action, kind: 'ACLs', name: '', path: ['acls'], details: acls.map(formatAcl) }
+  return [{ ...change, request, ...(caution && { caution }) }]
 }
 
 function grantsAdministration({ resourceType, permission, operation }: Acl): boolean {
   return resourceType === 'CLUSTER' && permission === 'ALLOW' && allowsOperation(operation, 'ALTER')
 }
 
-function mayRestrict({ resourceType, permission }: Acl, { observed }: Planning): boolean {
-  if (resourceType !== 'CLUSTER') return false
-  const isOpen = !entriesOf(observed.acls).some(([, acl]) => acl.resourceType === 'CLUSTER')
-  return permission === 'DENY' || (isOpen && observed.caller.isAllowedByDefault)
+function mayRestrictUnknownCaller(
+  created: readonly Acl[],
+  before: readonly Acl[],
+  { observed }: Planning,
+) {
+  const { principal, isAllowedByDefault = true } = observed.caller
+  if (principal !== undefined) return false
+  const isOnCluster = ({ resourceType }: Acl) => resourceType === 'CLUSTER'
+  const isOpen = isAllowedByDefault && !before.some(isOnCluster)
+  return created.some((acl) => isOnCluster(acl) && (isOpen || acl.permission === 'DENY'))
 }
 
 /** Brokers accept an ACL that no client can match, so such a denial would have no effect. */
@@ -66,45 +136,4 @@ function* mismatchesOf({ host, principal }: Acl): Generator<string> {
   const user = /^user:\s*(.+)$/i.exec(principal)?.[1]
   if (user !== undefined && principal !== `User:${user}`)
     yield `principal must be written User:${user}, got ${principal}`
-}
-
-/** Rejects a plan after which the caller could not finish it, or could not apply the file again. */
-function checkLockout(created: readonly Acl[], deleted: readonly Acl[], planning: Planning): void {
-  const { declared, observed, problems } = planning
-  const { caller } = observed
-  if (caller.principal === undefined || caller.isSuperUser) return
-  const before = entriesOf(observed.acls).map(([, acl]) => acl)
-  const between = [...before, ...created]
-  const removed = new Set(deleted)
-  const after = between.filter((acl) => !removed.has(acl))
-  const operations = ['DESCRIBE', 'ALTER', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS'] as const
-  const resources = [
-    { resourceType: 'CLUSTER', resourceName: clusterResourceName } as const,
-    ...entriesOf(declared.topics).map(
-      ([resourceName]) => ({ resourceType: 'TOPIC', resourceName }) as const,
-    ),
-  ]
-  for (const resource of resources) {
-    const covers = (acl: Acl) => matchesAclFilter({ ...resource, patternType: 'MATCH' }, acl)
-    const [initial = [], ...later] = [before, between, after].map((acls) => acls.filter(covers))
-    const isLost = (need: Need) =>
-      isAllowed(caller, initial, need) && later.some((acls) => !isAllowed(caller, acls, need))
-    const operation = operations.find((each) => isLost({ ...resource, operation: each }))
-    if (operation === undefined) continue
-    const causes = created.filter(covers)
-    const cause = causes.find(({ permission }) => permission === 'DENY') ?? causes[0]
-    problems.push({
-      path: cause === undefined ? ['acls'] : ['acls', aclKey(cause)],
-      message: `The ACLs would take ${operation} on ${resource.resourceType} ${resource.resourceName} from you, ${caller.principal}. Allow it, or apply the file as a super user`,
-    })
-    return
-  }
-}
-
-/** The caller's address is unknown, so it is taken to match each grant, and no denial. */
-function isAllowed(caller: Caller, covering: readonly Acl[], need: Need): boolean {
-  if (covering.length === 0) return caller.isAllowedByDefault
-  const request = { ...need, principal: caller.principal as string, host: '*' }
-  const anyHost = covering.map((acl) => (acl.permission === 'ALLOW' ? { ...acl, host: '*' } : acl))
-  return decidingAcl(anyHost, request)?.permission === 'ALLOW'
 }

@@ -58,7 +58,7 @@ export const servicePrincipals: ReadonlySet<string> = new Set(
   grantees.map((grantee) => `User:${userOf(grantee)}`),
 )
 
-/** Whether pruning may delete the credentials and the ACLs of a principal. */
+/** Whether pruning may delete the credentials of a principal. */
 export function isPrunablePrincipal(principal: string, { caller }: Observation): boolean {
   return principal !== caller.principal && !servicePrincipals.has(principal)
 }

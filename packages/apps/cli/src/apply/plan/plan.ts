@@ -23,7 +23,7 @@ export function plan(declared: Declaration, observed: Observation, options: Plan
   const topics = planTopics(planning)
   const schemas = planSchemas(planning)
   const users = planUsers(planning)
-  const acls = planAcls(planning)
+  const acls = planAcls(planning, [...schemas.deletions, ...topics.deletions])
   const connectors = planConnectors(planning)
   const changes = [
     // A new topic takes its size and its tiering from the cluster's defaults.
@@ -32,8 +32,9 @@ export function plan(declared: Declaration, observed: Observation, options: Plan
     // A group may name a dead-letter topic.
     ...planGroupConfigs(planning),
     ...schemas.updates,
-    ...users.updates,
+    // A new password never has the rights that the files take away.
     ...acls.updates,
+    ...users.updates,
     // A connector starts at once, and may need all of the above.
     ...connectors.updates,
     // Deletions follow, so that a failure before them has lost nothing.

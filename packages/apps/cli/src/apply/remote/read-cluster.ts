@@ -70,7 +70,7 @@ function callerOf({ options }: Session, views: readonly ConfigView[] | undefined
   return {
     principal,
     isSuperUser: parseSuperUsers(setting('super.users')).some((each) => each === principal),
-    isAllowedByDefault: views === undefined || setting('allow.everyone.if.no.acl.found') === 'true',
+    isAllowedByDefault: views && setting('allow.everyone.if.no.acl.found') === 'true',
   }
 }
 
