@@ -390,6 +390,15 @@ describe('access', () => {
     expect(plan(declared, observed, {}).changes.map(isDestructive)).toEqual([asks])
   })
 
+  it('deletes an omitted mechanism, unless the caller or the platform may need it', () => {
+    const names = ['alice', 'me', 'broker', 'naru-sql']
+    const text = `users: { ${names.map((name) => `${name}: { mechanisms: [SCRAM-SHA-512] }`)} }`
+    const observed = cluster({ users: new Map(names.map((name) => [name, user])) })
+    const { changes, warnings } = plan(declare(text), observed, {})
+    expect(changes).toMatchObject([{ action: 'delete', name: 'alice', details: ['SCRAM-SHA-256'] }])
+    expect(warnings).toEqual(names.slice(1).map((name) => expect.stringContaining(`user ${name},`)))
+  })
+
   it("changes the caller's own password last, for every mechanism that it has", () => {
     const text = `users: { me: { password: '\${secret:A}', mechanisms: [SCRAM-SHA-512] } }
 quotas: [{ user: me, producer_byte_rate: 1 }]`
@@ -506,6 +515,16 @@ describe('schemas', () => {
   ])('rejects a subject with: %s', async (message, versions, existing) => {
     const { messages } = await planSchemas({ money: { versions } }, existing)
     expect(messages).toEqual([expect.stringContaining(message)])
+  })
+
+  it('warns of an omitted setting or contract that stays in force', async () => {
+    const observed = cluster({ registry: { compatibility: 'NONE', normalize: false } })
+    expect(plan(declare('registry: {}'), observed, {}).warnings).toEqual([
+      expect.stringContaining('kept compatibility: NONE'),
+    ])
+    const money = subject({ ...stored(1, int), metadata: { properties: { owner: 'shop' } } })
+    const { warnings } = await planSchemas({ money: { versions: [{ schema: long }] } }, { money })
+    expect(warnings).toEqual([expect.stringContaining('kept the metadata of money')])
   })
 
   it('prunes referrers first, and keeps history and what is referenced', async () => {

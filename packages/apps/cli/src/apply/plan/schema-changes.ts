@@ -17,11 +17,38 @@ export function planSchemas(planning: Planning) {
     ),
   ]
   const bySubject = Map.groupBy(observed.registrations, ({ subject }) => subject)
+  warnOfOmissions(bySubject, planning)
   const history = new SchemaHistory(declared, observed)
   const registrations = observed.registrations
     .filter(({ isNew }) => isNew)
     .map((each) => register(each, bySubject.get(each.subject) ?? [], history, planning))
   return { updates: [...settings, ...registrations], deletions: planDeletions(bySubject, planning) }
+}
+
+const registryDefaults: RegistryConfig = {
+  compatibility: 'BACKWARD',
+  compatibilityPolicy: 'STRICT',
+  normalize: false,
+  validateFields: false,
+  validateNewSchemas: true,
+}
+
+/** Names what stays in force although its lines may have been deleted from a file. */
+function warnOfOmissions(bySubject: ReadonlyMap<string, Registration[]>, planning: Planning): void {
+  const { declared, observed, warnings } = planning
+  for (const key of declared.registry ? registryKeys : []) {
+    const value = observed.registry?.[key] ?? registryDefaults[key]
+    if (declared.registry?.[key] === undefined && value !== registryDefaults[key])
+      warnings.push(`kept ${key}: ${value} of the registry; declare the value that it should have`)
+  }
+  for (const [subject, registrations] of bySubject) {
+    const latest = observed.schemas?.get(subject)?.versions.at(-1)
+    for (const part of ['metadata', 'ruleSet'] as const) {
+      const isOmitted = registrations.at(-1)?.schema[part] === undefined
+      if (isOmitted && Object.keys(latest?.[part] ?? {}).length > 0)
+        warnings.push(`kept the ${part} of ${subject}; a version with \`${part}: {}\` removes it`)
+    }
+  }
 }
 
 /** The declared settings, and those that a file cannot declare. */

@@ -5,6 +5,8 @@ import { isPrunablePrincipal, servicePrincipals } from './ownership.ts'
 const allMechanisms: readonly Mechanism[] = ['SCRAM-SHA-256', 'SCRAM-SHA-512']
 /** The brokers' login in the settings of `naru security init`, which a broker does not reveal. */
 const brokerUser = 'broker'
+const isPlatformUser = (name: string) =>
+  name === brokerUser || servicePrincipals.has(`User:${name}`)
 const about = (name: string) => ({ kind: 'user', name, path: ['users', name] })
 
 export function planUsers(planning: Planning) {
@@ -52,9 +54,9 @@ function planMechanisms(name: string, user: User, planning: Planning): Change[] 
   const surplus = surplusOf(name, user, planning)
   if (surplus.length === 0) return []
   const isOwn = `User:${name}` === planning.observed.caller.principal
-  if (planning.prune && !isOwn) return [deletion(name, surplus)]
-  const remedy = isOwn ? 'which is kept because you are that user' : 'which --prune deletes'
-  planning.warnings.push(`user ${name} also has a credential for ${surplus}, ${remedy}`)
+  if (!isOwn && !isPlatformUser(name)) return [deletion(name, surplus)]
+  const who = isOwn ? 'you' : 'brokers or services'
+  planning.warnings.push(`kept the ${surplus} credential of user ${name}, which ${who} may need`)
   return []
 }
 
@@ -92,8 +94,7 @@ function planPassword(name: string, user: User, planning: Planning): Change[] {
   const request = { type: 'setPassword', user: { password, mechanisms, iterations } } as const
   const change: Change = { ...about(name), action: current ? 'update' : 'create', details, request }
   // An export lists these users too, but their passwords are in settings that no file changes.
-  const isPlatformUser = name === brokerUser || servicePrincipals.has(`User:${name}`)
-  if (!isPlatformUser || current === undefined || matches === true) return [change]
+  if (!isPlatformUser(name) || current === undefined || matches === true) return [change]
   const caution = `brokers or services that log in as ${name} fail until their settings have this password`
   return [{ ...change, caution }]
 }
