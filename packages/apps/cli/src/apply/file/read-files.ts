@@ -1,9 +1,9 @@
 /** Reads resource files and secrets, each up to a limit. */
-import { closeSync, openSync, readSync, statSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { closeSync, openSync, readSync, realpathSync, statSync } from 'node:fs'
+import { dirname, extname, join, resolve, sep } from 'node:path'
 import { resolveUserPath, usageError } from '@naru/cli-kit'
 import { openInput, readFailure } from '../../records/record-input.ts'
-import type { SourceFile } from './resource-files.ts'
+import { type SourceFile, schemaTypes } from './resource-files.ts'
 import type { SecretSource } from './secrets.ts'
 import { maxFileBytes } from './yaml-document.ts'
 
@@ -24,11 +24,31 @@ export async function readSourceFile(path: string): Promise<SourceFile> {
   let includedBytes = 0
   const read = (file: string) => {
     if (includedBytes > maxTotalIncludedBytes) throw tooLarge('the schemas', maxTotalIncludedBytes)
-    const text = readSmallFile(resolve(directory, file), file)
+    const text = readSmallFile(schemaPath(directory, file), file)
     includedBytes += text.length
     return text
   }
   return { name, text: Buffer.concat(chunks).toString(), read }
+}
+
+/**
+ * A parser's error quotes its input, and `naru diff` runs on files that are not yet reviewed, so
+ * neither a path nor a link may lead to a secret. Kubernetes mounts each entry of a ConfigMap as a
+ * link within the directory.
+ */
+function schemaPath(directory: string, file: string): string {
+  try {
+    const base = realpathSync(directory)
+    const named = resolve(base, file)
+    const real = realpathSync(named)
+    if (real !== named && !real.startsWith(base + sep))
+      throw new Error('a symbolic link must stay within the directory of the resource file')
+    if (!Object.hasOwn(schemaTypes, extname(real)))
+      throw new Error(`a schema file must end in one of ${Object.keys(schemaTypes).join(', ')}`)
+    return real
+  } catch (error) {
+    throw readFailure(file, error as NodeJS.ErrnoException)
+  }
 }
 
 /** A file in `directory` takes precedence over the variable. Its final line break is dropped. */

@@ -42,7 +42,7 @@ export interface SourceFile {
 /** The controller's limits. ACLs have no dry run that would check them. */
 const maxAclLength = 1_024
 const maxAcls = 200_000
-const schemaTypes = { '.avsc': 'AVRO', '.json': 'JSON', '.proto': 'PROTOBUF' } as const
+export const schemaTypes = { '.avsc': 'AVRO', '.json': 'JSON', '.proto': 'PROTOBUF' } as const
 
 export class ResourceFiles {
   /** If there are any, the declaration is incomplete. */
