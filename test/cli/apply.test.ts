@@ -22,6 +22,7 @@ const secrets = {
   USER_ADMIN_PASSWORD: 'admin-secret',
   USER_ALICE_PASSWORD: 'alice-hunter2',
   CONNECTOR_HOOK_BEARER_TOKEN: 'token-hunter2',
+  CONNECTOR_HOOK_COMMENT: 'ignored-hunter2',
   CONNECTOR_HOOK_URL: 'http://127.0.0.1:1/path-hunter2',
 }
 const record = (name: string, type: string) =>
@@ -161,6 +162,7 @@ async function populate({ admin, registry, worker }: Platform): Promise<void> {
     topics: 'idle',
     url: secrets.CONNECTOR_HOOK_URL,
     'auth.type': 'bearer',
+    comment: secrets.CONNECTOR_HOOK_COMMENT,
     'bearer.token': secrets.CONNECTOR_HOOK_BEARER_TOKEN,
   }
   await worker('POST /connectors', { name: 'hook', config, initial_state: 'PAUSED' })

@@ -24,7 +24,7 @@ import { type ConverterConfig, parseConverter, type RecordPart } from './convert
 import { javaKeysOf, javaWorkerKeys } from './java-keys.ts'
 import { type Environment, resolvePlaceholders } from './providers.ts'
 import { parseReporter, type ReporterConfig, reporterKeys } from './reporter-keys.ts'
-import { createRedactor, hidden, type Redact, redactConfig } from './secrets.ts'
+import { createRedactor, hidden, type Redact, redactConfig, withUnknownKeys } from './secrets.ts'
 import { isTopicCreationKey, parseTopicCreation, type TopicCreation } from './topic-creation.ts'
 import { checkUnused, type Findings, withoutSuperseded } from './unused-keys.ts'
 import { fullMatch, type WorkerConfig } from './worker-keys.ts'
@@ -79,6 +79,9 @@ export class InvalidConfigError extends ConnectError {
   }
 }
 
+/** The keys that every transform or predicate has. */
+const chainKey = /^(transforms|predicates)\..+\.(type|predicate|negate)$/
+
 export class Planner {
   readonly plugins: Plugins
   readonly #worker: WorkerConfig
@@ -122,7 +125,8 @@ export class Planner {
       ...connector?.keys,
     }
     const allKeys = { ...keys, ...this.#pluginKeys(resolved) }
-    const redact = createRedactor(raw, resolution.config, allKeys, resolution.secrets)
+    const shown = redactConfig(raw, this.#redactionKeys(raw, connector))
+    const redact = createRedactor(shown, resolution.config, allKeys, resolution.secrets)
     const redacted = ({ key, message }: ConfigProblem) => ({
       key: Object.hasOwn(keys, key) ? key : redact(key),
       message: redact(message),
@@ -175,15 +179,25 @@ export class Planner {
   /** What responses may show of a config, even of one that is no longer valid. */
   async describe(raw: RawConfig) {
     const { connector } = await this.#load(raw)
-    const keys = connector ? { ...this.#pluginKeys(raw), ...connector.keys } : opaqueKeys(raw)
+    const keys = this.#redactionKeys(raw, connector)
     return { type: connector?.type ?? 'unknown', keys, config: redactConfig(raw, keys) } as const
+  }
+
+  /** The keys by which a config is redacted. Whatever nothing defines counts as a password. */
+  #redactionKeys(raw: RawConfig, connector: Connector | undefined): ConfigKeys {
+    const workerKeys = { ...commonKeys, ...sourceKeys, ...sinkKeys, ...reporterKeys }
+    const names = Object.keys(raw).filter(
+      (name) => !chainKey.test(name) && !isTopicCreationKey(raw, name),
+    )
+    return withUnknownKeys({ ...workerKeys, ...this.#pluginKeys(raw), ...connector?.keys }, names)
   }
 
   /** The keys of the converters, transforms and predicates, any of which may be a password. */
   #pluginKeys(config: RawConfig): ConfigKeys {
     const { plugins } = this
     const converterKeys = (['key', 'value', 'header'] as const).map((part) => {
-      const plugin = findPlugin(plugins.converters, config[`${part}.converter`]?.trim() ?? '')
+      const key = `${part}.converter` as const
+      const plugin = findPlugin(plugins.converters, config[key]?.trim() || this.#worker[key])
       return withPrefix(`${part}.converter.`, plugin?.keys ?? {})
     })
     return Object.assign(transformKeys(config, plugins), ...converterKeys)
@@ -290,11 +304,4 @@ function checkSink({ settings, reporter }: SinkPlan): ConfigProblem[] {
       ? { key, message: `The connector must not consume its ${kind} topic ${topic}` }
       : [],
   )
-}
-
-/** Without its connector, any key that the worker does not define may be a secret. */
-function opaqueKeys(raw: RawConfig): ConfigKeys {
-  const known = { ...commonKeys, ...sourceKeys, ...sinkKeys }
-  const names = Object.keys(raw).filter((name) => !Object.hasOwn(known, name))
-  return Object.fromEntries(names.map((name) => [name, { type: 'password', documentation: '' }]))
 }

@@ -134,6 +134,39 @@ describe('redaction', () => {
     expect(config).toMatchObject({ name: 'a', 'connector.class': 'Removed', code: '[hidden]' })
   })
 
+  it.each([
+    'connection.pass',
+    'iceberg.hadoop.fs.azure.account.key.shop',
+    'confluent.topic.login',
+    'transforms.sign.pinn',
+    'value.converter.login',
+    '#pin',
+  ])('hides the unknown key %s, and keeps its value through an edit', async (name) => {
+    const raw = {
+      ...source,
+      'tasks.max': '1',
+      transforms: 'sign',
+      'transforms.sign.type': 'com.example.Sign',
+      'transforms.sign.port': '1',
+      'value.converter.schemas.enable': 'false',
+      'topic.creation.default.partitions': '3',
+      [name]: 's3cret',
+    }
+    const { config, keys } = await planner.describe(raw)
+    expect(config).toEqual({ ...raw, [name]: '[hidden]' })
+    expect(restoreSecrets({ ...config, port: '2' }, raw, keys)).toEqual({ ...raw, port: '2' })
+    const copy = await planner.validate(config)
+    expect(copy.problems).toContainEqual({
+      key: name,
+      message: expect.stringContaining('redacted'),
+    })
+  })
+
+  it('hides a password in messages although an unknown key repeats it', async () => {
+    const { redact } = await planner.plan({ ...source, pin: 's3cret', '#pin': 's3cret' })
+    expect(redact('s3cret is wrong')).toBe('[hidden] is wrong')
+  })
+
   it('restores the secrets of a config that was read and sent back', async () => {
     const { config, keys } = await planner.describe(stored)
     expect(restoreSecrets({ ...config, port: '2' }, stored, keys)).toEqual({ ...stored, port: '2' })

@@ -12,7 +12,7 @@ const placeholderPattern = placeholderPatternOf(['file', 'dir', 'env'])
 /** Replaces every known secret in a text. */
 export type Redact = (text: string) => string
 
-/** Covers the keys that no installed connector defines. */
+/** Covers the keys whose definition is not at hand, or is only a prefix. */
 const secretName =
   /(password|passwd|passphrase|secret|token|credentials|license|authorization|connection\.?string|jaas\.config|user\.info|(secret|private|api|access|account|keystore)[._-]?key)$/i
 
@@ -23,12 +23,32 @@ const secretName =
 const embeddedSecret =
   /(?<=:\/\/[^/:@\s]{0,256}:)(?:\$\{[^${}]*\}|(?!\$\{[^${}]*\})[^/\s])+(?=@)|(?<=(?:^|[?&;])[\w.-]{0,32}(?:password|pwd|secret|token|key|sig|signature)=)[^&;\s]+/gi
 
+/** A name that ends in `.*` stands for every key with that prefix. */
+function matcherOf(patterns: readonly string[]): (name: string) => boolean {
+  const names = new Set(patterns)
+  const prefixes = patterns.filter((name) => name.endsWith('.*')).map((name) => name.slice(0, -1))
+  return (name) => names.has(name) || prefixes.some((prefix) => name.startsWith(prefix))
+}
+
 function secretKeys(keys: ConfigKeys): (name: string) => boolean {
   const passwords = Object.entries(keys).filter(([, { type }]) => type === 'password')
-  const names = new Set(passwords.flatMap(([name, key]) => namesOf(name, key)))
-  const prefixes = [...names].filter((name) => name.endsWith('.*')).map((name) => name.slice(0, -1))
-  return (name) =>
-    names.has(name) || prefixes.some((prefix) => name.startsWith(prefix)) || secretName.test(name)
+  const isPassword = matcherOf(passwords.flatMap(([name, key]) => namesOf(name, key)))
+  return (name) => isPassword(name) || secretName.test(name)
+}
+
+/**
+ * Adds a password key for each of `names` that `keys` does not define, because it may be a secret
+ * that is misspelled, or meant for a Java library. A prefix that is only ignored defines nothing.
+ */
+export function withUnknownKeys(keys: ConfigKeys, names: readonly string[]): ConfigKeys {
+  const isKnown = matcherOf(
+    Object.entries(keys).flatMap(([name, key]) =>
+      namesOf(name, key).filter((each) => key.effect === undefined || !each.endsWith('.*')),
+    ),
+  )
+  const password = { type: 'password', documentation: '' } as const
+  const unknown = names.filter((name) => !isKnown(name))
+  return { ...keys, ...Object.fromEntries(unknown.map((name) => [name, password])) }
 }
 
 /** The config as responses show it. Placeholders stay visible. */
