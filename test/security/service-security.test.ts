@@ -187,6 +187,18 @@ describe.for([
   })
 })
 
+it('Connect audits a repair differently from a comparison', async () => {
+  const path = '/connectors/audited/verify'
+  for (const repair of [false, true]) await call('connect', 'owner', `POST ${path}`, { repair })
+  const changes = () =>
+    services
+      .get('connect')!
+      .events('admin-change')
+      .map((event) => event['change'])
+  await eventually('the repair', () => changes().find((change) => change === `${path}: repair`))
+  expect(changes()).toContain(`${path}: compare`)
+})
+
 it('DESCRIBE on the cluster reads Connect, without secrets or traces', async () => {
   const file = `${broker.pki.directory}/poison.txt`
   writeFileSync(file, 'private-record\n')

@@ -30,10 +30,15 @@ export function addVerifyRoute(app: HttpApp, api: Api, context: WorkerContext): 
     sharePercent: config['principal.share.percent'],
   })
   // A verification reveals keys, loads both databases and can produce records.
-  const options = route('alter', 'Compare the tables of a sink with their sources', {
-    params,
-    body,
-  })
+  const options = route(
+    'alter',
+    'Compare the tables of a sink with their sources',
+    {
+      params,
+      body,
+    },
+    { describe: ({ repair }: { repair?: boolean }) => (repair ? 'repair' : 'compare') },
+  )
 
   app.post(
     '/connectors/:connector/verify',
