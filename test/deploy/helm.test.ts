@@ -112,6 +112,10 @@ it.for([
   ['broker.config.naru\\.shards=2', 'broker.config must not set naru.shards'],
   ['auth.usersSecret=u', 'auth.usersSecret requires tls.secretName'],
   ['auth.usersSecret=u,tls.secretName=t,services.sql.enabled=true', 'sql.credentialsSecret'],
+  [
+    'auth.usersSecret=u,tls.secretName=t,services.sql.enabled=true,services.sql.credentialsSecret=c',
+    'requires services.sql.tlsSecret',
+  ],
   ['auth.usersSecret=u,tls.secretName=t,apply.file=x', 'requires apply.credentialsSecret'],
   ['apply.file=x,apply.allowDataLossInRevision=1', 'must be >= 2, got 1'],
   ['broker.shards=16', 'limits.memory must be >= 5664Mi with broker.shards=16, got 4Gi'],

@@ -145,7 +145,7 @@ serviceDefaults:
   env: []
   # A Secret whose entry `client.properties` has its SASL settings. Required with auth.
   credentialsSecret: ''
-  # A Secret with a certificate for HTTPS, in the format of tls.secretName.
+  # A Secret with a certificate for HTTPS, in the format of tls.secretName. Required with auth.
   tlsSecret: ''
   # As broker.serviceAccount. The S3 and Iceberg connectors use that of `connect`.
   serviceAccount: { create: false, name: '', annotations: {} }

@@ -20,6 +20,9 @@
 {{- if and $.Values.auth.usersSecret (not $service.credentialsSecret) }}
 {{- fail (printf "auth.usersSecret requires services.%s.credentialsSecret" $component) }}
 {{- end }}
+{{- if and $.Values.auth.usersSecret (not $service.tlsSecret) }}
+{{- fail (printf "auth.usersSecret requires services.%s.tlsSecret, because callers send their passwords" $component) }}
+{{- end }}
 {{- if and $service.tlsSecret (not $tls.secretName) }}
 {{- fail (printf "services.%s.tlsSecret requires tls.secretName" $component) }}
 {{- end }}
