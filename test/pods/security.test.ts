@@ -117,7 +117,9 @@ scenario('clients reach every broker through node ports, over Kafka and gRPC', a
   const ofBrokers = (port: 'kafka' | 'grpc') =>
     Promise.all([0, 1, 2].map((id) => externalAddress(`naru-external-${id}`, port)))
   const bootstrap = await externalAddress('naru-external', 'kafka')
-  const brokers = await client.items<{ address: string }>(`broker list -b ${bootstrap}`)
+  const brokers = await client.items<{ address: string }>(
+    `broker list -b ${bootstrap} --command-config /etc/client/admin.properties`,
+  )
   expect(brokers.map(({ address }) => address)).toEqual(await ofBrokers('kafka'))
   const grpcAddresses = await ofBrokers('grpc')
   for (const address of [await externalAddress('naru-external', 'grpc'), ...grpcAddresses])

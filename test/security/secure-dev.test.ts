@@ -27,7 +27,7 @@ it('naru dev --secure prints settings that work, and naru user manages users', a
   await dev.until('Press Ctrl-C to stop')
   const printed = (prefix: string) => new RegExp(`${prefix}(.*)`).exec(dev.output.stdout)?.[1] ?? ''
   const bootstrap = `localhost:${ports.basePort}`
-  const adminFile = printed('export NARU_COMMAND_CONFIG=')
+  const adminFile = printed(`export NARU_BOOTSTRAP=${bootstrap} NARU_COMMAND_CONFIG=`)
   expect(statSync(adminFile).mode & 0o077).toBe(0)
 
   const env = { NARU_COMMAND_CONFIG: adminFile, NARU_BOOTSTRAP: bootstrap }

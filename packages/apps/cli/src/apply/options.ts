@@ -2,11 +2,11 @@
 import type { View } from '@naru/cli-kit'
 import { clientCommand, duration, Option, type OptionsOf } from '@naru/cli-kit/program'
 import { registryOption } from '../schemas/registry-options.ts'
+import { describeUrl, endpoints } from '../services/endpoints.ts'
 import { sections } from './sections.ts'
 
 export function connectOption() {
-  const description = 'URL of a Connect worker (default: http://localhost:8083)'
-  return new Option('--connect <url>', description).env('CONNECT_URL')
+  return new Option('--connect <url>', describeUrl('URL of a Connect worker', endpoints.connect))
 }
 
 export function onlyOption() {

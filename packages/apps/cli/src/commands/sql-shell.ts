@@ -1,4 +1,5 @@
 import { usageError } from '@naru/cli-kit'
+import { givenAddress } from '@naru/cli-kit/client'
 import {
   Command,
   commandConfigOption,
@@ -9,6 +10,7 @@ import {
   timeoutOption,
 } from '@naru/cli-kit/program'
 import { registryOption } from '../schemas/registry-options.ts'
+import { describeUrl, endpoints } from '../services/endpoints.ts'
 import type { SqlEngine } from '../sql/engine.ts'
 import { resultPrinter, sqlFormats } from '../sql/result-printer.ts'
 import { readScript, runScript } from '../sql/script.ts'
@@ -21,9 +23,7 @@ export const command = new Command('shell')
   .addOption(new Option('-e, --execute <sql>', 'statements to run').conflicts('file'))
   .option('-f, --file <path>', 'script to run (default: standard input)')
   .addOption(new Option('--format <format>', 'output format').choices(sqlFormats).default('table'))
-  .addOption(
-    new Option('--server <url>', 'SQL server').env('NARU_SQL_URL').default('http://localhost:8088'),
-  )
+  .option('--server <url>', describeUrl('SQL server', endpoints.sql))
   .addOption(commandConfigOption())
   .addOption(profileOption())
   .optionsGroup('Batch options:')
@@ -53,10 +53,11 @@ command.action(async (options) => {
   const printer = resultPrinter(options.format)
   const use = (engine: SqlEngine) =>
     script === undefined ? runShell(engine) : runScript(engine, script)
-  const connection = new ServerConnection(options.server, options)
-  if (!options.batch) return use(new ServerEngine(connection, printer))
-  const isDefault = command.getOptionValueSource('server') === 'default'
-  const catalogServer = options.catalog ? { connection, isDefault } : undefined
+  const connect = () => new ServerConnection(options)
+  if (!options.batch) return use(new ServerEngine(connect(), printer))
+  const catalogServer = options.catalog
+    ? { connect, isDefault: givenAddress(endpoints.sql, options.server, options) === undefined }
+    : undefined
   const { withBatchEngine } = await import('../sql/batch-engine.ts')
   await withBatchEngine(
     { ...options, catalogServer, output: options.output, format: 'table' },

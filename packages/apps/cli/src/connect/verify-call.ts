@@ -1,7 +1,8 @@
-import { exitCodes, Failure, usageError } from '@naru/cli-kit'
-import { serviceFetch } from '@naru/cli-kit/client'
+import { exitCodes, Failure } from '@naru/cli-kit'
+import { serviceConnection } from '@naru/cli-kit/client'
 import type { VerifyEvent } from '@naru/connect'
-import { HttpRequestError, parseBaseUrl, readResponse } from '@naru/platform/http'
+import { HttpRequestError, readResponse } from '@naru/platform/http'
+import { endpoints } from '../services/endpoints.ts'
 import { linesOf } from '../services/response-lines.ts'
 import { type ConnectCommandOptions, connectorPath } from './worker-connection.ts'
 
@@ -14,9 +15,7 @@ export async function* streamVerification(
   sink: string,
   body: object,
 ): AsyncGenerator<VerifyEvent> {
-  const base = parseBaseUrl(options.url)
-  if (base === undefined) throw usageError('--url must have the form http://host:port')
-  const send = serviceFetch(base, options)
+  const { base, fetch: send } = serviceConnection(endpoints.connect, options.url, options)
   const rejection = (message: unknown) =>
     new Failure('CONNECT_REJECTED', `Cannot verify ${sink}: ${message}`)
   const silence = new AbortController()

@@ -1,4 +1,5 @@
 import type { View } from '@naru/cli-kit'
+import { endpoints } from '../services/endpoints.ts'
 import {
   type ServiceCallOptions,
   serviceCaller,
@@ -7,7 +8,7 @@ import {
 import { workerCommand } from '../services/worker-command.ts'
 
 export function connectCommand<Row>(name: string, view: View<Row>) {
-  return workerCommand(name, view, { variable: 'CONNECT_URL', url: 'http://localhost:8083' })
+  return workerCommand(name, view, endpoints.connect)
 }
 
 export type ConnectCommandOptions = ServiceCallOptions
@@ -16,9 +17,13 @@ export function connectorPath(name: string, suffix = ''): string {
   return `/connectors/${encodeURIComponent(name)}${suffix}`
 }
 
-/** Calls Kafka Connect's REST API. */
-export const callWorker = serviceCaller('CONNECT_UNAVAILABLE', (status) =>
-  status === 400 ? 'INVALID_CONNECTOR' : 'CONNECT_REJECTED',
-)
+/** Returns a function that calls Kafka Connect's REST API. `flag` sets the worker's URL. */
+export function workerCaller(flag: string) {
+  return serviceCaller({ ...endpoints.connect, flag }, 'CONNECT_UNAVAILABLE', (status) =>
+    status === 400 ? 'INVALID_CONNECTOR' : 'CONNECT_REJECTED',
+  )
+}
+
+export const callWorker = workerCaller('--url')
 
 export const connectorType = serviceResource('connector', '/connectors', callWorker)

@@ -1,5 +1,5 @@
 import { readProperties } from '@naru/cli-kit'
-import { clientConfig, warnOfError } from '@naru/cli-kit/client'
+import { bootstrapOf, clientConfig, warnOfError } from '@naru/cli-kit/client'
 import { Client, Cluster, parseAddresses, resolveOptions } from '@naru/client/internal'
 import { keepAlive } from '@naru/platform'
 import { parseInteger } from './tool-arguments.ts'
@@ -42,7 +42,8 @@ export async function withCluster(
     const setting = settings.findLast(({ name }) => name === key)
     return setting && parseInteger(key, setting.value)
   }
-  const addresses = parseAddresses(bootstrap.replace(/[\w-]+:\/\//g, ''), 9092)
+  const { text } = bootstrapOf({ bootstrap, commandConfig: configFile })
+  const addresses = parseAddresses(text.replace(/[\w-]+:\/\//g, ''), 9092)
   const cluster = new Cluster(
     resolveOptions(addresses, {
       ...clientConfig({ commandConfig: configFile, profile: undefined }).security(),

@@ -1,14 +1,11 @@
 import type { View } from '@naru/cli-kit'
 import { Option } from '@naru/cli-kit/program'
+import { endpoints } from '../services/endpoints.ts'
 import { serviceCaller, serviceResource } from '../services/service-call.ts'
 import { workerCommand } from '../services/worker-command.ts'
 
 export function mirrorCommand<Row>(name: string, view: View<Row>, timeoutMinutes = 1) {
-  return workerCommand(name, view, {
-    variable: 'MIRROR_URL',
-    url: 'http://localhost:8084',
-    timeoutMinutes,
-  })
+  return workerCommand(name, view, endpoints.mirror, timeoutMinutes)
 }
 
 export function sourceConfigOption() {
@@ -27,6 +24,10 @@ export function mirrorPath(name: string, suffix = ''): string {
   return `/mirrors/${encodeURIComponent(name)}${suffix}`
 }
 
-export const callMirror = serviceCaller('MIRROR_UNAVAILABLE', () => 'MIRROR_REJECTED')
+export const callMirror = serviceCaller(
+  endpoints.mirror,
+  'MIRROR_UNAVAILABLE',
+  () => 'MIRROR_REJECTED',
+)
 
 export const mirrorType = serviceResource('mirror', '/mirrors', callMirror)

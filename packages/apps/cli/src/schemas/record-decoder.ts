@@ -1,8 +1,9 @@
 import { messageOf, printHint, warn } from '@naru/cli-kit'
-import type { ConnectionOptions } from '@naru/cli-kit/client'
+import { type ConnectionOptions, givenAddress } from '@naru/cli-kit/client'
 import { type ConsumedRecord, formatPartition } from '@naru/client'
 import { type SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
 import { detectWriterSchema, schemaIdHeaderName, withPrefix } from '@naru/serdes/internal'
+import { endpoints } from '../services/endpoints.ts'
 import { connectRegistry, hasRegistry, registryFailure } from './registry-connection.ts'
 import type { RegistryOptions } from './registry-options.ts'
 
@@ -18,7 +19,7 @@ export class RecordDecoder {
   #registry: SchemaRegistryClient | undefined
 
   constructor(options: ConnectionOptions & RegistryOptions) {
-    this.#isExplicit = Boolean(options.registry)
+    this.#isExplicit = givenAddress(endpoints.registry, options.registry, options) !== undefined
     if (!hasRegistry(options)) this.#disable()
     else this.#registry = connectRegistry(options, this.#isExplicit ? undefined : 0)
   }

@@ -1,10 +1,10 @@
 import { isUtf8 } from 'node:buffer'
-import { Failure, usageError } from '@naru/cli-kit'
+import { Failure } from '@naru/cli-kit'
 import type { ConnectionOptions } from '@naru/cli-kit/client'
 import type { ProducerRecord } from '@naru/client'
 import { SchemaSerializer, SerializationError, type SerializerOptions } from '@naru/serdes'
 import type { RecordCodec } from '@naru/serdes/internal'
-import { hasRegistry, withRegistry } from './registry-connection.ts'
+import { withRegistry } from './registry-connection.ts'
 import type { RegistryOptions } from './registry-options.ts'
 import { readSchema, schemaTypeOf } from './schema-file.ts'
 
@@ -24,7 +24,6 @@ export async function recordEncoder(
   schemas: RecordSchemas,
   options: ConnectionOptions & RegistryOptions,
 ): Promise<RecordEncoder> {
-  if (!hasRegistry(options)) throw usageError('--registry is required with a remote cluster')
   return withRegistry(options, `resolve the schema of ${topic}`, async (registry) => {
     const codecOf = async (source: string | undefined, isKey: boolean, messageName?: string) =>
       source === undefined

@@ -1,21 +1,23 @@
 import { exitCodes, Failure, messageOf, type ResourceType, usageError } from '@naru/cli-kit'
-import { bootstrapOf, type ConnectionOptions, clientConfig } from '@naru/cli-kit/client'
+import {
+  type ConnectionOptions,
+  clientConfig,
+  findServiceUrl,
+  requireServiceUrl,
+} from '@naru/cli-kit/client'
 import { secureFetch } from '@naru/client'
 import { SchemaError, SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
+import { endpoints } from '../services/endpoints.ts'
 import type { RegistryOptions } from './registry-options.ts'
 
 /** Schema ids mean nothing outside their registry, so the default serves only local clusters. */
 export function hasRegistry(options: RegistryOptions & ConnectionOptions): boolean {
-  return Boolean(options.registry || clientConfig(options).registry) || isLocalCluster(options)
-}
-
-export function isLocalCluster(options: ConnectionOptions): boolean {
-  return /^(localhost|127\.|\[::1\])/.test(bootstrapOf(options).text)
+  return findServiceUrl(endpoints.registry, options.registry, options) !== undefined
 }
 
 export function connectRegistry(options: RegistryOptions, retries = 3): SchemaRegistryClient {
   const config = clientConfig(options)
-  const urls = options.registry || config.registry || 'http://localhost:8081'
+  const urls = requireServiceUrl(endpoints.registry, options.registry, options)
   const fetch = config.file === undefined ? undefined : secureFetch(config.security())
   try {
     return new SchemaRegistryClient({

@@ -10,10 +10,11 @@ import {
   resultCommand,
   timeoutOption,
 } from '@naru/cli-kit/program'
+import { describeUrl, endpoints } from '../services/endpoints.ts'
 
 export function registryOption() {
-  const description = 'comma-separated schema registry URLs (default: http://localhost:8081)'
-  return new Option('--registry <url>', description).env('SCHEMA_REGISTRY_URL')
+  const description = describeUrl('comma-separated schema registry URLs', endpoints.registry)
+  return new Option('--registry <url>', description)
 }
 
 export type RegistryOptions = ClientConfigOptions &

@@ -1,13 +1,8 @@
-import { exitCodes, Failure, type ResourceType, usageError } from '@naru/cli-kit'
-import { serviceFetch } from '@naru/cli-kit/client'
+import { exitCodes, Failure, type ResourceType } from '@naru/cli-kit'
+import { type Endpoint, serviceConnection } from '@naru/cli-kit/client'
 import type { OptionsOf } from '@naru/cli-kit/program'
 import type { NaruErrorName } from '@naru/model'
-import {
-  type HttpRequestError,
-  parseBaseUrl,
-  sendRequest,
-  type TextResponse,
-} from '@naru/platform/http'
+import { type HttpRequestError, sendRequest, type TextResponse } from '@naru/platform/http'
 import type { workerCommand } from './worker-command.ts'
 
 export type ServiceCallOptions = OptionsOf<typeof workerCommand>
@@ -22,6 +17,7 @@ export interface ServiceRequest {
 
 /** Returns a function that calls a service's JSON API. Errors read "Cannot `operation`". */
 export function serviceCaller(
+  endpoint: Endpoint,
   unavailable: NaruErrorName,
   rejected: (status: number) => NaruErrorName,
 ) {
@@ -30,9 +26,7 @@ export function serviceCaller(
     operation: string,
     { method = 'GET', path, body, isOptional }: ServiceRequest,
   ): Promise<T> => {
-    const base = parseBaseUrl(options.url)
-    if (base === undefined) throw usageError('--url must have the form http://host:port')
-    const send = serviceFetch(base, options)
+    const { base, fetch: send } = serviceConnection(endpoint, options.url, options)
     const request = { method, headers: base.headers, body, timeoutMs: options.timeout }
     let response: TextResponse
     let content: T

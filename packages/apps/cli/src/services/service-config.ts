@@ -70,7 +70,10 @@ function configOf(
   if (bootstrap !== undefined) {
     settings.push({ name: 'bootstrap.servers', value: bootstrap, where: '--bootstrap' })
   }
-  return resolve()
+  const config = resolve()
+  // Throws if the credentials of NARU_PROFILE or NARU_COMMAND_CONFIG belong to other brokers.
+  bootstrapOf({ bootstrap: String(config['bootstrap.servers']) })
+  return config
 }
 
 /** The operator writes these settings, so the providers are not confined like a connector's. */

@@ -1,4 +1,5 @@
 import type { View } from '@naru/cli-kit'
+import type { Endpoint } from '@naru/cli-kit/client'
 import {
   Command,
   commandConfigOption,
@@ -8,22 +9,19 @@ import {
   profileOption,
   timeoutOption,
 } from '@naru/cli-kit/program'
-
-interface WorkerDefaults {
-  /** The environment variable that holds the URL. */
-  readonly variable: string
-  readonly url: string
-  /** The default of `--timeout`, if it is not that of the other commands. */
-  readonly timeoutMinutes?: number
-}
+import { describeUrl } from './endpoints.ts'
 
 /** A command that calls the HTTP API of a worker. The URL may include `user:password@`. */
-export function workerCommand<Row>(name: string, view: View<Row>, defaults: WorkerDefaults) {
-  const { variable, url, timeoutMinutes } = defaults
+export function workerCommand<Row>(
+  name: string,
+  view: View<Row>,
+  endpoint: Endpoint,
+  timeoutMinutes?: number,
+) {
   const timeout = timeoutOption()
   if (timeoutMinutes !== undefined) timeout.default(timeoutMinutes * 60_000, `${timeoutMinutes}m`)
   return new Command(name)
-    .addOption(new Option('--url <url>', 'URL of a worker').env(variable).default(url))
+    .addOption(new Option('--url <url>', describeUrl('URL of a worker', endpoint)))
     .addOption(timeout)
     .addOption(commandConfigOption())
     .addOption(profileOption())

@@ -13,7 +13,11 @@ async function namesIn(topics: string[], kafkaClusterId: string, isDefault: bool
     listTopics: async () => topics.map((name) => ({ name })),
     cluster: { describe: async () => ({ clusterId: 'ours' }) },
   }
-  const catalog = serverCatalog({ connection, isDefault }, { admin } as Client, undefined)
+  const catalog = serverCatalog(
+    { connect: () => connection, isDefault },
+    { admin } as Client,
+    undefined,
+  )
   return (await catalog(new AbortController().signal)).map(({ name }) => name)
 }
 

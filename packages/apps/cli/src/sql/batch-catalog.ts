@@ -7,7 +7,8 @@ import type { Catalog, CatalogEntry } from '@naru/sql-batch'
 import type { ServerConnection } from './server-connection.ts'
 
 export interface CatalogServer {
-  readonly connection: ServerConnection
+  /** Throws if the cluster is remote, and no URL is given. */
+  readonly connect: () => ServerConnection
   /** Whether the URL is only the default, which need not have a server. */
   readonly isDefault: boolean
 }
@@ -20,12 +21,12 @@ interface Listed {
 
 /** The server shows only what the user may describe. It sends definitions, and no records. */
 export function serverCatalog(
-  { connection, isDefault }: CatalogServer,
+  { connect, isDefault }: CatalogServer,
   client: Client,
   registry: SchemaRegistryClient | undefined,
 ): Catalog {
   const execute = <T>(ksql: string, signal: AbortSignal) =>
-    connection.json<T>('/ksql', { ksql }, signal)
+    connect().json<T>('/ksql', { ksql }, signal)
   const entryOf = ({ name, topic, type }: Listed): CatalogEntry => ({
     name,
     topic,
@@ -40,7 +41,7 @@ export function serverCatalog(
     },
   })
   const list = async (signal: AbortSignal) => {
-    await checkCluster(connection, client, signal)
+    await checkCluster(connect(), client, signal)
     const [{ streams }, { tables }] = await execute<[{ streams: Listed[] }, { tables: Listed[] }]>(
       'SHOW STREAMS; SHOW TABLES;',
       signal,

@@ -1,29 +1,22 @@
 /** ksqlDB's REST API. */
 
-import { exitCodes, Failure, usageError } from '@naru/cli-kit'
-import { type ClientConfigOptions, serviceFetch } from '@naru/cli-kit/client'
+import { exitCodes, Failure } from '@naru/cli-kit'
 import {
-  type BaseUrl,
-  type Fetch,
-  HttpRequestError,
-  parseBaseUrl,
-  readResponse,
-} from '@naru/platform/http'
+  type ClientConfigOptions,
+  type ServiceConnection,
+  serviceConnection,
+} from '@naru/cli-kit/client'
+import { HttpRequestError, readResponse } from '@naru/platform/http'
+import { endpoints } from '../services/endpoints.ts'
 import { linesOf } from '../services/response-lines.ts'
 
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
 
 export class ServerConnection {
-  readonly #base: BaseUrl
-  readonly #fetch: Fetch
+  readonly #service: ServiceConnection
 
-  /** The URL may include a user name and a password. */
-  constructor(url: string, options: ClientConfigOptions) {
-    const parsed = parseBaseUrl(url)
-    if (parsed === undefined)
-      throw usageError('--server must be an http or https URL, such as http://localhost:8088')
-    this.#base = parsed
-    this.#fetch = serviceFetch(parsed, options)
+  constructor(options: ClientConfigOptions & { readonly server?: string }) {
+    this.#service = serviceConnection(endpoints.sql, options.server, options)
   }
 
   /** Posts `body`, or without one sends a GET request. */
@@ -45,16 +38,17 @@ export class ServerConnection {
       const reason = new HttpRequestError(cause).message
       throw new Failure('SQL_SERVER_UNAVAILABLE', `Request to the SQL server failed: ${reason}`, {
         cause,
-        where: this.#base.origin,
+        where: this.#service.base.origin,
         exitCode: exitCodes.unreachable,
       })
     }
   }
 
   async #send(path: string, body: object | undefined, signal: AbortSignal): Promise<Response> {
-    const headers = { ...this.#base.headers, 'content-type': 'application/json' }
+    const { base, fetch } = this.#service
+    const headers = { ...base.headers, 'content-type': 'application/json' }
     const request = { headers, signal, ...(body && { method: 'POST', body: JSON.stringify(body) }) }
-    const response = await this.#fetch(this.#base.url + path, request)
+    const response = await fetch(base.url + path, request)
     if (response.status === 200) return response
     const { message = `HTTP status ${response.status}` } = (await readResponse(response)).fields()
     throw rejection(message)

@@ -2,10 +2,9 @@
 
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { NaruError, type SecurityOptions, secureFetch, securityOptions } from '@naru/client'
+import { NaruError, type SecurityOptions, securityOptions } from '@naru/client'
 import { isSecurityProperty } from '@naru/client/internal'
 import type { Setting } from '@naru/model'
-import type { BaseUrl, Fetch } from '@naru/platform/http'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure, usageError } from '../failure.ts'
 import type { commandConfigOption, OptionsOf, profileOption } from '../program/options.ts'
@@ -17,10 +16,7 @@ export type ClientConfigOptions = { [Name in keyof Declared]: Declared[Name] | u
 
 export interface ClientConfig {
   readonly file: string | undefined
-  /** `bootstrap.servers` */
-  readonly bootstrap: string | undefined
-  /** `schema.registry.url` */
-  readonly registry: string | undefined
+  readonly properties: Readonly<Record<string, string>>
   readonly securitySettings: readonly Setting[]
   /** Reads the keystore and truststore. */
   security(): SecurityOptions
@@ -34,8 +30,7 @@ export function clientConfig(options: ClientConfigOptions): ClientConfig {
   const properties = Object.fromEntries(settings.map(({ name, value }) => [name, value]))
   return {
     file,
-    bootstrap: properties['bootstrap.servers'],
-    registry: properties['schema.registry.url'],
+    properties,
     securitySettings: settings.filter(({ name }) => isSecurityProperty(name)),
     security() {
       const login = jaasFileSettings(settings).map(({ name, value }) => [name, value])
@@ -48,14 +43,6 @@ export function clientConfig(options: ClientConfigOptions): ClientConfig {
       }
     },
   }
-}
-
-/** A `fetch` for the service at `url`, whose own credentials replace those of the properties. */
-export function serviceFetch({ headers }: BaseUrl, options: ClientConfigOptions): Fetch {
-  const security = clientConfig(options).security()
-  return secureFetch(
-    headers.authorization === undefined ? security : { ...security, sasl: undefined },
-  )
 }
 
 function fileOf({ commandConfig, profile }: ClientConfigOptions): string | undefined {

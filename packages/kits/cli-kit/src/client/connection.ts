@@ -1,15 +1,16 @@
 import { TransportError } from '@naru/base'
 import { type Client, type ConnectOptions, connect, NaruError, type TopicView } from '@naru/client'
 import { brokerError, textErrorLog } from '@naru/client/internal'
-import { defaultBootstrap, kafkaErrors } from '@naru/model'
+import { kafkaErrors } from '@naru/model'
 import { keepAlive } from '@naru/platform'
 import { warn } from '../output/style.ts'
 import type { OptionsOf } from '../program/options.ts'
 import type { clientCommand } from '../program/result-command.ts'
 import { suggestion } from '../suggestion.ts'
 import type { ConfirmationOptions } from '../terminal/confirmation.ts'
-import { type ClientConfigOptions, clientConfig } from './client-config.ts'
-import { type Bootstrap, clientFailure, defaultSource } from './client-failure.ts'
+import { bootstrapOf } from './addresses.ts'
+import { clientConfig } from './client-config.ts'
+import { clientFailure } from './client-failure.ts'
 
 export interface ConnectionOptions extends OptionsOf<typeof clientCommand> {
   /** A shorter timeout for each request. The first connection may still take `timeout`. */
@@ -107,19 +108,4 @@ export function unknownTopicHint(name: string, names: readonly string[]): string
     names,
     isEmpty ? noTopicsHint : '`naru topic list` lists the existing topics',
   )
-}
-
-/** Resolves the bootstrap addresses, along with their source for error messages. */
-export function bootstrapOf(
-  options: Pick<ConnectionOptions, 'bootstrap' | 'bootstrapServer'> & ClientConfigOptions,
-): Bootstrap {
-  const explicit = options.bootstrap ?? options.bootstrapServer
-  if (explicit !== undefined) return { text: explicit, source: 'from the command line' }
-  const { bootstrap, file } = clientConfig(options)
-  if (bootstrap) return { text: bootstrap, source: `from ${file}` }
-  for (const name of ['NARU_BOOTSTRAP', 'KAFKA_BOOTSTRAP_SERVERS']) {
-    const text = process.env[name] ?? ''
-    if (text !== '') return { text, source: `from ${name}` }
-  }
-  return { text: defaultBootstrap, source: defaultSource }
 }

@@ -1,12 +1,19 @@
 export {
+  bootstrapOf,
+  type Endpoint,
+  findServiceUrl,
+  givenAddress,
+  requireServiceUrl,
+  type ServiceConnection,
+  serviceConnection,
+} from './addresses.ts'
+export {
   type ClientConfig,
   type ClientConfigOptions,
   clientConfig,
-  serviceFetch,
 } from './client-config.ts'
 export { type Bootstrap, clientFailure, defaultSource } from './client-failure.ts'
 export {
-  bootstrapOf,
   type ChangeOptions,
   type ConnectionOptions,
   checkPartition,

@@ -51,7 +51,7 @@ export function clientCommands(directory: string, bootstrap: string) {
   const files = securityFiles(directory)
   const [ca, client, kcat] = [files.ca, files.client, files.kcat].map(shellWord)
   return {
-    naru: `export NARU_COMMAND_CONFIG=${client}`,
+    naru: `export NARU_BOOTSTRAP=${bootstrap} NARU_COMMAND_CONFIG=${client}`,
     kcat: `kcat -F ${kcat} -X ssl.ca.location=${ca} -b ${bootstrap} -L`,
     java: `kafka-topics.sh --command-config ${client} --bootstrap-server ${bootstrap} --list`,
   }

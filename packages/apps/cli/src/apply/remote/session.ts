@@ -1,12 +1,12 @@
 /** The connections to a cluster and its services. */
-import { usageError } from '@naru/cli-kit'
-import { type ConnectionOptions, clientConfig } from '@naru/cli-kit/client'
+import { type ConnectionOptions, givenAddress } from '@naru/cli-kit/client'
 import type { OptionsOf } from '@naru/cli-kit/program'
 import { type Client, NaruError } from '@naru/client'
 import type { SchemaRegistryClient } from '@naru/serdes'
-import { callWorker } from '../../connect/worker-connection.ts'
-import { hasRegistry, isLocalCluster, withRegistry } from '../../schemas/registry-connection.ts'
+import { workerCaller } from '../../connect/worker-connection.ts'
+import { withRegistry } from '../../schemas/registry-connection.ts'
 import type { RegistryOptions } from '../../schemas/registry-options.ts'
+import { endpoints } from '../../services/endpoints.ts'
 import type { ServiceRequest } from '../../services/service-call.ts'
 import type { connectOption } from '../options.ts'
 
@@ -14,6 +14,8 @@ export type SessionOptions = ConnectionOptions & RegistryOptions & OptionsOf<typ
 
 /** How many requests that change nothing are in flight. */
 export const concurrency = 16
+
+const callWorker = workerCaller('--connect')
 
 export class Session {
   readonly client: Client
@@ -29,26 +31,16 @@ export class Session {
 
   /** Undefined if only the default applies. */
   urlOf(service: 'registry' | 'connect'): string | undefined {
-    const { options } = this
-    const url = options[service] || (service === 'registry' && clientConfig(options).registry)
-    return url || undefined
+    return givenAddress(endpoints[service], this.options[service], this.options)?.text
   }
 
   async withRegistry<T>(operation: string, use: (registry: SchemaRegistryClient) => Promise<T>) {
-    if (!hasRegistry(this.options)) throw usageError(`Cannot ${operation}: --registry is required`)
     return withRegistry(this.options, operation, use)
   }
 
-  /** The default worker serves only local clusters, as the default registry does. */
   async callWorker<T>(operation: string, request: ServiceRequest): Promise<T> {
-    const url = this.urlOf('connect')
-    if (url === undefined && !isLocalCluster(this.options))
-      throw usageError(`Cannot ${operation}: --connect is required`)
-    return callWorker<T>(
-      { ...this.options, url: url ?? 'http://localhost:8083' },
-      operation,
-      request,
-    )
+    const { connect: url, ...options } = this.options
+    return callWorker<T>(url === undefined ? options : { ...options, url }, operation, request)
   }
 }
 
