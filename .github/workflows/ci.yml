@@ -47,7 +47,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: ${{ matrix.node }}
-      - run: npx naru demo failover
+      - run: npx --no-install naru demo failover
       - run: npm test
 
   smoke-windows:
@@ -71,9 +71,9 @@ jobs:
           refuses() { ! "$@" > output.log 2>&1 && grep 'use WSL 2, or Docker' output.log; }
           refuses npm start
           refuses npm test
-          refuses npx naru dev
-          refuses npx naru start
+          refuses npx --no-install naru dev
+          refuses npx --no-install naru start
           refuses node --eval "import('@naru/testing').then((testing) => testing.startCluster())"
       # The runner cannot start Linux containers, so there is no broker to connect to.
       - name: The client's unit tests
-        run: npx vitest run --project unit packages/sdk/client packages/common/records
+        run: npx --no-install vitest run --project unit packages/sdk/client packages/common/records

@@ -48,7 +48,7 @@ function withAbsolutePaths(text: string): string {
 async function shell(command: string, interruption?: () => Promise<unknown>) {
   const { directory, worker, brokers } = cluster
   const script = withAbsolutePaths(command)
-    .replace('npx naru', naru)
+    .replace('npx --no-install naru', naru)
     .replace('localhost:8083', worker.url)
   const child = spawn('sh', ['-c', `exec 2>&1; ${script}`], {
     cwd: directory,
@@ -108,7 +108,7 @@ it.each([
     join(cluster.directory, 'bad.properties'),
     `connector.class=FileStreamSource\ntopic=t\n${line}`,
   )
-  expect(await shell(`npx naru connect ${command} bad.properties`)).toEqual({
+  expect(await shell(`npx --no-install naru connect ${command} bad.properties`)).toEqual({
     exitCode,
     output: expect.stringMatching(output),
   })

@@ -54,7 +54,9 @@ it('prints example commands and preserves the port and data across restarts', as
       `✓ broker 1 {3}kafka localhost:${port} {3}grpc :${port + 100} {8}ready in \\d+\\.\\d s\\n`,
     ),
   )
-  expect(first.stdout).toContain(`npx naru consume orders -o start -n 1 -b localhost:${port}\n`)
+  expect(first.stdout).toContain(
+    `npx --no-install naru consume orders -o start -n 1 -b localhost:${port}\n`,
+  )
   expect(first.stdout).toContain('stopped; data is preserved')
   expect(await dev()).toMatchObject({ code: 0, topics: 'kept\n' })
 })

@@ -30,7 +30,7 @@ describe.skipIf(!isPrepared('go'))('clients/go', () => {
       await go('tool', plugin, '--version')
     await exec(join(root, 'node_modules/.bin/buf'), ['generate', '-o', out.path], { cwd: library })
     const stubsIn = (cwd: string) => globSync('**/*.pb.go', { cwd }).sort()
-    const remedy = 'run npx buf generate in clients/go'
+    const remedy = 'run npx --no-install buf generate in clients/go'
     expect(stubsIn(library), remedy).toEqual(stubsIn(out.path))
     const differing = stubsIn(library).filter(
       (file) => !readFileSync(join(library, file)).equals(readFileSync(join(out.path, file))),

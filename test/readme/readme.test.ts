@@ -88,7 +88,7 @@ describe.each(['README.md', 'docs/guides/GETTING-STARTED.md'])('%s', (page) => {
     const banner = await launcher.readUntil('q quit')
     expect(normalize(banner)).toContain(normalize(expected))
     const [, bootstrap] = /Bootstrap +(\S+)/.exec(banner) ?? []
-    await runCommand(`npx naru cluster health -b ${bootstrap} --until healthy`)
+    await runCommand(`npx --no-install naru cluster health -b ${bootstrap} --until healthy`)
     for (const [url] of banner.matchAll(/http:\/\/127\.0\.0\.1:\d+/g))
       expect((await fetch(`${url}/healthz/ready`)).status, url).toBe(200)
   }
@@ -128,10 +128,11 @@ describe.each(['README.md', 'docs/guides/GETTING-STARTED.md'])('%s', (page) => {
     expect(await within(180_000, 'the client exits', job.status()), job.unread).toBe(0)
     expect(normalize(opening + job.unread)).toBe(normalize(expected))
     expect(await isListening(9091 + Number(leader)), 'the leader stays down').toBe(false)
-    await runCommand('npx naru topic list')
+    await runCommand('npx --no-install naru topic list')
   }
 
-  const expectRecovery = () => runCommand('npx naru cluster health --until healthy --timeout 3m')
+  const expectRecovery = () =>
+    runCommand('npx --no-install naru cluster health --until healthy --timeout 3m')
 
   async function pressButton(button: string): Promise<void> {
     const isForLeader = button === 'Kill' || button === 'Restart'
@@ -139,7 +140,7 @@ describe.each(['README.md', 'docs/guides/GETTING-STARTED.md'])('%s', (page) => {
     if (button === 'Kill') await expectFailover()
     if (button === 'Restart') await expectRecovery()
     if (button === 'Start sample traffic') {
-      const consume = () => shell.run('npx naru consume sample-orders -o start -n 1')
+      const consume = () => shell.run('npx --no-install naru consume sample-orders -o start -n 1')
       await expect.poll(consume, { timeout: 90_000 }).toMatchObject({ status: 0 })
     }
   }

@@ -26,7 +26,7 @@ it('reads commands, transcripts, files, keys and clicks in the order of the page
 })
 
 it.each([
-  ['a command in running text', 'Try `npx naru demo queue`.'],
+  ['a command in running text', 'Try `npx --no-install naru demo queue`.'],
   ['a program without a file name', block('ts', 'connect()')],
   ['a block without a language', block('', '$ npm test')],
   ['a transcript without a prompt', block('console', 'npm test')],

@@ -37,7 +37,7 @@ export function formatCommand({ script, args, env = {} }: Command): string {
   const quote = (word: string) =>
     /^[\w=./:-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
   const variables = Object.entries(env).map(([name, value]) => `${name}=${quote(value)}`)
-  const program = script === undefined ? 'npx vitest' : `npm run ${script} --`
+  const program = script === undefined ? 'npx --no-install vitest' : `npm run ${script} --`
   return [...variables, program, ...args.map(quote)].join(' ')
 }
 

@@ -22,8 +22,8 @@ describe('targets', () => {
   it('include the test files that take a seed, directly or through a helper', () => {
     expect(commands.map(formatCommand)).toEqual(
       expect.arrayContaining([
-        'NARU_SEED=7 npx vitest run test/streams/differential.test.ts',
-        'NARU_SEED=7 npx vitest run test/connectors/relational/mysql.test.ts',
+        'NARU_SEED=7 npx --no-install vitest run test/streams/differential.test.ts',
+        'NARU_SEED=7 npx --no-install vitest run test/connectors/relational/mysql.test.ts',
       ]),
     )
   })

@@ -63,7 +63,7 @@ describe('docs/guides/TRANSACTIONS.md', () => {
       .exec(guide.split(`## ${heading}\n`)[1]!)![1]!
       .replace(defaultBootstrap, cluster.bootstrap)
       .replace(/(?<=ipv4:)[^"]+/, grpcAddresses.join())
-      .replaceAll('npx naru', `"${process.execPath}" packages/apps/cli/bin/naru.js`)
+      .replaceAll('npx --no-install naru', `"${process.execPath}" packages/apps/cli/bin/naru.js`)
   const run = (program: string, ...args: string[]) => {
     const env = { ...exampleEnvironment(''), NARU_BOOTSTRAP: cluster.bootstrap }
     return execFileSync(program, args, { cwd: root, env, encoding: 'utf8', timeout: 90_000 })

@@ -24,7 +24,7 @@ describe('readyText()', () => {
       '',
       '  Bootstrap    localhost:9092',
       '',
-      '  Try          npx naru topic create orders -p 3',
+      '  Try          npx --no-install naru topic create orders -p 3',
     ])
   })
 
@@ -49,13 +49,13 @@ describe('readyText()', () => {
     expect(lines).toContain(
       '  Or           kcat -b localhost:9092,localhost:9093,localhost:9094 -L',
     )
-    expect(lines).toContain('  Try          npx naru topic create orders -p 3')
+    expect(lines).toContain('  Try          npx --no-install naru topic create orders -p 3')
   })
 
   it('adds -b to the example commands on a non-default port', () => {
     const listeners = [{ listener: 'PLAINTEXT', host: 'localhost', port: 19092 }]
     expect(linesOf([broker(1, { listeners })]).join('\n')).toContain(
-      'npx naru topic create orders -p 3 -b localhost:19092',
+      'npx --no-install naru topic create orders -p 3 -b localhost:19092',
     )
   })
 })

@@ -175,9 +175,9 @@ export function readyText(
 
 ${consoleUrl ? `  Console      ${consoleUrl}\n` : ''}  Bootstrap    ${bootstrap}${login}
 
-  Try          npx naru topic create orders -p 3${bootstrapFlag}
-               echo hello | npx naru produce orders${bootstrapFlag}
-               npx naru consume orders -o start -n 1${bootstrapFlag}
+  Try          npx --no-install naru topic create orders -p 3${bootstrapFlag}
+               echo hello | npx --no-install naru produce orders${bootstrapFlag}
+               npx --no-install naru consume orders -o start -n 1${bootstrapFlag}
   Or           ${others}
 `
 }

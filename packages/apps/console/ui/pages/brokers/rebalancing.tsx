@@ -45,7 +45,7 @@ export function Rebalancing() {
             empty={
               <Empty icon="mirrors" title="No replicas are moving">
                 <p>After adding a broker, spread the partitions over it:</p>
-                <Code text="npx naru cluster rebalance" />
+                <Code text="npx --no-install naru cluster rebalance" />
               </Empty>
             }
           />

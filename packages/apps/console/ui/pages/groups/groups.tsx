@@ -18,7 +18,7 @@ import { protocolLabel } from './protocols.ts'
 const noGroups = (
   <Empty icon="groups" title="No consumer groups yet">
     <p>A group appears when its first consumer joins:</p>
-    <Code text="npx naru consume orders -g billing" />
+    <Code text="npx --no-install naru consume orders -g billing" />
   </Empty>
 )
 

@@ -55,7 +55,7 @@ const noMirrors = (
   <div class="card">
     <Empty icon="mirrors" title="No mirrors yet">
       <p>Create one here, or from a terminal:</p>
-      <Code text="npx naru mirror create east --source HOST:PORT --topics orders" />
+      <Code text="npx --no-install naru mirror create east --source HOST:PORT --topics orders" />
     </Empty>
   </div>
 )

@@ -12,7 +12,7 @@ import { columnsFor } from '../groups/groups.tsx'
 const noQueues = (
   <Empty icon="queues" title="No queues yet">
     <p>A queue appears when its first worker joins, or when you set its start:</p>
-    <Code text="npx naru queue seek mailers --to earliest --topic emails" />
+    <Code text="npx --no-install naru queue seek mailers --to earliest --topic emails" />
   </Empty>
 )
 

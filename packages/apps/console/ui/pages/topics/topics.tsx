@@ -41,7 +41,7 @@ const columns: Column<ListedTopic>[] = [
 const noTopics = (
   <Empty icon="topics" title="No topics yet">
     <p>Create one here, or from a terminal:</p>
-    <Code text="echo hello | npx naru produce orders" />
+    <Code text="echo hello | npx --no-install naru produce orders" />
   </Empty>
 )
 
