@@ -1,0 +1,52 @@
+name: Advisories
+
+# An advisory can appear without any change, so this also runs every day.
+on:
+  schedule:
+    - cron: '41 5 * * *'
+  pull_request:
+    paths: [package-lock.json, site/package-lock.json, '**/go.mod', clients/python/pyproject.toml]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  npm:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: What the packages and images contain
+        run: npm audit --omit=dev
+      - name: The development tools
+        run: npm audit --audit-level=high && npm audit --audit-level=high --prefix site
+
+  go:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    strategy:
+      fail-fast: false
+      matrix:
+        module: [clients/go, examples/go]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
+        working-directory: ${{ matrix.module }}
+
+  python:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: pipx run pip-audit==2.10.1 --strict clients/python
