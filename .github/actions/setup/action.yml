@@ -3,9 +3,7 @@ description: Installs the tools that .ci/run expects
 runs:
   using: composite
   steps:
-    - uses: actions/setup-node@v5
-      with:
-        node-version: 24
+    # If the runner's Node is too old, dev/install downloads one and checks its pinned hash.
     - uses: actions/setup-go@v6
       with:
         go-version-file: examples/go/go.mod
