@@ -381,7 +381,7 @@ describe('a project with the required tarballs', () => {
 
   // Runs last, so that the other tests show that they need no optional package.
   it('names a missing optional package, and loads every module once all are installed', async () => {
-    const query = ['--no', 'naru', 'sql', '--batch', '-e', 'SELECT 1']
+    const query = ['--no-install', 'naru', 'sql', '--batch', '-e', 'SELECT 1']
     const output = await project.run('npx', query, { status: 2 })
     expect(output).toContain('requires the package @naru/sql-batch')
     await project.install(fs.globSync(join(vendor, 'optional/*.tgz')))

@@ -1,5 +1,5 @@
 /**
- * `npm start`, `npx --no-install naru` and bin/naru.js on an old Node run the program under a wrapper process.
+ * `npm start`, `npx` and bin/naru.js on an old Node run the program under a wrapper process.
  * That is the process a user kills, and it cannot forward SIGKILL. Without a wrapper the parent is
  * not watched, so `nohup` works.
  */
