@@ -79,7 +79,9 @@ class BusyDiskSimulation implements ClusterSimulation {
         this.#check(cluster.leader === leader, 'a busy disk causes no controller election')
         return isDone()
       })
-    await runUndisturbed(loadMs, () => false)
+    await runUndisturbed(loadMs / 2, () => false)
+    if (this.#load.hasRebalance) workload.moveLeader()
+    await runUndisturbed(loadMs / 2, () => false)
     const hasProgressed = () =>
       !workload.replayedBytes.includes(0) && workload.isRebalanced === this.#load.hasRebalance
     await runUndisturbed(timeoutMs, hasProgressed)

@@ -30,6 +30,7 @@ export class BusyWorkload implements Workload {
   /** By partition, like `#acks`. */
   readonly #producers: SimulatedProducer[] = []
   readonly #acks: Acknowledgement[][] = []
+  #move: { readonly partition: number; isDone(): boolean } | undefined
   #isDone = false
 
   constructor(cluster: ReplicationCluster, busyId: number) {
@@ -48,9 +49,9 @@ export class BusyWorkload implements Workload {
     return (this.#producers[coldPartition]?.acknowledged ?? 0) < backlogRecords
   }
 
-  /** Whether a rebalance has copied the backlog. */
+  /** Whether a rebalance has copied the backlog and moved a leader. */
   get isRebalanced(): boolean {
-    return this.partitions[coldPartition]?.isr.length === 2
+    return this.partitions[coldPartition]?.isr.length === 2 && this.#move?.isDone() === true
   }
 
   step(): void {
@@ -59,6 +60,7 @@ export class BusyWorkload implements Workload {
     else if (this.#producers.length === 0) this.#startProducers()
     if (this.isWarmingUp) this.#fill(coldPartition)
     if (this.isHot) this.#fill(hotPartition)
+    if (this.#move?.isDone() === false) this.#fill(this.#move.partition)
     for (const producer of this.#producers.slice(firstLightPartition))
       if (this.#random.chance(0.15)) producer.produce()
   }
@@ -87,6 +89,14 @@ export class BusyWorkload implements Workload {
   /** Adds a replica of the backlog, without a throttle. */
   startRebalance(): void {
     this.#reassign(coldPartition, this.#nodeIds.slice(0, 2))
+  }
+
+  /** Takes a light partition from its leader. The busy broker is that leader, or its successor. */
+  moveLeader(): void {
+    const { partition, leader } = this.#random.pick(this.partitions.slice(firstLightPartition))
+    const others = this.#nodeIds.filter((id) => id !== leader)
+    this.#move = { partition, isDone: () => this.partitions[partition]?.leader !== leader }
+    this.#reassign(partition, others)
   }
 
   finish(): void {
