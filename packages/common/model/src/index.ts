@@ -53,8 +53,8 @@ export { demotionReasons, impairmentByReason, impairments } from './demotion.ts'
 export type { BrokerDemotion } from './demotion-text.ts'
 export { describeDemotion, describeFault, formatDemotion } from './demotion-text.ts'
 export {
-  brokerKeyFallbacks,
   autoDemotionKey,
+  brokerKeyFallbacks,
   cordonKey,
   type DynamicOnlyKeyName,
   deleteDelayKey,

@@ -12,7 +12,12 @@ import {
   Topics,
 } from '@naru/admin'
 import { IsolationMonitor, type MetadataRuntime } from '@naru/consensus'
-import { fetchCandidates, ReplicaLogEnds, type ReplicaRepairs, serveHandovers } from '@naru/replicas'
+import {
+  fetchCandidates,
+  ReplicaLogEnds,
+  type ReplicaRepairs,
+  serveHandovers,
+} from '@naru/replicas'
 import type { BrokerContext } from './context.ts'
 import type { LogDirAdmin } from './log-dir-admin.ts'
 import type { PartitionComponents } from './partitions.ts'
