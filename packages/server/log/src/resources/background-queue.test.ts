@@ -107,6 +107,22 @@ it('lets cached reads pass cold ones, whose wait is no stall', async () => {
   expect(queue.isBusy).toBe(false)
 })
 
+it('begins with a small read after an idle period, however fast earlier reads were', async () => {
+  const queue = new BackgroundQueue(new SimulatedClock())
+  const read = async () => {
+    using turn = await queue.acquire('read', mebibyte)
+    return turn.bytes
+  }
+  queue.recordLatency(0.1)
+  expect(await read()).toBe(64 << 10)
+  for (let count = 0; count < 50; count++) await read()
+  queue.recordLatency(0.1)
+  expect(await read()).toBe(mebibyte)
+  queue.recordLatency(0.1)
+  queue.recordLatency(0.1)
+  expect(await read()).toBe(64 << 10)
+})
+
 it('does not blame the disk for a busy event loop, and sets no timers when idle', async () => {
   const clock = new SimulatedClock()
   let timers = 0
@@ -116,9 +132,9 @@ it('does not blame the disk for a busy event loop, and sets no timers when idle'
   }
   const queue = new BackgroundQueue({ setTimer })
   queue.recordLatency(0.1)
-  for (let count = 0; count < 100; count++) {
+  for (let count = 0; count < 200; count++) {
     using turn = await queue.acquire('read', mebibyte)
-    expect(turn.bytes).toBe(mebibyte)
+    if (count >= 100) expect(turn.bytes).toBe(mebibyte)
     await clock.drive(clock.sleep(30))
   }
   timers = 0

@@ -24,7 +24,8 @@ export class BackgroundWindow {
   readonly #latenciesMs: number[] = []
   #targetMs = minTargetMs
   /** A moving average of the bytes that complete in `targetMs`. */
-  #bytesPerTarget = keepsUpBytes
+  #bytesPerTarget = minBytes
+  #wasUsed = false
 
   /** False until the disk's latency is known. Recovery, which delays no writes, runs before. */
   get isEnabled(): boolean {
@@ -42,13 +43,22 @@ export class BackgroundWindow {
    * would otherwise wait for a full window on each.
    */
   get yieldMs(): number {
-    return this.foregroundBytes > 0 && this.#bytesPerTarget < keepsUpBytes ? this.#targetMs / 2 : 0
+    return this.foregroundBytes > 0 && this.#bytesPerTarget < keepsUpBytes ? this.#targetMs : 0
   }
 
-  /** Records the duration of a small durable write. */
+  /**
+   * Records the duration of a probe's durable write.
+   *
+   * A window that was unused since the previous probe starts small again, like TCP's after an idle
+   * period (RFC 5681 §4.1), because reads from the page cache may have inflated it. Shrinking it
+   * after the first cold read would be too late: Linux enlarges a file's readahead to the size of
+   * that read, and then keeps megabytes in the device's queue however small the later reads are.
+   */
   recordLatency(latencyMs: number): void {
     if (this.#latenciesMs.push(latencyMs) > latencySamples) this.#latenciesMs.shift()
     this.#targetMs = Math.max(minTargetMs, latenciesPerTarget * Math.min(...this.#latenciesMs))
+    if (!this.#wasUsed) this.#bytesPerTarget = (minBytes * this.#targetMs) / minTargetMs
+    this.#wasUsed = false
   }
 
   /** Records time in which background work was in flight. */
@@ -57,6 +67,7 @@ export class BackgroundWindow {
   }
 
   recordCompleted(bytes: number): void {
+    this.#wasUsed = true
     this.#bytesPerTarget = Math.min(this.#bytesPerTarget + bytes / targetsPerAverage, maxBytes)
   }
 }
