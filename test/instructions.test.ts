@@ -30,7 +30,10 @@ it('no instruction can download a package that is not ours', () => {
     {
       cwd: root,
       withFileTypes: true,
-      exclude: ({ name }) => name === 'node_modules' || name === 'dist',
+      exclude: ({ name, parentPath }) =>
+        name === 'node_modules' ||
+        name === 'dist' ||
+        join(parentPath, name).endsWith('site/generated'),
     },
   )
   const violations = entries

@@ -181,11 +181,11 @@ it('a restore brings back settings and committed data, and fences the old cluste
 
   // A deleted topic is listed and erased under the ACLs of its name.
   const sasl = { mechanism: 'SCRAM-SHA-512', username: 'ada', password: 'secret' } as const
-  await using ada = await connect(oldCluster.bootstrap, {
+  await using oldAda = await connect(oldCluster.bootstrap, {
     ...(await adminOptions(oldCluster.security)),
     sasl,
   })
-  const { storage } = ada.admin
+  const { storage } = oldAda.admin
   expect((await storage.listDeleted('orders')).topics).toEqual([])
   await expect(storage.listDeleted()).rejects.toThrow('CLUSTER_AUTHORIZATION_FAILED')
   await expect(storage.listDeleted('orders-old')).rejects.toThrow('TOPIC_AUTHORIZATION_FAILED')
@@ -222,7 +222,6 @@ it('a restore brings back settings and committed data, and fences the old cluste
     /other defaults for topics: message.timestamp.type=CreateTime \(was LogAppendTime\)$/m,
   )
 
-  const sasl = { mechanism: 'SCRAM-SHA-512', username: 'ada', password: 'secret' } as const
   await using ada = await connect(newCluster.bootstrap, {
     ...(await adminOptions(newCluster.security)),
     sasl,

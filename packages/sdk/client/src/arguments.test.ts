@@ -253,6 +253,8 @@ const classes: Record<string, Calls> = {
   StorageAdmin: [
     ({ admin }) => admin.storage,
     {
+      erase: ['t', 'id'],
+      listDeleted: ['t'],
       repair: [partition, { skip: [{ startOffset: 0n, endOffset: 1n }] }],
       replace: ['s3://bucket', validateOnly],
       status: ['t'],

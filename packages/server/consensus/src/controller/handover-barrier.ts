@@ -1,6 +1,6 @@
 /**
  * Holds back a command that would replace working leaders, until their successors have every
- * acknowledged record (rule D23). The controller decides the command anew after each round of
+ * acknowledged record (rule D23). The controller decides the command again after each round of
  * requests, so the barrier stores nothing in the metadata, and delays no other command.
  */
 import { type Clock, type Logger, sleep } from '@naru/base'
@@ -75,7 +75,7 @@ export class HandoverBarrier {
     const behind = handovers.filter((handover) => this.#lagOf(handover) !== 0n)
     if (behind.length === 0) return undefined
     const awaited = behind.filter(({ leader }) => !this.#silent.has(leader))
-    // A broker that does not begin to lead serves nobody, and removes no successor from the ISR.
+    // A broker that has not begun to lead serves no client, and removes no successor from the ISR.
     const isServing = awaited.some((handover) => this.#lagOf(handover) !== unknownLag)
     const { stallMs } = isServing ? limits : urgent
     const deadlineMs = Math.min(this.#progressMs + stallMs, this.#startedMs + limits.totalMs)

@@ -113,7 +113,7 @@ export class BusyWorkload implements Workload {
       if (!isIdle) yield `producer ${options.id} has pending batches`
   }
 
-  /** Without a fault, `acks=1` records must be as safe as any. */
+  /** Without a fault, `acks=1` records must not be lost either. */
   check(topicId: string, partition: number): void {
     for (const ack of this.#acks[partition] ?? [])
       this.#cluster.history.recordAck(topicId, partition, ack)

@@ -48,7 +48,7 @@ export const compactionMutations: readonly Mutation[] = [
   {
     rule: 'a cleaned segment is durable before the swap',
     file: compaction('segment-writer'),
-    from: '    this.#segment.seal()\n    await this.#file.datasync()\n',
+    from: '    this.#segment.seal()\n    await this.#sync()\n',
     to: '    this.#segment.seal()\n',
   },
   {

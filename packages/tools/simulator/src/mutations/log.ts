@@ -19,7 +19,7 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'in-place writes are flushed before the journal records them',
     file: log('journal/in-place-writes'),
-    from: '    for (const segment of new Set(runs.map((run) => run.segment))) await syncSegment(segment)\n',
+    from: '    for (const segment of new Set(runs.map((run) => run.segment)))\n      await syncSegment(segment, { isBackground })\n',
     to: '',
   },
   {
@@ -84,7 +84,7 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a flush syncs the segment data',
     file: log('flusher'),
-    from: 'const sync = lease.file.datasync()',
+    from: 'const sync = lease.file.datasync({ isBackground })',
     to: 'const sync = Promise.resolve()',
   },
   {
