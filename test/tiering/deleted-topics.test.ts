@@ -1,5 +1,5 @@
 // The deletion of a tiered topic, and the ways to undo it or to make it final.
-import { mkdtempSync, readdirSync } from 'node:fs'
+import { mkdtempSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Client, connect } from '@naru/client'
@@ -111,6 +111,24 @@ it('a name that has been reused needs an id, and another name while it is taken'
   await expect
     .poll(() => [first, second, third].map(hasObjects), polling)
     .toEqual([true, true, false])
+})
+
+it.for([
+  ['table', 'stdout'],
+  ['json', 'stderr'],
+] as const)('a prune in %s format says on %s which objects stay', async ([format, stream]) => {
+  const unmanagedTopics = ['orders', 'other', 'oldest']
+  const file = join(cluster.directory, 'resources.yaml')
+  writeFileSync(file, JSON.stringify({ apiVersion: 'naru/v1', topics: {}, unmanagedTopics }))
+  await upload(format, ['a'])
+  await client.admin.createTopic(`local-${format}`)
+  const result = await run(`apply -f ${file} --prune --allow-data-loss --yes --format ${format}`)
+  expect(result.code, result.stderr).toBe(0)
+  expect(result[stream].match(/stay in the store until|naru (topic|storage) .*/g)).toEqual([
+    'stay in the store until',
+    `naru topic restore ${format}`,
+    `naru storage erase ${format}`,
+  ])
 })
 
 it('the console knows whether a deletion can be undone', async () => {

@@ -2,7 +2,8 @@
 import { pluralize } from '@naru/base'
 import { confirm, exitCodes, Failure, print, printRows, successLine, warn } from '@naru/cli-kit'
 import type { ChangeOptions } from '@naru/cli-kit/client'
-import { isDestructive } from './plan/change.ts'
+import { settleObjects, wouldBeRetained } from '../storage/deleted-topics.ts'
+import { type Change, isDestructive } from './plan/change.ts'
 import { lossText, type PlanRow, planText, planView, titleOf } from './plan-view.ts'
 import type { Prepared } from './prepare.ts'
 import { execute } from './remote/execute.ts'
@@ -10,7 +11,7 @@ import { execute } from './remote/execute.ts'
 type Options = ChangeOptions & { readonly allowDataLoss?: boolean }
 
 export async function applyPlan(prepared: Prepared, options: Options): Promise<void> {
-  const { session, secrets, changes, warnings } = prepared
+  const { session, changes, warnings } = prepared
   const { format } = options
   const isText = format === 'table' || format === 'wide'
   const rows = [...prepared.rows]
@@ -22,9 +23,10 @@ export async function applyPlan(prepared: Prepared, options: Options): Promise<v
     for (const change of options.dryRun ? [] : changes) {
       const row = rows[count] as PlanRow
       rows[count] = { ...row, status: 'failed' }
-      await execute(session, secrets, change)
+      const note = await applyChange(prepared, change)
       rows[count++] = { ...row, status: 'applied' }
-      if (isText) await print(successLine(titleOf(row).replace(' ', 'd ')))
+      if (isText) await print(successLine(titleOf(row).replace(' ', 'd ')) + note)
+      else if (note !== '') warn(`topic ${change.name} is deleted`, note.trimEnd())
     }
   } catch (error) {
     const cause = session.asFailure(error)
@@ -42,6 +44,17 @@ export async function applyPlan(prepared: Prepared, options: Options): Promise<v
   const document = { applied: count > 0, warnings, errors: failure ? [failure.toJSON()] : [] }
   await printRows(planView, rows, { format, text, document })
   if (failure !== undefined) throw failure
+}
+
+/** Resolves with a note on the objects that the change leaves in the store, or with ''. */
+async function applyChange({ session, secrets }: Prepared, change: Change): Promise<string> {
+  const { client } = session
+  const isRetained =
+    change.request.type === 'deleteTopic' && (await wouldBeRetained(client, change.name, false))
+  const topic = isRetained ? await client.admin.describeTopic(change.name) : undefined
+  await execute(session, secrets, change)
+  if (topic === undefined) return ''
+  return (await settleObjects(client, topic, false)).note ?? ''
 }
 
 async function confirmPlan({ changes, rows }: Prepared, options: Options, isShown: boolean) {

@@ -6,7 +6,6 @@ import {
   planLine,
   successLine,
   type View,
-  warn,
 } from '@naru/cli-kit'
 import { requireTopic, withClient } from '@naru/cli-kit/client'
 import {
@@ -16,9 +15,9 @@ import {
   ifExistsOption,
   yesOption,
 } from '@naru/cli-kit/program'
-import { type Client, NaruError, type TopicView } from '@naru/client'
+import type { TopicView } from '@naru/client'
 import { topicType } from '../cluster/resource-types.ts'
-import { formatTime } from '../storage/deleted-topics.ts'
+import { settleObjects, wouldBeRetained } from '../storage/deleted-topics.ts'
 
 interface Deletion {
   readonly name: string
@@ -86,55 +85,6 @@ command.action((names, options) =>
     })
   }),
 )
-
-/** Only an erasure depends on the result, which needs Naru's gRPC API. A deletion does not. */
-async function wouldBeRetained(
-  { admin }: Client,
-  name: string,
-  isErased: boolean,
-): Promise<boolean> {
-  // The permission to delete a topic does not include its configs.
-  const configs = await admin.describeTopicConfigs(name).catch(() => undefined)
-  const isTiered = configs?.some((it) => it.name === 'remote.storage.enable' && it.value === 'true')
-  if (isTiered === false) return false
-  try {
-    return (await admin.storage.listDeleted(name)).deleteDelayMs > 0
-  } catch (error) {
-    if (isErased || !(error instanceof NaruError)) throw error
-    if (isTiered)
-      warn(`cannot tell whether the objects of ${name} stay in the store: ${error.message}`)
-    return false
-  }
-}
-
-/** Erases the objects of a topic that has just been deleted, or describes what can be done. */
-async function settleObjects(
-  { admin: { storage } }: Client,
-  { name, topicId }: TopicView,
-  isErased: boolean,
-): Promise<{ retainedUntil?: string; note?: string }> {
-  try {
-    if (isErased) {
-      await storage.erase(name, topicId)
-      return { note: '  Its objects are being erased\n' }
-    }
-    const { topics } = await storage.listDeleted(name)
-    const deleted = topics.find((it) => it.topicId === topicId)
-    if (deleted === undefined) return {}
-    const retainedUntil = formatTime(deleted.expiresAtMs)
-    const selector = topics.length > 1 ? `${name} --id ${topicId}` : name
-    const lines = [
-      `Its uploaded records stay in the store until ${retainedUntil}`,
-      `To bring it back:  naru topic restore ${selector}`,
-      `To erase them now: naru storage erase ${selector}`,
-    ]
-    return { retainedUntil, note: lines.map((line) => `  ${line}\n`).join('') }
-  } catch (error) {
-    warn(`${name} is deleted, but its objects may stay in the store; see naru storage status`)
-    if (isErased || !(error instanceof NaruError)) throw error
-    return {}
-  }
-}
 
 function planOf(
   { name, partitions }: TopicView,
