@@ -286,8 +286,8 @@ function closedSegments(log: Log, upTo: bigint): ClosedSegment[] {
   return closed
 }
 
-function fileOf({ segment: { path }, baseOffset, sizeBytes }: ClosedSegment): SegmentFile {
-  return { path, baseOffset, sizeBytes }
+function fileOf({ segment, baseOffset, endOffset, sizeBytes }: ClosedSegment): SegmentFile {
+  return { path: segment.path, baseOffset, endOffset, sizeBytes }
 }
 
 function segmentOf(log: Log, baseOffset: bigint, rewritten: RewrittenSegment): Segment {

@@ -6,6 +6,8 @@ import type { DiskTurns } from '../resources/background-queue.ts'
 export interface SegmentFile {
   readonly path: string
   readonly baseOffset: bigint
+  /** The base offset of the next segment. */
+  readonly endOffset: bigint
   readonly sizeBytes: number
 }
 

@@ -60,6 +60,8 @@ export async function visitBatches(
     position += cursor
     await options.afterRead(cursor)
   }
+  // Otherwise a filler could span the lost offsets, as if compaction had dropped their records.
+  if (nextOffset < segment.endOffset) throw corruptBatchError(path, position)
 }
 
 function corruptBatchError(path: string, position: number): LogDirectoryError {

@@ -176,6 +176,28 @@ it('never serves an aborted transaction whose marker a replay has skipped', asyn
   expect((await read()).abortedTransactions).toMatchObject([{ firstOffset: 0n, lastOffset: 1n }])
 })
 
+describe('a deleted segment', () => {
+  /** Segments of two records, whose timestamps are their offsets. Replica 0 loses `files`. */
+  const setupWithout = (files: RegExp) =>
+    setup(async (test, nodeId) => {
+      for (let offset = 0n; offset < 8n; offset++) {
+        await test.append('k', offset)
+        if (offset % 2n === 1n) test.log.roll()
+      }
+      await test.restart(async () => {
+        for (const name of await test.disk.list(test.log.path))
+          if (nodeId === 0 && files.test(name)) await test.disk.remove(`${test.log.path}/${name}`)
+      })
+    })
+
+  it('is not mistaken by compaction for records that it has dropped', async () => {
+    const { logs, down } = await setupWithout(/2\.log$/)
+    down.add(1).add(2)
+    await expect(logs[0].clean()).rejects.toThrow()
+    expect(logs[0].log.damage.ranges).toMatchObject([{ baseOffset: 2n, endOffset: 4n }])
+  })
+})
+
 describe('replicas that have compacted differently', () => {
   const recordCounts = async ({ clock, log }: TestLog) => {
     const counts: number[] = []
