@@ -13,14 +13,17 @@ export async function rebuildIndexes(
   const { baseOffset } = range
   const scanned = new Segment({ directory: '', baseOffset, sizeBytes: 0, isNew: true })
   let intactBytes = 0
+  let endOffset = baseOffset
   await scanIntactBatches(file, range, (header, position) => {
     scanned.sizeBytes = position
     scanned.append(header, indexIntervalBytes)
     intactBytes += header.sizeBytes
+    endOffset = header.lastOffset + 1n
     return true
   })
   scanned.seal()
-  return { indexes: scanned.indexes as SegmentIndexes, isComplete: intactBytes === range.to }
+  const isComplete = intactBytes === range.to && endOffset >= range.endOffset
+  return { indexes: scanned.indexes as SegmentIndexes, isComplete }
 }
 
 /**

@@ -240,6 +240,19 @@ export class LogStorage {
     })
   }
 
+  /** Durably removes the indexes of a closed segment that is about to grow. */
+  discardIndexes(log: LogView, segment: Segment): Promise<void> {
+    return this.#enqueue(log, async () => {
+      const { baseOffset } = segment
+      segment.indexState = 'partial'
+      await this.#remove(log, [
+        segmentFileName(baseOffset, '.index'),
+        segmentFileName(baseOffset, '.timeindex'),
+      ])
+      await this.fileSystem.syncDirectory(log.path)
+    })
+  }
+
   /** Resolves when all pending writes for the log are done. */
   async waitForIdle(log: LogView): Promise<void> {
     await this.#writeQueues.drain(log)

@@ -37,6 +37,8 @@ export async function patchRange(log: Log, range: DamagedRange, batches: Buffer)
       if (!(error instanceof FileSystemError && error.isResourceExhausted)) throw error
     })
   if (lease === undefined) return
+  // The batches may be those of a lost successor, which even intact indexes do not cover.
+  if (from > segment.sizeBytes) await log.storage.discardIndexes(log, segment)
   try {
     await lease.file.write([batches], range.from)
     await lease.file.datasync()

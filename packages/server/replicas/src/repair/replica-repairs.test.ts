@@ -1,6 +1,6 @@
 import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock, type SimulatedFile } from '@naru/fakes'
-import { batchAt, segmentOf } from '@naru/log'
+import { batchAt, batchForTimestamp, describeSegments, segmentOf } from '@naru/log'
 import { readBatchHeader } from '@naru/records'
 import { BrokerOperations } from '@naru/rpc/operations'
 import { describe, expect, it } from 'vitest'
@@ -196,6 +196,24 @@ describe('a deleted segment', () => {
     await expect(logs[0].clean()).rejects.toThrow()
     expect(logs[0].log.damage.ranges).toMatchObject([{ baseOffset: 2n, endOffset: 4n }])
   })
+
+  it.each([/2\.log$/, /[24]\./])(
+    'returns with its timestamps after the loss of %s',
+    async (files) => {
+      const [damaged, intact] = (await setupWithout(files)).logs
+      const byTimestamp = ({ clock, log }: TestLog, timestamp: bigint) =>
+        clock.drive(batchForTimestamp(log, { timestamp, from: 0n, upTo: 8n }))
+      // Retention reads or rebuilds the indexes before the repair.
+      await damaged.clock.drive(describeSegments(damaged.log))
+      for (const step of [() => scrub(damaged), () => damaged.restart()]) {
+        await step()
+        for (let timestamp = 0n; timestamp < 8n; timestamp++)
+          expect(await byTimestamp(damaged, timestamp)).toEqual(
+            await byTimestamp(intact, timestamp),
+          )
+      }
+    },
+  )
 })
 
 describe('replicas that have compacted differently', () => {
