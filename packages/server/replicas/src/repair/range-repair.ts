@@ -27,6 +27,7 @@ export async function repairRange(
     const batches = await collect(range, sources.slice(first))
     if (batches.length === 0) break
     hasCopy = true
+    requireSpace(replica, batches.length - (range.to - range.from))
     // Compaction only removes records, so batches of the same size are the ones that were here.
     const isSame =
       endOffsetOf(batches) === range.endOffset && batches.length === range.to - range.from
@@ -52,6 +53,14 @@ async function collect(range: OffsetRange, sources: readonly RepairSource[]): Pr
     index = piece.length === 0 ? index + 1 : 0
   }
   return Buffer.concat(pieces)
+}
+
+/** An operator may delete a segment to free a full disk. Its repair must spare the reserve. */
+function requireSpace({ log, directory }: LocalReplica, bytes: number): void {
+  const availableBytes = directory.reserve?.availableBytes ?? Number.POSITIVE_INFINITY
+  if (bytes <= 0 || (bytes <= availableBytes && directory.admit(log, bytes))) return
+  const message = `Cannot repair ${log.name}: ${directory.path} has no space for ${bytes} bytes`
+  throw new LogDirectoryError('LOG_DIRECTORY_FULL', directory.path, message)
 }
 
 /** The peers count too, because this replica may have fetched what they had compacted. */

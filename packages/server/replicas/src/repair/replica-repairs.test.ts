@@ -214,6 +214,17 @@ describe('a deleted segment', () => {
       }
     },
   )
+
+  it('is fetched only once there is space above the disk reserve', async () => {
+    const [damaged] = (await setupWithout(/2\.log$/)).logs
+    const reserve = { availableBytes: batchBytes, admit: () => true }
+    Object.assign(damaged.directory, { reserve })
+    await scrub(damaged)
+    expect(damaged.log.damage.ranges).toHaveLength(1)
+    reserve.availableBytes = 2 * batchBytes
+    await damaged.advance(30_000)
+    expect(damaged.log.damage.ranges).toEqual([])
+  })
 })
 
 describe('replicas that have compacted differently', () => {
