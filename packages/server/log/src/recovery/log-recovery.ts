@@ -206,6 +206,7 @@ export class LogRecovery {
     const last = this.#segments.at(-1)
     const actualBytes = last?.baseOffset === this.#end.segmentBaseOffset ? last.sizeBytes : 0
     if (actualBytes < this.#end.position) await this.#recoverShortSegment(actualBytes)
+    await this.#replaceLostStart()
   }
 
   result(): RecoveredLog {
@@ -410,6 +411,20 @@ export class LogRecovery {
     this.#end = end
     await this.#truncateSegment(base, end.position)
     await this.#removeStaleFiles()
+    await this.#listSegments()
+  }
+
+  /** Puts an empty segment in the place of lost first ones, so that their offsets are damage. */
+  async #replaceLostStart(): Promise<void> {
+    const start = this.#checkpointed?.logStartOffset
+    const first = this.#segments[0]?.baseOffset ?? this.#end.segmentBaseOffset
+    if (start === undefined || start >= first) return
+    // The log may start inside a batch, whereas an index names the start of the lost segment.
+    const indexed = (await this.#listNames())
+      .flatMap((name) => offsetOfFileName(name, '.index') ?? [])
+      .filter((offset) => offset <= start)
+    const lease = await this.#openSegment(indexed.length > 0 ? indexed.reduce(max) : start)
+    lease.release()
     await this.#listSegments()
   }
 

@@ -1,6 +1,6 @@
 import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock, type SimulatedFile } from '@naru/fakes'
-import { batchAt, batchForTimestamp, describeSegments, segmentOf } from '@naru/log'
+import { batchAt, batchForTimestamp, describeSegments, expiredOffset, segmentOf } from '@naru/log'
 import { readBatchHeader } from '@naru/records'
 import { BrokerOperations } from '@naru/rpc/operations'
 import { describe, expect, it } from 'vitest'
@@ -197,7 +197,7 @@ describe('a deleted segment', () => {
     expect(logs[0].log.damage.ranges).toMatchObject([{ baseOffset: 2n, endOffset: 4n }])
   })
 
-  it.each([/2\.log$/, /[24]\./])(
+  it.each([/2\.log$/, /[24]\./, /0\.log$/, /[02]\./, /\.log$/])(
     'returns with its timestamps after the loss of %s',
     async (files) => {
       const [damaged, intact] = (await setupWithout(files)).logs
@@ -224,6 +224,18 @@ describe('a deleted segment', () => {
     reserve.availableBytes = 2 * batchBytes
     await damaged.advance(30_000)
     expect(damaged.log.damage.ranges).toEqual([])
+  })
+
+  it('is reported if it was the first and has no copy, and expires with the next', async () => {
+    const { logs, down } = await setupWithout(/0\./)
+    const [{ log, clock }] = logs
+    down.add(1).add(2)
+    await scrub(logs[0])
+    expect(log.damage.isUnrepairable).toBe(true)
+    const segments = await clock.drive(describeSegments(log))
+    const expiredAt = (nowMs: number) =>
+      expiredOffset(segments, { retentionMs: 0, retentionBytes: -1 }, { nowMs, highWatermark: 8n })
+    expect([3, 4].map(expiredAt)).toEqual([0n, 4n])
   })
 })
 
