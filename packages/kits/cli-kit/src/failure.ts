@@ -101,7 +101,8 @@ export function failureText({ message, where, hint, outcome, code }: Failure): s
 const kafkaRemedies: Partial<Record<string, string>> = {
   BROKER_ID_NOT_REGISTERED: '`naru broker list` lists the registered brokers',
   CLUSTER_AUTHORIZATION_FAILED: '`naru acl check` shows which rule denies the operation',
-  CORRUPT_MESSAGE: 'If the topic is tiered, `naru storage verify` lists its lost objects',
+  CORRUPT_MESSAGE:
+    '`naru cluster health` names damaged offsets, and `naru storage verify` lists lost objects',
   DUPLICATE_VOTER: '`naru quorum status` shows the voters',
   ELECTION_NOT_NEEDED: '`naru quorum status` shows the current leader',
   GROUP_ID_NOT_FOUND: '`naru group list` lists the existing groups',
