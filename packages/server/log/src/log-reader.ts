@@ -346,7 +346,12 @@ export async function batchForTimestamp(
   log: ReadableLog,
   request: { timestamp: bigint; from: bigint; upTo: bigint },
 ): Promise<Buffer | undefined> {
-  return readConsistently(log, () => searchByTimestamp(log, request))
+  const batch = await readConsistently(log, () => searchByTimestamp(log, request))
+  // No index covers a lost segment file. If one precedes the result, this read fails instead.
+  const offset = batch === undefined ? request.upTo : baseOffsetAt(batch, 0)
+  if (offset > request.from && offset === segmentOf(log, offset).baseOffset)
+    await batchAt(log, offset - 1n)
+  return batch
 }
 
 async function searchByTimestamp(

@@ -35,9 +35,7 @@ export function expiredOffset(
     const segment = segments[count] as RetainedSegment
     const breachesSize =
       policy.retentionBytes >= 0 && totalBytes - segment.sizeBytes >= policy.retentionBytes
-    // A closed segment is empty only if it has lost its records, and then has no date of its own.
-    const dated = segment.sizeBytes === 0 ? (segments[count + 1] as RetainedSegment) : segment
-    if (!isTooOld(dated, policy, nowMs) && !breachesSize) break
+    if (!isTooOld(segment, policy, nowMs) && !breachesSize) break
     totalBytes -= segment.sizeBytes
     count++
   }

@@ -1,7 +1,8 @@
 import { max } from '@naru/base'
+import { isCorruption } from './errors.ts'
 import type { Log } from './log.ts'
-import { batchBoundary, readConsistently } from './log-reader.ts'
-import { readableBytes } from './log-view.ts'
+import { batchAt, batchBoundary, readConsistently } from './log-reader.ts'
+import { nextSegment, readableBytes } from './log-view.ts'
 import type { RetainedSegment } from './retention.ts'
 import type { Segment } from './segment.ts'
 
@@ -21,8 +22,8 @@ export interface DatingOptions {
   /** A segment with a later timestamp is dated by its last write instead. */
   readonly maxTimestampMs?: number | undefined
   /**
-   * The age at which the caller removes records; negative for never. If only an unverified index
-   * says that a sealed segment is this old, its batches are consulted.
+   * The age at which the caller removes records; negative for never. A sealed segment that seems
+   * this old is checked for an unverified index and for a lost end.
    */
   readonly removalAgeMs?: number
 }
@@ -45,20 +46,48 @@ export async function describeSegments(
       const writtenMs = lastWriteMs(segment, writeTimes.get(segment), storage.clock.now())
       return writtenMs === undefined ? undefined : Math.max(timestampMs, writtenMs)
     }
+    const undated = new Set<Segment>()
     for (const segment of [...log.segments]) {
       await unlessDeleted(log, segment, storage.maxTimestampOf(log, segment))
       if (!isDated(segment)) writeTimes.set(segment, await lastWrite(log, segment))
-      if (segment.indexState !== 'unverified' || removalAgeMs < 0) continue
-      if (storage.clock.now() - (dateOf(segment) ?? 0) >= removalAgeMs)
-        await unlessDeleted(log, segment, storage.confirmMaxTimestamp(log, segment))
+      if (removalAgeMs < 0 || storage.clock.now() - (dateOf(segment) ?? 0) < removalAgeMs) continue
+      await unlessDeleted(log, segment, storage.confirmMaxTimestamp(log, segment))
+      if (await hasLostEnd(log, segment)) undated.add(segment)
+    }
+    // The lost records were written before those of the next segment.
+    const latestDateOf = (segment: Segment): number | undefined => {
+      const next = undated.has(segment) ? nextSegment(log, segment) : undefined
+      if (next === undefined) return dateOf(segment)
+      return Math.max(dateOf(segment) ?? 0, latestDateOf(next) ?? storage.clock.now())
     }
     return log.segments.map((segment) => ({
       baseOffset: segment.baseOffset,
       sizeBytes: segment.sizeBytes,
-      largestTimestampMs: dateOf(segment),
+      largestTimestampMs: latestDateOf(segment),
     }))
   })
   return metadata ?? []
+}
+
+const withIntactEnd = new WeakSet<Segment>()
+
+/**
+ * Whether the offsets just before the next segment are damaged. If a segment file is deleted, its
+ * offsets fall to its predecessor, and would expire with that one on all replicas.
+ */
+async function hasLostEnd(log: Log, segment: Segment): Promise<boolean> {
+  const next = withIntactEnd.has(segment) ? undefined : nextSegment(log, segment)
+  if (next === undefined) return false
+  const lastOffset = next.baseOffset - 1n
+  try {
+    const isIndexed = segment.maxTimestamp >= 0n && segment.maxTimestampOffset === lastOffset
+    if (!isIndexed) await batchAt(log, lastOffset)
+  } catch (error) {
+    if (isCorruption(error)) return true
+    throw error
+  }
+  withIntactEnd.add(segment)
+  return false
 }
 
 /** Ignores the error of `read` if retention deleted the segment concurrently. */

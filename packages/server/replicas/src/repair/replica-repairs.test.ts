@@ -215,6 +215,16 @@ describe('a deleted segment', () => {
     },
   )
 
+  it('neither expires with its predecessor nor is skipped by a timestamp lookup', async () => {
+    const { logs, down } = await setupWithout(/2\./)
+    const [{ log, clock }] = logs
+    down.add(1).add(2)
+    const segments = await clock.drive(describeSegments(log, { removalAgeMs: 0 }))
+    expect(segments.map((it) => it.largestTimestampMs).slice(0, 3)).toEqual([5, 5, 7])
+    const lookup = batchForTimestamp(log, { timestamp: 2n, from: 0n, upTo: 8n })
+    await expect(clock.drive(lookup)).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
+  })
+
   it('is fetched only once there is space above the disk reserve', async () => {
     const [damaged] = (await setupWithout(/2\.log$/)).logs
     const reserve = { availableBytes: batchBytes, admit: () => true }
@@ -232,7 +242,7 @@ describe('a deleted segment', () => {
     down.add(1).add(2)
     await scrub(logs[0])
     expect(log.damage.isUnrepairable).toBe(true)
-    const segments = await clock.drive(describeSegments(log))
+    const segments = await clock.drive(describeSegments(log, { removalAgeMs: 0 }))
     const expiredAt = (nowMs: number) =>
       expiredOffset(segments, { retentionMs: 0, retentionBytes: -1 }, { nowMs, highWatermark: 8n })
     expect([3, 4].map(expiredAt)).toEqual([0n, 4n])
