@@ -128,7 +128,9 @@ function readStore(get: SettingLookup, store: Store, inlineKeys: readonly string
       const command = `keytool -importkeystore -srckeystore ${path} -destkeystore ${store}.p12 -deststoretype PKCS12`
       throw new Error(`JCEKS is not supported; convert the file with ${command}`)
     }
-    return pkcs12ToPem(bytes, get(`ssl.${store}.password`) ?? '')
+    return pkcs12ToPem(bytes, get(`ssl.${store}.password`) ?? '', {
+      isTruststore: store === 'truststore',
+    })
   })
   return { setting, pem }
 }
