@@ -110,6 +110,10 @@ it.each([
     ],
     'name of the HTTP port',
   ],
+  [
+    ['listeners=A://:1', 'listener.security.protocol.map=A:SSL,a:PLAINTEXT'],
+    'Listener A must have one protocol in listener.security.protocol.map, got SSL and PLAINTEXT',
+  ],
   [['listeners=SSL://:1'], 'requires ssl.keystore.location'],
   [['listeners=SSL://:1', 'ssl.keystore.key=k', 'ssl.client.auth=required'], 'ssl.truststore'],
   [['listeners=SASL_PLAINTEXT://:1', 'sasl.enabled.mechanisms=GSSAPI'], 'got "GSSAPI"'],

@@ -284,14 +284,21 @@ function prefixOf(listener: string, mechanism?: string): string {
 }
 
 function parseProtocols(setting: SourcedSetting): ReadonlyMap<string, string> {
-  return new Map(
-    listOf(setting.text).map((entry) => {
-      const [name = '', protocol = ''] = entry.toUpperCase().split(/\s*:\s*/)
-      if (name !== '' && protocols.includes(protocol)) return [name, protocol]
+  const mapped = new Map<string, string>()
+  for (const entry of listOf(setting.text)) {
+    const [name = '', protocol = ''] = entry.toUpperCase().split(/\s*:\s*/)
+    if (name === '' || !protocols.includes(protocol)) {
       const message = `Cannot parse ${entry} in ${setting.name}: expected NAME:PROTOCOL with one of ${protocols.join(', ')}`
       throw invalid(setting, message)
-    }),
-  )
+    }
+    const earlier = mapped.get(name) ?? protocol
+    if (earlier !== protocol) {
+      const message = `Listener ${name} must have one protocol in ${setting.name}, got ${earlier} and ${protocol}`
+      throw invalid(setting, message, 'Remove one of the entries')
+    }
+    mapped.set(name, protocol)
+  }
+  return mapped
 }
 
 function invalid({ where }: { where: string }, message: string, hint?: string): ConfigError {
