@@ -27,6 +27,12 @@ export interface ConfigKey {
   readonly documentation: string
 }
 
+/** The names to which an HTTP server responds. An entry of another form would match no request. */
+export const allowedHostsFormat = {
+  pattern: /^(\s*((\*|[\w.-]+|\[[\da-f:]+\])\s*)?(,|$))*$/i,
+  description: '* or comma-separated host names without a scheme, port or pattern',
+}
+
 /**
  * Normalizes a value: trims whitespace, expands units (`7d`, `1GiB`), strips a plus sign and
  * leading zeros, and lowercases booleans. An unparsable value is only trimmed.

@@ -40,7 +40,13 @@ export { clientQuotaKeys, quotaEntityKey } from './client-quota.ts'
 export { isGeneratedClusterId, publicClusterId, storedClusterId } from './cluster-id.ts'
 export { ConfigError } from './config-error.ts'
 export type { ConfigKey } from './config-key.ts'
-export { expandUnit, listOf, nearestName, validateConfigValue } from './config-key.ts'
+export {
+  allowedHostsFormat,
+  expandUnit,
+  listOf,
+  nearestName,
+  validateConfigValue,
+} from './config-key.ts'
 export type {
   ConfigValuesOf,
   KeyDefinition,

@@ -1,5 +1,6 @@
 import { hostname } from 'node:os'
 import {
+  allowedHostsFormat,
   ConfigError,
   type ConfigKey,
   type ConfigValuesOf,
@@ -52,6 +53,7 @@ export const commonKeys = {
   'allowed.hosts': {
     type: 'string',
     default: '',
+    format: allowedHostsFormat,
     documentation:
       'Comma-separated names under which clients may reach the service, besides `localhost` and the advertised host, or `*` for any. Default: none on loopback, otherwise container names.',
   },

@@ -1,5 +1,5 @@
 /** Configs of the metadata quorum and of the internal, gRPC and HTTP listeners. */
-import type { ConfigKey } from '../config-key.ts'
+import { allowedHostsFormat, type ConfigKey } from '../config-key.ts'
 
 const int = { type: 'int', effect: 'supported' } as const
 const list = { type: 'list', effect: 'supported' } as const
@@ -112,6 +112,7 @@ export const quorumKeys = [
     name: 'naru.http.allowed.hosts',
     ...list,
     default: '',
+    format: allowedHostsFormat,
     documentation:
       'Names under which clients may reach the HTTP port, besides `localhost` and the advertised hosts, or `*` for any. Default: none on loopback, otherwise container names. IP addresses are always accepted.',
   },

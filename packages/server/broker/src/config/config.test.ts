@@ -159,6 +159,7 @@ describe('existing Kafka configurations', () => {
     ['zookeeper.connect=zk:2181', 'no ZooKeeper'],
     ['zookeeper.connect=zk:2181\nbroker.id=0', 'no ZooKeeper'],
     ['zookeeper.connect=zk:2181\nbroker.id=2', 'no ZooKeeper'],
+    ['naru.http.allowed.hosts=a.example,b.example:9392', 'without a scheme, port or pattern'],
     ['naru.cluster.id=a b', 'without blanks'],
     ['naru.startup.topics=orders:0:1', 'Cannot parse orders:0:1'],
     ['naru.startup.topics=or/ders:1:1', 'Topic name must contain only'],
