@@ -127,7 +127,8 @@ it.each<[string, (path: string) => void]>([
       if (name === segment || /(naru-ballast|LOCK|LOG|LOG\.old)$/.test(name)) continue
       await resetData()
       damage(join(data, name))
-      const event = offlineEvents[name]
+      const hasIntactCopy = name === 'naru-checkpoint' && damage === flipBit
+      const event = hasIntactCopy ? undefined : offlineEvents[name]
       const failure = await withBroker(async (client, events) => {
         if (event === undefined) await expectAllRecords(client)
         else expect(events).toContain(event)

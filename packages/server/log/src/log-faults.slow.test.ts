@@ -424,10 +424,10 @@ describe('disk corruption', () => {
     expect(env.log('a-0').logEndOffset).toBe(0n)
   })
 
-  it('of the checkpoint triggers a full scan and marks every log corrupt', async () => {
+  it('of the whole checkpoint triggers a full scan and marks every log corrupt', async () => {
     const env = await setup(30)
     await env.clock.drive(env.directory.close())
-    env.disk.file('/data/naru-checkpoint')?.flipBit(40)
+    env.disk.file('/data/naru-checkpoint')?.truncateDurably(40)
     await env.open()
     expect(env.directory.start.kind).toBe('unknown')
     expect(env.log('a-0').isCorrupt).toBe(true)

@@ -19,6 +19,8 @@ export interface ScanRange {
   /** The offsets that belong between them; `endOffset` is exclusive. */
   readonly baseOffset: bigint
   readonly endOffset: bigint
+  /** `endOffset` is only a bound, so the end of the file confirms a batch after corrupt bytes. */
+  readonly isOpenEnded?: boolean
 }
 
 /**
@@ -73,7 +75,8 @@ async function isIntact(
   const { sizeBytes, lastOffset } = header
   const end = position + sizeBytes
   if (sizeBytes < batchHeaderBytes || end > range.to) return false
-  if (!followsPrevious || sizeBytes > maxUnconfirmedBatchBytes) {
+  const isLast = range.isOpenEnded === true && end === range.to && position > range.from
+  if ((!followsPrevious || sizeBytes > maxUnconfirmedBatchBytes) && !isLast) {
     const nextOffset = end === range.to ? range.endOffset : await window.baseOffsetAt(end)
     if (nextOffset !== lastOffset + 1n) return false
   }

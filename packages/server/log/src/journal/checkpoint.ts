@@ -1,14 +1,20 @@
 /**
  * The checkpoint file of a log directory: the journal replay position and the recovery point of
- * each log, followed by a CRC-32C.
+ * each log. Nothing else records these, so the file holds two copies, each ending in a CRC-32C:
+ *
+ *     copy | one page of zeros | copy | CRC-32C of all that
+ *
+ * One rename replaces both, so no crash, restore or rollback can leave a stale copy, as it could in
+ * a second file. The baseline verifies the last CRC, reads the first copy, and writes only one.
  */
 import { ByteReader, ByteWriter, copyBytes, crc32c, DecodeError } from '@naru/base'
-import type { RoundLocation } from './journal-round.ts'
+import { pageBytes, type RoundLocation } from './journal-round.ts'
 
 export const checkpointName = 'naru-checkpoint'
 /** A checkpoint without previous runs omits their count. */
 const magics = { plain: 0x4e434b32, withPreviousRuns: 0x4e434b33 }
 const logEntryBytes = 70
+const crcBytes = 4
 
 export type FlushMode = 'ack' | 'async' | 'never'
 const flags = { corrupt: 1, resetting: 2 } as const
@@ -96,7 +102,10 @@ export class CheckpointEncoder {
     writer.int32(this.#logCount)
     writer.bytes(logs)
     writer.uint32(crc32c(writer.finish()))
-    return writer.finish()
+    const copy = writer.finish()
+    const file = Buffer.concat([copy, Buffer.alloc(pageBytes), copy, Buffer.alloc(crcBytes)])
+    file.writeUInt32BE(crc32c(file.subarray(0, -crcBytes)), file.length - crcBytes)
+    return file
   }
 }
 
@@ -146,16 +155,30 @@ export function unsupportedCheckpointFormat(bytes: Buffer): 'earlier' | 'newer' 
 
 function verifiedBody(bytes: Buffer): Buffer | undefined {
   if (bytes.length < 8) return undefined
-  const body = bytes.subarray(0, bytes.length - 4)
+  const body = bytes.subarray(0, bytes.length - crcBytes)
   return crc32c(body) === bytes.readUInt32BE(body.length) ? body : undefined
 }
 
-/** Returns undefined if the checkpoint is corrupt. */
+/** Whether any byte of the file is wrong. One of its copies may still be intact. */
+export function isCheckpointDamaged(bytes: Buffer): boolean {
+  return verifiedBody(bytes) === undefined
+}
+
+/** Returns undefined if no copy is intact. */
 export function decodeCheckpoint(bytes: Buffer): DirectoryCheckpoint | undefined {
-  const body = verifiedBody(bytes)
-  if (body === undefined) return undefined
+  const first = decodeCopy(bytes)
+  const second = decodeCopy(bytes.subarray((bytes.length - crcBytes + pageBytes) >> 1))
+  // A disk that drops a write can expose a block of an earlier checkpoint.
+  if (first !== undefined && second !== undefined && first.crc !== second.crc) return undefined
+  return (first ?? second)?.checkpoint
+}
+
+function decodeCopy(bytes: Buffer): { checkpoint: DirectoryCheckpoint; crc: number } | undefined {
   try {
-    return readCheckpoint(new ByteReader(body))
+    const reader = new ByteReader(bytes)
+    const checkpoint = readCheckpoint(reader)
+    const crc = crc32c(bytes.subarray(0, bytes.length - reader.remaining))
+    return checkpoint !== undefined && crc === reader.uint32() ? { checkpoint, crc } : undefined
   } catch (error) {
     if (error instanceof DecodeError) return undefined
     throw error

@@ -13,7 +13,7 @@ import type {
 import type { RecoveredEntry } from '../journal/journal-round.ts'
 import type { Lease, OpenFiles } from '../open-files.ts'
 import { join } from '../paths.ts'
-import { scanTail } from './tail-scan.ts'
+import { scanPastDamage, scanTail } from './tail-scan.ts'
 
 export interface RecoveredLog {
   readonly name: string
@@ -235,7 +235,7 @@ export class LogRecovery {
    * end.
    */
   async #recoverAfterCrash({ mayDeferFlush }: { mayDeferFlush: boolean }): Promise<void> {
-    if (this.flushMode !== 'ack' && !this.#hasGap) await this.#extendByScan()
+    if (this.flushMode !== 'ack' && !this.#hasGap) await this.#extendBy(scanTail)
     await this.#removeStrays()
     if (await this.#matchesCheckpoint()) return
     // Compute this while `#replayEnds` lists only the segments with journaled records.
@@ -323,17 +323,17 @@ export class LogRecovery {
       .reduce(max, min(this.#partition.identity.firstOffset, limit))
   }
 
-  /** Recovers the contiguous batches of all segments when there is no checkpoint. */
+  /** Recovers the intact batches of all segments when there is no checkpoint. */
   async #recoverByFullScan(): Promise<void> {
     const first = (await this.#baseOffsets())[0]
     if (first === undefined) return
     this.#end = { endOffset: first, segmentBaseOffset: first, position: 0 }
-    await this.#extendByScan()
+    await this.#extendBy(scanPastDamage)
     await this.#recoverAfterCrash({ mayDeferFlush: false })
   }
 
-  async #extendByScan(): Promise<void> {
-    const { end, scanned } = await scanTail(this.#fileSystem, this.#partition.path, {
+  async #extendBy(scan: typeof scanTail): Promise<void> {
+    const { end, scanned } = await scan(this.#fileSystem, this.#partition.path, {
       from: this.#end,
       baseOffsets: await this.#baseOffsets(),
     })
@@ -404,7 +404,7 @@ export class LogRecovery {
   async #recoverShortSegment(actualBytes: number): Promise<void> {
     this.#isCorrupt = true
     const base = this.#segments.at(-1)?.baseOffset ?? this.#partition.identity.firstOffset
-    const { end } = await scanTail(this.#fileSystem, this.#partition.path, {
+    const { end } = await scanPastDamage(this.#fileSystem, this.#partition.path, {
       from: { endOffset: base, segmentBaseOffset: base, position: 0 },
       baseOffsets: actualBytes === 0 && this.#segments.length === 0 ? [] : [base],
     })

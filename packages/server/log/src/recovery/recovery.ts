@@ -19,6 +19,7 @@ import {
   type DirectoryCheckpoint,
   decodeCheckpoint,
   encodeCheckpoint,
+  isCheckpointDamaged,
   type LogCheckpoint,
 } from '../journal/checkpoint.ts'
 import { type ChainStart, type ReplayTarget, replayChain } from '../journal/journal-chain.ts'
@@ -65,7 +66,7 @@ export interface RecoveryOptions {
 
 export async function recoverDirectory(options: RecoveryOptions): Promise<RecoveredDirectory> {
   const { fileSystem, path, journalPath, onRecovering = () => {} } = options
-  const checkpoint = await readCheckpoint(fileSystem, path)
+  const checkpoint = await readCheckpoint(options)
   const checkpointedLogs = new Map(checkpoint?.logs.map((log) => [log.logId.toString('hex'), log]))
   const { partitions, deleted, futures, hasMissingLogs } = await findLogs(options, checkpointedLogs)
   const logs = new Map<string, LogRecovery>()
@@ -129,13 +130,15 @@ async function findLogs(
   return { partitions: owned, deleted, futures, hasMissingLogs }
 }
 
-async function readCheckpoint(
-  fileSystem: FileSystem,
-  path: string,
-): Promise<DirectoryCheckpoint | undefined> {
+async function readCheckpoint({
+  fileSystem,
+  path,
+  logger,
+}: RecoveryOptions): Promise<DirectoryCheckpoint | undefined> {
   const file = join(path, checkpointName)
   const bytes = await readFileIfPresent(fileSystem, file)
   if (bytes === undefined) return undefined
+  if (isCheckpointDamaged(bytes)) logger.warn('checkpoint-damaged', { file })
   return decodeCheckpoint(bytes)
 }
 

@@ -10,8 +10,22 @@ import {
 import { segmentFileName } from '../file-names.ts'
 import type { LogEnd } from '../journal/checkpoint.ts'
 import { join } from '../paths.ts'
+import { scanIntactBatches } from '../verified-scan.ts'
 
 const windowBytes = 4 << 20
+/** Indexes store offsets as int32, relative to their segment. */
+const maxSegmentOffsets = 1n << 31n
+
+interface ScanRequest {
+  readonly from: LogEnd
+  readonly baseOffsets: readonly bigint[]
+}
+
+interface ScanResult {
+  readonly end: LogEnd
+  /** The bytes to keep of each segment, by base offset. */
+  readonly scanned: Map<bigint, number>
+}
 
 /**
  * Finds the end of an unjournaled log by following valid, contiguous batches from a known position,
@@ -20,8 +34,8 @@ const windowBytes = 4 << 20
 export async function scanTail(
   fileSystem: FileSystem,
   directory: string,
-  { from, baseOffsets }: { from: LogEnd; baseOffsets: readonly bigint[] },
-): Promise<{ end: LogEnd; scanned: Map<bigint, number> }> {
+  { from, baseOffsets }: ScanRequest,
+): Promise<ScanResult> {
   const scanned = new Map<bigint, number>()
   let end = from
   let leaderEpoch = -1
@@ -46,6 +60,58 @@ export async function scanTail(
     }
   }
   return { end, scanned }
+}
+
+/**
+ * Like {@link scanTail}, but ends at the last intact batch. Without a recovery point, a bad batch
+ * may be damage amid acknowledged records rather than a torn write, so it is left for a repair.
+ */
+export async function scanPastDamage(
+  fileSystem: FileSystem,
+  directory: string,
+  request: ScanRequest,
+): Promise<ScanResult> {
+  const kept = new Map<bigint, number>()
+  for (let { from } = request; ; ) {
+    const { end, scanned } = await scanTail(fileSystem, directory, { ...request, from })
+    const next = await skipDamage(fileSystem, directory, { ...request, from: end })
+    for (const entry of [...scanned, ...(next?.scanned ?? [])]) kept.set(...entry)
+    if (next === undefined) return { end, scanned: kept }
+    from = next.end
+  }
+}
+
+/** Ends after the next intact batch. Undefined if there is none. */
+async function skipDamage(
+  fileSystem: FileSystem,
+  directory: string,
+  { from, baseOffsets }: ScanRequest,
+): Promise<ScanResult | undefined> {
+  const scanned = new Map<bigint, number>()
+  for (const base of baseOffsets) {
+    const isFirst = base === from.segmentBaseOffset
+    if (!isFirst && base < from.endOffset) continue
+    const file = await fileSystem.open(join(directory, segmentFileName(base, '.log')), 'read')
+    let end: LogEnd | undefined
+    try {
+      const range = {
+        from: isFirst ? from.position : 0,
+        to: await file.sizeBytes(),
+        baseOffset: isFirst ? from.endOffset : base,
+        endOffset: baseOffsets.find((next) => next > base) ?? base + maxSegmentOffsets,
+        isOpenEnded: true,
+      }
+      scanned.set(base, range.to)
+      await scanIntactBatches(file, range, ({ lastOffset, sizeBytes }, start) => {
+        end = { endOffset: lastOffset + 1n, segmentBaseOffset: base, position: start + sizeBytes }
+        return false
+      })
+    } finally {
+      await file.close()
+    }
+    if (end !== undefined) return { end, scanned }
+  }
+  return undefined
 }
 
 async function scanSegment(

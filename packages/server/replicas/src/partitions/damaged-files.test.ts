@@ -1,5 +1,12 @@
 import { SeededRandom } from '@naru/fakes'
-import { batchForTimestamp, describeSegments, offsetOfMaxTimestamp, replaceFile } from '@naru/log'
+import {
+  batchAt,
+  batchForTimestamp,
+  describeSegments,
+  offsetOfMaxTimestamp,
+  replaceFile,
+  segmentOf,
+} from '@naru/log'
 import { damagesOf } from '@naru/log/testing'
 import { baseOffsetAt } from '@naru/records'
 import { describe, expect, it } from 'vitest'
@@ -176,4 +183,38 @@ it('reports the loss of the only snapshot that covers deleted segments', async (
   const name = `${String(test.log.logEndOffset).padStart(20, '0')}.snapshot`
   await restartWith(test, new Map(), { [name]: undefined })
   expect(test.fileEvents).toEqual([`producer-state-lost ${name}`])
+})
+
+describe('the checkpoint', () => {
+  const path = '/data/naru-checkpoint'
+
+  it('keeps deleted records deleted if one copy is damaged, and is rewritten', async () => {
+    const { test } = await generate(new SeededRandom(7))
+    await test.clock.drive(test.directory.advanceStartOffset(test.log, 3n))
+    await test.restart(async () => test.disk.file(path)?.flipBit(40))
+    await test.restart()
+    expect([test.log.logStartOffset, test.log.isCorrupt]).toEqual([3n, false])
+    expect(test.fileEvents).toEqual([`checkpoint-damaged ${path}`])
+  })
+
+  it.each([0, 1, 2, 3, 4, 5])('takes no intact batch with it if batch %i is bad', async (bad) => {
+    // The base offset, length, leader epoch, magic and a record.
+    for (const byte of [7, 10, 12, 16, 65]) {
+      const test = await TestLog.open()
+      const batches: Buffer[] = []
+      for (const key of 'abcdef') {
+        if (key === 'd') test.log.roll()
+        batches.push(await test.append(key, 1n))
+      }
+      await test.restart(async () => {
+        const segment = test.disk.file(segmentOf(test.log, BigInt(bad)).path)
+        segment?.flipBit((bad % 3) * batches[0]!.length + byte, 7)
+        await test.disk.remove(path)
+      })
+      expect(test.log.logEndOffset).toBeLessThanOrEqual(6n)
+      for (const [offset, batch] of batches.entries())
+        if (offset !== bad)
+          expect(await test.clock.drive(batchAt(test.log, BigInt(offset)))).toEqual(batch)
+    }
+  })
 })

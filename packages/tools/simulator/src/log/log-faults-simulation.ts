@@ -129,6 +129,10 @@ async function flipBit(env: LogEnvironment): Promise<Corruption> {
   const isClosed = witness === 'close'
   const { path, position } = randomFilePosition(disk, random)
   const bit = random.below(8)
+  if (path.endsWith('/naru-checkpoint') && bit % 2 === 0) {
+    disk.lose(path)
+    return { description: `loss of ${path} after ${witness}`, tolerance: () => 'flagged loss' }
+  }
   disk.file(path)?.flipBit(position, bit)
   return {
     description: `bit ${bit} of byte ${position} of ${path} after ${witness}`,
@@ -139,7 +143,6 @@ async function flipBit(env: LogEnvironment): Promise<Corruption> {
 
 /** Corrupting a file may lose the data in it, provided that the loss is reported. */
 function toleranceFor(path: string, log: Log, isDurable: boolean): LossTolerance {
-  if (path.endsWith('/naru-checkpoint')) return 'flagged loss'
   if (path.includes('/.journal/')) return isDurable ? 'reported loss' : 'nothing'
   if (!path.startsWith(`${log.path}/`)) return 'nothing'
   if (path.endsWith('/partition.metadata')) return 'any loss'

@@ -234,7 +234,7 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'recovery scans for the end of unjournaled logs',
     file: log('recovery/log-recovery'),
-    from: "    if (this.flushMode !== 'ack' && !this.#hasGap) await this.#extendByScan()\n",
+    from: "    if (this.flushMode !== 'ack' && !this.#hasGap) await this.#extendBy(scanTail)\n",
     to: '',
   },
   {
