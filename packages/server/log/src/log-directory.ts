@@ -13,7 +13,7 @@ import {
 } from './compaction/compaction.ts'
 import type { Compactor } from './compaction/compactor.ts'
 import type { DamagedRange } from './damage/log-damage.ts'
-import { patchRange } from './damage/segment-repair.ts'
+import { type Patch, patchRange } from './damage/segment-repair.ts'
 import { DelayedRemovals } from './delayed-removals.ts'
 import type { DerivedState } from './derived-state.ts'
 import {
@@ -345,9 +345,9 @@ export class LogDirectory implements AsyncDisposable {
   }
 
   /** See {@link patchRange}. */
-  patch(log: Log, range: DamagedRange, batches: Buffer): Promise<void> {
+  patch(log: Log, range: DamagedRange, patch: Patch): Promise<void> {
     return this.#runExclusive(log, async () => {
-      if (!this.#isClosing) await this.#health.guard(patchRange(log, range, batches))
+      if (!this.#isClosing) await this.#health.guard(patchRange(log, range, patch))
     })
   }
 

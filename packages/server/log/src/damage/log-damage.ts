@@ -98,17 +98,17 @@ export class LogDamage {
     if (found.endOffset <= this.#log.logStartOffset) return
     if (found.endOffset <= (this.at(found.baseOffset)?.endOffset ?? -1n)) return
     const merged = this.#ranges.filter((range) => overlaps(range, found)).reduce(union, found)
-    this.replace(merged, merged)
+    this.replace(merged, [merged])
     this.isUnrepairable = false
     this.foundCount++
     this.onFound?.(merged)
   }
 
-  /** Forgets the ranges that overlap `offsets`. `rest` is the part that remains damaged. */
-  replace(offsets: OffsetRange, rest?: DamagedRange): void {
+  /** Forgets the ranges that overlap `offsets`. `rest` is what remains damaged. */
+  replace(offsets: OffsetRange, rest: readonly DamagedRange[] = []): void {
     this.#ranges = this.ranges
       .filter((range) => !overlaps(range, offsets))
-      .concat(rest ?? [])
+      .concat(rest)
       .sort((a, b) => Number(a.baseOffset - b.baseOffset))
   }
 

@@ -1,6 +1,6 @@
 /** Writes verified batches of other replicas into a damaged log. */
 import { FileSystemError } from '@naru/base'
-import { batchesOf, endOffsetOf, readBatchHeader } from '@naru/records'
+import { baseOffsetAt, batchesOf, endOffsetOf, readBatchHeader } from '@naru/records'
 import type { RewrittenSegment } from '../compaction/compactor.ts'
 import type { Log } from '../log.ts'
 import { readConsistently } from '../log-reader.ts'
@@ -14,22 +14,37 @@ const maxUnsyncedBytes = 1 << 20
 /** A larger range is not read again before each attempt at its repair. */
 const maxRecheckBytes = 16 << 20
 
+/** Consecutive batches, and the file position at which they belong. */
+export interface Patch {
+  readonly batches: Buffer
+  readonly position: number
+}
+
 /**
- * Durably overwrites `range`, or its start, with `batches`. Does nothing if they do not fit, or if
+ * Durably overwrites all or part of `range` with `batches`. Does nothing if they do not fit, or if
  * the range is outdated. Only damaged bytes change, so a crash at any point loses nothing, and a
  * replay of the journal writes the same bytes to the same positions.
  */
-export async function patchRange(log: Log, range: DamagedRange, batches: Buffer): Promise<void> {
+export async function patchRange(
+  log: Log,
+  range: DamagedRange,
+  { batches, position }: Patch,
+): Promise<void> {
   if (!log.damage.ranges.includes(range)) return
   const segment = segmentOf(log, range.baseOffset)
   const baseOffset = endOffsetOf(batches) as bigint
-  const from = range.from + batches.length
+  const from = position + batches.length
   const isComplete = baseOffset === range.endOffset
+  const before = { ...range, endOffset: baseOffsetAt(batches, 0), to: position }
+  // Amid damage, a survey accepts a batch only if the base offset of the next one follows it.
+  const trailer = Buffer.alloc(position > range.from && !isComplete ? 8 : 0)
+  if (trailer.length > 0) trailer.writeBigInt64BE(baseOffset)
+  const end = from + trailer.length
   const canGrow =
     segment.baseOffset < log.writtenEnd.segmentBaseOffset &&
     range.to === segment.sizeBytes &&
-    segment.canHold(baseOffset, batches.length)
-  if (from > range.to ? !canGrow : isComplete && from < range.to) return
+    segment.canHold(baseOffset, end - range.to)
+  if (end > range.to ? !canGrow : isComplete && end < range.to) return
   const lease = await log.storage
     .openSegment(segment, { create: false })
     .catch((error: unknown) => {
@@ -40,12 +55,12 @@ export async function patchRange(log: Log, range: DamagedRange, batches: Buffer)
   // The batches may be those of a lost successor, which even intact indexes do not cover.
   if (from > segment.sizeBytes) await log.storage.discardIndexes(log, segment)
   try {
-    await lease.file.write([batches], range.from)
+    await lease.file.write([batches, trailer], position)
     await lease.file.datasync()
   } finally {
     lease.release()
   }
-  segment.sizeBytes = Math.max(segment.sizeBytes, from)
+  segment.sizeBytes = Math.max(segment.sizeBytes, end)
   if (segment.indexState === 'partial' && segment !== log.activeSegment) {
     // These indexes lack the timestamps of the repaired batches. The next use rebuilds them.
     segment.indexes = undefined
@@ -53,8 +68,9 @@ export async function patchRange(log: Log, range: DamagedRange, batches: Buffer)
     segment.wasLoaded = false
   }
   log.invalidateReads()
-  const rest = { ...range, baseOffset, from, to: Math.max(range.to, from) }
-  log.damage.replace(range, isComplete ? undefined : rest)
+  const after = { ...range, baseOffset, from, to: Math.max(range.to, end) }
+  const rest = [before, after].filter((part) => part.baseOffset < part.endOffset)
+  log.damage.replace(range, rest)
 }
 
 /** Forgets a range that has become readable, as after a transient I/O error. */

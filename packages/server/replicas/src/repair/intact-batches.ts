@@ -1,6 +1,6 @@
 /** The operation by which any replica, leader or follower, supplies batches for a repair. */
 import { max, min } from '@naru/base'
-import type { Log, OffsetRange } from '@naru/log'
+import { type Log, type OffsetRange, segmentOf } from '@naru/log'
 import type { NodeId, TopicId } from '@naru/model'
 import { bytes, int32, int64, struct, uuid } from '@naru/protocol'
 import {
@@ -33,6 +33,10 @@ const intactBatches = defineOperation({
   response: struct({
     /** From the batch with `baseOffset` on. Empty if that one is damaged or absent. */
     batches: bytes,
+    /** Above `baseOffset` if that is damaged or deleted: where the replica's batches resume. */
+    gapEndOffset: int64,
+    /** The original size of the batches from `baseOffset` up to there, or -1 if unknown. */
+    gapBytes: int32,
     /** The leader epoch of `witnessOffset`, or -1 if unknown. */
     witnessEpoch: int32,
     /** -1 if the replica is unavailable. */
@@ -51,6 +55,8 @@ export type Piece = ReturnType<typeof intactBatches.response.decode>
 
 const unavailable: Piece = {
   batches: empty,
+  gapEndOffset: -1n,
+  gapBytes: -1,
   witnessEpoch: -1,
   logEndOffset: -1n,
   intactEndOffset: -1n,
@@ -94,7 +100,17 @@ async function readPiece(replica: LocalReplica, request: Request): Promise<Piece
   }
   const intactEndOffset = log.damage.ranges[0]?.baseOffset ?? logEndOffset
   const compactedOffset = compactedOffsetOf(log)
-  return { batches, witnessEpoch, logEndOffset, intactEndOffset, cleanOffset, compactedOffset }
+  const offsets = { logEndOffset, intactEndOffset, cleanOffset, compactedOffset }
+  return { batches, witnessEpoch, ...offsets, ...gapAt(log, offset) }
+}
+
+function gapAt(log: Log, offset: bigint): Pick<Piece, 'gapEndOffset' | 'gapBytes'> {
+  const range = log.damage.at(offset)
+  const segment = segmentOf(log, offset)
+  if (range === undefined) return { gapEndOffset: segment.baseOffset, gapBytes: -1 }
+  // A file that ends with damage may have been longer.
+  const isExact = range.baseOffset === offset && range.to < segment.sizeBytes
+  return { gapEndOffset: range.endOffset, gapBytes: isExact ? range.to - range.from : -1 }
 }
 
 export interface Peer {

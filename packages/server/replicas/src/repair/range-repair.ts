@@ -15,13 +15,13 @@ import { compactedOffsetOf, maxPieceBytes, type RepairSource } from './intact-ba
 /** Bounds the memory of one write. */
 const maxPatchBytes = 8 << 20
 
-/** Repairs `range`, or its start, or nothing. The log's list of damage shows which. */
+/** Repairs `range`, or a part, or nothing. The log's list of damage shows which. */
 export async function repairRange(
   replica: LocalReplica,
   range: DamagedRange,
   sources: readonly RepairSource[],
 ): Promise<void> {
-  const { log, directory, config } = replica
+  const { log, directory } = replica
   let hasCopy = false
   for (const first of sources.keys()) {
     const batches = await collect(range, sources.slice(first))
@@ -31,12 +31,50 @@ export async function repairRange(
     // Compaction only removes records, so batches of the same size are the ones that were here.
     const isSame =
       endOffsetOf(batches) === range.endOffset && batches.length === range.to - range.from
-    const mayDiffer =
-      config.compaction !== undefined || mostCompacted(log, sources) > range.baseOffset
-    if (isSame || !mayDiffer) await directory.patch(log, range, batches)
+    if (isSame || !mayDiffer(replica, range, sources))
+      await directory.patch(log, range, { batches, position: range.from })
     if (!log.damage.ranges.includes(range)) return
   }
   if (hasCopy || range.baseOffset < log.logStartOffset) await adoptPrefix(replica, range, sources)
+  if (!hasCopy) await repairAfterGap(replica, range, sources)
+}
+
+/** Whether compaction may have left the replicas with different batches in `range`. */
+function mayDiffer(
+  { log, config }: LocalReplica,
+  range: OffsetRange,
+  sources: readonly RepairSource[],
+): boolean {
+  return config.compaction !== undefined || mostCompacted(log, sources) > range.baseOffset
+}
+
+/**
+ * Repairs one run of later batches, after every source has failed to supply the first. The run
+ * returns to its old position, which leaves room for what an absent replica may still have. That
+ * position follows from the size of a peer's gap, or from the end of the range.
+ */
+async function repairAfterGap(
+  replica: LocalReplica,
+  range: DamagedRange,
+  sources: readonly RepairSource[],
+): Promise<void> {
+  const { log, directory } = replica
+  const { endOffset } = range
+  let offset = range.baseOffset
+  while (log.damage.ranges.includes(range) && !mayDiffer(replica, range, sources)) {
+    const gaps = sources
+      .flatMap(({ state }) => state ?? [])
+      .filter(({ gapEndOffset }) => offset < gapEndOffset && gapEndOffset < endOffset)
+    const measured = gaps.find(({ gapBytes }) => gapBytes > 0 && offset === range.baseOffset)
+    const baseOffset = (measured ?? gaps[0])?.gapEndOffset
+    if (baseOffset === undefined) return
+    const batches = await collect({ baseOffset, endOffset }, sources)
+    offset = endOffsetOf(batches) ?? baseOffset
+    if (batches.length === 0 || (measured === undefined && offset < endOffset)) continue
+    const position = measured ? range.from + measured.gapBytes : range.to - batches.length
+    if (position > range.from && !mayDiffer(replica, range, sources))
+      await directory.patch(log, range, { batches, position })
+  }
 }
 
 /** Takes each batch from the first source that has it intact. */

@@ -128,6 +128,48 @@ it('overwrites what the disk cannot read', async () => {
 })
 
 describe('damage without an intact copy', () => {
+  it.each([
+    { local: [1, 2, 3], peer: [1] },
+    { local: [1, 2, 3], peer: [0, 1] },
+    { local: [0, 1, 2, 3, 4, 5], peer: [1, 3] },
+    { local: [0, 1, 2, 3, 4, 5], peer: [0, 2, 5] },
+  ])('does not block the rest of $local if the peer lacks $peer', async ({ local, peer }) => {
+    const { logs, down } = await setup()
+    const [{ log, clock }, , absent] = logs
+    down.add(0).add(2)
+    for (const [nodeId, batches] of [local, peer].entries())
+      for (const index of batches)
+        for (const byte of nodeId === 0 ? [7, 11, 65] : [65])
+          fileOf(logs[nodeId]!).flipBit(index * batchBytes + byte, 5)
+    await scrub(logs[0])
+    for (const index of local.toReversed()) {
+      const read = clock.drive(batchAt(log, BigInt(index)))
+      if (peer.includes(index)) await expect(read).rejects.toMatchObject({ code: 'LOG_CORRUPT' })
+      else expect(await read).toEqual(await clock.drive(batchAt(absent.log, BigInt(index))))
+    }
+    down.clear()
+    await absent.advance(30_000)
+    expect(fileOf(logs[0]).cached).toEqual(fileOf(absent).cached)
+  })
+
+  it('does not block the rest of a closed segment that has lost its end', async () => {
+    const { logs, down } = await setup(async (test, nodeId) => {
+      await appendSix(test)
+      test.log.roll()
+      await appendSix(test)
+      await test.restart(async () => {
+        if (nodeId === 0) fileOf(test).truncateDurably(100)
+        if (nodeId === 1) fileOf(test).flipBit(batchBytes + 65)
+      })
+    })
+    down.add(2)
+    await scrub(logs[0])
+    expect(logs[0].log.damage.ranges).toMatchObject([{ baseOffset: 1n, endOffset: 2n }])
+    down.clear()
+    await logs[0].advance(30_000)
+    expect(fileOf(logs[0]).cached).toEqual(fileOf(logs[2]).cached)
+  })
+
   it('is not filled with the records of another leader epoch, and ends with its deletion', async () => {
     const { logs } = await setup(async (test, leaderEpoch) => {
       for (const key of 'abc') await test.append(key, 1n, { leaderEpoch })

@@ -125,7 +125,7 @@ export class ReplicaRepairs implements Disposable {
       storageError(error)
       logger.warn('log-repair-failed', { log: log.name, err: error })
     }
-    if (log.damage.at(range.endOffset - 1n) === undefined) {
+    if ((log.damage.at(range.baseOffset) ?? log.damage.at(range.endOffset - 1n)) === undefined) {
       this.repairedRanges++
       logger.info('log-repaired', { log: log.name, ...range })
     }
