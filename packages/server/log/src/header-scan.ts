@@ -6,12 +6,28 @@ const windowBytes = 65_536
 const yieldIntervalBytes = 16 << 20
 const yieldIntervalBatches = 4096
 
-/** `buffered` returns the whole batch if the scan has read it anyway, valid during the visit. */
-export type HeaderVisitor = (
-  header: BatchHeader,
-  position: number,
-  buffered?: (sizeBytes: number) => Buffer | undefined,
-) => boolean
+/** Reads on the event loop, where a scan does not queue behind cold reads, but yields regularly. */
+export class ScanReader {
+  /** The caller counts the batches that it visits. */
+  batchesSinceYield = 0
+  readonly #file: File
+  #lastYieldPosition: number
+
+  constructor(file: File, from: number) {
+    this.#file = file
+    this.#lastYieldPosition = from
+  }
+
+  async read(target: Uint8Array, position: number): Promise<number> {
+    const isYieldDue =
+      position + target.length - this.#lastYieldPosition > yieldIntervalBytes ||
+      this.batchesSinceYield > yieldIntervalBatches
+    if (!this.#file.mayBlock && !isYieldDue) return this.#file.readSync(target, position)
+    this.batchesSinceYield = 0
+    this.#lastYieldPosition = position
+    return this.#file.read(target, position)
+  }
+}
 
 export interface HeaderScanResult {
   /** Position after the last valid batch. */
@@ -27,31 +43,17 @@ export interface HeaderScanResult {
 export async function scanHeaders(
   file: File,
   { from, to }: { from: number; to: number },
-  visit: HeaderVisitor,
+  visit: (header: BatchHeader, position: number) => boolean,
 ): Promise<HeaderScanResult> {
   const window = Buffer.allocUnsafe(Math.min(windowBytes, Math.max(0, to - from)))
   let windowFrom = 0
   let windowEnd = 0
   let position = from
-  let lastYieldPosition = from
-  let batchesSinceYield = 0
-  const buffered = (sizeBytes: number) =>
-    position + sizeBytes <= windowEnd
-      ? window.subarray(position - windowFrom, position - windowFrom + sizeBytes)
-      : undefined
+  const reader = new ScanReader(file, from)
   while (position < to) {
     if (position + batchHeaderBytes > to) return { position, isComplete: false }
     if (position + batchHeaderBytes > windowEnd || position < windowFrom) {
-      const isYieldDue =
-        position - lastYieldPosition > yieldIntervalBytes ||
-        batchesSinceYield > yieldIntervalBatches
-      if (file.mayBlock || isYieldDue) {
-        batchesSinceYield = 0
-        lastYieldPosition = position
-        windowEnd = position + (await file.read(window, position))
-      } else {
-        windowEnd = position + file.readSync(window, position)
-      }
+      windowEnd = position + (await reader.read(window, position))
       windowFrom = position
       if (windowEnd - position < batchHeaderBytes) return { position, isComplete: false }
     }
@@ -63,9 +65,9 @@ export async function scanHeaders(
       header.lastOffsetDelta >= 0 &&
       position + header.sizeBytes <= to
     if (!isBatch) return { position, isComplete: false }
-    if (!visit(header, position, buffered)) return { position, isComplete: true }
+    if (!visit(header, position)) return { position, isComplete: true }
     position += header.sizeBytes
-    batchesSinceYield++
+    reader.batchesSinceYield++
   }
   return { position, isComplete: true }
 }

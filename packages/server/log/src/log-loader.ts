@@ -1,22 +1,19 @@
 /**
- * Restores a log's derived state from the latest valid snapshot and replays the batch headers after
- * it. See snapshotter.ts for what bounds that replay.
+ * Restores a log's derived state from the latest valid snapshot and replays the batches after it.
+ * Every CRC is checked, because what the replay derives is stored under valid checksums. See
+ * snapshotter.ts for what bounds that replay.
  */
 import type { File } from '@naru/base'
-import { type BatchHeader, isControl, isCrcValid } from '@naru/records'
 import { findReplayDamage } from './damage/replay-damage.ts'
 import type { DerivedState } from './derived-state.ts'
 import { isCorruption, LogDirectoryError } from './errors.ts'
-import { type HeaderVisitor, scanHeaders } from './header-scan.ts'
+import { ScanReader, scanHeaders } from './header-scan.ts'
 import { resetIndexes, resumeIndexes } from './index-loader.ts'
 import type { Log } from './log.ts'
 import { readableRange, segmentOf } from './log-view.ts'
 import type { Segment } from './segment.ts'
 import { restoreLatestSnapshot } from './snapshot-loader.ts'
-import { maxUnconfirmedBatchBytes, type ScanRange, scanIntactBatches } from './verified-scan.ts'
-
-/** Producers whose last header a replay remembers. A forgotten one only costs a CRC check. */
-const maxLastHeaders = 4096
+import { type BatchVisitor, type ScanRange, scanIntactBatches } from './verified-scan.ts'
 
 /**
  * Loads the log for appends and reads. A damaged log is loaded from its intact batches, and must be
@@ -33,33 +30,38 @@ export async function loadLog(log: Log, derived: DerivedState): Promise<void> {
   }
 }
 
-type Scan = (file: File, range: ScanRange, visit: HeaderVisitor) => Promise<void>
+type Scan = (file: File, range: ScanRange, visit: BatchVisitor) => Promise<void>
 
 /** Skips the damaged ranges. */
 function intactScan({ damage }: Log): Scan {
   return (file, range, visit) =>
-    scanIntactBatches(file, { ...range, from: 0 }, (header, position) => {
+    scanIntactBatches(file, { ...range, from: 0 }, (header, position, batch) => {
       const isSkipped = position < range.from || damage.at(header.baseOffset) !== undefined
-      return isSkipped || visit(header, position)
+      return isSkipped || visit(header, position, batch)
     })
 }
 
-/** Throws LOG_CORRUPT unless the headers fill the range with offsets and epochs in order. */
-function headerScan(log: Log, derived: DerivedState, from: bigint): Scan {
+/** Throws LOG_CORRUPT unless intact batches fill the range with offsets and epochs in order. */
+function strictScan(log: Log, derived: DerivedState, from: bigint): Scan {
   let epoch = derived.epochOf(from - 1n) ?? -1
   return async (file, range, visit) => {
     let expected = range.from === 0 ? range.baseOffset : undefined
-    const result = await scanHeaders(file, range, (header, position, buffered) => {
+    let end = range.from
+    const reader = new ScanReader(file, range.from)
+    await scanIntactBatches(reader, range, (header, position, batch) => {
+      reader.batchesSinceYield++
+      if (position !== end) return false
       const { baseOffset, lastOffset } = header
       if (baseOffset !== (expected ?? baseOffset) || lastOffset >= range.endOffset) return false
       expected = lastOffset + 1n
       if (baseOffset >= from && header.leaderEpoch < epoch) return false
       if (baseOffset >= from) epoch = header.leaderEpoch
-      return visit(header, position, buffered)
+      end += header.sizeBytes
+      return visit(header, position, batch)
     })
-    if (result.position === range.to && expected === range.endOffset) return
+    if (end === range.to && expected === range.endOffset) return
     const { path } = segmentOf(log, range.baseOffset)
-    const message = `Corrupt batch header at position ${result.position} of ${path}`
+    const message = `Corrupt batch at position ${end} of ${path}`
     throw new LogDirectoryError('LOG_CORRUPT', log.path, message)
   }
 }
@@ -70,14 +72,14 @@ async function load(
   { isDamaged }: { isDamaged: boolean },
 ): Promise<void> {
   derived.reset()
-  const { offset: from, isRebuild } = await restoreLatestSnapshot(log, derived)
+  const from = await restoreLatestSnapshot(log, derived)
   if (isDamaged) await findReplayDamage(log, derived, from)
   log.damage.onReplay(from)
-  const scan = isDamaged ? intactScan(log) : headerScan(log, derived, from)
+  const scan = isDamaged ? intactScan(log) : strictScan(log, derived, from)
   const first = segmentOf(log, from)
   for (const segment of log.segments) {
     if (segment.baseOffset < first.baseOffset) continue
-    await replaySegment(log, segment, { derived, from, scan, isRebuild })
+    await replaySegment(log, segment, { derived, from, scan })
   }
   log.derivedOffset = from
   log.attach(derived)
@@ -97,14 +99,12 @@ interface Replay {
   readonly derived: DerivedState
   readonly from: bigint
   readonly scan: Scan
-  /** The replay replaces a damaged file. The disk is suspect then, so every CRC is checked. */
-  readonly isRebuild: boolean
 }
 
 async function replaySegment(
   log: Log,
   segment: Segment,
-  { derived, from, scan, isRebuild }: Replay,
+  { derived, from, scan }: Replay,
 ): Promise<void> {
   const range = readableRange(log, segment)
   if (range.to === 0) {
@@ -115,18 +115,8 @@ async function replaySegment(
   try {
     if (segment === log.activeSegment) await restoreAge(log, segment, lease.file)
     const isResumed = await resumeIndexes(log, segment, from)
-    const checksAll = isRebuild || !isResumed
     let unindexedBytes = range.to - segment.sizeBytes
-    const lastHeaders = new Map<bigint, BatchHeader>()
-    await scan(lease.file, { ...range, from: segment.sizeBytes }, (header, position, buffered) => {
-      const isSuspect = checksAll && header.sizeBytes <= maxUnconfirmedBatchBytes
-      const batch =
-        isSuspect || needsCrcCheck(header, lastHeaders.get(header.producerId))
-          ? (buffered?.(header.sizeBytes) ?? readBatch(lease.file, header, position))
-          : undefined
-      if (batch !== undefined && !isCrcValid(batch, 0, batch.length)) return false
-      if (lastHeaders.size === maxLastHeaders) lastHeaders.clear()
-      lastHeaders.set(header.producerId, header)
+    await scan(lease.file, { ...range, from: segment.sizeBytes }, (header, position, batch) => {
       segment.sizeBytes = position
       segment.append(header, log.config.indexIntervalBytes)
       if (header.baseOffset >= from) derived.replay(header, batch)
@@ -146,26 +136,6 @@ async function replaySegment(
   log.storage.persistDerived(log, segment, derived.capture(), range.endOffset)
   // Overwrite the stored indexes: they may cover a tail that was lost in a crash.
   log.storage.persistIndexes(log, segment)
-}
-
-/**
- * Keeps corrupt headers out of the producer state without reading the whole log: a header that
- * continues its producer's previous batch is confirmed by it. Markers are read for their outcome.
- */
-function needsCrcCheck(header: BatchHeader, previous: BatchHeader | undefined): boolean {
-  if (isControl(header.attributes)) return true
-  if (header.producerId === -1n || header.sizeBytes > maxUnconfirmedBatchBytes) return false
-  return (
-    header.producerEpoch !== previous?.producerEpoch ||
-    header.attributes !== previous.attributes ||
-    header.baseSequence !== previous.baseSequence + previous.lastOffsetDelta + 1
-  )
-}
-
-function readBatch(file: File, header: BatchHeader, position: number): Buffer {
-  const batch = Buffer.allocUnsafe(header.sizeBytes)
-  file.readSync(batch, position)
-  return batch
 }
 
 /** Restores the base time for `segment.ms` and `max.compaction.lag.ms`, which replay may skip. */

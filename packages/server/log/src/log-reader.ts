@@ -361,16 +361,36 @@ async function searchByTimestamp(
   for (const segment of [...log.segments]) {
     // A segment has no file until its first append is written.
     if (readableBytes(log, segment) === 0) continue
-    if ((await log.storage.maxTimestampOf(log, segment)) < timestamp) continue
-    const { time } = await log.storage.indexesOf(log, segment)
-    const older = time.lowerEntry(timestamp)?.relativeOffset ?? -1
+    const isOlder = (await confirmedMaxTimestamp(log, segment)) < timestamp
+    // The largest timestamp of a segment can be confirmed only once it is sealed.
+    if (isOlder && (segment !== log.activeSegment || segment.indexState !== 'unverified')) continue
     const result = await findBatch(log, timestamp, {
-      from: max(first, segment.baseOffset + BigInt(older + 1)),
+      from: max(first, await searchStart(log, segment, timestamp)),
       upTo: min(upTo, readableRange(log, segment).endOffset),
     })
     if (result !== undefined) return result
   }
   return undefined
+}
+
+async function confirmedMaxTimestamp(log: ReadableLog, segment: Segment): Promise<bigint> {
+  await log.storage.maxTimestampOf(log, segment)
+  await log.storage.confirmMaxTimestamp(log, segment)
+  return segment.maxTimestamp
+}
+
+/** An offset below which the segment is older. An entry without a checksum must match its batch. */
+async function searchStart(log: ReadableLog, segment: Segment, timestamp: bigint): Promise<bigint> {
+  const { time } = await log.storage.indexesOf(log, segment)
+  const { baseOffset, endOffset } = readableRange(log, segment)
+  const entry = time.lowerEntry(timestamp)
+  if (entry === undefined) return baseOffset
+  const offset = baseOffset + BigInt(entry.relativeOffset)
+  if (segment.indexState !== 'unverified') return offset + 1n
+  // An entry may also be ahead of the file because its batch is not written yet.
+  if (offset >= endOffset) return searchStart(log, segment, entry.timestamp)
+  const batch = offset < baseOffset ? undefined : await batchAt(log, offset)
+  return batch && maxTimestampAt(batch, 0) === entry.timestamp ? offset + 1n : baseOffset
 }
 
 /**
@@ -385,7 +405,7 @@ async function searchMaxTimestamp(log: ReadableLog): Promise<bigint | undefined>
   let newest: Segment | undefined
   for (const segment of [...log.segments]) {
     if (segment.sizeBytes === 0) continue
-    const maxTimestamp = await log.storage.maxTimestampOf(log, segment)
+    const maxTimestamp = await confirmedMaxTimestamp(log, segment)
     if (newest === undefined || maxTimestamp > newest.maxTimestamp) newest = segment
   }
   return newest?.maxTimestampOffset

@@ -11,14 +11,8 @@ import { join } from './paths.ts'
 import type { Segment } from './segment.ts'
 import { attachPages } from './transactions/abort-pages.ts'
 
-/**
- * Returns the offset of the restored snapshot, where replay must begin, and whether a damaged file
- * has forced an earlier one.
- */
-export async function restoreLatestSnapshot(
-  log: Log,
-  derived: DerivedState,
-): Promise<{ offset: bigint; isRebuild: boolean }> {
+/** Returns the offset of the restored snapshot, where replay must begin. */
+export async function restoreLatestSnapshot(log: Log, derived: DerivedState): Promise<bigint> {
   const { storage } = log
   const start = (log.segments[0] as Segment).baseOffset
   const names = await storage.fileSystem.list(log.path)
@@ -30,8 +24,7 @@ export async function restoreLatestSnapshot(
     log.logEndOffset,
   )
   const hasEpochFile = names.includes(leaderEpochCheckpointName)
-  let isRebuild = epochs === undefined && (hasEpochFile || offsets.some((offset) => offset > start))
-  if (isRebuild)
+  if (epochs === undefined && (hasEpochFile || offsets.some((offset) => offset > start)))
     storage.reportRebuild(log, leaderEpochCheckpointName, hasEpochFile ? 'damaged' : 'missing')
   for (const offset of offsets) {
     const file = segmentFileName(offset, '.snapshot')
@@ -42,7 +35,7 @@ export async function restoreLatestSnapshot(
         log.snapshotBytes = producers.length
         checksums?.record(file, [producers])
         attachPages(log, derived.aborted, names)
-        return { offset, isRebuild }
+        return offset
       }
       derived.reset()
       // The first snapshot stands for deleted segments, which no replay can bring back.
@@ -51,14 +44,13 @@ export async function restoreLatestSnapshot(
       checksums?.forget(file)
       if (state === 'missing') continue
     }
-    isRebuild = true
     // Replay stores earlier snapshots, with leader epochs that would not reach this one.
     await storage.fileSystem.remove(join(log.path, file))
     await storage.fileSystem.syncDirectory(log.path)
   }
   await derived.restore({ producers: undefined, epochs, offset: start })
   attachPages(log, derived.aborted, names)
-  return { offset: start, isRebuild }
+  return start
 }
 
 /** Yields the producer snapshots at or below `maxOffset`, latest first. Throws LOG_UNREADABLE. */

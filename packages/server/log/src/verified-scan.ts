@@ -23,6 +23,8 @@ export interface ScanRange {
   readonly isOpenEnded?: boolean
 }
 
+export type BatchVisitor = (header: BatchHeader, position: number, batch: Buffer) => boolean
+
 /**
  * Visits the intact batches of a segment until `visit` returns false, and skips corrupt bytes.
  * Unlike `scanHeaders` it reads every byte.
@@ -33,7 +35,7 @@ export interface ScanRange {
 export async function scanIntactBatches(
   file: Pick<File, 'read'>,
   range: ScanRange,
-  visit: (header: BatchHeader, position: number) => boolean,
+  visit: BatchVisitor,
 ): Promise<void> {
   const window = new FileWindow(file, range.to)
   let previous = { position: range.from, offset: range.baseOffset }
@@ -46,11 +48,15 @@ export async function scanIntactBatches(
     if (skipped > 0) continue
     const header = readBatchHeader(bytes)
     const followsPrevious = position === previous.position && header.baseOffset === previous.offset
-    if (!(await isIntact(window, range, { header, position, followsPrevious }))) {
+    const batch =
+      followsPrevious && header.sizeBytes >= batchHeaderBytes && header.sizeBytes <= bytes.length
+        ? bytes.subarray(0, header.sizeBytes)
+        : await readConfirmed(window, range, { header, position, followsPrevious })
+    if (batch === undefined || !isCrcValid(batch, 0, header.sizeBytes)) {
       position++
       continue
     }
-    if (!visit(header, position)) return
+    if (!visit(header, position, batch)) return
     position += header.sizeBytes
     previous = { position, offset: header.lastOffset + 1n }
   }
@@ -66,21 +72,22 @@ function bytesBeforeHeader(bytes: Buffer, minOffset: bigint, endOffset: bigint):
   return position
 }
 
-async function isIntact(
+/** Undefined unless a neighbor confirms the offsets of the batch, and its length if it is large. */
+async function readConfirmed(
   window: FileWindow,
   range: ScanRange,
   candidate: { header: BatchHeader; position: number; followsPrevious: boolean },
-): Promise<boolean> {
+): Promise<Buffer | undefined> {
   const { header, position, followsPrevious } = candidate
   const { sizeBytes, lastOffset } = header
   const end = position + sizeBytes
-  if (sizeBytes < batchHeaderBytes || end > range.to) return false
+  if (sizeBytes < batchHeaderBytes || end > range.to) return undefined
   const isLast = range.isOpenEnded === true && end === range.to && position > range.from
   if ((!followsPrevious || sizeBytes > maxUnconfirmedBatchBytes) && !isLast) {
     const nextOffset = end === range.to ? range.endOffset : await window.baseOffsetAt(end)
-    if (nextOffset !== lastOffset + 1n) return false
+    if (nextOffset !== lastOffset + 1n) return undefined
   }
-  return isCrcValid(await window.from(position, sizeBytes), 0, sizeBytes)
+  return (await window.from(position, sizeBytes)).subarray(0, sizeBytes)
 }
 
 /** Buffers a forward scan. */

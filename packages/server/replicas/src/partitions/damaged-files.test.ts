@@ -150,6 +150,18 @@ describe('a log without checksums', () => {
     expect(await datesOf(test, test.clock.now())).toEqual(expected)
   })
 
+  it('answers timestamp lookups whichever entry of a time index is wrong', async () => {
+    const { test, files } = await generateBaseline(new SeededRandom(4))
+    const expected = await test.clock.drive(resultsOf(test))
+    const name = `${firstSegment}.timeindex`
+    for (let position = 0; position < files.get(name)!.length; position += 12) {
+      const content = Buffer.from(files.get(name)!)
+      content[position + 6]! ^= 4
+      await restartWith(test, files, { [name]: content })
+      expect((await test.clock.drive(resultsOf(test))).lookups).toEqual(expected.lookups)
+    }
+  })
+
   it('never expires a segment on the word of a damaged time index', async () => {
     const random = new SeededRandom(4)
     const { test, files } = await generateBaseline(random)
@@ -175,6 +187,16 @@ it.each([`${firstSegment}.timeindex`, epochFile])(
     expect((await datesOf(test))[0]).toBeGreaterThanOrEqual(writtenMs)
   },
 )
+
+it('does not date a segment by a flipped timestamp in the replayed tail', async () => {
+  const test = await TestLog.open()
+  const { log, disk, clock, directory } = test
+  await test.append('k', 1_025n)
+  disk.file(log.activeSegment.path)?.flipBit(41, 2)
+  await clock.drive(directory.replay(log))
+  expect(log.damage.ranges).toHaveLength(1)
+  expect((await datesOf(test))[0]).toBeGreaterThanOrEqual(1_025)
+})
 
 it('reports the loss of the only snapshot that covers deleted segments', async () => {
   const { test } = await generate(new SeededRandom(6))
