@@ -1,5 +1,7 @@
 // A corrupt batch is never served or replicated, and is repaired from another replica. A replica
 // that has lost its end is not elected.
+import { truncateSync } from 'node:fs'
+import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { connect } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
@@ -181,4 +183,18 @@ it('a corrupt sole replica serves intact batches and returns CORRUPT_MESSAGE for
   expect(inspect(await client.admin.partitions.explain({ topic, partition: 0 }))).toContain(symptom)
   expect(await waitForProbe(broker, '/healthz/cluster', 503)).toContain(symptom)
   expect(await waitForProbe(broker, '/metrics')).toContain('naru_damaged_logs 1')
+})
+
+it('health names a log whose identity is damaged', async () => {
+  await using cluster = await startCluster({ size: 1, settings })
+  const [broker] = cluster.brokers as [ClusterBroker]
+  await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 20_000 })
+  await client.admin.createTopic(topic, { partitions: 1, replicas: 1 })
+  await write(cluster, topic, 5)
+  await broker.stop()
+  await enableHttp([broker])
+  truncateSync(join(segmentsOf(broker, name)[0] as string, '../partition.metadata'))
+  await broker.start()
+  const symptom = `keeps ${name} offline for lack of a valid partition.metadata`
+  expect(await waitForProbe(broker, '/healthz/cluster', 503)).toContain(symptom)
 })

@@ -11,8 +11,8 @@ import {
   siblingsOf,
 } from '@naru/metadata'
 import { describeImpairedVoter, type ImpairedVoter, isError } from '@naru/model'
-import type { ReplicaRepairs } from '@naru/replicas'
-import { describeUnrepairable } from '../partitions/partition-damage.ts'
+import type { Partitions, ReplicaRepairs } from '@naru/replicas'
+import { describeUnidentified, describeUnrepairable } from '../partitions/partition-damage.ts'
 import type { ClusterAdmin } from './cluster-admin.ts'
 import { describeDemotions } from './demotion-reasons.ts'
 import { reasonsToDelayStop, shutdownBlockers } from './stop-safety.ts'
@@ -68,6 +68,7 @@ interface ClusterAccess {
   readonly isolation?: Pick<IsolationMonitor, 'rivals'>
   readonly coordinators?: Coordinators
   readonly repairs?: Pick<ReplicaRepairs, 'damaged'>
+  readonly partitions?: Pick<Partitions, 'unidentifiedLogs'>
   /** Describes the failures of tiered storage in the whole cluster. */
   readonly storageProblems?: () => Promise<readonly string[]>
 }
@@ -228,6 +229,7 @@ export class BrokerHealth {
       ...describeSymptoms(this.#nodeId, this.measurements, (id) => demotionsOf(metadata.image, id)),
       ...describeFailedCoordinators(this.#nodeId, coordinators),
       ...describeUnrepairable(this.#nodeId, this.#access.repairs?.damaged ?? []),
+      ...describeUnidentified(this.#nodeId, this.#access.partitions?.unidentifiedLogs() ?? []),
     ]
   }
 

@@ -24,6 +24,15 @@ export function describeUnrepairable(nodeId: NodeId, damaged: readonly LocalRepl
   return listed
 }
 
+export function describeUnidentified(nodeId: NodeId, logNames: readonly string[]): string[] {
+  if (logNames.length === 0) return []
+  const more = logNames.length > maxListed ? ' and more' : ''
+  const listed = `${logNames.slice(0, maxListed).join(', ')}${more}`
+  return [
+    `broker ${nodeId} keeps ${listed} offline for lack of a valid partition.metadata: see "Corrupt data" in docs/guides/RECOVERY.md`,
+  ]
+}
+
 /** Serves the damage of this broker, and returns a function that asks a partition's replicas. */
 export function servePartitionDamage(
   nodeId: NodeId,

@@ -61,6 +61,11 @@ export class Partitions {
     this.#replicas.configListeners.add(listener)
   }
 
+  /** See {@link ReplicaSet.unidentifiedLogs}. */
+  unidentifiedLogs(): string[] {
+    return this.#replicas.unidentifiedLogs()
+  }
+
   /** See {@link ReplicaSet.missingReplicas}. */
   missingReplicas(): Generator<MissingReplica> {
     return this.#replicas.missingReplicas()

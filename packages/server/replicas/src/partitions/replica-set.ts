@@ -86,6 +86,8 @@ export class ReplicaSet {
   #isSettled = false
   /** The second log of each replica whose handover awaits the controller. */
   readonly #copies = new Map<LocalReplica, { directory: LogDirectory; log: Log }>()
+  /** The partitions whose logs failed with LOG_UNIDENTIFIED, by log name. */
+  readonly #unidentified = new Map<string, PartitionImage>()
   uncommittedMoves: readonly UncommittedMove[] = []
   readonly configListeners = new Set<(replica: LocalReplica, before: TopicConfig) => void>()
 
@@ -108,6 +110,18 @@ export class ReplicaSet {
 
   *all(): Generator<LocalReplica> {
     for (const name of this.#replicas.keys()) yield* this.#replicasOf(name)
+  }
+
+  /** The names of assigned logs that stay offline until an operator frees their directories. */
+  unidentifiedLogs(): string[] {
+    const { image, nodeId } = this.#options
+    for (const [name, { topicId, partition }] of this.#unidentified) {
+      const topic = image.topicsById.get(topicId)
+      const isAssigned = topic?.partitions[partition]?.replicas.includes(nodeId) === true
+      if (topic === undefined || !isAssigned || this.get(topic.name, partition))
+        this.#unidentified.delete(name)
+    }
+    return [...this.#unidentified.keys()]
   }
 
   /** Assigned replicas that were lost or never created. Empty once they have been reported. */
@@ -430,6 +444,7 @@ export class ReplicaSet {
       })
     } catch (error) {
       if (!(error instanceof LogDirectoryError)) throw error
+      if (error.code === 'LOG_UNIDENTIFIED') this.#unidentified.set(name, partition)
       logger.error('replica-offline', { ...offline, reason: error.message })
       return undefined
     }
