@@ -32,12 +32,13 @@ export async function loadLog(log: Log, derived: DerivedState): Promise<void> {
 
 type Scan = (file: File, range: ScanRange, visit: BatchVisitor) => Promise<void>
 
-/** Skips the damaged ranges. */
-function intactScan({ damage }: Log): Scan {
+/** Skips the damaged ranges. A deleted batch is never repaired, so a suspect epoch is dropped. */
+function intactScan({ damage }: Log, suspects: ReadonlySet<bigint>): Scan {
   return (file, range, visit) =>
     scanIntactBatches(file, { ...range, from: 0 }, (header, position, batch) => {
       const isSkipped = position < range.from || damage.at(header.baseOffset) !== undefined
-      return isSkipped || visit(header, position, batch)
+      const trusted = suspects.has(header.baseOffset) ? { ...header, leaderEpoch: -1 } : header
+      return isSkipped || visit(trusted, position, batch)
     })
 }
 
@@ -73,9 +74,9 @@ async function load(
 ): Promise<void> {
   derived.reset()
   const from = await restoreLatestSnapshot(log, derived)
-  if (isDamaged) await findReplayDamage(log, derived, from)
+  const suspects = isDamaged ? await findReplayDamage(log, derived, from) : undefined
   log.damage.onReplay(from)
-  const scan = isDamaged ? intactScan(log) : strictScan(log, derived, from)
+  const scan = suspects ? intactScan(log, suspects) : strictScan(log, derived, from)
   const first = segmentOf(log, from)
   for (const segment of log.segments) {
     if (segment.baseOffset < first.baseOffset) continue

@@ -9,12 +9,18 @@ import { surveySegment } from './survey.ts'
  *
  * No epoch cache covers these batches yet, but leader epochs never fall. The epochs 4, 5, 4 may
  * have been 4, 4, 4 or 4, 5, 5, so the batches on both sides of a fall count as damaged.
+ * Returns their base offsets, because the list of damage omits those below the log start offset.
  */
 export async function findReplayDamage(
   log: ReadableLog,
   restored: DerivedState,
   offset: bigint,
-): Promise<void> {
+): Promise<ReadonlySet<bigint>> {
+  const suspects = new Set<bigint>()
+  const suspect = (range: DamagedRange) => {
+    suspects.add(range.baseOffset)
+    log.damage.add(range)
+  }
   const first = log.segments.indexOf(segmentOf(log, offset))
   let confirmedEpoch = restored.epochOf(offset - 1n) ?? -1
   let previous: { range: DamagedRange; leaderEpoch: number } | undefined
@@ -24,10 +30,10 @@ export async function findReplayDamage(
       visit: ({ baseOffset, lastOffset, leaderEpoch, sizeBytes }, from) => {
         if (baseOffset < offset || log.damage.at(baseOffset) !== undefined) return true
         const range = { baseOffset, endOffset: lastOffset + 1n, from, to: from + sizeBytes }
-        if (leaderEpoch < confirmedEpoch) log.damage.add(range)
+        if (leaderEpoch < confirmedEpoch) suspect(range)
         else if (previous !== undefined && leaderEpoch < previous.leaderEpoch) {
-          log.damage.add(previous.range)
-          log.damage.add(range)
+          suspect(previous.range)
+          suspect(range)
           previous = undefined
         } else {
           confirmedEpoch = previous?.leaderEpoch ?? confirmedEpoch
@@ -38,4 +44,5 @@ export async function findReplayDamage(
     })
     for (const range of damaged) log.damage.add(range)
   }
+  return suspects
 }

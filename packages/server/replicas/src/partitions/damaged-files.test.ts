@@ -198,6 +198,18 @@ it('does not date a segment by a flipped timestamp in the replayed tail', async 
   expect((await datesOf(test))[0]).toBeGreaterThanOrEqual(1_025)
 })
 
+it('keeps the flipped leader epoch of a deleted batch out of the epoch cache', async () => {
+  const test = await TestLog.open()
+  const { log, disk, clock, directory, state } = test
+  for (const key of 'abcd') await test.append(key, 1n)
+  await clock.drive(directory.advanceStartOffset(log, 3n))
+  await test.restart(async () => {
+    disk.file(log.activeSegment.path)?.flipBit(15, 3)
+    await disk.remove(`${log.path}/${epochFile}`)
+  })
+  expect(state.epochOf(3n)).toBe(0)
+})
+
 it('reports the loss of the only snapshot that covers deleted segments', async () => {
   const { test } = await generate(new SeededRandom(6))
   test.log.roll()
