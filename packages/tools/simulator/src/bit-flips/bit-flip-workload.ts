@@ -14,7 +14,7 @@ import { TransactionWorkload } from '../transactions/transaction-workload.ts'
 import { holds, SegmentFlips } from './segment-flips.ts'
 
 const derivedFile = /(index|\.snapshot|\.aborted|leader-epoch-checkpoint)$/
-/** A broker does not start on a directory whose `meta.properties` it does not recognize. */
+/** A simulated broker does not read `meta.properties`. */
 const sparedFile = /(\.log|\.swap|\.cleaned|\.deleted|meta\.properties)$/
 /** Damage to the last round of the journal looks like a torn write until later ones are durable. */
 const witnessRecords = 20n
@@ -24,9 +24,10 @@ export class BitFlipWorkload implements Workload {
   readonly #inner: TransactionWorkload
   readonly #random: SeededRandom
   readonly #flips = new SegmentFlips()
+  readonly #flippedStartupFiles = new WeakSet<SimulatedFile>()
   /** The node whose compacted logs stay intact: a replica that differs needs a whole prefix. */
   readonly #keeper: ClusterNode
-  /** The node whose journal, checkpoint and identities are damaged, which may cost it logs. */
+  /** The node that loses journal rounds, identities or its whole checkpoint, and hence logs. */
   readonly #victim: ClusterNode | undefined
   #planned: { file: SimulatedFile; content: Buffer; dueRecords: bigint } | undefined
   #flippedIdentity: string | undefined
@@ -57,6 +58,7 @@ export class BitFlipWorkload implements Workload {
       const file = this.#pickFile(node, (path) => derivedFile.test(path))
       file?.flipBit(random.below(file.sizeBytes), random.below(8))
     }
+    for (const other of this.#cluster.nodes) this.#flipStartupFiles(other)
     if (this.#victim !== undefined) this.#flipRecoveryFile(this.#victim)
     if (random.chance(0.005)) this.#cluster.kill(node, { isPowerLost: true })
   }
@@ -128,6 +130,24 @@ export class BitFlipWorkload implements Workload {
     this.#flips.flip({ replica, fileOf, keepers, committedOffset: committedOn(node) }, this.#random)
   }
 
+  /** One flipped bit in each of these files must cost nothing, even on all brokers at once. */
+  #flipStartupFiles(node: ClusterNode): void {
+    const { disk, path } = this.#cluster.metadataDiskOf(node)
+    for (const file of [this.#checkpointOf(node), disk.file(`${path}/naru-high-watermarks`)]) {
+      if (!file?.sizeBytes || this.#flippedStartupFiles.has(file)) continue
+      this.#flippedStartupFiles.add(file)
+      // The middle of a small checkpoint is padding.
+      const distance = this.#random.below(Math.min(file.sizeBytes, 512))
+      const position = this.#random.pick([distance, file.sizeBytes - 1 - distance])
+      file.flipBit(position, this.#random.below(8))
+    }
+  }
+
+  #checkpointOf(node: ClusterNode): SimulatedFile | undefined {
+    const { disk, path } = this.#diskOf(node)
+    return disk.file(`${path}/naru-checkpoint`)
+  }
+
   /** Only a startup reads these files, so the broker is killed. */
   #flipRecoveryFile(node: ClusterNode): void {
     const cluster = this.#cluster
@@ -152,7 +172,8 @@ export class BitFlipWorkload implements Workload {
       this.#planned = undefined
       if (!holds(file.cached, 0, content)) return
       cluster.kill(node, { isPowerLost: false })
-      file.flipBit(this.#random.below(content.length), this.#random.below(8))
+      if (this.#flippedStartupFiles.has(file)) this.#checkpointOf(node)?.truncateDurably(0)
+      else file.flipBit(this.#random.below(content.length), this.#random.below(8))
       const data = this.#diskOf(node)
       for (const { name } of logs) cluster.invariants.onLogLost(node.id, { data, name })
       this.#flippedIdentity ??= logs.find(

@@ -50,12 +50,11 @@ export class SegmentFlips {
     const position = original.byteOffset - content.byteOffset
     if (!holds(file.cached, position, original)) return
     const byte = random.below(random.pick([batchHeaderBytes, original.length]))
-    const neighbors = [batches[index - 1], batches[index + 1]]
-    // A replay can tell a wrong epoch only from those of the neighbors.
-    const isEpochConfirmed = neighbors.every(
-      (other) => other !== undefined && leaderEpochAt(other, 0) === leaderEpochAt(original, 0),
-    )
-    if (byte >= epochPosition && byte < epochPosition + 4 && !isEpochConfirmed) return
+    const bit = random.below(8)
+    const damaged = Buffer.from(original)
+    damaged.writeUInt8(original.readUInt8(byte) ^ (1 << bit), byte)
+    const epoch = leaderEpochAt(damaged, 0)
+    if (epoch !== leaderEpochAt(original, 0) && isInOrder(epoch, batches, index)) return
     // The fields outside the CRC are checked against the neighbors, and cast doubt on them.
     const margin = byte < epochPosition + 4 ? 1n : 0n
     const firstOffset = baseOffsetAt(original, 0) - margin
@@ -69,8 +68,7 @@ export class SegmentFlips {
         endOffset > lastOffset && rivals.every((it) => it.nodeId !== nodeId),
     )
     if (!isKept) return
-    file.flipBit(position + byte, random.below(8))
-    const damaged = Buffer.from(file.cached.subarray(position, position + original.length))
+    file.flipBit(position + byte, bit)
     const location = { nodeId: deps.nodeId, logName: log.name, file, position }
     this.#flips.push({ ...location, original, damaged, firstOffset, lastOffset })
   }
@@ -92,6 +90,15 @@ export class SegmentFlips {
     }
     return content
   }
+}
+
+/** No CRC covers a leader epoch, so a replay cannot detect a wrong one that keeps their order. */
+function isInOrder(epoch: number, batches: readonly Buffer[], index: number): boolean {
+  const [previous, next] = [batches[index - 1], batches[index + 1]]
+  return (
+    (previous === undefined || leaderEpochAt(previous, 0) <= epoch) &&
+    (next === undefined || epoch <= leaderEpochAt(next, 0))
+  )
 }
 
 export function holds(content: Buffer, position: number, expected: Buffer): boolean {
