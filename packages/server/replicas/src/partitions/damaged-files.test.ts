@@ -150,7 +150,7 @@ describe('a log without checksums', () => {
     expect(await datesOf(test, test.clock.now())).toEqual(expected)
   })
 
-  it('answers timestamp lookups whichever entry of a time index is wrong', async () => {
+  it('finds offsets by timestamp whichever entry of a time index is wrong', async () => {
     const { test, files } = await generateBaseline(new SeededRandom(4))
     const expected = await test.clock.drive(resultsOf(test))
     const name = `${firstSegment}.timeindex`
