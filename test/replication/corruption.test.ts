@@ -164,6 +164,7 @@ it('a corrupt sole replica serves intact batches and returns CORRUPT_MESSAGE for
   await write(cluster, topic)
   await broker.stop()
   await enableHttp([broker])
+  await cluster.enableGrpc()
   const corruptOffset = flipBit(segmentsOf(broker, name)[0] as string)
   await broker.start()
   const read = async (fetchOffset: bigint) => {
