@@ -51,7 +51,6 @@ interface EncodedCheckpoint {
 export class Checkpointer {
   readonly #options: CheckpointerOptions
   #writing: Promise<void> | undefined
-  #isRequested = false
   #advancing: Promise<void> | undefined
   /** The journal's `writtenBytes` at which the next checkpoint is due. */
   #dueBytes: number
@@ -81,7 +80,7 @@ export class Checkpointer {
   async write(): Promise<void> {
     await this.#writing
     if (this.#options.isOffline()) return
-    this.#isRequested = true
+    // A write that is in flight now began after this call, so the callers that waited share it.
     this.#writing ??= this.#write({ isClean: false })
     await this.#writing
   }
@@ -204,14 +203,11 @@ export class Checkpointer {
   async #write({ isClean }: { isClean: boolean }): Promise<void> {
     const { path, fileSystem, slicer, journal, isOffline, onError } = this.#options
     try {
-      do {
-        this.#isRequested = false
-        const encoded = await runSliced(this.#encode({ isClean }), slicer)
-        // After a failed flush, a log looks flushed, so its entry may claim data that was lost.
-        if (encoded === undefined || isOffline()) return
-        await replaceFile(fileSystem, join(path, checkpointName), encoded.content)
-        journal.release(encoded.lsn)
-      } while (this.#isRequested && !isOffline())
+      const encoded = await runSliced(this.#encode({ isClean }), slicer)
+      // After a failed flush, a log looks flushed, so its entry may claim data that was lost.
+      if (encoded === undefined || isOffline()) return
+      await replaceFile(fileSystem, join(path, checkpointName), encoded.content)
+      journal.release(encoded.lsn)
     } catch (error) {
       onError(error)
     } finally {

@@ -108,8 +108,8 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a journal file is reused only after a durable checkpoint releases it',
     file: log('journal/checkpointer'),
-    from: '        await replaceFile(fileSystem, join(path, checkpointName), encoded.content)\n        journal.release(encoded.lsn)\n',
-    to: '        journal.release(encoded.lsn)\n        await replaceFile(fileSystem, join(path, checkpointName), encoded.content)\n',
+    from: '      await replaceFile(fileSystem, join(path, checkpointName), encoded.content)\n      journal.release(encoded.lsn)\n',
+    to: '      journal.release(encoded.lsn)\n      await replaceFile(fileSystem, join(path, checkpointName), encoded.content)\n',
   },
   {
     rule: 'a checkpoint starts at the first unflushed round',
