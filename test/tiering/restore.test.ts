@@ -185,6 +185,14 @@ it('a restore brings back settings and committed data, and fences the old cluste
     ...(await adminOptions(oldCluster.security)),
     sasl,
   })
+  // The client finds the gRPC ports in the brokers' configs.
+  const discovery = {
+    ...acl,
+    resourceType: 'CLUSTER',
+    resourceName: 'kafka-cluster',
+    operation: 'DESCRIBE_CONFIGS',
+  } as const
+  await before.admin.acls.create([discovery])
   const { storage } = oldAda.admin
   expect((await storage.listDeleted('orders')).topics).toEqual([])
   await expect(storage.listDeleted()).rejects.toThrow('CLUSTER_AUTHORIZATION_FAILED')

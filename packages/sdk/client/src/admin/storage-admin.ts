@@ -133,6 +133,7 @@ export interface DeletedTopics {
  * Inspects tiered storage. Methods cover all tiered topics unless one is given, and reject with
  * UNKNOWN_TOPIC_OR_PARTITION or INVALID_REQUEST if that does not exist or is not tiered. They use
  * gRPC, and reject with NARU_UNSUPPORTED unless a Naru broker with a gRPC listener is reachable.
+ * Finding that listener needs DESCRIBE_CONFIGS on the cluster.
  *
  * @example
  * ```ts
