@@ -8,6 +8,12 @@ import { join } from './paths.ts'
 import type { Segment } from './segment.ts'
 import type { WritePipeline } from './write-pipeline.ts'
 
+/**
+ * An active segment whose records are all deleted is closed from this size on. Streams purges its
+ * repartition topics all the time, and would otherwise get a new segment with each purge.
+ */
+const minRollBytes = 1 << 20
+
 interface DeletionDependencies {
   readonly pipeline: WritePipeline
   readonly health: DirectoryHealth
@@ -64,8 +70,9 @@ export class LogDeletion {
     const isDone = offset <= log.logStartOffset && !log.hasSegmentBelowStart
     if (offset > log.logEndOffset || isDone) return
     log.advanceStartOffset(offset)
-    // Only closed segments are removed, and a full disk gets no append that would close this one.
-    if (offset === log.logEndOffset && log.isLoaded) log.roll()
+    // Only closed segments are removed, and further appends would keep this one on the disk.
+    const isReclaimable = offset === log.logEndOffset && log.activeSegment.sizeBytes >= minRollBytes
+    if (isReclaimable && log.isLoaded) log.roll()
     await this.#pipeline.flusher.flush(log)
     // The checkpoint refers to this segment or a later one, even after further appends.
     const { segmentBaseOffset } = this.#pipeline.flusher.recoveryPointOf(log)

@@ -144,8 +144,9 @@ describe('a tiered topic', () => {
 
   it('leaves every disk when its local retention is lowered', async () => {
     using cluster = await start(script)
-    cluster.write(0, value, -1, () => {})
-    await cluster.until(() => cluster.leaderOf(0)?.remoteLog?.range?.endOffset === 1n, 60_000)
+    // A follower with free space keeps an active segment below 1 MiB.
+    for (let count = 0; count < 2; count++) cluster.write(0, Buffer.alloc(600_000), -1, () => {})
+    await cluster.until(() => cluster.leaderOf(0)?.remoteLog?.range?.endOffset === 2n, 60_000)
     const sizes = () => logsOf(cluster).map(({ sizeBytes }) => sizeBytes)
     expect(sizes()).not.toContain(0)
     cluster.configure('topic', 'local.retention.ms', '1000')
