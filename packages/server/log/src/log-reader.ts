@@ -349,8 +349,8 @@ export async function batchForTimestamp(
   const batch = await readConsistently(log, () => searchByTimestamp(log, request))
   // No index covers a lost segment file. If one precedes the result, this read fails instead.
   const offset = batch === undefined ? request.upTo : baseOffsetAt(batch, 0)
-  if (offset > request.from && offset === segmentOf(log, offset).baseOffset)
-    await batchAt(log, offset - 1n)
+  if (offset <= request.from || offset !== segmentOf(log, offset).baseOffset) return batch
+  if (!segmentOf(log, offset - 1n).hasMaxTimestampAt(offset - 1n)) await batchAt(log, offset - 1n)
   return batch
 }
 

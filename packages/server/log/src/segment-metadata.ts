@@ -80,8 +80,7 @@ async function hasLostEnd(log: Log, segment: Segment): Promise<boolean> {
   if (next === undefined) return false
   const lastOffset = next.baseOffset - 1n
   try {
-    const isIndexed = segment.maxTimestamp >= 0n && segment.maxTimestampOffset === lastOffset
-    if (!isIndexed) await batchAt(log, lastOffset)
+    if (!segment.hasMaxTimestampAt(lastOffset)) await batchAt(log, lastOffset)
   } catch (error) {
     if (isCorruption(error)) return true
     throw error

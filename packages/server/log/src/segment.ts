@@ -95,6 +95,11 @@ export class Segment {
     this.loadMaxTimestamp(indexes.time)
   }
 
+  /** If true, the indexes reach `offset`, which is thus known without loading them. */
+  hasMaxTimestampAt(offset: bigint): boolean {
+    return this.maxTimestamp >= 0n && this.maxTimestampOffset === offset
+  }
+
   /** Discards what earlier indexes have claimed. */
   forgetMaxTimestamp(): void {
     this.maxTimestamp = noTimestamp
