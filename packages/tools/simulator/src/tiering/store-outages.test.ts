@@ -94,13 +94,13 @@ async function start(replicas: number[], tiering = {}) {
     submit,
     replicaOn,
     append,
-    /** Appends `count` records, each in its own segment. */
+    /** Appends `count` records, each in its own segment on every replica. */
     async write(count: number) {
       for (let index = 0; index < count; index++) {
-        leader().log.roll()
+        for (const id of replicas) replicaOn(id)?.log.roll()
         append()
+        await until(() => leader().leader?.highWatermark === leader().log.logEndOffset)
       }
-      await until(() => leader().leader?.highWatermark === leader().log.logEndOffset)
     },
     async configure(key: string, value: string) {
       const changes = [{ name: key, operation: 'set', value } as const]
