@@ -22,8 +22,7 @@ const segment = `orders-0/${'0'.repeat(20)}.log`
 let files: string[]
 
 /** The files without which a sole broker may refuse to start. */
-const required =
-  /^(meta\.properties|naru-directories\.json|__cluster_metadata\/(hard-state|MANIFEST.*|\d+\.\w+))$/
+const required = /^(meta\.properties|__cluster_metadata\/(hard-state|MANIFEST.*|\d+\.\w+))$/
 /** The files without which a sole replica is offline, and the events that say so. */
 const offlineEvents: Record<string, string> = {
   'naru-checkpoint': 'checkpoint-lost',

@@ -131,6 +131,7 @@ export {
   baselineCommit,
   baselineLevel,
   finalizedLevels,
+  firstReleaseLevel,
   initialFeatureRecords,
   latestLevel,
   naruLevelOf,

@@ -1,4 +1,5 @@
 /** The files that tie a directory to a node, to a cluster, and to the node's other directories. */
+import { crc32c } from '@naru/base'
 import { joinBaseDir, stripBaseDir } from '@naru/model'
 
 export const metaPropertiesName = 'meta.properties'
@@ -64,7 +65,10 @@ export function formatMetaProperties(
 /** Undefined when corrupt: the other copies or the broker's registration take its place. */
 export function parseManifest(text: string, baseDir?: string): Manifest | undefined {
   try {
-    const { version, clusterId, directories } = JSON.parse(text) ?? {}
+    const { crc, ...fields } = JSON.parse(text) ?? {}
+    // The baseline writes no checksum, and ignores one.
+    if (crc !== undefined && crc !== crcOf(fields)) return undefined
+    const { version, clusterId, directories } = fields
     if (version > formatVersion) return { version, clusterId: '', directories: [] }
     const isValid =
       typeof clusterId === 'string' &&
@@ -84,7 +88,12 @@ export function formatManifest(
   baseDir?: string,
 ): string {
   const directories = mapPaths(entries, baseDir, stripBaseDir)
-  return `${JSON.stringify({ version: formatVersion, clusterId, directories }, undefined, 2)}\n`
+  const fields = { version: formatVersion, clusterId, directories }
+  return `${JSON.stringify({ ...fields, crc: crcOf(fields) }, undefined, 2)}\n`
+}
+
+function crcOf(fields: object): number {
+  return crc32c(Buffer.from(JSON.stringify(fields)))
 }
 
 function mapPaths(

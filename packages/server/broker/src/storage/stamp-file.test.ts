@@ -1,4 +1,14 @@
-import { copyFileSync, cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync } from 'node:fs'
+import {
+  copyFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { nodeFileSystem } from '@naru/platform'
@@ -38,6 +48,24 @@ it('a file that was overwritten in place with its backup is a copy', async () =>
   await writeStamp(nodeFileSystem, data, 6n)
   copyFileSync(join(backup, 'naru-generation'), join(data, 'naru-generation'))
   expect(await readStamp(nodeFileSystem, data)).toEqual({ stamp: 5n, isCopy: true })
+})
+
+it('a flipped bit never yields another stamp', async () => {
+  const path = join(data, 'naru-generation')
+  const intact = readFileSync(path)
+  for (let bit = 0; bit < intact.length * 8; bit++) {
+    writeFileSync(
+      path,
+      intact.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte)),
+    )
+    expect(await readStamp(nodeFileSystem, data)).toEqual({ stamp: 0n, isCopy: true })
+  }
+})
+
+it('a stamp without a checksum has the one line that the baseline reads', async () => {
+  await writeStamp(nodeFileSystem, data, 6n, { hasChecksum: false })
+  expect(readFileSync(join(data, 'naru-generation'), 'utf8')).toMatch(/^6 \S+\n$/)
+  expect(await readStamp(nodeFileSystem, data)).toEqual({ stamp: 6n, isCopy: false })
 })
 
 it('a directory without the file has no stamp', async () => {

@@ -3,7 +3,7 @@
  * own file id, which a copy of the file does not share.
  */
 import type { FileSystem } from '@naru/base'
-import { readFileIfPresent, replaceFile } from '@naru/log'
+import { readFileIfPresent, replaceFile, verifiedText, withChecksum } from '@naru/log'
 
 /** The name predates the term "storage stamp". */
 export const stampName = 'naru-generation'
@@ -15,20 +15,28 @@ export interface StoredStamp {
   readonly isCopy: boolean
 }
 
+/**
+ * One wrong digit can make the metadata log look older than a log directory, and so restored. The
+ * baseline cannot read the checksum that reveals this, so it is omitted below feature level 15.
+ */
 export function writeStamp(
   fileSystem: FileSystem,
   directory: string,
   stamp: bigint,
+  { hasChecksum = true } = {},
 ): Promise<void> {
-  return replaceFile(fileSystem, `${directory}/${stampName}`, async (temporary) =>
-    Buffer.from(`${stamp} ${await fileSystem.fileId(temporary)}\n`),
-  )
+  return replaceFile(fileSystem, `${directory}/${stampName}`, async (temporary) => {
+    const text = `${stamp} ${await fileSystem.fileId(temporary)}\n`
+    return hasChecksum ? withChecksum(text) : Buffer.from(text)
+  })
 }
 
 export async function readStamp(fileSystem: FileSystem, directory: string): Promise<StoredStamp> {
   const path = `${directory}/${stampName}`
   const content = await readFileIfPresent(fileSystem, path)
   if (content === undefined) return { stamp: 0n, isCopy: false }
-  const [, stamp = 0, fileId] = /^(\d{1,18}) (\S+)\n$/.exec(content.toString()) ?? []
+  // With a wrong checksum, the text has a second line and does not match.
+  const text = verifiedText(content) ?? content.toString()
+  const [, stamp = 0, fileId] = /^(\d{1,18}) (\S+)\n$/.exec(text) ?? []
   return { stamp: BigInt(stamp), isCopy: fileId !== (await fileSystem.fileId(path)) }
 }

@@ -15,9 +15,11 @@ import {
 import type { LocalStamp, MetadataRuntime } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
 import {
+  firstReleaseLevel,
   type MetadataImage,
   type MetadataRecord,
   metadataStorageId,
+  naruLevelOf,
   reportedStamp,
 } from '@naru/metadata'
 import { isError } from '@naru/model'
@@ -227,7 +229,7 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     this.#written.clear()
     const reported = reportedStamp(image, config.nodeId, this.#metadataId)
     const stamp = max(max(this.stamp, reported) + 1n, BigInt(Math.floor(clock.now())))
-    if (!(await this.#writeFile(this.#metadataId, metadataLogPath(config), stamp))) return
+    if (!(await this.#writeFile(this.#metadataId, metadataLogPath(config), stamp, image))) return
     this.stamp = stamp
     this.#isRaised = true
     for (const [id, { path, disk }] of written) {
@@ -236,17 +238,23 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
         this.#written.add(id)
         continue
       }
-      const write = this.#writeFile(id, path, stamp).finally(() => this.#writes.delete(id))
+      const write = this.#writeFile(id, path, stamp, image).finally(() => this.#writes.delete(id))
       this.#writes.set(id, write)
       await disk.unlessStalled(write)
     }
   }
 
   /** Returns false if the disk has failed or is full, which its other users report. */
-  async #writeFile(storageId: string, path: string, stamp: bigint): Promise<boolean> {
+  async #writeFile(
+    storageId: string,
+    path: string,
+    stamp: bigint,
+    image: MetadataImage,
+  ): Promise<boolean> {
     const { fileSystem, logger } = this.#options
     try {
-      await writeStamp(fileSystem, path, stamp)
+      const hasChecksum = naruLevelOf(image) >= firstReleaseLevel
+      await writeStamp(fileSystem, path, stamp, { hasChecksum })
       this.#unreported.set(storageId, stamp)
       return true
     } catch (error) {
