@@ -115,6 +115,17 @@ it.each([
   }
 })
 
+it('does not blame a saturated disk for one read that arrives during a pause', async () => {
+  const { probe, queue, disk, clock, sleep } = setUpLoad({})
+  const pause = queue.pause.bind(queue)
+  queue.pause = () => {
+    clock.setTimer(10, () => disk.device?.transfer(8 << 20))
+    return pause()
+  }
+  await sleep(10_000)
+  expect(probe.latencyMs).toBeLessThan(50)
+})
+
 it('costs a saturated disk almost none of its throughput', async () => {
   const { queue, sleep } = setUpLoad({})
   await sleep(20_000)

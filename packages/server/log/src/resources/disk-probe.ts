@@ -113,19 +113,22 @@ export class DiskProbe implements Disposable {
   /**
    * Measures with the broker's other work paused. The first write waits for what the device has
    * queued, as the paused work would have. The next one then has the disk to itself.
+   *
+   * A slow result is reused for long enough to get the broker demoted, so it takes a third write:
+   * the second may have met work that no pause stops, such as a read that was thought to be cached.
    */
   async #measureUnloaded(): Promise<number | undefined> {
     const { disk, clock } = this.#options
     using _pause = disk.pause()
     let latencyMs = Number.POSITIVE_INFINITY
-    for (let count = 0; count < maxPausedWrites; count++) {
-      const isDrained = count > 0 && disk.flushingBytes === 0
+    let isDrained = false
+    for (let count = 0; count < maxPausedWrites && latencyMs >= slowDiskMs; count++) {
+      isDrained = disk.flushingBytes === 0
       latencyMs = Math.min(latencyMs, await this.#watchWrite())
-      if (latencyMs >= slowDiskMs && !isDrained) continue
-      this.#unloaded = { latencyMs, expiresMs: clock.monotonic() + reuseFactor * latencyMs }
-      return latencyMs
     }
-    return undefined
+    if (latencyMs >= slowDiskMs && !isDrained) return undefined
+    this.#unloaded = { latencyMs, expiresMs: clock.monotonic() + reuseFactor * latencyMs }
+    return latencyMs
   }
 
   async #watchWrite(): Promise<number> {
