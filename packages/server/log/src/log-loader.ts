@@ -20,8 +20,9 @@ import { type BatchVisitor, type ScanRange, scanIntactBatches } from './verified
  * replayed again after its repair.
  */
 export async function loadLog(log: Log, derived: DerivedState): Promise<void> {
+  const { ranges, isStateIncomplete } = log.damage
   try {
-    await load(log, derived, { isDamaged: log.damage.ranges.length > 0 })
+    await load(log, derived, { isDamaged: ranges.length > 0 || isStateIncomplete })
   } catch (error) {
     if (!isCorruption(error)) throw error
     // The first attempt may still be storing the files that the second one reads.

@@ -12,7 +12,7 @@ import {
   magicAt,
   maxTimestampAt,
 } from '@naru/records'
-import { expectedEpoch, isMediaError, surveyOffset } from './damage/survey.ts'
+import { expectedEpoch, firstRetainedOffset, isMediaError, surveyOffset } from './damage/survey.ts'
 import { isCorruption, LogDirectoryError } from './errors.ts'
 import { scanHeaders } from './header-scan.ts'
 import type { LogEnd } from './journal/checkpoint.ts'
@@ -304,9 +304,11 @@ function finishRead(
     if (magicAt(bytes, position) !== 2 || baseOffsetAt(bytes, position) !== next) break
     if (!isCrcValid(bytes, position, size)) break
     const storedEpoch = leaderEpochAt(bytes, position)
-    if (storedEpoch !== (expectedEpoch(log, next) ?? storedEpoch)) break
+    const lastOffset = lastOffsetAt(bytes, position)
+    const epoch = expectedEpoch(log, firstRetainedOffset(log, next, lastOffset))
+    if (storedEpoch !== (epoch ?? storedEpoch)) break
     if (log.damage.at(next) !== undefined) break
-    next = lastOffsetAt(bytes, position) + 1n
+    next = lastOffset + 1n
     position += size
   }
   if (position === 0)

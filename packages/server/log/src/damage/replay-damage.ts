@@ -10,6 +10,9 @@ import { surveySegment } from './survey.ts'
  * No epoch cache covers these batches yet, but leader epochs never fall. The epochs 4, 5, 4 may
  * have been 4, 4, 4 or 4, 5, 5, so the batches on both sides of a fall count as damaged.
  * Returns their base offsets, because the list of damage omits those below the log start offset.
+ *
+ * Such a deleted batch is never repaired. If the fall remains after its successor has been fetched
+ * again, the deleted batch is the wrong one. Suspecting both again would repeat the repair forever.
  */
 export async function findReplayDamage(
   log: ReadableLog,
@@ -33,7 +36,8 @@ export async function findReplayDamage(
         if (leaderEpoch < confirmedEpoch) suspect(range)
         else if (previous !== undefined && leaderEpoch < previous.leaderEpoch) {
           suspect(previous.range)
-          suspect(range)
+          const isRepaired = log.damage.isSkipped(baseOffset)
+          if (!isRepaired || previous.range.endOffset > log.logStartOffset) suspect(range)
           previous = undefined
         } else {
           confirmedEpoch = previous?.leaderEpoch ?? confirmedEpoch

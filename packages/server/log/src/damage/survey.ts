@@ -1,5 +1,5 @@
 /** Finds the damaged ranges of a segment, as the gaps between its intact batches. */
-import { type File, FileSystemError } from '@naru/base'
+import { type File, FileSystemError, max } from '@naru/base'
 import { type BatchHeader, batchHeaderBytes, readBatchHeader } from '@naru/records'
 import { readableRange } from '../log-view.ts'
 import type { ReadableLog } from '../readable-log.ts'
@@ -45,11 +45,12 @@ export async function surveySegment(
   let isStopped = false
   await withReader(log, segment, (reader) =>
     scanIntactBatches(reader, range, (header, position) => {
-      const { baseOffset, leaderEpoch } = header
-      if (leaderEpoch !== (epochOf(baseOffset) ?? leaderEpoch)) return true
+      const { baseOffset, lastOffset, leaderEpoch } = header
+      const expected = epochOf(firstRetainedOffset(log, baseOffset, lastOffset))
+      if (leaderEpoch !== (expected ?? leaderEpoch)) return true
       if (baseOffset > next.baseOffset)
         damaged.push({ ...next, to: position, endOffset: baseOffset })
-      next = { from: position + header.sizeBytes, baseOffset: header.lastOffset + 1n }
+      next = { from: position + header.sizeBytes, baseOffset: lastOffset + 1n }
       isStopped = visit?.(header, position) === false
       return !isStopped
     }),
@@ -100,6 +101,18 @@ async function boundaryBefore(
 /** The CRC does not cover a batch's leader epoch, so only the epoch cache can confirm it. */
 export function expectedEpoch(log: ReadableLog, offset: bigint): number | undefined {
   return log.damage.isSkipped(offset) ? undefined : log.derived?.epochOf(offset)
+}
+
+/**
+ * The offset by which to look up a batch's epoch. The epoch cache begins at the log start offset,
+ * which DeleteRecords may put inside a batch. A wholly deleted batch yields its base offset.
+ */
+export function firstRetainedOffset(
+  { logStartOffset }: Pick<ReadableLog, 'logStartOffset'>,
+  baseOffset: bigint,
+  lastOffset: bigint,
+): bigint {
+  return lastOffset < logStartOffset ? baseOffset : max(baseOffset, logStartOffset)
 }
 
 export function isMediaError(error: unknown): boolean {

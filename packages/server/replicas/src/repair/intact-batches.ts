@@ -1,6 +1,6 @@
 /** The operation by which any replica, leader or follower, supplies batches for a repair. */
 import { max, min } from '@naru/base'
-import { type Log, type OffsetRange, segmentOf } from '@naru/log'
+import { firstRetainedOffset, type Log, type OffsetRange, segmentOf } from '@naru/log'
 import type { NodeId, TopicId } from '@naru/model'
 import { bytes, int32, int64, struct, uuid } from '@naru/protocol'
 import {
@@ -147,7 +147,8 @@ export class RepairSource {
     this.state = this.#hasFailed ? undefined : piece
     if (piece === undefined || !isReadable(replica) || log.truncationCount !== truncationCount)
       return empty
-    return verifiedPrefix(piece.batches, { baseOffset, endOffset }, (offset, leaderEpoch) => {
+    return verifiedPrefix(piece.batches, { baseOffset, endOffset }, (first, last, leaderEpoch) => {
+      const offset = firstRetainedOffset(log, first, last)
       // Records with the same offset and epoch are equal, and so are all before them (KIP-101).
       if (!log.damage.isSkipped(offset))
         return offset < log.logStartOffset || leaderEpoch === replica.epochOf(offset)
@@ -172,7 +173,7 @@ function witnessOf({ damage, logEndOffset }: Log, offset: bigint): bigint {
 function verifiedPrefix(
   batches: Buffer,
   range: OffsetRange,
-  isSameHistory: (offset: bigint, leaderEpoch: number) => boolean,
+  isSameHistory: (baseOffset: bigint, lastOffset: bigint, leaderEpoch: number) => boolean,
 ): Buffer {
   const verified: Buffer[] = []
   let offset = range.baseOffset
@@ -182,7 +183,7 @@ function verifiedPrefix(
     const last = min(lastOffset, range.endOffset - 1n)
     if (baseOffset > offset || last < offset || !isCrcValid(batch, 0, batch.length)) break
     const isWhole = baseOffset === offset && lastOffset === last
-    if ((!isWhole && recordCount > 0) || !isSameHistory(offset, leaderEpoch)) break
+    if ((!isWhole && recordCount > 0) || !isSameHistory(offset, last, leaderEpoch)) break
     const lastOffsetDelta = Number(last - offset)
     verified.push(
       isWhole ? batch : fillerBatch({ baseOffset: offset, lastOffsetDelta, leaderEpoch }),

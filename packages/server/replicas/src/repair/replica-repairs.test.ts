@@ -1,7 +1,7 @@
 import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock, type SimulatedFile } from '@naru/fakes'
 import { batchAt, batchForTimestamp, describeSegments, expiredOffset, segmentOf } from '@naru/log'
-import { readBatchHeader } from '@naru/records'
+import { encodeBatch, readBatchHeader } from '@naru/records'
 import { BrokerOperations } from '@naru/rpc/operations'
 import { describe, expect, it } from 'vitest'
 import type { LocalReplica } from '../partitions/local-replica.ts'
@@ -125,6 +125,35 @@ it('overwrites what the disk cannot read', async () => {
   await scrub(damaged)
   expect(isBad).toBe(false)
   expect(fileOf(damaged).cached).toEqual(fileOf(intact).cached)
+})
+
+describe('a wrong leader epoch', () => {
+  const epochByte = 13
+
+  it('is repaired, and not copied, in a batch that DeleteRecords has split', async () => {
+    const { logs } = await setup(async (test) => {
+      const record = { key: null, value: null, headers: [], timestamp: 1n }
+      await test.write(encodeBatch([record, record], { baseOffset: 0n, leaderEpoch: 0 }))
+      await appendSix(test)
+      await test.clock.drive(test.directory.advanceStartOffset(test.log, 1n))
+      test.state.epochs.truncateStart(1n)
+    })
+    fileOf(logs[0]).flipBit(65)
+    fileOf(logs[1]).flipBit(epochByte)
+    for (const test of logs) await scrub(test)
+    for (const test of logs) expect(fileOf(test).cached).toEqual(fileOf(logs[2]).cached)
+  })
+
+  it('in a deleted batch has the next batch fetched only once', async () => {
+    const [test] = (await setup()).logs
+    const { log, directory, clock } = test
+    await clock.drive(directory.advanceStartOffset(log, 2n))
+    fileOf(test).flipBit(batchBytes + epochByte)
+    await clock.drive(directory.replay(log))
+    await test.advance(30_000)
+    await clock.drive(directory.replay(log))
+    expect(log.damage).toMatchObject({ foundCount: 1, isStateIncomplete: false })
+  })
 })
 
 describe('damage without an intact copy', () => {

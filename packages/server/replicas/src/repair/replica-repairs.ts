@@ -102,7 +102,8 @@ export class ReplicaRepairs implements Disposable {
     const isExhausted = repair.failures >= maxAttempts || sources.length === 0
     if (isExhausted && damage.ranges.length > 0 && !damage.isUnrepairable) {
       damage.isUnrepairable = true
-      const hint = 'No available replica can supply these records. See docs/guides/RECOVERY.md'
+      const hint =
+        'No available replica can supply these records, unless log-repair-failed names another cause. See docs/guides/RECOVERY.md'
       this.#options.logger.error('log-unrepairable', { log: name, ...damage.ranges[0], hint })
     }
     replica.onRepairAttempted()

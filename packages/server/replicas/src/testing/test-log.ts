@@ -63,17 +63,17 @@ export class TestLog {
       leaderEpoch: 0,
       ...options,
     })
-    return this.#write(batch)
+    return this.write(batch)
   }
 
   async appendMarker(producerId: bigint, isCommit: boolean, producerEpoch = 0): Promise<void> {
     const batch = encodeMarker({ producerId, producerEpoch, isCommit, coordinatorEpoch: 0 }, 1n)
     const leaderEpoch = this.state.epochs.latest ?? 0
     assignOffset(batch, 0, { baseOffset: this.log.logEndOffset, leaderEpoch })
-    await this.#write(batch)
+    await this.write(batch)
   }
 
-  async #write(batch: Buffer): Promise<Buffer> {
+  async write(batch: Buffer): Promise<Buffer> {
     const { log } = this
     const header = readBatchHeader(batch)
     log.append(batch, header)
