@@ -232,12 +232,13 @@ export class ActiveController {
   /** Splits large changes into several batches, so that other commands can interleave. */
   async #decide(image: MetadataImage, command: Command): Promise<Outcome> {
     const barrier = new HandoverBarrier(command, this.#options)
+    const handoversOf = this.#handoverFinder(image, command)
     let decision = this.#decideBatch(image, command)
     for (;;) {
       // Serialized: two brokers in controlled shutdown would otherwise keep transferring leadership
       // of shared partitions to each other.
       const previous = decision.isPartial === true ? this.#multiBatchDecision : undefined
-      const wait = previous ?? barrier.check(() => this.#handoversOf(image, command, decision))
+      const wait = previous ?? barrier.check(() => handoversOf(decision))
       if (wait === undefined) break
       await wait
       this.#ensureActive()
@@ -260,11 +261,22 @@ export class ActiveController {
     }
   }
 
-  /** The handovers of all batches of a command, so that it never waits between two of them. */
-  #handoversOf(image: MetadataImage, command: Command, first: Decision<object>): Handover[] {
-    if (first.isPartial !== true) return handoversIn(image, first.records)
-    const settings = { ...this.#options.settings, changesPerBatch: Number.POSITIVE_INFINITY }
-    return handoversIn(image, decide(image, command, { ...this.#context(), settings }).records)
+  /**
+   * Finds the handovers of all batches of a command, so that it never waits between two of them.
+   * That visits every partition, and is repeated only if the metadata has changed.
+   */
+  #handoverFinder(image: MetadataImage, command: Command): (first: Decision<object>) => Handover[] {
+    let found: { index: bigint; handovers: Handover[] } | undefined
+    return (first) => {
+      if (first.isPartial !== true) return handoversIn(image, first.records)
+      const context = this.#context()
+      if (found?.index !== context.index) {
+        const settings = { ...context.settings, changesPerBatch: Number.POSITIVE_INFINITY }
+        const { records } = decide(image, command, { ...context, settings })
+        found = { index: context.index, handovers: handoversIn(image, records) }
+      }
+      return found.handovers
+    }
   }
 
   #context(): DecideContext {
