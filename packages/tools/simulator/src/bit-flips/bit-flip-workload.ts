@@ -6,7 +6,7 @@ import type { LocalReplica } from '@naru/replicas'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { DataDisk } from '../replication/data-disk.ts'
-import { shadowOf } from '../replication/log-shadow.ts'
+import { firstHole, shadowOf } from '../replication/log-shadow.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { canTolerateDataLoss } from '../replication/replication-faults.ts'
 import type { Workload } from '../replication/workload.ts'
@@ -110,6 +110,7 @@ export class BitFlipWorkload implements Workload {
       const file = this.#diskOf(node).disk.file(segment.path)
       if (file === undefined) return readableBytes(log, segment) > 0
       const content = this.#flips.originalOf(file, log.name)
+      if (firstHole(content) !== undefined) return true
       return batchesOf(content)
         .filter((batch) => lastOffsetAt(batch, 0) >= log.logStartOffset)
         .some((batch) => !holds(file.cached, batch.byteOffset - content.byteOffset, batch))
@@ -172,8 +173,10 @@ export class BitFlipWorkload implements Workload {
       this.#planned = undefined
       if (!holds(file.cached, 0, content)) return
       cluster.kill(node, { isPowerLost: false })
-      if (this.#flippedStartupFiles.has(file)) this.#checkpointOf(node)?.truncateDurably(0)
-      else file.flipBit(this.#random.below(content.length), this.#random.below(8))
+      if (this.#flippedStartupFiles.has(file)) {
+        this.#checkpointOf(node)?.truncateDurably(0)
+        cluster.lostJournals.add(node.id)
+      } else file.flipBit(this.#random.below(content.length), this.#random.below(8))
       const data = this.#diskOf(node)
       for (const { name } of logs) cluster.invariants.onLogLost(node.id, { data, name })
       this.#flippedIdentity ??= logs.find(

@@ -9,6 +9,7 @@ import {
   leaderEpochAt,
 } from '@naru/records'
 import type { LocalReplica } from '@naru/replicas'
+import { firstHole } from '../replication/log-shadow.ts'
 
 const epochPosition = 12
 
@@ -43,7 +44,9 @@ export class SegmentFlips {
     const file = fileOf(segment.path)
     if (file === undefined) return
     const content = this.originalOf(file, log.name).subarray(0, readableBytes(log, segment))
-    const batches = [...batchesOf(content)].filter((it) => lastOffsetAt(it, 0) < committedOffset)
+    const batches = [...batchesOf(content.subarray(0, firstHole(content)))].filter(
+      (it) => lastOffsetAt(it, 0) < committedOffset,
+    )
     if (batches.length === 0) return
     const index = random.below(batches.length)
     const original = batches[index] as Buffer
@@ -82,7 +85,7 @@ export class SegmentFlips {
     // Compaction carries a wrong leader epoch into its new file.
     for (const { original, damaged } of flips) {
       if (leaderEpochAt(original, 0) === leaderEpochAt(damaged, 0)) continue
-      for (const batch of batchesOf(content)) {
+      for (const batch of batchesOf(content.subarray(0, firstHole(content)))) {
         const isSame = baseOffsetAt(batch, 0) === baseOffsetAt(damaged, 0)
         if (isSame && leaderEpochAt(batch, 0) === leaderEpochAt(damaged, 0))
           batch.writeInt32BE(leaderEpochAt(original, 0), epochPosition)

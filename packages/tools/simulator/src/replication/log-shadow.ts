@@ -1,7 +1,15 @@
 /** An in-memory mirror of one replica's log, built by observing its appends and truncations. */
 import { crc32c } from '@naru/base'
 import { type Log, readableBytes } from '@naru/log'
-import { baseOffsetAt, batchesOf, lastOffsetAt, readBatchHeader } from '@naru/records'
+import {
+  baseOffsetAt,
+  batchesOf,
+  batchHeaderBytes,
+  batchSizeAt,
+  endOffsetOf,
+  lastOffsetAt,
+  readBatchHeader,
+} from '@naru/records'
 import { checkInvariant } from '../raft/raft-history.ts'
 
 export interface ShadowBatch {
@@ -101,6 +109,8 @@ export class LogShadow {
   }
 }
 
+type SegmentReader = (path: string, baseOffset: bigint) => Buffer | undefined
+
 /**
  * Builds the shadow of a recovered log from its segment files. `committed` supplies what was
  * deleted or compacted.
@@ -111,7 +121,7 @@ export function shadowOf(
     prefixHashAt(offset: bigint): number | undefined
     originalsOf(batch: Buffer): readonly Buffer[]
   },
-  read: (path: string) => Buffer | undefined,
+  read: SegmentReader,
 ): LogShadow {
   const batches = [...batchesIn(log, read)].flatMap((batch) => committed.originalsOf(batch))
   const baseOffset = batches[0] ? baseOffsetAt(batches[0], 0) : log.logStartOffset
@@ -126,10 +136,39 @@ export function shadowOf(
   return shadow
 }
 
+/**
+ * The position of the first batch that is all zeros. A large batch is written to its segment at
+ * once, while the small ones before it may still be only in the journal.
+ */
+export function firstHole(content: Buffer): number | undefined {
+  for (let position = 0; position + batchHeaderBytes <= content.length; ) {
+    const sizeBytes = batchSizeAt(content, position)
+    if (sizeBytes < batchHeaderBytes) return position
+    position += sizeBytes
+  }
+  return undefined
+}
+
+/** A segment as a repair must leave it, if it has holes because the journal was lost. */
+export function withHolesFilled(
+  content: Buffer,
+  baseOffset: bigint,
+  committed: Pick<LogShadow, 'batches'>,
+): Buffer {
+  const filled = Buffer.from(content)
+  for (let hole = firstHole(filled); hole !== undefined; hole = firstHole(filled)) {
+    const offset = endOffsetOf(filled.subarray(0, hole)) ?? baseOffset
+    const batch = committed.batches.find((it) => it.baseOffset === offset)
+    if (batch === undefined) break
+    batch.bytes.copy(filled, hole)
+  }
+  return filled
+}
+
 /** Skips batches below the log start offset. */
-function* batchesIn(log: Log, read: (path: string) => Buffer | undefined) {
+function* batchesIn(log: Log, read: SegmentReader) {
   for (const segment of log.segments) {
-    const bytes = read(segment.path)?.subarray(0, readableBytes(log, segment))
+    const bytes = read(segment.path, segment.baseOffset)?.subarray(0, readableBytes(log, segment))
     for (const batch of batchesOf(bytes ?? Buffer.alloc(0))) {
       if (lastOffsetAt(batch, 0) >= log.logStartOffset) yield batch
     }

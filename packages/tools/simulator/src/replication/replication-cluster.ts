@@ -14,7 +14,7 @@ import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts'
 import { CheckpointDisk } from './checkpoint-disk.ts'
 import { DataDisk, type Machine } from './data-disk.ts'
-import { LogShadow, shadowOf } from './log-shadow.ts'
+import { LogShadow, shadowOf, withHolesFilled } from './log-shadow.ts'
 import { RecordHistory } from './record-history.ts'
 import { ReplicaInvariants } from './replica-invariants.ts'
 import {
@@ -60,6 +60,8 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   readonly compactedOffsets = new Map<string, bigint>()
   /** The logs of which a replica has fetched compacted batches, and so may lack a tombstone. */
   readonly logsFetchedCompacted = new Set<string>()
+  /** The nodes that have lost the checkpoint without which their journal cannot be replayed. */
+  readonly lostJournals = new Set<number>()
   /** The batches of a segment, as the invariants see them. */
   readSegment: (file: SimulatedFile, logName: string) => Buffer = (file) => file.cached
 
@@ -222,9 +224,11 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     const committed = this.invariants.committedOf(topicId, partition)
     const shadow = isCreated
       ? new LogShadow(log.path, log.logStartOffset, committed.prefixHashAt(log.logStartOffset))
-      : shadowOf(log, committed, (path) => {
+      : shadowOf(log, committed, (path, baseOffset) => {
           const file = dataDisk.disk.file(path)
-          return file && this.readSegment(file, log.name)
+          const content = file && this.readSegment(file, log.name)
+          if (content === undefined || !this.lostJournals.has(nodeId)) return content
+          return withHolesFilled(content, baseOffset, committed)
         })
     const tracker = this.invariants.trackerOf(location, shadow)
     tracker.onOpened(log, shadow, { isCreated })
