@@ -50,6 +50,7 @@ export class BitFlipWorkload implements Workload {
   step(): void {
     this.#inner.step()
     if (this.#victim !== undefined) this.#removeUnidentifiedLog(this.#victim)
+    if (this.#isDone) this.#repeatDeletions()
     if (this.#isDone || this.isWarmingUp) return
     const random = this.#random
     const node = random.pick(this.#cluster.nodes)
@@ -197,6 +198,23 @@ export class BitFlipWorkload implements Workload {
     data.disk.lose(`${data.path}/${name}`)
     this.#cluster.invariants.onLogLost(node.id, { data, name })
     this.#cluster.start(node)
+  }
+
+  /**
+   * Acts as the operator. A deletion that missed the next leader may have removed the only intact
+   * copies of what that leader still has. The documented remedy is to delete it there too.
+   */
+  #repeatDeletions(): void {
+    const replicas = this.#cluster.nodes.flatMap((node) => this.#replicasOf(node))
+    for (const replica of replicas) {
+      const { name, damage } = replica.log
+      const endOffset = damage.ranges[0]?.endOffset
+      if (!damage.isUnrepairable || endOffset === undefined) continue
+      const copies = replicas.filter(({ log }) => log.name === name)
+      const kept = copies.filter(({ log }) => (log.segments[0]?.baseOffset ?? 0n) < endOffset)
+      if (kept.length < copies.length && kept.every(({ log }) => log.damage.at(endOffset - 1n)))
+        void copies.find(({ leader }) => leader !== undefined)?.deleteRecords(endOffset)
+    }
   }
 
   #pickFile(node: ClusterNode, matches: (path: string) => boolean): SimulatedFile | undefined {
