@@ -197,6 +197,8 @@ tests:
       - { series: 'naru_share_group_redeliveries_total{sharegroup="failing"}', values: 0+80x20 }
       - { series: 'naru_share_group_pending_dead_letters{sharegroup="failing"}', values: 4+0x20 }
       - { series: 'naru_share_group_expired_offsets{sharegroup="stopped"}', values: 0+0x15 9+0x4 }
+      - { series: 'naru_share_group_expired_offsets{sharegroup="moved",instance="a"}', values: 9+0x12 }
+      - { series: 'naru_share_group_expired_offsets{sharegroup="moved",instance="b"}', values: _x14 9+0x6 }
       - { series: 'naru_share_group_expired_total{sharegroup="resumed"}', values: _x15 7+0x5 }
       - { series: 'naru_share_group_discarded_total{sharegroup="unsafe"}', values: _x15 1+0x5 }
       - { series: 'naru_share_group_discarded_total{sharegroup="fixed"}', values: 3+0x20 }

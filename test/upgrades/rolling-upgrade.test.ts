@@ -91,6 +91,18 @@ async function workUntil(client: Client, last: string): Promise<string[]> {
   return handled
 }
 
+/** Lets the queue's topic expire for a while. Its first job is delayed, and must remain. */
+async function expectJobsKept(client: Client): Promise<void> {
+  const { admin } = client
+  await admin.alterTopicConfigs('jobs', { 'retention.ms': '1' })
+  const warnings = async () => (await admin.cluster.describe({ symptoms: true })).retentionWarnings
+  await expect
+    .poll(warnings, { timeout: 90_000, interval: 100 })
+    .toContain('queue workers keeps topic jobs beyond retention.ms: it has unfinished jobs')
+  await admin.alterTopicConfigs('jobs', { 'retention.ms': undefined })
+  expect(await valuesOf(client, 'jobs')).toContain('next month')
+}
+
 /** Starts a group member that commits as it reads. Returns the positions that it has seen. */
 async function startGroupMember(bootstrap: string): Promise<Set<string> & AsyncDisposable> {
   const kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.NOTHING })
@@ -146,8 +158,9 @@ it.runIf(hasHistory)(
     const assignments = [{ partition: 0, replicas: [3, 1, 2] }]
     await client.admin.createTopic('archive', { assignments, configs: tiered })
     await client.admin.createTopic('jobs', { assignments })
-    const deliverAtMs = Date.now() + 86_400_000
-    await client.producer().send({ topic: 'jobs', value: 'tomorrow', deliverAtMs })
+    // The baseline obtains a retention hold for this job.
+    const deliverAtMs = Date.now() + 30 * 86_400_000
+    await client.producer().send({ topic: 'jobs', value: 'next month', deliverAtMs })
     const stages: string[] = []
     const verify = async (stage: string) => {
       stages.push(stage)
@@ -160,6 +173,8 @@ it.runIf(hasHistory)(
 
     for (const broker of cluster.brokers) await roll(broker, current)
     expect(await levelOf(client)).toBe(baselineLevel)
+    // No worker has joined since the upgrade.
+    await expectJobsKept(client)
     await verify('upgraded')
     // At the next level, this would write a record that the baseline cannot read.
     await client.admin.createPartitions('created-1', 2)
@@ -183,6 +198,7 @@ it.runIf(hasHistory)(
       'the level is final',
       async () => (await levelOf(client)) === latestLevel || undefined,
     )
+    await expectJobsKept(client)
     await verify('finalized')
     expect(await retainsDeletion('after')).toBe(true)
     expect(await run('storage', 'verify')).toMatchObject({ code: 0 })

@@ -333,10 +333,17 @@ groups:
           summary: '{{ $labels.sharegroup }} has dropped failed records, because it has no dead-letter topic'
 
       - alert: NaruQueueRecordsExpired
-        # The gauge covers a group without workers. The counter may be above 0 in its first sample.
+        # The gauge covers a group without workers, and moves with its coordinator. Either metric may
+        # be above 0 in its first sample.
         expr: |
           max by (job, sharegroup, topic) (
-            naru_share_group_expired_offsets > 0
+            (
+              max by (job, sharegroup, topic, partition) (naru_share_group_expired_offsets) > 0
+              unless max by (job, sharegroup, topic, partition) (naru_share_group_expired_offsets)
+                <= max by (job, sharegroup, topic, partition) (
+                  max_over_time(naru_share_group_expired_offsets[6h] offset 10m)
+                )
+            )
             or (
               naru_share_group_expired_total > 0
               unless naru_share_group_expired_total == naru_share_group_expired_total offset 10m

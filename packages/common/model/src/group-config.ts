@@ -123,7 +123,7 @@ const standaloneKeys = [
       .map((entry) => `\`${entry.join('=')}\``)
       .join(
         ', ',
-      )}. Failed records then wait until the group has a dead-letter topic, unless its name is set to the empty string.`,
+      )}. Failed records then wait until the group has a dead-letter topic, unless its name is set to the empty string. Time retention keeps the unfinished jobs of a queue.`,
   },
   {
     name: 'naru.share.delivery.delay.max.ms',

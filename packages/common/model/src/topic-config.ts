@@ -289,7 +289,7 @@ const keys = [
     min: -1,
     effect: 'supported',
     documentation:
-      'Retention time; -1 for no limit. A retention hold for delayed records may extend it.',
+      'Retention time; -1 for no limit. Records are kept from the oldest unfinished job of a queue on.',
   },
   {
     name: 'segment.bytes',

@@ -64,7 +64,9 @@ export interface MetadataImage {
   readonly normalizedTopicNames: Map<string, string>
   /** Keyed by {@link configKey}. Resources without overrides are absent. Copied on write. */
   readonly configs: Map<string, Map<string, string>>
-  /** The latest hold of each topic, which may have lapsed. */
+  /** An index of the groups' configs. See `queuesOf`. */
+  readonly queuesByTopic: Map<string, Set<string>>
+  /** Only brokers of the baseline use these. */
   readonly retentionHolds: Map<TopicId, RetentionHold>
   readonly topicExpansions: Map<TopicId, TopicExpansions>
   /**
@@ -116,6 +118,7 @@ export function emptyImage(): MetadataImage {
     topicsById: new Map(),
     normalizedTopicNames: new Map(),
     configs: new Map(),
+    queuesByTopic: new Map(),
     retentionHolds: new Map(),
     topicExpansions: new Map(),
     deletedTopics: new Map(),
@@ -175,6 +178,7 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     topicsById,
     normalizedTopicNames: new Map(image.normalizedTopicNames),
     configs: new Map(image.configs),
+    queuesByTopic: new Map([...image.queuesByTopic].map(([name, ids]) => [name, new Set(ids)])),
     retentionHolds: new Map(image.retentionHolds),
     topicExpansions: new Map(image.topicExpansions),
     deletedTopics: new Map(image.deletedTopics),

@@ -42,7 +42,6 @@ export type {
   Demotion,
   MetadataImage,
   QuorumRecovery,
-  RetentionHold,
   TopicImage,
 } from './image.ts'
 export { cloneImage, configKey, emptyImage, replaceImage } from './image.ts'
@@ -119,6 +118,7 @@ export {
   metadataBackup,
   recordSourceOf,
   retentionOf,
+  topicsOfQueues,
 } from './restore/metadata-backup.ts'
 export {
   brokerSetting,
@@ -138,6 +138,13 @@ export {
   naruVersion,
   supportedFeatures,
 } from './settings/feature-levels.ts'
+export {
+  anyTopic,
+  type QueueTopicsChange,
+  queuesOf,
+  queueTopicsOf,
+  queueTopicsRecords,
+} from './settings/queue-topics.ts'
 export type { ConfigChange } from './settings/setting-changes.ts'
 export { configOperations } from './settings/setting-changes.ts'
 export {
@@ -159,10 +166,5 @@ export {
   retainedLogs,
   unfinishedRestores,
 } from './topics/retained-logs.ts'
-export {
-  activeRetentionHolds,
-  effectiveRetention,
-  raiseRetentionHold,
-} from './topics/retention-holds.ts'
 export type { NewTopic } from './topics/topics.ts'
 export { maxPartitionsPerRequest, tooManyPartitions } from './topics/topics.ts'

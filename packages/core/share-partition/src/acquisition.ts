@@ -1,7 +1,7 @@
 import type { DeliveryCounters } from './counters.ts'
 import { maxTimeMs, validateDelay } from './delays.ts'
 import type { RecordRun } from './log-read.ts'
-import { availableRange, type Lock, type Range } from './range.ts'
+import { availableRange, type Range } from './range.ts'
 import type { DeliverySettings } from './settings.ts'
 import { type DeliveredRange, sizeOf } from './snapshot.ts'
 
@@ -13,23 +13,15 @@ export function admittedRange(
 ): Range {
   const range = availableRange(run)
   if (settings.isOrderedByKey) range.keyHash = run.keyHash
-  const { deliverAtMs: dueAtMs, retainedUntilMs = Number.POSITIVE_INFINITY } = run
+  const { deliverAtMs: dueAtMs } = run
   if (dueAtMs === undefined || settings.maxDelayMs === 0) return range
-  range.error = validateDelay(settings, { dueAtMs, retainedUntilMs }, timestampMs)
+  range.error = validateDelay(settings, dueAtMs, timestampMs)
   if (range.error !== undefined || Number.isNaN(dueAtMs)) counters.invalidDelays += sizeOf(range)
   if (range.error !== undefined) {
     range.state = 'archiving'
     range.deadLetterCause = 'delayRefused'
   } else if (dueAtMs > timestampMs) range.notBeforeMs = Math.min(dueAtMs, maxTimeMs)
   return range
-}
-
-/** Batches of about the same age share a lock, so that their ranges can merge. */
-export function withRetentionOf(run: RecordRun, lock: Lock, timestampMs: number): Lock {
-  const { retainedUntilMs = Number.POSITIVE_INFINITY } = run
-  const errorMs = retainedUntilMs - lock.retainedUntilMs
-  const isClose = errorMs >= 0 && errorMs <= (lock.retainedUntilMs - timestampMs) / 100
-  return isClose || retainedUntilMs === lock.retainedUntilMs ? lock : { ...lock, retainedUntilMs }
 }
 
 /**

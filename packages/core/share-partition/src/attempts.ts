@@ -18,8 +18,6 @@ export interface AttemptContext {
   readonly records: UnfinishedRecords
   readonly settings: DeliverySettings
   readonly counters: DeliveryCounters
-  /** Called with the time of a retry before which retention could delete the record. */
-  readonly onUnretained: (dueAtMs: number) => void
 }
 
 /** Ends the attempts of one operation. Its methods take ranges that `isolate` has returned. */
@@ -66,20 +64,18 @@ export class Attempts {
   }
 
   #postpone(range: Range, dueAtMs: number): void {
-    const { retainedUntilMs } = range.lock as Lock
     const { settings } = this.#context
-    const problem = validateDelay(settings, { dueAtMs, retainedUntilMs }, this.#timestampMs)
+    const problem = validateDelay(settings, dueAtMs, this.#timestampMs)
     if (problem !== undefined) this.#giveUp(range, 'delayRefused', problem)
     else {
       revertAttempt(range)
-      if (dueAtMs > this.#timestampMs) this.#wait(range, dueAtMs, retainedUntilMs)
+      if (dueAtMs > this.#timestampMs) range.notBeforeMs = dueAtMs
     }
   }
 
   #fail(range: Range, error: string | undefined): void {
     const { records, settings } = this.#context
     const { firstOffset, lastOffset, deliveryCount } = range
-    const { retainedUntilMs } = range.lock as Lock
     if (deliveryCount >= settings.deliveryCountLimit) {
       this.#giveUp(range, 'deliveryCountExceeded', error)
       return
@@ -88,14 +84,8 @@ export class Attempts {
     if (settings.retryBackoffMs === 0 || settings.retryBackoffMaxMs === 0) return
     for (let offset = firstOffset; offset <= lastOffset; offset++) {
       const [record] = records.isolate({ firstOffset: offset, lastOffset: offset }) as [Range]
-      const dueAtMs = this.#timestampMs + retryBackoffMs(settings, offset, deliveryCount)
-      this.#wait(record, dueAtMs, retainedUntilMs)
+      record.notBeforeMs = this.#timestampMs + retryBackoffMs(settings, offset, deliveryCount)
     }
-  }
-
-  #wait(range: Range, dueAtMs: number, retainedUntilMs: number): void {
-    range.notBeforeMs = dueAtMs
-    if (dueAtMs > retainedUntilMs) this.#context.onUnretained(dueAtMs)
   }
 
   #giveUp(range: Range, cause: DeadLetterCause, error: string | undefined): void {

@@ -24,8 +24,8 @@ export function retryBackoffMs(settings: DeliverySettings, offset: bigint, attem
  * needs a dead letter, or it would lose the record.
  */
 export function validateDelay(
-  { hasDeadLetterQueue, maxDelayMs, retryBackoffMaxMs }: DeliverySettings,
-  { dueAtMs, retainedUntilMs }: { dueAtMs: number; retainedUntilMs: number },
+  { hasDeadLetterQueue, maxDelayMs }: DeliverySettings,
+  dueAtMs: number,
   timestampMs: number,
 ): string | undefined {
   if (!hasDeadLetterQueue || dueAtMs <= timestampMs) return undefined
@@ -33,8 +33,5 @@ export function validateDelay(
   const delayMs = Math.ceil(dueAtMs - timestampMs)
   if (maxDelayMs > 0 && delayMs > maxDelayMs)
     return `The delay must be <= ${maxDelayMs} ms (naru.share.delivery.delay.max.ms), got ${delayMs}`
-  // A record may be older than its retention, and must still be allowed the wait of a backoff.
-  if (dueAtMs <= retainedUntilMs || delayMs <= retryBackoffMaxMs) return undefined
-  const remainingMs = Math.max(0, Math.floor(retainedUntilMs - timestampMs))
-  return `The delay must be <= the ${remainingMs} ms that remain of retention.ms, got ${delayMs}`
+  return undefined
 }

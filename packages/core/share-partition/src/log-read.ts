@@ -10,8 +10,6 @@ export interface RecordRun extends OffsetRange {
   readonly keyHash?: number | null | undefined
   /** The wall-clock time before which the records must not be delivered. NaN if malformed. */
   readonly deliverAtMs?: number | undefined
-  /** The wall-clock time until which retention keeps the records. Default: forever. */
-  readonly retainedUntilMs?: number | undefined
 }
 
 /**

@@ -12,7 +12,6 @@ interface Lock {
   readonly isDurable: boolean
   readonly isPrefetched: boolean
   readonly isInherited: boolean
-  readonly retainedUntilMs: number
 }
 
 interface Unfinished {
@@ -128,7 +127,6 @@ export class OffsetModel {
         isDurable: request.keepsLocks ?? false,
         isPrefetched: request.isPrefetch ?? false,
         isInherited: false,
-        retainedUntilMs: runAt(read, offset)?.retainedUntilMs ?? Infinity,
       }
       record.notBeforeMs = 0
       return [offset, ++record.attempts]
@@ -168,8 +166,7 @@ export class OffsetModel {
         this.#fail(offset, time, error)
       } else if (type === 'reject') this.#giveUp(offset, 'rejected', error)
       else if (type !== 'postpone') this.records.delete(offset)
-      else if (this.#refuses(retryAtMs, time, record.lock.retainedUntilMs))
-        this.#giveUp(offset, 'delayRefused')
+      else if (this.#refuses(retryAtMs, time)) this.#giveUp(offset, 'delayRefused')
       else revert(record).notBeforeMs = retryAtMs > time.timestampMs ? retryAtMs : 0
     }
     return true
@@ -306,7 +303,7 @@ export class OffsetModel {
       if (run === undefined) this.endOffset = Math.max(this.endOffset, Number(read.endOffset))
       if (run === undefined || (isOrderedByKey && run.keyHash === undefined)) return
       const dueAtMs = maxDelayMs === 0 ? 0 : (run.deliverAtMs ?? 0)
-      const isRefused = this.#refuses(dueAtMs, time, run.retainedUntilMs)
+      const isRefused = this.#refuses(dueAtMs, time)
       const offsets = offsetsOf(run)
         .filter((offset) => offset >= this.endOffset)
         .slice(0, this.#room)
@@ -327,10 +324,9 @@ export class OffsetModel {
     }
   }
 
-  #refuses(dueAtMs: number, { timestampMs }: Time, retainedUntilMs = Infinity): boolean {
-    const { hasDeadLetterQueue, maxDelayMs, retryBackoffMaxMs } = this.settings
-    const keptUntilMs = Math.max(retainedUntilMs, timestampMs + retryBackoffMaxMs)
-    const limitMs = Math.min(timestampMs + (maxDelayMs || Infinity), keptUntilMs)
+  #refuses(dueAtMs: number, { timestampMs }: Time): boolean {
+    const { hasDeadLetterQueue, maxDelayMs } = this.settings
+    const limitMs = timestampMs + (maxDelayMs || Infinity)
     return hasDeadLetterQueue && !(dueAtMs <= Math.max(timestampMs, limitMs))
   }
 

@@ -18,8 +18,6 @@ export interface Lock {
    * and may never have received one whose lock is `inherited` from an earlier leader.
    */
   readonly origin: 'delivered' | 'prefetched' | 'inherited'
-  /** The wall-clock time until which retention keeps the records. */
-  readonly retainedUntilMs: number
 }
 
 /** Consecutive records that are in the same state. */
@@ -85,7 +83,6 @@ export function storedRange(range: Range): UnfinishedRange {
     wasAbandoned: range.wasAbandoned,
     keyHash,
     holder: lock?.isDurable ? lock.memberId : undefined,
-    retainedUntilMs: lock?.retainedUntilMs,
   }
 }
 

@@ -31,9 +31,9 @@ export function* restoreRecords(
     if (stored.firstOffset >= endOffset) return []
     const range = restoredRange(stored)
     range.lastOffset = min(range.lastOffset, endOffset - 1n)
-    const { holder: memberId, retainedUntilMs = Number.POSITIVE_INFINITY } = stored
+    const { holder: memberId } = stored
     if (memberId === undefined) return range
-    const lock = { memberId, deadlineMs: lockDeadlineMs, isDurable: true, retainedUntilMs }
+    const lock = { memberId, deadlineMs: lockDeadlineMs, isDurable: true }
     beginAttempt(range, { ...lock, origin: 'inherited' })
     return range
   }

@@ -125,7 +125,6 @@ class Harness {
         lastOffset: BigInt(offset),
         keyHash,
         deliverAtMs: record.deliverAtMs,
-        retainedUntilMs: this.#time.timestampMs + (record.batch % 2 === 0 ? 50 : 80),
       })
     }
     const reaching = runs.filter(({ lastOffset }) => lastOffset >= fromOffset)

@@ -7,13 +7,7 @@ import {
   tooManyFinished,
   validateAcknowledgement,
 } from './acknowledgements.ts'
-import {
-  admittedRange,
-  appendDelivered,
-  RecordBudget,
-  waitsForSuspect,
-  withRetentionOf,
-} from './acquisition.ts'
+import { admittedRange, appendDelivered, RecordBudget, waitsForSuspect } from './acquisition.ts'
 import { Attempts } from './attempts.ts'
 import { createCounters } from './counters.ts'
 import { type LogRead, prefixOf, type RecordRun, runFrom } from './log-read.ts'
@@ -72,8 +66,6 @@ const maxKeyedRanges = 8_192
  */
 export class SharePartition {
   readonly counters = createCounters()
-  /** The latest retry that retention could forestall. The shell resets it to 0. */
-  unretainedRetryAtMs = 0
   /** All below `#endOffset`. */
   readonly #records = new UnfinishedRecords()
   readonly #recent = new RecentAcknowledgements()
@@ -209,12 +201,11 @@ export class SharePartition {
   ): DeliveredRange[] {
     const previous = { endOffset: this.#endOffset, deleted: this.counters.deleted }
     const hasNewKeys = this.#readKeys(read)
-    let lock: Lock = {
+    const lock: Lock = {
       memberId: request.memberId,
       deadlineMs: time.nowMs + this.#settings.lockDurationMs,
       isDurable: request.keepsLocks ?? false,
       origin: request.isPrefetch ? 'prefetched' : 'delivered',
-      retainedUntilMs: Number.POSITIVE_INFINITY,
     }
     const acquired: DeliveredRange[] = []
     const firstReady = this.#search(time)
@@ -229,7 +220,6 @@ export class SharePartition {
         const count = budget.take(sizeOf(prefix), range.deliveryCount)
         if (count === 0) break
         prefix.lastOffset = prefix.firstOffset + BigInt(count - 1)
-        lock = withRetentionOf(prefix.run, lock, time.timestampMs)
         this.#lock(prefix, lock, acquired)
       }
       offset = prefix.lastOffset + 1n
@@ -372,10 +362,7 @@ export class SharePartition {
 
   #attempts({ timestampMs }: Time): Attempts {
     const { counters, settings } = this
-    const onUnretained = (dueAtMs: number) => {
-      this.unretainedRetryAtMs = Math.max(this.unretainedRetryAtMs, dueAtMs)
-    }
-    return new Attempts({ records: this.#records, settings, counters, onUnretained }, timestampMs)
+    return new Attempts({ records: this.#records, settings, counters }, timestampMs)
   }
 
   /** Finds the first deliverable range. One fetch uses one search, which ignores its own locks. */

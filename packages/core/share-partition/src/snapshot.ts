@@ -31,8 +31,6 @@ export interface UnfinishedRange extends DeliveredRange {
    * acquired records available again. It does not count the interrupted attempt in either case.
    */
   readonly holder?: string | undefined
-  /** With `holder`: the wall-clock time until which retention keeps the records. */
-  readonly retainedUntilMs?: number | undefined
 }
 
 /** The bytes of a page as Latin-1. A `Buffer` would take more memory than its content. */
@@ -64,6 +62,8 @@ export interface ShareSnapshot {
 /** A snapshot with the identity of the records that it is about. */
 export interface StoredSnapshot extends ShareSnapshot {
   readonly lineage: LogLineage
+  /** The offsets that were deleted unfinished since the last reset. Needs `naru.version` 15. */
+  readonly deletedCount?: bigint | undefined
 }
 
 /** The pages that a write replaces, by offset. Undefined deletes a page. */

@@ -19,8 +19,12 @@ export interface HealthCheck {
     | 'offline-partitions'
     | 'under-replicated-partitions'
     | 'tiered-storage'
-  /** `unknown` means that the check could not be evaluated, which is not a failure. */
-  readonly status: 'ok' | 'failing' | 'unknown'
+    | 'queue-retention'
+  /**
+   * `unknown` means that the check could not be evaluated, which is not a failure. A `warning`
+   * needs attention, but leaves the cluster healthy.
+   */
+  readonly status: 'ok' | 'warning' | 'failing' | 'unknown'
   readonly detail: string
 }
 
@@ -55,7 +59,14 @@ export function healthChecks(state: ClusterState): HealthCheck[] {
   const known = hasController(state) ? others : others.map(asLastKnown)
   const storage = storageChecks(state)
   // A hold stops replication, so it comes before its consequences.
-  return state.cluster.isHeld ? [quorum, ...storage, ...known] : [quorum, ...known, ...storage]
+  const ordered = state.cluster.isHeld ? [...storage, ...known] : [...known, ...storage]
+  return [quorum, ...ordered, ...retentionChecks(state.cluster)]
+}
+
+/** Not a failure, or one job that is delayed for a month would block every rolling restart. */
+function retentionChecks({ retentionWarnings = [] }: ClusterView): HealthCheck[] {
+  if (retentionWarnings.length === 0) return []
+  return [{ check: 'queue-retention', status: 'warning', detail: retentionWarnings.join('; ') }]
 }
 
 function storageChecks({ cluster, storage }: ClusterState): HealthCheck[] {
@@ -86,7 +97,7 @@ function asLastKnown({ check, status, detail }: HealthCheck): HealthCheck {
 }
 
 /** A cluster is known to be healthy only if every check has been evaluated. */
-export function overallStatus(checks: readonly HealthCheck[]): HealthCheck['status'] {
+export function overallStatus(checks: readonly HealthCheck[]): 'ok' | 'failing' | 'unknown' {
   const has = (status: HealthCheck['status']) => checks.some((check) => check.status === status)
   if (has('failing')) return 'failing'
   return has('unknown') ? 'unknown' : 'ok'
@@ -94,10 +105,12 @@ export function overallStatus(checks: readonly HealthCheck[]): HealthCheck['stat
 
 const headlines = { ok: 'Healthy', failing: 'Unhealthy', unknown: 'Unknown (no fault found)' }
 
-/** One-line summary, such as `Healthy: …`, with the details of the checks that decide it. */
+/** One-line summary, such as `Healthy: …`, with the checks that decide it and any warnings. */
 export function healthSummary(checks: readonly HealthCheck[]): string {
   const overall = overallStatus(checks)
-  const details = checks.filter(({ status }) => status === overall).map(({ detail }) => detail)
+  const details = checks
+    .filter(({ status }) => status === overall || status === 'warning')
+    .map(({ detail }) => detail)
   return `${headlines[overall]}: ${details.join('; ')}`
 }
 

@@ -5,6 +5,7 @@ import {
   BrokerHealth,
   PartitionHistory,
   serveRestartProblems,
+  serveRetentionWarnings,
   serveSymptoms,
 } from '@naru/admin'
 import type { Address } from '@naru/base'
@@ -94,6 +95,7 @@ export function createBroker(options: BrokerOptions): Promise<Broker> {
       options.security.secrets &&
       serveRestartProblems(nodeId, operations, options.security.secrets),
     symptomsOf: serveSymptoms(operations, () => health.symptoms),
+    retentionWarningsOf: serveRetentionWarnings(operations, () => health.retentionWarnings),
   })
   const metrics = new BrokerMetrics({
     nodeId,

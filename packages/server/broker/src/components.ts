@@ -12,6 +12,8 @@ import type { Listener } from '@naru/network'
 import type { Partitions } from '@naru/replicas'
 import type {
   LeaderChannel,
+  QueueRetention,
+  QueueTopics,
   ShareCoordinators,
   SharePartitions,
   ShareStateStore,
@@ -36,6 +38,8 @@ export interface ShareComponents {
   readonly shareCoordinators: ShareCoordinators
   readonly shareState: ShareStateStore
   readonly sharePartitions: SharePartitions
+  readonly queueTopics: QueueTopics
+  readonly queueRetention: QueueRetention
 }
 
 /** Late-bound components: requests from other brokers can arrive before they are created. */

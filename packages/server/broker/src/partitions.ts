@@ -89,7 +89,7 @@ export async function startPartitions(
       remoteLogs: tiering.remoteLogs,
       isHeld: () => isHeld(metadata.image),
       partitionCountOf: (topicId) => metadata.image.topicsById.get(topicId)?.partitions.length,
-      retentionHoldOf: (topicId) => metadata.image.retentionHolds.get(topicId),
+      queues: () => components.queueRetention,
       loadBackup: (replica) => tiering.backupLoader.step(replica),
       savedPrefix: (topicId, partition) => highWatermarks.take(topicId, partition),
       beforeTruncation: (truncation) =>

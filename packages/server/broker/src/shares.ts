@@ -9,8 +9,9 @@ import {
   DeadLetterTopics,
   DeadLetterWriter,
   LeaderChannel,
+  QueueRetention,
+  QueueTopics,
   ReplicatedShareState,
-  RetentionHolds,
   registerGroupChecks,
   registerLeaderOperations,
   registerStateOperations,
@@ -42,6 +43,7 @@ export function createShares(
   const topic = createStateTopic({ ...options, logger }, metadata)
   const sharePercent = config.get('naru.principal.share.percent')
   const leaders = registerLeaderOperations(shareChannel, metadata, () => sharePartitions)
+  const groupChecks = registerGroupChecks(shareChannel, groups)
   const shareCoordinators = new ShareCoordinators({
     metadata,
     partitions,
@@ -53,7 +55,8 @@ export function createShares(
       sharePercent,
     }),
     commitTimeoutMs: config.get('share.coordinator.write.timeout.ms'),
-    ...registerGroupChecks(shareChannel, groups),
+    ...groupChecks,
+    recordTopics: (groupId, topicIds) => queueTopics.complete(groupId, topicIds),
     resumeDeadLetters: leaders.resume,
     clock,
     logger,
@@ -77,7 +80,6 @@ export function createShares(
       partitions,
       store: shareState,
       deadLetters,
-      retention: new RetentionHolds({ metadata, clock, logger }),
       settingsOf: (groupId) => groupConfigs.shareSettings(groupId),
       batchCacheBytes: memoryBoundsOf(config).shareBatches,
       maxSessions: config.get('group.share.max.share.sessions'),
@@ -86,7 +88,10 @@ export function createShares(
       logger,
     }),
   )
-  return { shareChannel, shareCoordinators, shareState, sharePartitions }
+  const queueTopics: QueueTopics = new QueueTopics(metadata, shareState)
+  const shares = { shareChannel, shareCoordinators, shareState, sharePartitions, queueTopics }
+  const queueRetention = new QueueRetention({ ...shares, ...groupChecks, metadata, partitions })
+  return { ...shares, queueRetention }
 }
 
 function createStateTopic(

@@ -23,7 +23,7 @@ import type {
   TopicConfigs,
   TransactionVerifier,
 } from '@naru/replicas'
-import type { SharePartitionId, SharePartitions, ShareStateStore } from '@naru/shares'
+import type { QueueTopics, SharePartitionId, SharePartitions, ShareStateStore } from '@naru/shares'
 import type { BatchExecutor } from './batch-executor.ts'
 
 export interface ResponseLimits {
@@ -44,7 +44,7 @@ export interface Ports {
   readonly partitions: Partitions
   readonly cluster: ClusterAdmin
   readonly partitionAdmin: Pick<PartitionAdmin, 'elect' | 'reassign' | 'reassignments'>
-  readonly health?: Pick<BrokerHealth, 'clusterSymptoms'>
+  readonly health?: Pick<BrokerHealth, 'clusterSymptoms' | 'clusterRetentionWarnings'>
   readonly storageAdmin?: { readonly isInUse: boolean }
   readonly topics: Topics
   readonly topicConfigs: TopicConfigs
@@ -62,6 +62,7 @@ export interface Ports {
     | 'partitionOf'
     | 'runtimeOf'
   >
+  readonly queueTopics: Pick<QueueTopics, 'add' | 'remove'>
   readonly shareState: ShareStateStore
   readonly sharePartitions: Pick<SharePartitions, 'fetch' | 'acknowledge'>
   /** In order. Undefined for a partition whose leader does not respond. */

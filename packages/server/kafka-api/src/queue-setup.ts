@@ -5,6 +5,7 @@ import {
   isError,
   type KafkaError,
   kafkaErrors,
+  validateTopicName,
 } from '@naru/model'
 import type { HandlerContext } from '@naru/network'
 import { onGroup, onTopic, onTopicCreation } from '@naru/pipeline'
@@ -12,7 +13,7 @@ import { authorizeDeadLetters, type DeadLetterPorts } from './dead-letter-access
 import type { Ports } from './ports.ts'
 
 export type QueuePorts = DeadLetterPorts &
-  Pick<Ports, 'groups' | 'topics' | 'topicConfigs' | 'deadLetterTopicPrefix'>
+  Pick<Ports, 'groups' | 'queueTopics' | 'topics' | 'topicConfigs' | 'deadLetterTopicPrefix'>
 
 const defaultsKey = 'naru.share.defaults'
 const topicKey = 'errors.deadletterqueue.topic.name'
@@ -51,6 +52,23 @@ export async function createQueue(
   const error = await groupConfigs.alter(groupId, changes, false)
   // Members retry this code, unlike those of a controller.
   return error && kafkaErrors.COORDINATOR_NOT_AVAILABLE.withMessage(error.message)
+}
+
+/**
+ * Makes time retention keep the jobs of a queue's topics, even before a member has fetched them. A
+ * subscription needs only DESCRIBE, which must not be enough to keep a topic's records.
+ */
+export function retainTopics(
+  { access, groupConfigs, queueTopics }: QueuePorts,
+  context: HandlerContext,
+  { groupId, topicNames }: { groupId: string; topicNames: readonly string[] | null },
+): Promise<void> | undefined {
+  if (topicNames === null || groupConfigs.overrideOf(groupId, defaultsKey) !== 'queue')
+    return undefined
+  const mayRead = (topic: string) =>
+    validateTopicName(topic) === undefined &&
+    access?.allows(context, onTopic('READ', topic)) !== false
+  return queueTopics.add(groupId, topicNames.filter(mayRead))
 }
 
 /** Resolves with a warning if the failed records of the group will have no dead letters. */

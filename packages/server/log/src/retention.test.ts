@@ -80,3 +80,17 @@ it.each([
     expect(isRetentionLowered(policyOf(from), policyOf(to))).toBe(isLowered)
   }
 })
+
+it.each([
+  { unfinishedOffset: 0n, retentionBytes: -1, offset: 0n },
+  { unfinishedOffset: 19n, retentionBytes: -1, offset: 10n },
+  { unfinishedOffset: 20n, retentionBytes: -1, offset: 20n },
+  { unfinishedOffset: 0n, retentionBytes: 200, offset: 20n },
+  { unfinishedOffset: 20n, retentionBytes: 300, offset: 20n },
+])(
+  'expires up to $offset with a job at $unfinishedOffset and retention.bytes $retentionBytes',
+  ({ unfinishedOffset, retentionBytes, offset }) => {
+    const context = { nowMs: 1e9, highWatermark: 40n, unfinishedOffset }
+    expect(expiredOffset(segments, { retentionMs: 0, retentionBytes }, context)).toBe(offset)
+  },
+)

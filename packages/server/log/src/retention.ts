@@ -15,10 +15,21 @@ export interface RetentionPolicy {
   readonly retentionBytes: number
 }
 
+export interface RetentionContext {
+  readonly nowMs: number
+  readonly highWatermark: bigint
+  /** The oldest record that a queue has not finished. Omitted if the topic has no queue. */
+  readonly unfinishedOffset?: bigint | undefined
+}
+
 /**
  * Returns the end of the leading segments that breach retention, or 0 if none does: all their
  * records are older than `retentionMs`, or the remaining log still has `retentionBytes`. The active
  * segment never expires.
+ *
+ * Age does not expire a segment that has a record at or beyond `unfinishedOffset`. Otherwise a
+ * queue that is paused for longer than `retentionMs` would lose its jobs. Size still does, so that
+ * an abandoned queue cannot fill the disk.
  *
  * The result is at most the high watermark, even if that is inside a segment. Waiting for the rest
  * to be committed could take forever: a follower with a full disk needs the deletion to fetch it.
@@ -26,7 +37,7 @@ export interface RetentionPolicy {
 export function expiredOffset(
   segments: readonly RetainedSegment[],
   policy: RetentionPolicy,
-  { nowMs, highWatermark }: { nowMs: number; highWatermark: bigint },
+  { nowMs, highWatermark, unfinishedOffset }: RetentionContext,
 ): bigint {
   let totalBytes = 0
   for (const segment of segments) totalBytes += segment.sizeBytes
@@ -35,7 +46,9 @@ export function expiredOffset(
     const segment = segments[count] as RetainedSegment
     const breachesSize =
       policy.retentionBytes >= 0 && totalBytes - segment.sizeBytes >= policy.retentionBytes
-    if (!isTooOld(segment, policy, nowMs) && !breachesSize) break
+    const endOffset = min((segments[count + 1] as RetainedSegment).baseOffset, highWatermark)
+    const isFinished = unfinishedOffset === undefined || endOffset <= unfinishedOffset
+    if (!(isFinished && isTooOld(segment, policy, nowMs)) && !breachesSize) break
     totalBytes -= segment.sizeBytes
     count++
   }

@@ -1,6 +1,6 @@
 import type { MetadataRuntime } from '@naru/consensus'
 import { SimulatedClock } from '@naru/fakes'
-import { emptyImage, replay } from '@naru/metadata'
+import { emptyImage } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { anonymous, type InterceptedRequest, RequestPipeline } from '@naru/pipeline'
 import { expect, it } from 'vitest'
@@ -81,22 +81,6 @@ it('reports the cluster from a controller that is still recovering', async () =>
       'kafka_controller_kafkacontroller_offlinepartitionscount 0',
     ]),
   )
-})
-
-it('reports the retention holds that have not lapsed', async () => {
-  const { clock, metrics, scrape } = setUp()
-  const image = emptyImage()
-  const nowMs = BigInt(clock.now())
-  for (const [name, untilMs] of Object.entries({ jobs: nowMs + 5_000n, lapsed: nowMs })) {
-    replay(image, { type: 'topic', topicId: name, name })
-    replay(image, { type: 'retentionHold', topicId: name, retentionMs: 60_000n, untilMs })
-  }
-  const quorum = { controllerId: 1, voterIds: [1], impairedVoters: [] }
-  metrics.attachMetadata({ image, ...quorum } as unknown as MetadataRuntime)
-  expect((await scrape()).filter((line) => line.startsWith('naru_topic_retention'))).toEqual([
-    'naru_topic_retention_hold_seconds{topic="jobs"} 60',
-    `naru_topic_retention_hold_expiry_timestamp_seconds{topic="jobs"} ${nowMs / 1_000n + 5n}`,
-  ])
 })
 
 it('counts the status, duration, size and nested error codes of requests', async () => {

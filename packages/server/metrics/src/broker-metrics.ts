@@ -94,7 +94,7 @@ export class BrokerMetrics implements AsyncDisposable {
     // Brokers that start without a quorum get no further, and an absent series fires no alert.
     if (this.#metadata === undefined)
       samples.set('kafka_controller_kafkacontroller_activecontrollercount', 0)
-    else await this.#metadata.collect(samples, slicer, clock.now())
+    else await this.#metadata.collect(samples, slicer)
     if (this.#cluster !== undefined) {
       await this.#cluster.collect(samples)
       this.traffic.collect(samples, this.#cluster.topics)

@@ -197,11 +197,6 @@ const controller = {
     'Partitions that are not led by their preferred replica.',
   ),
   kafka_topic_partitions: gauge('Partitions of a topic.', 'topic'),
-  naru_topic_retention_hold_seconds: gauge(
-    'The least retention time of a topic that has a retention hold for delayed records.',
-    'topic',
-  ),
-  naru_topic_retention_hold_expiry_timestamp_seconds: gauge('When that hold lapses.', 'topic'),
   kafka_topic_partition_leader: gauge('Node id of the leader; -1 if offline.', ...partition),
   kafka_topic_partition_replicas: gauge('Number of replicas.', ...partition),
   kafka_topic_partition_in_sync_replica: gauge('Size of the ISR.', ...partition),
@@ -224,7 +219,7 @@ const shareBacklogs = {
     ...share,
   ),
   naru_share_group_expired_offsets: gauge(
-    'Unfinished offsets below the log start, at least, until a worker next fetches.',
+    'Offsets that were deleted unfinished since the last reset, at least, also without a worker.',
     ...share,
   ),
 }

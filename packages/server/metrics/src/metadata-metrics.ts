@@ -3,7 +3,7 @@ import type { MetadataRuntime } from '@naru/consensus'
 import type { NodeId } from '@naru/model'
 import { EventCounters } from './counters/event-counters.ts'
 import type { Samples } from './samples.ts'
-import { collectCluster, collectQuorum, collectRetentionHolds } from './scrape/cluster-gauges.ts'
+import { collectCluster, collectQuorum } from './scrape/cluster-gauges.ts'
 
 /** The metrics of the quorum and the controller, which is active even during log recovery. */
 export class MetadataMetrics {
@@ -17,12 +17,11 @@ export class MetadataMetrics {
     this.#metadata = metadata
   }
 
-  async collect(samples: Samples, slicer: TimeSlicer, nowMs: number): Promise<void> {
+  async collect(samples: Samples, slicer: TimeSlicer): Promise<void> {
     const { image, controllerId } = this.#metadata
     this.events.collect(samples)
     collectQuorum(samples, this.#nodeId, this.#metadata)
     if (controllerId !== this.#nodeId) return
-    collectRetentionHolds(samples, image, nowMs)
     await collectCluster(samples, image, slicer)
   }
 }

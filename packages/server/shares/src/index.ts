@@ -1,7 +1,6 @@
 export { DeadLetterTopics } from './dead-letters/dead-letter-topics.ts'
 export { DeadLetterWriter } from './dead-letters/dead-letter-writer.ts'
 export { registerLeaderOperations } from './leader/leader-operations.ts'
-export { RetentionHolds } from './leader/retention-holds.ts'
 export type {
   ShareAcknowledgeRequest,
   SharePartitionResult,
@@ -23,6 +22,8 @@ export type {
   ShareProgress,
   ShareStateStore,
 } from './ports.ts'
+export { QueueRetention } from './retention/queue-retention.ts'
+export { QueueTopics } from './retention/queue-topics.ts'
 export { ReplicatedShareState } from './state/replicated-share-state.ts'
 export { ShareCoordinators } from './state/share-coordinators.ts'
 export { registerGroupChecks, registerStateOperations } from './state/state-operations.ts'

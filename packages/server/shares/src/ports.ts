@@ -104,6 +104,8 @@ export interface ShareProgress extends SharePartitionId {
   /** The lag is the distance from here to the log end, plus `unfinishedCount`. */
   readonly endOffset: bigint
   readonly unfinishedCount: number
+  /** The offsets that were deleted unfinished since the last reset. */
+  readonly deletedCount: bigint
 }
 
 export interface DeadLetterRequest {

@@ -39,6 +39,7 @@ const partitionView: View<Partition> = {
     { name: 'end', type: 'int64', value: ({ endOffset }) => endOffset },
     { name: 'depth', type: 'int64', value: ({ lag }) => lag },
     ageField,
+    { name: 'deleted', type: 'int64', in: 'json', value: ({ deleted }) => deleted },
     { name: 'members', type: 'int32', value: ({ members }) => members },
   ],
 }
@@ -54,6 +55,7 @@ const view: View<Description> = {
     { name: 'depth', type: 'int64', value: ({ depth }) => depth },
     ageField,
     ...statusFields,
+    { name: 'deleted', type: 'int64', value: deletedCountOf },
     { name: 'configs', type: 'object', in: 'json', value: ({ configs }) => configs },
     {
       name: 'members',
@@ -103,15 +105,21 @@ command.action((groups, options) =>
   }),
 )
 
+function deletedCountOf({ partitions }: QueueView): bigint {
+  return partitions.reduce((sum, { deleted }) => sum + deleted, 0n)
+}
+
 function formatText(description: Description, format: Format): string {
   const { groupId, state, members, depth, coordinator, partitions, configs = {} } = description
   const { isPaused, maxPerS, failed } = description
+  const deleted = deletedCountOf(description)
   const header = [
     styled('bold', groupId),
     isPaused ? styled('yellow', 'Paused') : escapeLine(state),
     pluralize(members.length, 'member'),
     `depth ${depth ?? 'unknown'}`,
     ...(failed ? [`${formatFailed(failed)} failed`] : []),
+    ...(deleted > 0n ? [styled('yellow', `${deleted} deleted unfinished`)] : []),
     ...(maxPerS ? [`limit ${formatRate(maxPerS)}`] : []),
     `coordinator ${coordinator}`,
   ]

@@ -11,6 +11,7 @@ const dedicatedControllerIdTag = 10_000
 const usesTieredStorageTag = 10_001
 const symptomsTag = 10_002
 const isHeldTag = 10_003
+const retentionWarningsTag = 10_004
 
 const demotion = s.struct({ reason: s.string, directory: s.string })
 
@@ -53,5 +54,7 @@ export const describeClusterApi = defineApi({
     symptoms: s.tagged(symptomsTag, 2, s.array(s.string), []),
     /** No partition serves records until the cluster has taken its object store over. */
     isHeld: s.tagged(isHeldTag, 2, s.boolean, false),
+    /** With `includeSymptoms`: the queues that keep topics beyond their retention. */
+    retentionWarnings: s.tagged(retentionWarningsTag, 2, s.array(s.string), []),
   }),
 })

@@ -33,6 +33,8 @@ export const describeShareGroupOffsetsApi = defineApi({
                 lag: s.since(1, s.int64, -1n),
                 errorCode: s.int16,
                 errorMessage: s.errorMessage,
+                /** Naru's extension: the offsets that were deleted unfinished, if any. */
+                deletedCount: s.extension(s.int64),
               }),
             ),
           }),

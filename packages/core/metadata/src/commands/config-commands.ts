@@ -8,6 +8,7 @@ import type { MetadataRecord } from '../records/records.ts'
 import { decideBrokerSettings } from '../settings/alter-broker-settings.ts'
 import { decideTopicConfig, toIncrementalChanges } from '../settings/configs.ts'
 import { decideGroupSettings } from '../settings/group-settings.ts'
+import { queueTopicsRecords } from '../settings/queue-topics.ts'
 import { type ConfigChange, configOperations } from '../settings/setting-changes.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
@@ -54,6 +55,12 @@ export const configCommands = {
     decide(image, { group, changes: requested, validateOnly }) {
       return toDecision(decideGroupSettings(image, { group, changes: requested }), validateOnly)
     },
+  }),
+  alterQueueTopics: defineCommand({
+    request: struct({ group: string, added: array(string), removed: array(string) }),
+    response: struct({}),
+    isIdempotent: false,
+    decide: (image, change) => ({ records: queueTopicsRecords(image, change), response: {} }),
   }),
 }
 

@@ -97,7 +97,7 @@ export const topicCommands = {
       return { records: validateOnly ? [] : [...expansion, ...result], response: {} }
     },
   }),
-  /** Raises the retention hold of a topic to at least these values. Ignores a deleted topic. */
+  /** Only brokers of the baseline send this. See `retention-holds.ts`. */
   holdRetention: defineCommand({
     request: retentionHold,
     response: struct({}),

@@ -13,6 +13,7 @@ import { scramCredentialKey } from '../access/scram-credentials.ts'
 import { configKey, type DeletedTopic, type MetadataImage, type TopicImage } from '../image.ts'
 import { partitionWith } from '../partition-image.ts'
 import { firstReleaseLevel, naruVersion } from '../settings/feature-levels.ts'
+import { indexQueue, queueTopicsOf } from '../settings/queue-topics.ts'
 import type { MetadataRecord, RecordOf } from './records.ts'
 
 type ReplayHandlers = {
@@ -123,12 +124,14 @@ const handlers: ReplayHandlers = {
   },
   config(image, { resourceType, resourceName, name, value }) {
     const key = configKey(resourceType, resourceName)
+    const topics = resourceType === resourceTypes.group && queueTopicsOf(image, resourceName)
     // A copy, so that readers can cache what they derive from a resource's settings.
     const settings = new Map(image.configs.get(key))
     if (value === null) settings.delete(name)
     else settings.set(name, value)
     if (settings.size > 0) image.configs.set(key, settings)
     else image.configs.delete(key)
+    if (topics) indexQueue(image, resourceName, topics)
   },
   retentionHold(image, { type: _, ...hold }) {
     const { topicId } = hold
@@ -149,7 +152,7 @@ const handlers: ReplayHandlers = {
     if (level < firstReleaseLevel) image.topicExpansions.clear()
     // The log may hold a downgrade below the baseline, and a later upgrade. Brokers of the baseline
     // commit drop what the lower level lacks, and every node must arrive at the same image.
-    if (level < 14) image.retentionHolds.clear()
+    if (level !== 14) image.retentionHolds.clear()
     if (level < 8) image.staticConfigs.clear()
     if (level < 6) image.storageStamps.clear()
     if (level >= 10) return

@@ -1,4 +1,5 @@
 /** The part of the metadata that outlives its cluster. Brokers, replicas and leaders do not. */
+
 import {
   firstLeaderEpochOf,
   historyOf,
@@ -26,8 +27,13 @@ import { configKey, type MetadataImage, type TopicImage } from '../image.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
 import { encodingLevel } from '../records/encoding-level.ts'
 import { captureImage } from '../records/image-records.ts'
-import { encodeMetadataRecords, type MetadataRecord, retentionHold } from '../records/records.ts'
+import {
+  decodeMetadataRecords,
+  encodeMetadataRecords,
+  type MetadataRecord,
+} from '../records/records.ts'
 import { configList, deletedRemoteLog } from '../records/remote-log-codecs.ts'
+import { queueTopicsKey } from '../settings/queue-topics.ts'
 import { allRemoteStartOffsets } from '../topics/remote-start-offsets.ts'
 import { highestLeaderEpoch } from './history.ts'
 
@@ -84,8 +90,7 @@ export const metadataBackup = struct({
   otherTopicDefaults: tagged(1, 0, configList, []),
   /** The log start offsets that the manifests may lack. */
   remoteStartOffsets: tagged(2, 0, startOffsetList, []),
-  /** May have lapsed. A topic may have several, which all apply. */
-  retentionHolds: tagged(3, 0, array(retentionHold), []),
+  // Tag 3 had the retention holds of the baseline.
 })
 
 export type BackupTopic = ReadonlyDeep<ValueOf<typeof backupTopic>>
@@ -131,7 +136,6 @@ export function* backUpInSteps(
     deletedRemoteLogs: [...image.deletedRemoteLogs.values()] as MetadataBackup['deletedRemoteLogs'],
     deletedTopicIds: [...image.deletedIds],
     remoteStartOffsets: allRemoteStartOffsets(image),
-    retentionHolds: [...image.retentionHolds.values()],
     // Last, because the image may change during a pause.
     settings: yield* encodeSettings(records, encodingLevel(image, [])),
   }
@@ -170,6 +174,13 @@ export function isRestorableSetting(record: MetadataRecord): boolean {
   return (
     resourceType === resourceTypes.broker && resourceName === '' && name !== reassignmentThrottleKey
   )
+}
+
+/** The names of the topics that the queues of a backup list. Throws DecodeError. */
+export function topicsOfQueues({ settings }: Pick<MetadataBackup, 'settings'>): Set<string> {
+  const topicsOf = (record: MetadataRecord) =>
+    record.type === 'config' && record.name === queueTopicsKey ? listOf(record.value ?? '') : []
+  return new Set(settings.flatMap((batch) => decodeMetadataRecords(batch).flatMap(topicsOf)))
 }
 
 type Defaults = Pick<MetadataBackup, 'topicDefaults'>

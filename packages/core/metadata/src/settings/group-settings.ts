@@ -1,7 +1,9 @@
 /** Validates and applies per-group config overrides. */
+
 import { isError, kafkaErrors, type Result, resourceTypes, validateGroupConfig } from '@naru/model'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
+import { queueTopicsKey, shareDefaultsKey } from './queue-topics.ts'
 import { applyOperation, type ConfigChange, configRecords } from './setting-changes.ts'
 
 /** The group does not have to exist yet. */
@@ -15,7 +17,13 @@ export function decideGroupSettings(
     )
   }
   const resource = { resourceType: resourceTypes.group, resourceName: group }
-  return configRecords(image, resource, changes, (change) => {
+  // The list is maintained only for a queue, and would be outdated if the group became one again.
+  const endsQueue = changes.some(
+    ({ name, operation, value }) =>
+      name === shareDefaultsKey && (operation === 'delete' || value !== 'queue'),
+  )
+  const removal = { name: queueTopicsKey, operation: 'delete', value: null } as const
+  return configRecords(image, resource, endsQueue ? [...changes, removal] : changes, (change) => {
     const rawValue = applyOperation(change)
     if (isError(rawValue)) return rawValue
     const validated = validateGroupConfig(change.name, rawValue)

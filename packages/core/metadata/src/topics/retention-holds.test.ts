@@ -1,8 +1,8 @@
 import { beforeEach, expect, it } from 'vitest'
 import { cloneImage, emptyImage } from '../image.ts'
 import { imageRecords, restoreImage } from '../records/image-records.ts'
+import { replay } from '../records/replay.ts'
 import { idOf, TestCluster } from '../testing/index.ts'
-import { effectiveRetention } from './retention-holds.ts'
 
 const topicId = idOf(1)
 let cluster: TestCluster
@@ -46,18 +46,8 @@ it('is removed with its topic, and is not granted afterwards', () => {
   expect(hold(60n, 2_000n)).toBeUndefined()
 })
 
-it.each([
-  { retentionMs: 10, nowMs: 1_999, expected: 50 },
-  { retentionMs: 10, nowMs: 2_000, expected: 10 },
-  { retentionMs: 70, nowMs: 1_999, expected: 70 },
-  { retentionMs: -1, nowMs: 1_999, expected: -1 },
-])(
-  'retention.ms $retentionMs counts as $expected at $nowMs',
-  ({ retentionMs, nowMs, expected }) => {
-    const held = { topicId, retentionMs: 50n, untilMs: 2_000n }
-    expect(effectiveRetention({ retentionMs, retentionBytes: 7 }, held, nowMs)).toEqual({
-      retentionMs: expected,
-      retentionBytes: 7,
-    })
-  },
-)
+it('is removed when the upgrade is finalized', () => {
+  hold(50n, 2_000n)
+  replay(cluster.image, { type: 'feature', name: 'naru.version', level: 15 })
+  expect(cluster.image.retentionHolds.size).toBe(0)
+})

@@ -1,31 +1,10 @@
 /**
- * Retention holds, which keep delayed records beyond `retention.ms`. A hold is not a topic config,
- * so that no tool that replaces those can erase it.
+ * Brokers of the baseline keep delayed records with timed holds, and deliver nothing while the
+ * controller rejects one. The controller therefore grants holds during a rolling upgrade. Later
+ * brokers ignore them, and `naru.version` 15 removes them.
  */
 import { max } from '@naru/base'
 import type { RetentionHold } from '../image.ts'
-
-function isActive({ untilMs }: RetentionHold, nowMs: number): boolean {
-  return nowMs < untilMs
-}
-
-export function activeRetentionHolds(
-  holds: Iterable<RetentionHold>,
-  nowMs: number,
-): RetentionHold[] {
-  return [...holds].filter((hold) => isActive(hold, nowMs))
-}
-
-/** The limits that apply to a topic at `nowMs`. -1 means no limit. */
-export function effectiveRetention(
-  { retentionMs, retentionBytes }: { retentionMs: number; retentionBytes: number },
-  hold: RetentionHold | undefined,
-  nowMs: number,
-): { retentionMs: number; retentionBytes: number } {
-  if (retentionMs < 0 || hold === undefined || !isActive(hold, nowMs))
-    return { retentionMs, retentionBytes }
-  return { retentionMs: Math.max(retentionMs, Number(hold.retentionMs)), retentionBytes }
-}
 
 /** The smallest hold that covers both. One that has lapsed counts as absent. */
 export function raiseRetentionHold(
@@ -33,7 +12,7 @@ export function raiseRetentionHold(
   { topicId, retentionMs, untilMs }: RetentionHold,
   nowMs: number,
 ): RetentionHold {
-  if (current === undefined || !isActive(current, nowMs)) return { topicId, retentionMs, untilMs }
+  if (current === undefined || nowMs >= current.untilMs) return { topicId, retentionMs, untilMs }
   return {
     topicId,
     retentionMs: max(current.retentionMs, retentionMs),

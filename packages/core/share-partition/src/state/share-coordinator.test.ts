@@ -259,11 +259,12 @@ describe('snapshot encoding', () => {
       deadLetterCause: fc.constantFrom(undefined, 'rejected', 'deliveryCountExceeded'),
     })
     fc.assert(
-      fc.property(fc.array(step), (steps) => {
-        const snapshot = snapshotOf(steps)
+      fc.property(fc.array(step), fc.bigInt(0n, 200n), (steps, deletedCount) => {
+        const snapshot = { ...snapshotOf(steps), deletedCount: deletedCount || undefined }
         const bytes = encodeSnapshot(snapshot)
         expect(decodeSnapshot(bytes)).toEqual(snapshot)
         expect(summarizeSnapshot(bytes)).toEqual({
+          deletedCount,
           startOffset: steps[0]?.gap ?? 3n,
           endOffset: snapshot.endOffset,
           unfinishedCount: steps.reduce((sum, { size }) => sum + Number(size), 0),

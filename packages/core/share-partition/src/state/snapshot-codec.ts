@@ -1,17 +1,18 @@
 /**
- * The stored forms of a snapshot and of a page. The version is a byte, the hash of a key and the
- * end of retention are doubles, and all other numbers are varints:
+ * The stored forms of a snapshot and of a page. The version is a byte, the hash of a key is a
+ * double, and all other numbers are varints:
  *
  *     snapshot: summary, number of epochs, epoch..., range...
- *     summary:  version, end offset, end offset - start offset, unfinished records, dead letters
+ *     summary:  version, end offset, end offset - start offset, unfinished records, dead letters,
+ *               [deleted records]
  *     epoch:    leader epoch, end offset - its start offset
  *     page:     range...
  *     range:    distance from the previous range, size - 1, attributes, [not-before time], [key],
- *               [holder, end of retention], [error]
+ *               [holder, 8 unused bytes], [error]
  *
  * The attributes are `deliveryCount << 8 | flags | cause`. A time is relative to the previous one.
  * A holder is an index into the earlier ones, and a new one is followed by its text. A range takes
- * 3 bytes, or about 8 with a time.
+ * 3 bytes, or about 8 with a time. A flag in the version byte announces the deleted records.
  *
  * Version 1 has no pages, and its attributes are `deliveryCount << 3 | hasTime | cause`. Version 0
  * also has neither the number of dead letters nor the epochs.
@@ -29,6 +30,7 @@ import {
 
 export interface SnapshotSummary extends Totals {
   readonly endOffset: bigint
+  readonly deletedCount: bigint
 }
 
 /** The ranges lie from `fromOffset` up to `endOffset`, exclusive. */
@@ -40,6 +42,7 @@ interface Layout {
 
 const unpagedVersion = 1
 const pagedVersion = 2
+const deletedCountFlag = 0x40
 const causes = [undefined, 'rejected', 'deliveryCountExceeded', 'delayRefused'] as const
 const flags = { time: 4, wasAbandoned: 8, noKey: 16, key: 32, holder: 64, error: 128 }
 const maxOffset = 2n ** 63n - 1n
@@ -47,15 +50,16 @@ const maxOffset = 2n ** 63n - 1n
 const maxUnfinishedCount = 2 ** 48
 
 export function encodeSnapshot(snapshot: StoredSnapshot): Buffer {
-  const { endOffset, ranges, lineage } = snapshot
+  const { endOffset, ranges, lineage, deletedCount = 0n } = snapshot
   const { startOffset, unfinishedCount, archivingCount } = totalsOf(snapshot)
   const version = snapshot.totals === undefined ? unpagedVersion : pagedVersion
   const writer = new ByteWriter(96 + 8 * ranges.length)
-  writer.int8(version)
+  writer.int8(deletedCount > 0n ? version | deletedCountFlag : version)
   writer.varlong(endOffset)
   writer.varlong(endOffset - startOffset)
   writer.varlong(BigInt(unfinishedCount))
   writer.varlong(BigInt(archivingCount))
+  if (deletedCount > 0n) writer.varlong(deletedCount)
   writer.unsignedVarint(lineage.length)
   for (const epoch of lineage) {
     writer.varint(epoch.epoch)
@@ -68,17 +72,18 @@ export function encodeSnapshot(snapshot: StoredSnapshot): Buffer {
 /** The epoch of the snapshot's writer is all the lineage of version 0. Throws DecodeError. */
 export function decodeSnapshot(bytes: Buffer, leaderEpoch = -1): StoredSnapshot {
   const reader = new ByteReader(bytes)
-  const { endOffset, ...totals } = readSummary(reader)
-  const version = bytes[0] as number
+  const { endOffset, deletedCount, ...totals } = readSummary(reader)
+  const version = (bytes[0] as number) & ~deletedCountFlag
   const readEpoch = () => ({ epoch: reader.varint(), startOffset: endOffset - reader.varlong() })
   const lineage =
     version === 0
       ? [{ epoch: leaderEpoch, startOffset: endOffset }]
       : Array.from({ length: reader.unsignedVarint() }, readEpoch)
   const ranges = readRanges(reader, { version, fromOffset: totals.startOffset, endOffset })
-  if (version === pagedVersion) return { endOffset, ranges, lineage, totals }
+  const snapshot = { endOffset, ranges, lineage, deletedCount: deletedCount || undefined }
+  if (version === pagedVersion) return { ...snapshot, totals }
   checkCount(countOf(ranges), totals)
-  return { endOffset, ranges, lineage }
+  return snapshot
 }
 
 /** A record that the state omits would never be delivered again. Throws DecodeError. */
@@ -115,7 +120,8 @@ export function readString(reader: ByteReader): string {
 }
 
 function readSummary(reader: ByteReader): SnapshotSummary {
-  const version = reader.int8()
+  const versionByte = reader.int8()
+  const version = versionByte & ~deletedCountFlag
   if (version < 0 || version > pagedVersion) {
     const expected = `in [0, ${pagedVersion}]`
     throw new DecodeError(`A share snapshot's version must be ${expected}, got ${version}`)
@@ -128,7 +134,8 @@ function readSummary(reader: ByteReader): SnapshotSummary {
   }
   const unfinishedCount = Number(reader.varlong())
   const archivingCount = version === 0 ? 0 : Number(reader.varlong())
-  return { startOffset, endOffset, unfinishedCount, archivingCount }
+  const deletedCount = versionByte & deletedCountFlag ? reader.varlong() : 0n
+  return { startOffset, endOffset, unfinishedCount, archivingCount, deletedCount }
 }
 
 function writeRanges(writer: ByteWriter, ranges: readonly UnfinishedRange[], layout: Layout): void {
@@ -155,7 +162,8 @@ function writeRanges(writer: ByteWriter, ranges: readonly UnfinishedRange[], lay
       const index = holders.indexOf(holder)
       writer.unsignedVarint(index < 0 ? holders.push(holder) - 1 : index)
       if (index < 0) writeString(writer, holder)
-      writer.float64(range.retainedUntilMs ?? Number.POSITIVE_INFINITY)
+      // Brokers of the baseline read this as the time until which retention keeps the records.
+      writer.float64(Number.POSITIVE_INFINITY)
     }
     if (error !== undefined) writeString(writer, error)
   }
@@ -183,7 +191,11 @@ function attributesOf(range: UnfinishedRange, version: number): number {
 function readRanges(reader: ByteReader, { version, fromOffset, endOffset }: Layout) {
   const ranges: UnfinishedRange[] = []
   const holders: string[] = []
-  const readHolder = () => holders[reader.unsignedVarint()] ?? add(holders, readString(reader))
+  const readHolder = () => {
+    const holder = holders[reader.unsignedVarint()] ?? add(holders, readString(reader))
+    reader.float64()
+    return holder
+  }
   let nextOffset = fromOffset
   let previousMs = 0
   while (reader.remaining > 0) {
@@ -201,7 +213,6 @@ function readRanges(reader: ByteReader, { version, fromOffset, endOffset }: Layo
       wasAbandoned: bits & flags.wasAbandoned ? true : undefined,
       keyHash: bits & flags.key ? reader.float64() : bits & flags.noKey ? null : undefined,
       holder: bits & flags.holder ? readHolder() : undefined,
-      retainedUntilMs: bits & flags.holder ? reader.float64() : undefined,
       error: bits & flags.error ? readString(reader) : undefined,
     }
     const problem = validateRange(range, nextOffset, endOffset)

@@ -90,6 +90,7 @@ export class ClusterAdmin {
     })
     brokers.sort((a, b) => a.nodeId - b.nodeId)
     const { clusterId, controllerId, dedicatedControllerId, usesTieredStorage, symptoms } = response
+    const { retentionWarnings } = response
     const controller = dedicatedControllerId < 0 ? controllerId : dedicatedControllerId
     return {
       clusterId,
@@ -98,6 +99,7 @@ export class ClusterAdmin {
       ...(usesTieredStorage && { usesTieredStorage }),
       ...(response.isHeld && { isHeld: true }),
       ...(symptoms.length > 0 && { symptoms }),
+      ...(retentionWarnings.length > 0 && { retentionWarnings }),
     }
   }
 

@@ -44,6 +44,11 @@ export interface ClusterView {
    * none, or without the option `symptoms`.
    */
   readonly symptoms?: readonly string[]
+  /**
+   * Describes the queues whose unfinished jobs keep a topic beyond its `retention.ms`, up to 20 per
+   * broker. Absent if there are none, or without the option `symptoms`.
+   */
+  readonly retentionWarnings?: readonly string[]
 }
 
 /** The progress of a voter or an observer, as the quorum leader knows it. */

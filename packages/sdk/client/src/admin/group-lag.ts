@@ -8,7 +8,7 @@ import type { TopicView } from '../topic-view.ts'
 import { describeListed, withCoordinator } from './describe-group.ts'
 import { availableOffsetsAt } from './end-offsets.ts'
 import type { GroupListing, GroupView } from './group-views.ts'
-import { shareLagOf, startOffsetsOn } from './share-offsets.ts'
+import { type ShareCounts, shareLagOf, startOffsetsOn } from './share-offsets.ts'
 
 /** The consumer lag of a group on one partition. */
 export interface PartitionLag extends TopicPartition {
@@ -21,12 +21,12 @@ export interface PartitionLag extends TopicPartition {
    * unfinished offsets, or undefined if it has no start offset yet.
    */
   readonly lag: bigint | undefined
+  /** For a share group, the offsets that were deleted unfinished. Absent if there are none. */
+  readonly deleted?: bigint
 }
 
-interface GroupPosition extends TopicPartition {
+interface GroupPosition extends TopicPartition, ShareCounts {
   readonly offset?: bigint
-  /** Only the coordinator of a share group reports it. */
-  readonly lag?: bigint | undefined
 }
 
 /** The partitions that have an offset or are assigned to a member. */
@@ -39,7 +39,7 @@ export function positionsOf(
 }
 
 export function lagAt(
-  { topic, partition, offset, lag }: GroupPosition,
+  { topic, partition, offset, ...counts }: GroupPosition,
   groupType: string,
   { start, end }: { readonly start?: bigint | undefined; readonly end?: bigint | undefined },
 ): PartitionLag {
@@ -47,7 +47,8 @@ export function lagAt(
   // Without the start offset, the lag counts from the committed one.
   const first = start ?? offset
   if (first === undefined || end === undefined) return { ...base, end, lag: undefined }
-  if (groupType === 'share') return { ...base, ...shareLagOf(offset, lag, { start: first, end }) }
+  if (groupType === 'share')
+    return { ...base, ...shareLagOf(offset, counts, { start: first, end }) }
   const next = max(offset ?? first, first)
   return { ...base, end, lag: next > end ? 0n : end - next }
 }

@@ -46,6 +46,11 @@ export interface QueuePartition extends TopicPartition {
    * that record cannot be read, as without READ on the topic, or has no timestamp.
    */
   readonly ageMs: number | undefined
+  /**
+   * The offsets that were deleted unfinished since the last `seek`, as by `retention.bytes`. It may
+   * include transaction markers. Apache Kafka forgets them when the group next fetches.
+   */
+  readonly deleted: bigint
 }
 
 /** A share group, with its members and its backlog. */
@@ -104,7 +109,9 @@ export class QueueAdmin {
     for (let from = 0; from < lags.length; from += concurrentAges) {
       const described = lags.slice(from, from + concurrentAges).map(async (entry) => {
         const { topic, partition, committed: startOffset, end: endOffset, lag } = entry
-        return { topic, partition, startOffset, endOffset, lag, ageMs: await ageOf(call, entry) }
+        const deleted = entry.deleted ?? 0n
+        const ageMs = await ageOf(call, entry)
+        return { topic, partition, startOffset, endOffset, lag, ageMs, deleted }
       })
       partitions.push(...(await Promise.all(described)))
     }

@@ -13,11 +13,17 @@ export interface StartOffset extends TopicPartition {
   readonly offset: bigint
 }
 
+export interface ShareCounts {
+  readonly lag?: bigint | undefined
+  /** The offsets that the brokers have counted as deleted unfinished. */
+  readonly deleted?: bigint | undefined
+}
+
 /** Omits partitions without a start offset. `lag` is undefined before Kafka 4.2 (KIP-1226). */
 export function fetchStartOffsets(
   cluster: Cluster,
   groupId: string,
-): Promise<(StartOffset & { readonly lag: bigint | undefined })[]> {
+): Promise<(StartOffset & ShareCounts)[]> {
   return withCoordinator(cluster, groupId, (connection) => startOffsetsOn(connection, groupId))
 }
 
@@ -29,12 +35,14 @@ export async function startOffsetsOn(connection: Connection, groupId: string) {
   checkErrorCode(group?.errorCode ?? -1, operation, { message: group?.errorMessage, address })
   return (group?.topics ?? []).flatMap(({ topicName: topic, partitions }) =>
     partitions.flatMap(({ partitionIndex: partition, startOffset: offset, lag, ...result }) => {
-      const { errorCode, errorMessage: message } = result
+      const { errorCode, errorMessage: message, deletedCount: deleted } = result
       // The state of a deleted topic is removed asynchronously.
       if (errorCode === kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.code) return []
       const subject = `${operation} in ${formatPartition({ topic, partition })}`
       checkErrorCode(errorCode, subject, { message, address })
-      return offset < 0n ? [] : { topic, partition, offset, lag: lag < 0n ? undefined : lag }
+      return offset < 0n
+        ? []
+        : { topic, partition, offset, lag: lag < 0n ? undefined : lag, deleted }
     }),
   )
 }
@@ -42,12 +50,16 @@ export async function startOffsetsOn(connection: Connection, groupId: string) {
 /** The stored state of a group without members does not follow retention, so it is clamped. */
 export function shareLagOf(
   startOffset: bigint | undefined,
-  lag: bigint | undefined,
+  { lag, deleted }: ShareCounts,
   { start, end }: OffsetBounds,
 ) {
   if (startOffset === undefined) return { end, lag: undefined }
   const committed = max(startOffset, start)
-  return { committed, end, lag: lag === undefined ? lag : min(lag, max(0n, end - committed)) }
+  const retained = max(0n, end - committed)
+  // Which records are unfinished is not known, but the one at the start offset is.
+  const uncounted = startOffset < start ? max(1n, (lag ?? 0n) - retained) : 0n
+  const total = (deleted ?? 0n) + uncounted
+  return { committed, end, lag: lag && min(lag, retained), ...(total > 0n && { deleted: total }) }
 }
 
 /** Creates the group if it is unknown. */

@@ -102,7 +102,7 @@ export class RejectError extends Error {
 /**
  * Thrown by a queue's handler to have its record delivered again at `retryAtMs`, in epoch
  * milliseconds. That is not reported as an error, and with Naru costs no attempt. A time beyond the
- * group's `naru.share.delivery.delay.max.ms` or the record's retention makes it a dead letter.
+ * group's `naru.share.delivery.delay.max.ms` makes it a dead letter.
  *
  * @example
  * ```ts

@@ -19,6 +19,7 @@ const topicKey = 'errors.deadletterqueue.topic.name'
 const offsetResetKey = 'share.auto.offset.reset'
 const missingFeatures = [
   'a failed job has no backoff, and its dead letter lacks the error',
+  'retention.ms deletes unfinished jobs',
   'a shutdown or a RetryError costs an attempt, and a change of leader aborts the running jobs',
   'a job that is delayed or waits for a retry stays with a worker, which can stall its partition, and a retry comes early if that worker stops',
 ]

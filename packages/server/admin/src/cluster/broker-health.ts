@@ -60,6 +60,8 @@ interface BrokerHealthOptions {
   readonly restartProblems?: ((nodeId: number) => Promise<readonly string[]>) | undefined
   /** Asks a broker for its `symptoms`. */
   readonly symptomsOf?: (nodeId: number) => Promise<readonly string[]>
+  /** Asks a broker for its `retentionWarnings`. */
+  readonly retentionWarningsOf?: (nodeId: number) => Promise<readonly string[]>
 }
 
 interface ClusterAccess {
@@ -67,6 +69,7 @@ interface ClusterAccess {
   readonly cluster: Pick<ClusterAdmin, 'health' | 'quorum'>
   readonly isolation?: Pick<IsolationMonitor, 'rivals'>
   readonly coordinators?: Coordinators
+  readonly queueRetention?: { readonly warnings: readonly string[] }
   readonly repairs?: Pick<ReplicaRepairs, 'damaged'>
   readonly partitions?: Pick<Partitions, 'unidentifiedLogs'>
   /** Describes the failures of tiered storage in the whole cluster. */
@@ -84,6 +87,7 @@ export class BrokerHealth {
   readonly #isBroker: boolean
   readonly #restartProblems: BrokerHealthOptions['restartProblems']
   readonly #symptomsOf: BrokerHealthOptions['symptomsOf']
+  readonly #retentionWarningsOf: BrokerHealthOptions['retentionWarningsOf']
   #recovery: (RecoveryProgress & { readonly sinceMs: number }) | undefined
   #access: ClusterAccess | undefined
   #hasCaughtUp = false
@@ -95,8 +99,10 @@ export class BrokerHealth {
     isBroker = true,
     restartProblems,
     symptomsOf,
+    retentionWarningsOf,
   }: BrokerHealthOptions) {
     this.#symptomsOf = symptomsOf
+    this.#retentionWarningsOf = retentionWarningsOf
     this.#restartProblems = restartProblems
     this.#isBroker = isBroker
     this.#nodeId = nodeId
@@ -238,15 +244,29 @@ export class BrokerHealth {
    * because its metadata lacks even its own fencing.
    */
   async clusterSymptoms(): Promise<string[]> {
+    const symptoms = await this.#askBrokers(this.#symptomsOf)
+    if (this.#rivals.length === 0) return symptoms
+    const isolation = `broker ${this.#nodeId} is isolated, and this report is its last known state`
+    return [isolation, ...symptoms]
+  }
+
+  /** Names the queues that keep partitions of this broker beyond their retention. */
+  get retentionWarnings(): readonly string[] {
+    return this.#access?.queueRetention?.warnings ?? []
+  }
+
+  /** The distinct `retentionWarnings` of all unfenced brokers that respond. */
+  async clusterRetentionWarnings(): Promise<string[]> {
+    return [...new Set(await this.#askBrokers(this.#retentionWarningsOf))].sort()
+  }
+
+  async #askBrokers(ask: BrokerHealthOptions['symptomsOf']): Promise<string[]> {
     const brokers = [...(this.#access?.metadata.image.brokers.values() ?? [])]
     const replies = brokers
       .filter(({ isFenced }) => !isFenced)
       .sort((a, b) => a.nodeId - b.nodeId)
-      .map(async ({ nodeId }) => (await this.#symptomsOf?.(nodeId)) ?? [])
-    const symptoms = (await Promise.all(replies)).flat()
-    if (this.#rivals.length === 0) return symptoms
-    const isolation = `broker ${this.#nodeId} is isolated, and this report is its last known state`
-    return [isolation, ...symptoms]
+      .map(async ({ nodeId }) => (await ask?.(nodeId)) ?? [])
+    return (await Promise.all(replies)).flat()
   }
 
   /**

@@ -31,6 +31,13 @@ const symptoms = defineOperation({
   timeoutMs: 1_000,
 })
 
+const retentionWarnings = defineOperation({
+  name: 'retentionWarnings',
+  request: struct({}),
+  response: struct({ warnings: array(string) }),
+  timeoutMs: 1_000,
+})
+
 /** Describes the measured faults that no demotion of the broker or of a peer accounts for. */
 export function describeSymptoms(
   nodeId: NodeId,
@@ -85,4 +92,13 @@ export function serveSymptoms(
 ): (nodeId: NodeId) => Promise<readonly string[]> {
   operations.register(symptoms, async () => ({ symptoms: [...local()] }))
   return async (nodeId) => (await operations.call(nodeId, symptoms, {}))?.symptoms ?? []
+}
+
+/** Like {@link serveSymptoms}, for the queues that keep topics beyond their retention. */
+export function serveRetentionWarnings(
+  operations: BrokerOperations,
+  local: () => readonly string[],
+): (nodeId: NodeId) => Promise<readonly string[]> {
+  operations.register(retentionWarnings, async () => ({ warnings: [...local()] }))
+  return async (nodeId) => (await operations.call(nodeId, retentionWarnings, {}))?.warnings ?? []
 }

@@ -7,12 +7,15 @@ import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 import { changeShareGroup } from '../share-group-changes.ts'
 
-type AlterPorts = Pick<Ports, 'executor' | 'groups' | 'metadata' | 'shareState' | 'access'>
+type AlterPorts = Pick<
+  Ports,
+  'executor' | 'groups' | 'metadata' | 'shareState' | 'queueTopics' | 'access'
+>
 type TopicRequest = RequestOf<typeof apis.alterShareGroupOffsets>['topics'][number]
 
 /** Moves the start offsets of an empty share group, which is created if it does not exist. */
 export function alterShareGroupOffsets(ports: AlterPorts) {
-  const { groups, shareState, access } = ports
+  const { groups, shareState, queueTopics, access } = ports
   return defineHandler(apis.alterShareGroupOffsets, async ({ groupId, topics }, context) => {
     const rejection = access?.check(context, onGroup('READ', groupId))
     if (rejection !== undefined) return { ...errorFields(rejection), responses: [] }
@@ -24,6 +27,9 @@ export function alterShareGroupOffsets(ports: AlterPorts) {
       async (check) => {
         const offsets = await locateOffsets(ports, checked)
         if (offsets.length === 0) return undefined
+        const located = checked.filter(({ partitions }) => partitions.some((it) => !it.error))
+        const topicNames = located.map(({ topicName }) => topicName)
+        await queueTopics.add(groupId, topicNames)
         return shareState.reset({ groupId, principal, offsets }, check)
       },
     )

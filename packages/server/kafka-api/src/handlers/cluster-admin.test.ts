@@ -327,7 +327,10 @@ describe('DescribeCluster', () => {
         cluster: new FakeCluster(),
         metadata: { image } as Ports['metadata'],
         access: { allows: () => isAllowed } as unknown as Ports['access'],
-        health: { clusterSymptoms: async () => ['sick'] },
+        health: {
+          clusterSymptoms: async () => ['sick'],
+          clusterRetentionWarnings: async () => ['sick'],
+        },
       }
       const request = {
         includeClusterAuthorizedOperations: false,
@@ -338,6 +341,7 @@ describe('DescribeCluster', () => {
       expect(await send(describeCluster(ports), request)).toMatchObject({
         brokers: [{ demotions: [{ reason: 'disk-full', directory }] }],
         symptoms,
+        retentionWarnings: symptoms,
       })
     },
   )

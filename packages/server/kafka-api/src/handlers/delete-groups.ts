@@ -5,7 +5,7 @@ import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 import { changeShareGroup } from '../share-group-changes.ts'
 
-type DeletePorts = Pick<Ports, 'executor' | 'groups' | 'shareState'>
+type DeletePorts = Pick<Ports, 'executor' | 'groups' | 'shareState' | 'queueTopics'>
 
 export function deleteGroups(ports: DeletePorts) {
   return defineHandler(apis.deleteGroups, async ({ groupsNames }) => {
@@ -19,7 +19,7 @@ export function deleteGroups(ports: DeletePorts) {
 
 /** Deletes the state of a share group first, so that a new group of that id cannot inherit it. */
 async function deleteGroup(
-  { groups, shareState }: DeletePorts,
+  { groups, shareState, queueTopics }: DeletePorts,
   groupId: string,
 ): Promise<KafkaError | undefined> {
   const deleteRecords = () =>
@@ -29,7 +29,10 @@ async function deleteGroup(
   const error = await changeShareGroup(
     groups,
     { groupId, change: 'deleteGroup' },
-    async (check) => (await shareState.delete({ groupId }, check)) ?? deleteRecords(),
+    async (check) =>
+      (await shareState.delete({ groupId }, check)) ??
+      (await queueTopics.remove(groupId)) ??
+      deleteRecords(),
   )
   return isError(error, kafkaErrors.GROUP_ID_NOT_FOUND) ? deleteRecords() : error
 }

@@ -7,7 +7,7 @@ import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 import { changeShareGroup } from '../share-group-changes.ts'
 
-type DeletePorts = Pick<Ports, 'groups' | 'metadata' | 'shareState' | 'access'>
+type DeletePorts = Pick<Ports, 'groups' | 'metadata' | 'shareState' | 'queueTopics' | 'access'>
 
 const { UNKNOWN_TOPIC_OR_PARTITION } = kafkaErrors
 const hasNoOffsets = UNKNOWN_TOPIC_OR_PARTITION.withMessage(
@@ -15,7 +15,8 @@ const hasNoOffsets = UNKNOWN_TOPIC_OR_PARTITION.withMessage(
 )
 
 /** Deletes the state that an empty share group has of some topics. */
-export function deleteShareGroupOffsets({ groups, metadata, shareState, access }: DeletePorts) {
+export function deleteShareGroupOffsets(ports: DeletePorts) {
+  const { groups, metadata, access } = ports
   return defineHandler(apis.deleteShareGroupOffsets, async ({ groupId, topics }, context) => {
     const rejection = access?.check(context, onGroup('DELETE', groupId))
     if (rejection !== undefined) return { ...errorFields(rejection), responses: [] }
@@ -26,7 +27,7 @@ export function deleteShareGroupOffsets({ groups, metadata, shareState, access }
     const resolved = topics.map(({ topicName }) => ({ topicName, id: resolve(topicName) }))
     const topicIds = new Set(resolved.flatMap(({ id }) => (isError(id) ? [] : id)))
     const deleted = await changeShareGroup(groups, { groupId, change: 'deleteOffsets' }, (check) =>
-      deleteTopics(shareState, { groupId, topicIds }, check),
+      deleteTopics(ports, { groupId, topicIds }, check),
     )
     if (isError(deleted)) return { ...errorFields(deleted), responses: [] }
     const responses = resolved.map(({ topicName, id }) =>
@@ -40,13 +41,16 @@ export function deleteShareGroupOffsets({ groups, metadata, shareState, access }
 
 /** Returns the topics of which the group had state. */
 async function deleteTopics(
-  shareState: Ports['shareState'],
+  { metadata, shareState, queueTopics }: DeletePorts,
   { groupId, topicIds }: { groupId: string; topicIds: ReadonlySet<TopicId> },
   check: EmptinessCheck,
 ): Promise<Result<ReadonlySet<TopicId>>> {
   const progress = await shareState.describe(groupId)
   if (isError(progress)) return progress
   const known = new Set(progress.map(({ topicId }) => topicId)).intersection(topicIds)
-  if (known.size === 0) return known
+  const names = [...topicIds].flatMap((id) => metadata.image.topicsById.get(id)?.name ?? [])
+  // The list goes first, because leaders create the missing state of a listed topic.
+  const error = await queueTopics.remove(groupId, names)
+  if (error !== undefined || known.size === 0) return error ?? known
   return (await shareState.delete({ groupId, topicIds: [...known] }, check)) ?? known
 }

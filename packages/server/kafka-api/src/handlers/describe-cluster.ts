@@ -24,7 +24,10 @@ export function describeCluster({
     if (request.endpointType !== brokersType) return errorResponse(request.endpointType)
     // This API needs no permission, whereas the paths of directories do in DescribeLogDirs.
     const mayDescribe = access?.allows(context, onCluster('DESCRIBE')) !== false
-    const symptoms = request.includeSymptoms && mayDescribe ? await health?.clusterSymptoms() : []
+    const [symptoms = [], retentionWarnings = []] =
+      request.includeSymptoms && mayDescribe
+        ? await Promise.all([health?.clusterSymptoms(), health?.clusterRetentionWarnings()])
+        : []
     const addresses = request.includeFencedBrokers
       ? brokerAddresses(image, listener, { withFenced: true })
       : listedBrokers(image, listener, nodeId)
@@ -49,7 +52,8 @@ export function describeCluster({
         : controllerId,
       dedicatedControllerId: isDedicated ? controllerId : -1,
       usesTieredStorage: storageAdmin?.isInUse ?? false,
-      symptoms: symptoms ?? [],
+      symptoms,
+      retentionWarnings,
       isHeld: isHeld(image),
       brokers,
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
@@ -75,6 +79,7 @@ function errorResponse(
     dedicatedControllerId: -1,
     usesTieredStorage: false,
     symptoms: [],
+    retentionWarnings: [],
     isHeld: false,
     brokers: [],
     clusterAuthorizedOperations: authorizedOperationsOmitted,

@@ -66,11 +66,15 @@ async function positionsOf({ highWatermarks }: DescribePorts, progress: readonly
   return new Map(
     progress.map((entry, index) => {
       const { topicId, partition, startOffset, endOffset, unfinishedCount } = entry
+      const deletedCount = entry.deletedCount || undefined
       // After an offset reset, no leader has written the state. Kafka reports epoch 0.
       const leaderEpoch = Math.max(0, entry.leaderEpoch)
       const end = ends[index]
       const lag = end === undefined ? -1n : max(0n, end - endOffset) + BigInt(unfinishedCount)
-      return [topicPartitionKey(topicId, partition), { startOffset, leaderEpoch, lag }]
+      return [
+        topicPartitionKey(topicId, partition),
+        { startOffset, leaderEpoch, lag, deletedCount },
+      ]
     }),
   )
 }

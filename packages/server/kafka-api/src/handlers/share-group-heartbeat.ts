@@ -3,7 +3,7 @@ import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
 import { memberHost } from '../group-responses.ts'
-import { createQueue, ensureDeadLetters, type QueuePorts } from '../queue-setup.ts'
+import { createQueue, ensureDeadLetters, type QueuePorts, retainTopics } from '../queue-setup.ts'
 import { heartbeatResponse } from './consumer-group-heartbeat.ts'
 
 const emptyGroupId = kafkaErrors.INVALID_REQUEST.withMessage('GroupId must not be empty')
@@ -23,6 +23,7 @@ export function shareGroupHeartbeat(ports: QueuePorts) {
       (await groups.execute<ConsumerHeartbeatResult>(groupId, (coordinator, respond, time) =>
         coordinator.shareHeartbeat(heartbeat, respond, time),
       ))
+    if (!isError(result) && memberEpoch >= 0) await retainTopics(ports, context, heartbeat)
     if (!isWorker || isError(result)) return heartbeatResponse(result)
     const warning = (await ensureDeadLetters(ports, context, groupId)) ?? null
     return { ...heartbeatResponse(result), queue: { warning } }

@@ -22,7 +22,7 @@ function setUp({ isTopicDenied = false, highWatermark = 20n as bigint | null } =
   cluster.topic([1])
   const { name: topicName, topicId } = cluster.image.topics.values().next().value as TopicImage
   const position = { startOffset: 3n, endOffset: 12n, unfinishedCount: 2, leaderEpoch: 4 }
-  const progress: ShareProgress[] = [{ topicId, partition: 0, ...position }]
+  const progress: ShareProgress[] = [{ topicId, partition: 0, deletedCount: 0n, ...position }]
   const shareState = {
     describe: async () => progress,
     locate: vi.fn<ShareStateStore['locate']>(async (offset) =>
@@ -40,10 +40,13 @@ function setUp({ isTopicDenied = false, highWatermark = 20n as bigint | null } =
     groups: new LocalGroups(cluster),
     metadata: { image: cluster.image },
     shareState,
+    queueTopics: { add: vi.fn(async () => {}), remove: async () => undefined },
+    groupConfigs: { overrideOf: () => 'queue' },
     highWatermarks: async () => [highWatermark ?? undefined],
     access: {
       check: (_: unknown, action: Action) =>
         isDenied(action) ? TOPIC_AUTHORIZATION_FAILED : undefined,
+      allows: (_: unknown, action: Action) => !isDenied(action),
       mayDescribe: () => !isTopicDenied,
     },
   } as unknown as Ports
@@ -55,6 +58,7 @@ function setUp({ isTopicDenied = false, highWatermark = 20n as bigint | null } =
     topicName,
     topicId,
     shareState,
+    queueTopics: ports.queueTopics,
     failOver: () => Object.assign(ports.groups, { execute: bindExecute(new LocalGroups(cluster)) }),
     describe: (topics: object[] | null) =>
       call(describeShareGroupOffsets, { groups: [{ groupId: 'g', topics }] }),
@@ -163,3 +167,12 @@ it('deletes a group only after its state, and admits no member in between', asyn
   ])
   expect(await join()).toBe('NONE')
 })
+
+it.each([false, true])(
+  'a queue keeps a topic only with READ (denied: %s)',
+  async (isTopicDenied) => {
+    const { join, queueTopics, topicName } = setUp({ isTopicDenied })
+    await join()
+    expect(queueTopics.add).toHaveBeenCalledWith('g', isTopicDenied ? [] : [topicName])
+  },
+)

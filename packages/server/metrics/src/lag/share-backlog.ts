@@ -90,16 +90,17 @@ export function collectShareBacklog(samples: Samples, report: ShareReport): void
   for (const { labels, progress, backlog, lookup } of report.positions) {
     if (backlog === undefined) continue
     const { highWatermark, logStartOffset } = backlog
-    const { startOffset, endOffset, unfinishedCount } = progress
+    const { startOffset, endOffset, unfinishedCount, deletedCount } = progress
     const retainedFrom = (offset: bigint) => max(0n, highWatermark - max(offset, logStartOffset))
     const unfinished = BigInt(unfinishedCount)
     const depth = min(retainedFrom(endOffset) + unfinished, retainedFrom(startOffset))
     samples.add('naru_share_group_depth', labels, depth)
     // Which records between the two offsets are unfinished is not known, but the first one is.
-    const expired =
+    const uncounted =
       logStartOffset >= endOffset
         ? logStartOffset - endOffset + unfinished
-        : Number(logStartOffset > startOffset)
+        : BigInt(logStartOffset > startOffset)
+    const expired = deletedCount + uncounted
     if (logStartOffset !== unknown) samples.add('naru_share_group_expired_offsets', labels, expired)
     const age = ageSeconds(depth, lookup, report.nowMs)
     if (age !== undefined) samples.add('naru_share_group_age_seconds', labels, age)

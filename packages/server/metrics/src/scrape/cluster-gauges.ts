@@ -1,7 +1,7 @@
 /** Gauges that are read from the metadata image. */
 import type { TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { activeRetentionHolds, type MetadataImage } from '@naru/metadata'
+import type { MetadataImage } from '@naru/metadata'
 import { type NodeId, publicClusterId } from '@naru/model'
 import type { Samples } from '../samples.ts'
 
@@ -17,17 +17,6 @@ export function collectQuorum(samples: Samples, nodeId: NodeId, metadata: Metada
   samples.set('naru_quorum_voters', metadata.voterIds.length)
   samples.set('naru_quorum_impaired_voters', metadata.impairedVoters.length)
   samples.set('naru_metadata_applied_offset', metadata.lastIndex)
-}
-
-/** For the active controller only. */
-export function collectRetentionHolds(samples: Samples, image: MetadataImage, nowMs: number): void {
-  samples.declare('naru_topic_retention_hold_seconds')
-  samples.declare('naru_topic_retention_hold_expiry_timestamp_seconds')
-  for (const hold of activeRetentionHolds(image.retentionHolds.values(), nowMs)) {
-    const labels = { topic: image.topicsById.get(hold.topicId)?.name ?? '' }
-    samples.add('naru_topic_retention_hold_seconds', labels, hold.retentionMs / 1_000n)
-    samples.add('naru_topic_retention_hold_expiry_timestamp_seconds', labels, hold.untilMs / 1_000n)
-  }
 }
 
 /** For the active controller only, so that sums over brokers count everything once. */

@@ -1,4 +1,5 @@
 /** Deletes expired segments every `log.retention.check.interval.ms` and when a limit drops. */
+
 import { mapConcurrently, runSliced } from '@naru/async'
 import { type Clock, crashOnAssertion, type Logger, min, type Timer, TimeSlicer } from '@naru/base'
 import {
@@ -8,13 +9,14 @@ import {
   isRetentionLowered,
   type LogDirectory,
   LogDirectoryError,
+  type RetainedSegment,
 } from '@naru/log'
 import type { TopicConfig } from '@naru/model'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import type { Partitions } from '../partitions/partitions.ts'
+import type { QueuePositions } from '../partitions/queue-positions.ts'
 import { advanceStartOffset } from '../partitions/record-deletion.ts'
 import { parallelLogs } from '../partitions/replica-logs.ts'
-import { retentionPolicyOf } from './retention-policy.ts'
 
 interface RetentionTaskOptions {
   readonly partitions: Partitions
@@ -23,6 +25,13 @@ interface RetentionTaskOptions {
   readonly intervalMs: number
   /** `producer.id.expiration.ms` */
   readonly producerExpirationMs: () => number
+}
+
+interface Expiry {
+  readonly queues: QueuePositions
+  readonly segments: readonly RetainedSegment[]
+  /** The new log start offset under the current limits, or 0 if the leadership has ended. */
+  startFor(unfinishedOffset?: bigint): bigint
 }
 
 /** Minimum time between expedited checks. */
@@ -45,6 +54,8 @@ export class RetentionTask {
   readonly #lowered = new Map<LocalReplica, number>()
   /** The lowered replicas whose active segment has not been closed for that reason. */
   readonly #unrolled = new Set<LocalReplica>()
+  /** The replicas that wait for the positions of their queues, with the deletion that follows. */
+  readonly #deferred = new Map<LocalReplica, Promise<void> | undefined>()
   #lastLoweredMs = 0
   /** When the next check of all replicas is due, and that of the lowered ones. */
   readonly #dueMs = { all: Number.POSITIVE_INFINITY, lowered: Number.POSITIVE_INFINITY }
@@ -132,6 +143,7 @@ export class RetentionTask {
     this.#timer = undefined
     await this.#running
     await Promise.all(this.#checks.values())
+    await Promise.allSettled(this.#deferred.values())
   }
 
   async runOnce(selected: Iterable<LocalReplica> = this.#options.partitions.all()): Promise<void> {
@@ -150,20 +162,20 @@ export class RetentionTask {
     await mapConcurrently(replicas, parallelLogs, async (replica) => {
       if (this.#slicer.shouldYield()) await this.#slicer.yield()
       if (replica.isRemoved || this.#isStopped) return
-      try {
-        await this.#apply(replica)
-      } catch (error) {
-        if (!(error instanceof LogDirectoryError)) throw error
-        this.#options.logger.warn('retention-failed', { log: replica.log.name, err: error })
-      }
+      await this.#apply(replica).catch((error: unknown) => this.#onFailure(replica, error))
+      replica.deps.queues?.()?.review(replica).catch(crashOnAssertion)
     })
+  }
+
+  #onFailure({ log }: LocalReplica, error: unknown): void {
+    if (!(error instanceof LogDirectoryError)) throw error
+    this.#options.logger.warn('retention-failed', { log: log.name, err: error })
   }
 
   async #apply(replica: LocalReplica): Promise<void> {
     const { log, isTiered, config } = replica
     await replica.expireProducers(this.#options.producerExpirationMs())
-    // A retention hold does not apply to the local copies of uploaded records.
-    const policy = () => (isTiered ? config.tiering.localRetention : retentionPolicyOf(replica))
+    const policy = () => (isTiered ? config.tiering.localRetention : replica.config)
     if (!replica.isOnline || (!isTiered && config.retentionMs < 0 && config.retentionBytes < 0))
       return
     // Avoids loading an empty log.
@@ -192,7 +204,36 @@ export class RetentionTask {
     // Rule T4.
     const uploadedOffset = isTiered ? (replica.remoteLog?.range?.endOffset ?? 0n) : undefined
     const highWatermark = min(leader.highWatermark, uploadedOffset ?? leader.highWatermark)
-    const start = expiredOffset(segments, policy(), { nowMs, highWatermark })
+    const startFor = (unfinishedOffset?: bigint) =>
+      replica.isTiered === isTiered && replica.leader === leader
+        ? expiredOffset(segments, policy(), { nowMs, highWatermark, unfinishedOffset })
+        : 0n
+    // Queues do not need the local copies of uploaded records.
+    const queues = isTiered ? undefined : replica.deps.queues?.()
+    if (!queues?.mayHaveQueues(replica.topicId)) return this.#delete(replica, segments, startFor())
+    await this.#delete(replica, segments, startFor(0n))
+    if (startFor() <= log.logStartOffset || this.#deferred.has(replica)) return
+    this.#deleteFinished(replica, { queues, segments, startFor }).catch(crashOnAssertion)
+  }
+
+  /** Runs beside the check, so that an unavailable coordinator delays no other partition. */
+  async #deleteFinished(replica: LocalReplica, { queues, segments, startFor }: Expiry) {
+    this.#deferred.set(replica, undefined)
+    try {
+      const start = startFor(await queues.unfinishedOffset(replica, startFor()))
+      if (this.#isStopped || replica.isRemoved || start <= replica.log.logStartOffset) return
+      const deletion = this.#delete(replica, segments, start)
+      this.#deferred.set(replica, deletion)
+      await deletion
+    } catch (error) {
+      this.#onFailure(replica, error)
+    } finally {
+      this.#deferred.delete(replica)
+    }
+  }
+
+  async #delete(replica: LocalReplica, segments: readonly RetainedSegment[], start: bigint) {
+    const { log } = replica
     const count = segments.slice(1).filter(({ baseOffset }) => baseOffset <= start).length
     if (count === 0 && start <= log.logStartOffset) return
     await advanceStartOffset(replica, start)

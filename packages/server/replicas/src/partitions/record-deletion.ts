@@ -35,6 +35,7 @@ export async function deleteRecordsBefore(
   const remoteStartOffset =
     remoteLog && max(remoteLog.range?.startOffset ?? remoteLog.recordedStartOffset, target)
   await advanceStartOffset(replica, target)
+  replica.deps.queues?.()?.review(replica).catch(crashOnAssertion)
   // If its epoch has ended meanwhile, `leader` has the previous offset.
   const localStartOffset = max(target, leader.logStartOffset)
   return min(remoteStartOffset ?? localStartOffset, localStartOffset)

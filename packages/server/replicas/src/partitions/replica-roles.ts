@@ -2,7 +2,6 @@
 
 import { type Clock, clamp, type Logger, max } from '@naru/base'
 import type { DamagedRange, Log, LogDirectory } from '@naru/log'
-import type { RetentionHold } from '@naru/metadata'
 import {
   type ElectionCause,
   isDisaster,
@@ -27,6 +26,7 @@ import type { CommittedPrefix } from './commit-tracker.ts'
 import type { PartitionState } from './partition-state.ts'
 import type { ProducerLimit } from './producer-limit.ts'
 import type { ProducerSnapshotRequest } from './producer-snapshots.ts'
+import type { QueuePositions } from './queue-positions.ts'
 import type { Rejections } from './rejections.ts'
 import type { Truncation } from './superseded-records.ts'
 
@@ -52,8 +52,8 @@ export interface RoleDependencies {
   readonly recentBytes: BatchCacheBudget
   /** Called when a follower has stopped, because its leader lacks committed records. */
   onDiverged(follower: FollowerReplica): void
+  queues?(): QueuePositions | undefined
   /** From the latest metadata. */
-  retentionHoldOf?(topicId: TopicId): RetentionHold | undefined
   partitionCountOf?(topicId: TopicId): number | undefined
   /** Awaited before a follower discards records. */
   beforeTruncation?(truncation: Truncation): Promise<void> | undefined

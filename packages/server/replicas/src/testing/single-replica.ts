@@ -6,12 +6,13 @@
 import { MemoryPool, silentLogger, TimeSlicer } from '@naru/base'
 import { SeededRandom, type SimulatedClock, SimulatedDisk } from '@naru/fakes'
 import { LogDirectory, OpenFiles } from '@naru/log'
-import { emptyImage, type RetentionHold } from '@naru/metadata'
+import { emptyImage } from '@naru/metadata'
 import type { ElectionCause } from '@naru/model'
 import { BatchCacheBudget, type FollowerReplica } from '@naru/replication'
 import { BatchStreamer } from '../partitions/batch-streamer.ts'
 import { LocalReplica } from '../partitions/local-replica.ts'
 import type { ProducerLimit } from '../partitions/producer-limit.ts'
+import type { QueuePositions } from '../partitions/queue-positions.ts'
 import { Rejections } from '../partitions/rejections.ts'
 import type { RemoteLogs } from '../partitions/remote-log.ts'
 import { TopicConfigs } from '../topic-configs.ts'
@@ -41,7 +42,7 @@ export interface SingleReplica {
 
 export interface ReplicaOverrides {
   readonly remoteLogs?: RemoteLogs
-  readonly retentionHoldOf?: () => RetentionHold | undefined
+  readonly queues?: () => QueuePositions | undefined
   readonly isHeld?: () => boolean
   readonly loadBackup?: () => Promise<void> | undefined
   readonly producerLimit?: ProducerLimit

@@ -1,6 +1,6 @@
 import { type Clock, crashOnAssertion, type LogFields, max, type Timer } from '@naru/base'
 import { deliverAtHeader, isError, type KafkaError } from '@naru/model'
-import { isRemoteOffset } from '@naru/replicas'
+import { isRemoteOffset, logStartOffsetOf } from '@naru/replicas'
 import {
   type Acknowledgement,
   type AcquireRequest,
@@ -29,14 +29,12 @@ import type { SharePartitionStatus } from './status.ts'
 const stallPauseMs = 50
 /** Delays follow the wall clock, which may jump, and may exceed the range of a timer. */
 const maxTimerMs = 60_000
-/** Bounds how far a member, which may only read the topic, can extend its retention. */
-const maxHeldRetryMs = 86_400_000
 /** Records that are due may be scattered, and then need a read each. */
 const maxReadsPerTurn = 32
 
 export interface DeliveryOptions extends PartitionReaderOptions {
   readonly principal: string
-  readonly state: Pick<LoadedShareState, 'write' | 'reserve' | 'isPaged'>
+  readonly state: Pick<LoadedShareState, 'write' | 'reserve' | 'isPaged' | 'snapshot'>
   readonly clock: Clock
   readonly deadLetters: DeadLetterQueue
   /** Aborted, with a `KafkaError` as the reason, when the share-partition is unloaded. */
@@ -85,6 +83,7 @@ export class Delivery {
 
   constructor(options: DeliveryOptions) {
     const { partition, signal, warn, onException } = options
+    const previouslyDeleted = options.state.snapshot?.deletedCount ?? 0n
     this.#options = options
     this.#partition = partition
     this.#reader = new PartitionReader(options)
@@ -97,10 +96,13 @@ export class Delivery {
       takeChanges: () => {
         const { snapshot, pages } = failFast(() => partition.takeChanges())
         const lineage = lineageIn(options.replica, snapshot.endOffset)
-        return { snapshot: { ...snapshot, lineage }, pages }
+        const deletedCount = previouslyDeleted + BigInt(partition.counters.deleted)
+        return { snapshot: { ...snapshot, lineage, deletedCount }, pages }
       },
       onCommitted: () => {
         options.onWritten(undefined)
+        // A queue without workers has no fetch that would count its deleted records.
+        this.#advanceLogStart(logStartOffsetOf(options.replica))
         this.#archiver.run().catch(onException)
         options.onChanged()
       },
@@ -165,7 +167,7 @@ export class Delivery {
     if (signal.aborted || fetch.isAborted()) return undefined
     if (isError(read)) {
       warn('share-read-failed', { offset: range.offset, reason: read.message })
-      // Clients fetch again at once, and an outage of the bucket or the controller may be long.
+      // Clients fetch again at once, and an outage of the bucket may be long.
       if (read.retriable || isRemoteOffset(replica, range.offset)) this.#pause()
       return turn.fromOffset > 0n ? undefined : read
     }
@@ -257,16 +259,21 @@ export class Delivery {
     const view = replica.readable({ allowFollower: false })
     if (signal.aborted || isError(view)) return undefined
     const settings = this.#options.settings()
-    const { version } = partition
     partition.settings = settings
-    failFast(() => partition.advanceLogStart(view.logStartOffset))
-    if (partition.version !== version) this.writer.schedule()
+    this.#advanceLogStart(view.logStartOffset)
     const next = partition.nextRead(this.#time(), fromOffset)
     if (next === undefined) return undefined
     const upTo = settings.isReadCommitted ? view.lastStableOffset : view.highWatermark
     if (next.offset < upTo) return { ...next, upTo }
     replica.leaderReplica?.recent.onConsumerWaiting(next.offset)
     return undefined
+  }
+
+  #advanceLogStart(logStartOffset: bigint): void {
+    const partition = this.#partition
+    const { version } = partition
+    failFast(() => partition.advanceLogStart(logStartOffset))
+    if (partition.version !== version) this.writer.schedule()
   }
 
   /** Every change of the core passes through here. */
@@ -282,22 +289,9 @@ export class Delivery {
       warn('share-records-discarded', { count: counters.discarded - discarded })
     if (counters.invalidDelays > invalidDelays)
       warn('share-delay-invalid', { header: deliverAtHeader })
-    if (partition.unretainedRetryAtMs > 0) this.#holdRetention().catch(this.#options.onException)
     this.#armTimer()
     onChanged()
     return result
-  }
-
-  /** The age of the records is no longer known, so this asks for the highest that counts. */
-  async #holdRetention(): Promise<void> {
-    const { replica, retention, clock, warn } = this.#options
-    const retryAtMs = this.#partition.unretainedRetryAtMs
-    this.#partition.unretainedRetryAtMs = 0
-    const dueAtMs = Math.min(retryAtMs, clock.now() + maxHeldRetryMs)
-    const error = await retention.hold(replica, { timestampMs: 0, dueAtMs })
-    if (error === undefined) return
-    warn('retention-hold-failed', { reason: error.message })
-    this.#partition.unretainedRetryAtMs = Math.max(this.#partition.unretainedRetryAtMs, retryAtMs)
   }
 
   /** A timer that is due too early is left alone, because it arms the next. */

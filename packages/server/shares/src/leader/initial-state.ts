@@ -74,7 +74,9 @@ async function initialOffset(
   const maySkip = !isAddedPartition && settings().offsetReset !== 'earliest'
   if (maySkip && !(await metadata.isCurrent())) return undefined
   const { offsetReset } = settings()
-  if (isAddedPartition || offsetReset === 'earliest') {
+  // The group is owed all records of an added partition, so those that are gone count as deleted.
+  if (isAddedPartition) return 0n
+  if (offsetReset === 'earliest') {
     const offset = logStartOffsetOf(replica)
     return offset === unknownOffset ? manifestUnknown : offset
   }

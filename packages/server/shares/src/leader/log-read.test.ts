@@ -1,5 +1,5 @@
 import { SeededRandom } from '@naru/fakes'
-import { deliverAtHeader, kafkaErrors } from '@naru/model'
+import { deliverAtHeader } from '@naru/model'
 import {
   batchesOf,
   encodeBatch,
@@ -152,21 +152,6 @@ it.each([
   expect(leader.deadLetters).toEqual(refused)
   expect([...leader.shares.statuses()][0]?.counters.invalidDelays).toBe(refused.length || 1)
   expect(leader.warnings).toEqual(['share-delay-invalid'])
-})
-
-it('passes a delayed record only once retention will keep it', async () => {
-  const leader = await TestLeader.start({ maxDelayMs: 1e9 })
-  const dueAtMs = leader.clock.now() + 1e6
-  const holds: number[] = []
-  leader.hold = async (delay) =>
-    holds.push(delay.dueAtMs) < 3 ? kafkaErrors.NOT_CONTROLLER : undefined
-  await leader.append([delayed(dueAtMs), {}])
-  const member = leader.member('a')
-  expect(await member.fetch()).toMatchObject({ acquired: [], errors: ['KAFKA_STORAGE_ERROR'] })
-  expect([...leader.shares.statuses()]).toMatchObject([{ unfinishedCount: 0 }])
-  await member.fetch()
-  expect((await member.fetch()).acquired).toEqual(['0:1-1#1'])
-  expect(holds).toEqual([dueAtMs, dueAtMs, dueAtMs])
 })
 
 it.each(['none', 'gzip', 'lz4'] as const)(

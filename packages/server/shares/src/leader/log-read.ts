@@ -51,16 +51,13 @@ export async function describeBatches(
   return read
 }
 
-/** `timestampMs` is that of the batch. */
-type Run = { -readonly [K in keyof RecordRun]: RecordRun[K] } & { timestampMs: number }
+type Run = { -readonly [K in keyof RecordRun]: RecordRun[K] }
 
 export class DescribedRead implements LogRead {
   readonly fromOffset: bigint
   endOffset: bigint
   readonly runs: Run[] = []
   readonly batches: DecodedBatch[] = []
-  /** The oldest batch that has a delayed record, and the latest time of any such record. */
-  readonly delay = { timestampMs: Number.POSITIVE_INFINITY, dueAtMs: 0 }
   readonly #options: DescribeOptions
   #scannedRecords = 0
   #decodedBytes = 0
@@ -76,17 +73,6 @@ export class DescribedRead implements LogRead {
     return this.#scannedRecords >= maxScannedRecords || this.#decodedBytes >= maxDecodedBytes
   }
 
-  /** Notes how long retention keeps the records, given how long it keeps a batch of a timestamp. */
-  setRetention(retainedUntilMs: (timestampMs: number) => number): void {
-    let last = { timestampMs: Number.NaN, untilMs: 0 }
-    for (const run of this.runs) {
-      const { timestampMs } = run
-      if (timestampMs !== last.timestampMs)
-        last = { timestampMs, untilMs: retainedUntilMs(timestampMs) }
-      run.retainedUntilMs = last.untilMs
-    }
-  }
-
   /** Adds the runs of a batch, or of a part if the read becomes full. Rejects with DecodeError. */
   async add(batch: DecodedBatch): Promise<void> {
     const { partition, maxDelayMs } = this.#options
@@ -98,7 +84,7 @@ export class DescribedRead implements LogRead {
     if (needsKeys || needsDelays || recordCount !== lastOffsetDelta + 1)
       await this.#scan(batch, needsKeys)
     else {
-      this.runs.push({ firstOffset, lastOffset, timestampMs: Number(batch.header.maxTimestamp) })
+      this.runs.push({ firstOffset, lastOffset })
       this.endOffset = lastOffset + 1n
     }
     this.batches.push(batch)
@@ -108,7 +94,6 @@ export class DescribedRead implements LogRead {
   async #scan({ header, bytes, index }: DecodedBatch, needsKeys: boolean): Promise<void> {
     const { replica, maxScannedRecords } = this.#options
     const { runs } = this
-    const timestampMs = Number(header.maxTimestamp)
     let previousOffset = header.baseOffset - 1n
     let run: Run | undefined
     let isCutOff = false
@@ -121,7 +106,7 @@ export class DescribedRead implements LogRead {
       isCutOff = this.#scannedRecords++ >= maxScannedRecords
       if (isCutOff) return
       const keyHash = needsKeys ? record.keyHash : undefined
-      const deliverAtMs = this.#deliveryTimeOf(record, timestampMs)
+      const deliverAtMs = this.#deliveryTimeOf(record)
       const isContinued =
         run?.lastOffset === offset - 1n &&
         typeof keyHash !== 'number' &&
@@ -129,7 +114,7 @@ export class DescribedRead implements LogRead {
         run.deliverAtMs === deliverAtMs
       if (run !== undefined && isContinued) run.lastOffset = offset
       else {
-        run = { firstOffset: offset, lastOffset: offset, keyHash, deliverAtMs, timestampMs }
+        run = { firstOffset: offset, lastOffset: offset, keyHash, deliverAtMs }
         runs.push(run)
       }
     }
@@ -144,14 +129,10 @@ export class DescribedRead implements LogRead {
   }
 
   /** Undefined if the record is due. */
-  #deliveryTimeOf({ deliverAtMs }: DeliveryFields, batchTimestampMs: number): number | undefined {
+  #deliveryTimeOf({ deliverAtMs }: DeliveryFields): number | undefined {
     const { maxDelayMs, timestampMs } = this.#options
     if (deliverAtMs === undefined || maxDelayMs === 0 || deliverAtMs <= timestampMs)
       return undefined
-    if (deliverAtMs <= timestampMs + maxDelayMs) {
-      this.delay.dueAtMs = Math.max(this.delay.dueAtMs, deliverAtMs)
-      this.delay.timestampMs = Math.min(this.delay.timestampMs, batchTimestampMs)
-    }
     return deliverAtMs
   }
 }

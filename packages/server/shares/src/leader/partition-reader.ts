@@ -1,4 +1,4 @@
-import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
+import { isError, type KafkaError, type Result } from '@naru/model'
 import { baseOffsetAt, batchSizeAt, endOffsetOf } from '@naru/records'
 import { type FetchMemory, type LocalReplica, readAvailableRecords } from '@naru/replicas'
 import type { OffsetRange, SharePartition } from '@naru/share-partition'
@@ -6,7 +6,6 @@ import type { ShareGroupSettings } from '../ports.ts'
 import type { BatchCache } from './batch-cache.ts'
 import { type DescribedRead, describeBatches } from './log-read.ts'
 import { isSliced, type ResponseRecords } from './response-records.ts'
-import type { RetentionHolds } from './retention-holds.ts'
 
 const minReadBytes = 16 << 10
 /** Assumed until the first read. */
@@ -37,7 +36,6 @@ export interface PartitionReaderOptions {
   readonly replica: LocalReplica
   readonly partition: SharePartition
   readonly batches: BatchCache
-  readonly retention: Pick<RetentionHolds, 'hold' | 'retainedUntilMs'>
   readonly settings: () => ShareGroupSettings
 }
 
@@ -61,21 +59,12 @@ export class PartitionReader {
 
   /**
    * The result is empty if nothing fits the limits, if the log changed during the read, or if the
-   * records are still being downloaded. Resolves once retention will keep its delayed records.
+   * records are still being downloaded.
    */
-  async read(range: ReadRange, maxRecords: number, limits: ReadLimits) {
-    const { replica, retention } = this.#options
-    const read = await this.#read(range, this.#recordsFor(range, maxRecords), limits).catch(
-      (error: unknown): KafkaError => replica.toClientError(error),
+  read(range: ReadRange, maxRecords: number, limits: ReadLimits): Promise<Result<DescribedRead>> {
+    return this.#read(range, this.#recordsFor(range, maxRecords), limits).catch(
+      (error: unknown): KafkaError => this.#options.replica.toClientError(error),
     )
-    if (isError(read) || read.batches.length === 0) return read
-    const holding = read.delay.dueAtMs > 0 ? retention.hold(replica, read.delay) : undefined
-    const error = holding && (await holding)
-    read.setRetention((timestampMs) => retention.retainedUntilMs(replica, timestampMs))
-    if (error === undefined) return read
-    // All clients retry this code, unlike those of a controller.
-    const message = `Cannot extend the retention of delayed records: ${error.message}`
-    return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(message)
   }
 
   /** Adds the records that were acquired from the last read, and keeps the batches that go on. */

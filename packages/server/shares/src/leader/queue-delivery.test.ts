@@ -61,10 +61,9 @@ it('the sessions that a stopping broker closes cost no attempt', async () => {
   expect((await leader.member('b').fetch()).acquired).toEqual(['0:0-0#1'])
 })
 
-it('a release with a time costs no attempt, and one beyond retention is a dead letter', async () => {
+it('a release with a time costs no attempt, and one beyond the limit is a dead letter', async () => {
   const deadLetters = { topic: 'dlq.a', copiesRecord: true }
-  const leader = await startPaged({ hasDeadLetterQueue: true, deadLetters })
-  leader.retentionMs = 60_000
+  const leader = await startPaged({ hasDeadLetterQueue: true, deadLetters, maxDelayMs: 60_000 })
   await leader.append(2)
   const member = leader.member('a')
   await member.fetch(worker)
@@ -75,39 +74,6 @@ it('a release with a time costs no attempt, and one beyond retention is a dead l
   )
   expect((await member.fetch({ maxWaitMs: 90_000 })).acquired).toEqual(['0:0-0#1'])
   expect(leader.clock.now()).toBeGreaterThanOrEqual(nowMs + 20_000)
-  expect(leader.deadLetters).toEqual([1])
-})
-
-it('an older batch in the same fetch does not limit the time of a release', async () => {
-  const deadLetters = { topic: 'dlq.a', copiesRecord: true }
-  const leader = await startPaged({ hasDeadLetterQueue: true, deadLetters })
-  leader.retentionMs = 60_000
-  await leader.append(1)
-  await leader.advance(50_000)
-  await leader.append(1)
-  const member = leader.member('a')
-  expect((await member.fetch(worker)).acquired).toEqual(['0:0-1#1'])
-  const retry = { ...ack('release', 1), ...details(leader.clock.now() + 20_000) }
-  await member.acknowledge(ack('accept', 0), retry)
-  expect((await member.fetch({ maxWaitMs: 90_000 })).acquired).toEqual(['0:1-1#1'])
-})
-
-it('retention also limits the time of a release at the next leader', async () => {
-  const deadLetters = { topic: 'dlq.a', copiesRecord: true }
-  const leader = await startPaged({ hasDeadLetterQueue: true, deadLetters })
-  leader.retentionMs = 60_000
-  await leader.append(2)
-  const member = leader.member('a')
-  await member.fetch(worker)
-  leader.elect(1)
-  const nowMs = leader.clock.now()
-  await reclaim(
-    leader,
-    member,
-    { ...ack('release', 0), ...details(nowMs + 20_000) },
-    { ...ack('release', 1), ...details(nowMs + 70_000) },
-  )
-  await leader.advance(1_000)
   expect(leader.deadLetters).toEqual([1])
 })
 
@@ -182,18 +148,4 @@ it('delayed records use none of the rate', async () => {
     count += (await member.fetch({ maxWaitMs: 200 })).acquired.length
   }
   expect(count).toBeGreaterThanOrEqual(38)
-})
-
-it('a backoff that outlasts the retention of its record extends that', async () => {
-  const leader = await startPaged({ retryBackoffMs: 4_000 })
-  leader.retentionMs = 10_000
-  const holds: number[] = []
-  leader.hold = ({ dueAtMs }) => void holds.push(dueAtMs - leader.clock.now())
-  await leader.append(1)
-  const member = leader.member('a')
-  for (const expected of [[], [expect.closeTo(9_000, -3.4)]]) {
-    await member.fetch({ maxWaitMs: 60_000 })
-    await member.acknowledge(ack('release', 0))
-    expect(holds).toEqual(expected)
-  }
 })

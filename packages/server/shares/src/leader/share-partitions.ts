@@ -17,7 +17,6 @@ import type {
 } from '../ports.ts'
 import { BatchCache } from './batch-cache.ts'
 import type { Delivery } from './delivery.ts'
-import type { RetentionHolds } from './retention-holds.ts'
 import {
   type Acquisition,
   type Entry,
@@ -51,7 +50,6 @@ export interface SharePartitionsOptions {
   readonly partitions: Pick<Partitions, 'getLeader' | 'topicName'>
   readonly store: Pick<ShareStateStore, 'load'>
   readonly deadLetters: DeadLetterQueue
-  readonly retention: Pick<RetentionHolds, 'hold' | 'retainedUntilMs'>
   readonly settingsOf: (groupId: string) => ShareGroupSettings
   /** `group.share.max.share.sessions` */
   readonly maxSessions: number
@@ -204,10 +202,15 @@ export class SharePartitions implements Disposable {
     return isError(replica) ? replica : await locateOffset(replica, startOffset)
   }
 
-  /** Loads a share-partition without a session, so that its dead letters are written. */
+  /**
+   * Loads a share-partition without a session. The write that follows stores an initial position,
+   * resumes the dead letters, and counts the records that were deleted unfinished.
+   */
   resume(request: SharePartitionId & Omit<Member, 'memberId'>): KafkaError | undefined {
     const replica = this.#replicaOf(request, () => undefined)
-    return isError(replica) ? replica : errorOf(this.#leaderOf(request, replica))
+    const leader = isError(replica) ? replica : this.#leaderOf(request, replica)
+    if (!isError(leader)) leader.delivery?.writer.schedule()
+    return errorOf(leader)
   }
 
   /** Must precede the closing of the listeners, which would cost the held records an attempt. */

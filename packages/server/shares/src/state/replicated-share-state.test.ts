@@ -141,6 +141,7 @@ class Cluster {
         if (isShareGroup) return this.isNewTopic
         return kafkaErrors.GROUP_ID_NOT_FOUND.withMessage('Share group g does not exist')
       },
+      recordTopics: async () => {},
       resumeDeadLetters: async (request) => this.resumed.push(request),
       clock,
       logger: silentLogger,

@@ -1,6 +1,8 @@
 /** The `ShareStateStore` of a broker: sends each call to the share coordinator of its group. */
+
 import { max } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
+import { firstReleaseLevel, naruLevelOf } from '@naru/metadata'
 import {
   isError,
   type KafkaError,
@@ -15,6 +17,7 @@ import {
   isContinuedInPages,
   type PageRead,
   type StoredPage,
+  type StoredSnapshot,
 } from '@naru/share-partition'
 import type { LeaderOperations } from '../leader/leader-operations.ts'
 import type {
@@ -67,7 +70,7 @@ export class ReplicatedShareState implements ShareStateStore {
       isOverLimit: loaded.isOverLimit,
       isPaged: Buffer.byteLength(groupId) <= maxPagedGroupIdBytes,
       write: async (next, changes) => {
-        const write = { ...grant, sequence: ++sequence, snapshot: encodeSnapshot(next) }
+        const write = { ...grant, sequence: ++sequence, snapshot: this.#encode(next) }
         const isOverLimit = await (next.totals === undefined
           ? this.#operations.write(write)
           : this.#operations.writePages({
@@ -84,6 +87,12 @@ export class ReplicatedShareState implements ShareStateStore {
         this.#operations.reserve({ groupId, rate, count: Math.min(count, maxInt32) }),
     } satisfies LoadedShareState
     return state
+  }
+
+  /** A broker of the baseline cannot read a snapshot that has the number of deleted records. */
+  #encode(snapshot: StoredSnapshot): Buffer {
+    const isCounted = naruLevelOf(this.#metadata.image) >= firstReleaseLevel
+    return encodeSnapshot(isCounted ? snapshot : { ...snapshot, deletedCount: 0n })
   }
 
   /** In several messages, because a large one would hold up the other traffic of its link. */

@@ -46,6 +46,8 @@ export interface ShareCoordinatorsOptions extends CoordinatorHostOptions {
   resumeDeadLetters(
     request: SharePartitionId & { groupId: string; principal: string },
   ): Promise<unknown>
+  /** Called by each sweep for the groups in memory, with all topics in which they have state. */
+  recordTopics(groupId: string, topicIds: readonly TopicId[]): Promise<unknown>
 }
 
 export interface LoadResult extends ShareState {
@@ -240,7 +242,7 @@ export class ShareCoordinators {
   }
 
   async #sweepShard(runtime: Runtime): Promise<void> {
-    const { clock, resumeDeadLetters } = this.#options
+    const { clock, resumeDeadLetters, recordTopics } = this.#options
     const groupIds: string[] = []
     await runtime.forEachResident((core, groupId) => {
       if (core.topicIdsOf(groupId).length > 0) groupIds.push(groupId)
@@ -248,11 +250,13 @@ export class ShareCoordinators {
     for await (const entries of runtime.scan({ fromMs: clock.now() - orphanCheckMs }))
       groupIds.push(...entries.map(({ id }) => id))
     for (const groupId of groupIds) await this.#removeIfOrphaned(runtime, groupId)
-    const resumed: Promise<unknown>[] = []
+    const tasks: Promise<unknown>[] = []
     await runtime.forEachResident((core, groupId) => {
-      for (const request of core.archiving(groupId)) resumed.push(resumeDeadLetters(request))
+      for (const request of core.archiving(groupId)) tasks.push(resumeDeadLetters(request))
+      const topicIds = core.topicIdsOf(groupId)
+      if (topicIds.length > 0) tasks.push(recordTopics(groupId, topicIds))
     })
-    await Promise.all(resumed)
+    await Promise.all(tasks)
   }
 
   /** Uses `runtime`, because a later one may have state that was written since the check. */

@@ -11,6 +11,7 @@ import {
   nullableArray,
   string,
   struct,
+  tagged,
   uuid,
 } from '@naru/protocol'
 import type { PageChanges } from '@naru/share-partition'
@@ -77,6 +78,7 @@ export function registerStateOperations(
           startOffset: int64,
           endOffset: int64,
           unfinishedCount: int32,
+          deletedCount: tagged(0, 0, int64, 0n),
         }),
       ),
       sizeOf: ({ groupId }) => groupId.length + responseBytes,

@@ -110,18 +110,11 @@ export class TestLeader {
   deadLetterError: KafkaError | undefined
   denial: KafkaError | undefined
   settings = defaultSettings
-  retentionMs = Number.POSITIVE_INFINITY
-  hold: (delay: { dueAtMs: number }) => Promise<KafkaError | undefined> | undefined = () =>
-    undefined
   readonly shares = new SharePartitions({
     batchCacheBytes: 32 << 20,
     clock: this.clock,
     logger: { ...silentLogger, warn: (event) => this.warnings.push(event) },
     metadata: { image: emptyImage(), isCurrent: async () => true },
-    retention: {
-      hold: (_, delay) => this.hold(delay),
-      retainedUntilMs: (_, timestampMs) => timestampMs + this.retentionMs,
-    },
     partitions: {
       topicName: (id) => (id === topicId ? 'orders' : undefined),
       getLeader: (_topic, partition) => {

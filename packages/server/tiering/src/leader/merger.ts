@@ -16,7 +16,6 @@ import {
   SegmentBuilder,
   type SegmentContents,
 } from '@naru/remote-log'
-import { retentionPolicyOf } from '@naru/replicas'
 import { RemoteLogError } from '../errors.ts'
 import type { Bucket, Leadership } from '../ports.ts'
 import { ignoreLoss } from '../status/damage.ts'
@@ -155,7 +154,7 @@ export class Merger {
     const { segmentBytes, segmentMs, retentionBytes, retentionMs } = replica.config
     const halfOf = (limit: number) => (limit < 0 ? Infinity : limit / 2)
     const soon = {
-      retentionMs: maxRetentionShare * retentionPolicyOf(replica).retentionMs,
+      retentionMs: maxRetentionShare * retentionMs,
       retentionBytes: maxRetentionShare * retentionBytes,
     }
     return {

@@ -117,14 +117,19 @@ describe('during an outage', () => {
     },
   )
 
-  it.each([false, true])('a retention hold keeps the records (new leader: %s)', async (isNew) => {
+  it.each([false, true])('a queue keeps its unfinished jobs (new leader: %s)', async (isNew) => {
     const { test, replica, reelect } = await interrupt({ 'retention.ms': 30_000 })
     await test.clock.drive(replica.deleteRecords(6n))
-    const untilMs = BigInt(test.clock.now() + 40_000)
-    test.retentionHold = { topicId: replica.topicId, retentionMs: 3_600_000n, untilMs }
+    let unfinishedOffset = 6n
+    test.queues = {
+      mayHaveQueues: () => true,
+      unfinishedOffset: async () => unfinishedOffset,
+      review: async () => {},
+    }
     if (isNew) reelect()
     await test.run(replica, 39_000)
     expect(test.recordedOffset).toBe(6n)
+    unfinishedOffset = 14n
     await test.run(replica, 2_000)
     expect(test.recordedOffset).toBe(14n)
   })

@@ -7,7 +7,7 @@ import {
   type RetentionPolicy,
 } from '@naru/log'
 import type { Extent, Manifest } from '@naru/remote-log'
-import { retentionPolicyOf, type TieredReplica } from '@naru/replicas'
+import type { TieredReplica } from '@naru/replicas'
 
 /**
  * The log start offset that `retention.ms` and `retention.bytes` demand. Each record counts once:
@@ -18,11 +18,7 @@ export async function retainedStartOffset(
   manifest: Manifest,
 ): Promise<bigint> {
   const segments = [...manifest.extents.map(describe), ...(await localTail(replica, manifest))]
-  const { leader, deps } = replica
-  const highWatermark = leader?.highWatermark ?? 0n
-  const policy = retentionPolicyOf(replica)
-  const offset = expiredOffset(segments, policy, { nowMs: deps.clock.now(), highWatermark })
-  return max(manifest.startOffset, offset)
+  return applyRetention(replica, segments, manifest.startOffset)
 }
 
 /**
@@ -34,15 +30,27 @@ export async function provenStartOffset(
   replica: TieredReplica,
   deletedOffset: bigint,
 ): Promise<bigint> {
-  const { leader, deps, log } = replica
-  const { logStartOffset } = log
+  const { logStartOffset } = replica.log
   const remote = { baseOffset: deletedOffset, sizeBytes: 0, largestTimestampMs: undefined }
   const local = await localTail(replica, { endOffset: logStartOffset })
   const segments = deletedOffset < logStartOffset ? [remote, ...local] : local
-  const highWatermark = leader?.highWatermark ?? 0n
-  const policy = retentionPolicyOf(replica)
-  const offset = expiredOffset(segments, policy, { nowMs: deps.clock.now(), highWatermark })
-  return max(deletedOffset, offset)
+  return applyRetention(replica, segments, deletedOffset)
+}
+
+/** Returns the new log start offset. Consults the topic's queues only if age would raise it. */
+async function applyRetention(
+  replica: TieredReplica,
+  segments: readonly RetainedSegment[],
+  startOffset: bigint,
+): Promise<bigint> {
+  const { leader, deps, topicId } = replica
+  const context = { nowMs: deps.clock.now(), highWatermark: leader?.highWatermark ?? 0n }
+  const startFor = (unfinishedOffset?: bigint) =>
+    max(startOffset, expiredOffset(segments, replica.config, { ...context, unfinishedOffset }))
+  const expired = startFor()
+  const queues = deps.queues?.()
+  if (!queues?.mayHaveQueues(topicId) || startFor(0n) === expired) return expired
+  return startFor(await queues.unfinishedOffset(replica, expired))
 }
 
 /** A lower bound for a log without a local tail, since a page counts as one segment. */
@@ -69,9 +77,7 @@ async function localTail(
   const { log } = replica
   // Measured first, so that an append in between makes the estimate smaller, which retains more.
   const tailBytes = (await bytesFrom(log, endOffset)) ?? 0
-  const segments = await describeSegments(log, {
-    removalAgeMs: retentionPolicyOf(replica).retentionMs,
-  })
+  const segments = await describeSegments(log, { removalAgeMs: replica.config.retentionMs })
   const index = segments.findLastIndex(({ baseOffset }) => baseOffset <= endOffset)
   const first = segments[index]
   if (first === undefined) return []

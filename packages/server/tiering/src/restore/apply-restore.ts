@@ -2,7 +2,6 @@
 import { mapConcurrently } from '@naru/async'
 import { sleep } from '@naru/base'
 import {
-  activeRetentionHolds,
   addSettings,
   backUpMetadata,
   type Command,
@@ -49,7 +48,6 @@ export async function applyRestore(
   return (
     (await submitAll(ports, settingCommands(ports, restore))) ??
     (await submitAll(ports, topicCommands(restore), maxConcurrentCommands)) ??
-    (await submitAll(ports, retentionHoldCommands(ports, restore), maxConcurrentCommands)) ??
     (await submitAll(ports, [{ type: 'finishRestore', historyId }]))
   )
 }
@@ -83,12 +81,6 @@ function topicCommands({ historyId, report, backup }: Restore): Command[] {
     const topic = { ...backedUp, replicationFactor, partitions: partitions.length }
     return { type: 'restoreTopic', historyId, topic, topicDefaults, loading }
   })
-}
-
-/** Must precede `finishRestore`, after which leaders apply the retention. */
-function retentionHoldCommands({ clock }: RestorePorts, { backup }: Restore): Command[] {
-  const holds = activeRetentionHolds(backup.retentionHolds, clock.now())
-  return holds.map((hold) => ({ type: 'holdRetention', ...hold }))
 }
 
 /** Stops at the first rejection. */

@@ -47,13 +47,11 @@ export async function chooseMetadata(
   const remoteStartOffsets = [...own.remoteStartOffsets, ...deletions].sort((a, b) =>
     Number(a.startOffset - b.startOffset),
   )
-  // A hold loses nothing, so it needs no choice.
-  const retentionHolds = [...own.retentionHolds, ...(stored?.backup.retentionHolds ?? [])]
   const deleted = isKnown ? {} : inheritDeletedLogs(own, stored.backup)
   return {
     ...(stored ?? noBackup),
     timestampMs: BigInt(Math.floor(clock.now())),
-    backup: { ...own, ...deleted, leaderEpoch, nextProducerId, remoteStartOffsets, retentionHolds },
+    backup: { ...own, ...deleted, leaderEpoch, nextProducerId, remoteStartOffsets },
     isFromDisks: true,
     conflicts: [],
   }

@@ -173,7 +173,7 @@ class PositionClamp {
       .slice(0, 1)
       .map((it) => ({ ...it, startOffset: endOffset }))
     const lineage = epochs.length > 0 ? epochs : withoutRecords
-    const snapshot = encodeSnapshot({ ...truncated.snapshot, lineage })
+    const snapshot = encodeSnapshot({ ...stored, ...truncated.snapshot, lineage })
     return [
       ...truncated.pages.entries().map(([offset, page = null]) => ({ key, offset, page })),
       { key, state: { ...state, snapshot, snapshotLeaderEpoch: -1 } },

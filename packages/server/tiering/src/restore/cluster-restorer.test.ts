@@ -419,17 +419,17 @@ it.each([
   expect(Object.fromEntries(expired)).toMatchObject({ orders, prices: [0n, 0n] })
 })
 
-it('restores a retention hold, and does not report its records as expired', async () => {
-  const { clock, old, backUp, newCluster } = await setUp(true)
-  const topicId = old.cluster.image.topics.get('orders')?.topicId ?? ''
-  const hold = { topicId, retentionMs: 1n << 50n, untilMs: BigInt(clock.now() + 3_600_000) }
-  old.cluster.runOrThrow({ type: 'holdRetention', ...hold })
+it('restores the topics of a queue, and does not report their records as expired', async () => {
+  const { old, backUp, newCluster } = await setUp(true)
+  const changes = [{ name: 'naru.share.defaults', operation: 'set', value: 'queue' } as const]
+  old.cluster.runOrThrow({ type: 'alterGroupConfig', group: 'g', changes, validateOnly: false })
+  old.cluster.runOrThrow({ type: 'alterQueueTopics', group: 'g', added: ['orders'], removed: [] })
   await backUp()
   const { image, restore } = newCluster('new')
   const partitions = [0n, 0n, 0n].map((expiredCount) => ({ expiredCount }))
   expect(await restore(true)).toMatchObject({ report: { topics: [{ partitions }, {}, {}, {}] } })
   await restore()
-  expect([...image.retentionHolds.values()]).toEqual([hold])
+  expect(image.queuesByTopic.get('orders')).toEqual(new Set(['g']))
 })
 
 it('reports the backups of topics that the metadata neither has nor has deleted', async () => {

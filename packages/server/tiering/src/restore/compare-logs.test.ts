@@ -32,7 +32,7 @@ it.each([
 function compare(
   { clock, log, state }: TestLog,
   batches: readonly Buffer[],
-  { startOffset = 0n, retentionBytes = -1, retentionMs = -1, heldMs = 0n } = {},
+  { startOffset = 0n, retentionBytes = -1, retentionMs = -1, hasQueue = false } = {},
 ) {
   const replica = {
     log,
@@ -40,7 +40,7 @@ function compare(
     config: { retentionBytes, retentionMs },
     deps: {
       clock: { now: () => 1_000 },
-      retentionHoldOf: () => ({ retentionMs: heldMs, untilMs: 2_000n }),
+      queues: () => ({ mayHaveQueues: () => hasQueue }),
     },
     open: async () => {},
     epochOf: () => 0,
@@ -74,5 +74,5 @@ it('tells whether the retention on the disks explains a deletion in the store', 
   expect(await isExpired({ retentionBytes: length + 1 })).toBe(false)
   expect(await isExpired({ retentionMs: 899 })).toBe(true)
   expect(await isExpired({ retentionMs: 900 })).toBe(false)
-  expect(await isExpired({ retentionMs: 899, heldMs: 900n })).toBe(false)
+  expect(await isExpired({ retentionMs: 899, hasQueue: true })).toBe(false)
 })

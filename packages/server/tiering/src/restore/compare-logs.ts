@@ -3,7 +3,7 @@ import { max, min } from '@naru/base'
 import { batchForTimestamp, bytesFrom } from '@naru/log'
 import { array, boolean, bytes, int32, int64, string, struct, tagged, uuid } from '@naru/protocol'
 import { compareLog, type Manifest, manifestCodec, sharedEndOffset } from '@naru/remote-log'
-import { type LocalReplica, type Partitions, retentionPolicyOf } from '@naru/replicas'
+import type { LocalReplica, Partitions } from '@naru/replicas'
 import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
 import { toTieringError } from '../errors.ts'
 import { localLogOf, readFingerprint } from '../leader/manifest-writer.ts'
@@ -59,9 +59,10 @@ export async function compareReplica(
 async function isExpiredBelow(replica: LocalReplica, offset: bigint) {
   const { log, deps } = replica
   if (offset <= log.logStartOffset) return false
-  const { retentionBytes, retentionMs } = retentionPolicyOf(replica)
+  const { retentionBytes, retentionMs } = replica.config
   if (retentionBytes >= 0 && ((await bytesFrom(log, offset)) ?? -1) >= retentionBytes) return true
-  if (retentionMs < 0) return false
+  // No coordinator serves during a restore, so any record of a queue may be an unfinished job.
+  if (retentionMs < 0 || deps.queues?.()?.mayHaveQueues(replica.topicId)) return false
   const timestamp = BigInt(Math.floor(deps.clock.now() - retentionMs))
   const range = { from: log.logStartOffset, upTo: offset }
   return (await batchForTimestamp(log, { timestamp, ...range })) === undefined

@@ -438,18 +438,6 @@ it.each([
   expect(image.remoteStartOffsets.size).toBe(0)
 })
 
-it('takes a retention hold that only the store has, without a choice', async () => {
-  const values = { retentionMs: 1n << 40n, untilMs: 1n << 50n }
-  const { image, restore } = await hold(({ old: { cluster } }) => {
-    const topicId = cluster.image.topics.get('orders')?.topicId ?? ''
-    cluster.runOrThrow({ type: 'holdRetention', topicId, ...values })
-  })
-  expect(image.retentionHolds.size).toBe(0)
-  await restore()
-  expect(image.restore).toMatchObject({ phase: 'complete', choice: 'none' })
-  expect([...image.retentionHolds.values()]).toMatchObject([values])
-})
-
 it('gives a retained log back to disks that predate its deletion', async () => {
   const { image, ends, restore, losses, manifestAt, logPrefix } = await hold(({ old }) =>
     old.deleteTopic('orders'),

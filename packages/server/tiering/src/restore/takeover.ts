@@ -1,6 +1,8 @@
 /** Takes over all topics of a backup, and reports the result. */
+
 import { mapConcurrently, Semaphore } from '@naru/async'
 import type { ObjectStore } from '@naru/base'
+import { topicsOfQueues } from '@naru/metadata'
 import { backupsRoot, isLeftover, logsRoot, type Root } from '@naru/remote-log'
 import { RemoteLogError } from '../errors.ts'
 import { listDirectories, listPartitions } from '../listing.ts'
@@ -27,7 +29,8 @@ export async function takeOver(
   const { backup, timestampMs, isFromDisks } = plan.stored
   const shared = await (plan.writer ? foldSharedRecords(ports) : previewSharedRecords(ports))
   const segmentSlots = new Semaphore(maxConcurrentSegments)
-  const common = { ...plan, shared, segmentSlots, ends: undefined }
+  const queueTopics = topicsOfQueues(backup)
+  const common = { ...plan, shared, segmentSlots, queueTopics, ends: undefined }
   const takeovers = backup.topics
     .filter(({ name }) => !holdsPositions(name))
     .map((topic) => new TopicTakeover(ports, common, topic))

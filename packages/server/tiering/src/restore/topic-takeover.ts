@@ -5,7 +5,6 @@ import {
   awaitsAllReplicas,
   type BackupTopic,
   type ClusterRestore,
-  effectiveRetention,
   isActive,
   isHeld,
   type RecordSource,
@@ -77,6 +76,7 @@ interface TopicPlan extends TakeoverPlan {
   /** Set for a topic that holds positions: the ends of all other topics. */
   readonly ends: ReadonlyMap<string, RestoredEnds> | undefined
   readonly shared: SharedRecords
+  readonly queueTopics: ReadonlySet<string>
   /** Bounds the segments that all topics hold in memory. */
   readonly segmentSlots: Semaphore
 }
@@ -319,12 +319,9 @@ export class TopicTakeover {
     if (!isKept && source === 'backup' && choice === 'store') await this.#verifyBackup(objects)
     const isChecked = !isKept && source === 'remote-log'
     const nowMs = clock.now()
-    const retention = stored.backup.retentionHolds
-      .filter(({ topicId }) => topicId === this.#topic.topicId)
-      .reduce(
-        (limits, hold) => effectiveRetention(limits, hold, nowMs),
-        retentionOf(stored.backup, this.#topic),
-      )
+    const retention = retentionOf(stored.backup, this.#topic)
+    // The positions of the queues are not restored yet, so age proves nothing.
+    if (this.#plan.queueTopics.has(this.#topic.name)) retention.retentionMs = -1
     const described = describePartition(manifest, {
       retention,
       authorEpoch: stored.authorEpoch,

@@ -1,9 +1,9 @@
 import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedObjectStore } from '@naru/fakes'
-import type { RetentionHold } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { encodeBatch } from '@naru/records'
 import { type Manifest, manifestCodec } from '@naru/remote-log'
+import type { QueuePositions } from '@naru/replicas'
 import {
   appendFromCoordinator,
   type LocalReplica,
@@ -46,7 +46,7 @@ export class TestPartition {
   readonly aheadReports: number[] = []
   /** The log start offset in the metadata. */
   recordedOffset = 0n
-  retentionHold: RetentionHold | undefined
+  queues: QueuePositions | undefined
   readonly #startOffsets: StartOffsetRegistry = {
     get: () => this.recordedOffset,
     update: async ({ startOffset, isInManifest }) => {
@@ -93,7 +93,7 @@ export class TestPartition {
     }
     const topicDefaults = new Map(Object.entries(all).map(([name, value]) => [name, String(value)]))
     const start = { ...soleLeader, leaderEpoch, ...change }
-    const overrides = { remoteLogs, topicDefaults, retentionHoldOf: () => this.retentionHold }
+    const overrides = { remoteLogs, topicDefaults, queues: () => this.queues }
     const started = startReplica(clock, start, undefined, overrides)
     return (await clock.drive(started)).replica
   }

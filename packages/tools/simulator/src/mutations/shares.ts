@@ -121,7 +121,7 @@ export const shareMutations: readonly Mutation[] = [
   {
     rule: 'the start offset passes deleted records',
     file: leader('delivery'),
-    from: '    failFast(() => partition.advanceLogStart(view.logStartOffset))\n',
+    from: '    failFast(() => partition.advanceLogStart(logStartOffset))\n',
     to: '',
   },
   {
@@ -165,7 +165,7 @@ export const shareMutations: readonly Mutation[] = [
   {
     rule: 'a postponed record waits for its time',
     file: core('attempts'),
-    from: '      if (dueAtMs > this.#timestampMs) this.#wait(range, dueAtMs, retainedUntilMs)\n',
+    from: '      if (dueAtMs > this.#timestampMs) range.notBeforeMs = dueAtMs\n',
     to: '',
   },
   {
@@ -175,17 +175,10 @@ export const shareMutations: readonly Mutation[] = [
     to: "'deliveryCountExceeded', undefined)",
   },
   {
-    rule: 'a delay beyond the retention is refused',
-    file: core('delays'),
-    from: 'dueAtMs <= retainedUntilMs ||',
-    to: 'true ||',
-    detectedBy: leader('queue-delivery.test'),
-  },
-  {
-    rule: 'a delayed record holds the retention of its topic',
-    file: leader('partition-reader'),
-    from: 'read.delay.dueAtMs > 0 ?',
-    to: 'false ?',
+    rule: 'time retention stops at the oldest unfinished job of a queue',
+    file: 'packages/server/shares/src/retention/queue-retention.ts',
+    from: 'return oldest?.offset ?? expiredOffset',
+    to: 'return expiredOffset',
   },
   {
     rule: 'a failed write of the share state is repeated with its pages',

@@ -25,7 +25,7 @@ import {
   type Exchange,
   type Hold,
 } from './observations.ts'
-import type { ShareOptions } from './share-options.ts'
+import { retentionMs, type ShareOptions } from './share-options.ts'
 
 export interface HistoryContext {
   readonly cluster: ReplicationCluster
@@ -60,6 +60,9 @@ export class DeliveryHistory {
   #resetOffset = 0n
   /** A group that begins at `latest` skips at most the records before this offset. */
   #skippedBefore: bigint | undefined
+  /** Time retention must keep the unfinished records from this offset on. */
+  #retainedFrom: bigint | undefined
+  #deletedBefore = 0n
   #reported = { startOffset: -1n, uncleanEpoch: -1 }
 
   constructor({ cluster, options, coverage }: HistoryContext, log: JobLog) {
@@ -91,6 +94,7 @@ export class DeliveryHistory {
       `${job?.name ?? offset} in ${this.#options.groupId}, attempt ${deliveryCount}, fetched from ${exchange.sentMs} to ${this.#nowMs}`
     checkInvariant(job !== undefined, 'delivered records match the committed log', detail)
     this.#skippedBefore ??= offset
+    this.#retainUnexpired()
     checkInvariant(
       !isReadCommitted || job.outcome === 'committed',
       'aborted and open records are never delivered',
@@ -123,7 +127,7 @@ export class DeliveryHistory {
       )
     }
     this.#checkFencing(exchange)
-    this.delays.onDelivered(job, exchange, this.#skippedBefore)
+    this.delays.onDelivered(job, exchange)
     this.#checkKeyOrder(job)
     const hold = this.#createHold(job, deliveryCount, exchange)
     for (const other of this.attempts.holdsOf(job)) this.#checkConflict(other, hold)
@@ -252,18 +256,33 @@ export class DeliveryHistory {
     const { uncleanEpoch } = this.log.committed
     if (startOffset <= this.startOffset || leaderEpoch < uncleanEpoch) return
     this.#skippedBefore ??= startOffset
+    this.#retainUnexpired()
     for (const [offset, job] of this.log.jobs) {
       if (offset < this.startOffset || offset >= startOffset) continue
       this.#checkSettled(
         job,
-        this.delays.isDeletedEarly(job)
-          ? 'retention deletes no delayed record'
-          : 'every record is accepted or dead-lettered',
+        'every record is accepted or dead-lettered',
         () => `${job.name} in ${this.#options.groupId} is before the start offset ${startOffset}`,
       )
       this.#finish(job, `the start offset ${startOffset}`)
     }
     this.#reported = { startOffset, uncleanEpoch }
+  }
+
+  /** Checks what has been deleted since the last call. The dead letters must have been read. */
+  checkRetention(): void {
+    if (this.#retainedFrom === undefined) return
+    const { jobs, committed } = this.log
+    for (; this.#deletedBefore < committed.deletedBefore; this.#deletedBefore++) {
+      const job = jobs.get(this.#deletedBefore)
+      if (job === undefined || job.record.offset < this.#retainedFrom) continue
+      this.#coverage.add('retention: deleted a finished job')
+      checkInvariant(
+        this.#isSettled(job),
+        'time retention deletes no unfinished job of a queue',
+        () => `${job.name} in ${this.#options.groupId}`,
+      )
+    }
   }
 
   /** The records from `startOffset` on must be finished once more. */
@@ -273,11 +292,25 @@ export class DeliveryHistory {
     this.delays.onReset()
     this.#skippedBefore = 0n
     this.#resetOffset = startOffset
+    this.#retainedFrom = undefined
+    this.#retainUnexpired()
     this.#reported = { ...this.#reported, startOffset }
   }
 
   get #nowMs(): number {
     return this.#cluster.clock.monotonic()
+  }
+
+  /**
+   * Called when the group is known to have a position. A deletion of the records that have expired
+   * by then may be in flight.
+   */
+  #retainUnexpired(): void {
+    const { isQueue, cleanup } = this.#options
+    if (!isQueue || cleanup !== 'expiry' || this.#retainedFrom !== undefined) return
+    const expiredMs = this.#cluster.clock.now() + clockToleranceMs(this.#cluster) - retentionMs
+    const first = this.log.jobs.values().find(({ record }) => record.timestamp > expiredMs)
+    this.#retainedFrom = first?.record.offset ?? this.log.committed.endOffset
   }
 
   #createHold(job: Job, deliveryCount: number, fetch: Exchange): Hold {
@@ -361,7 +394,7 @@ export class DeliveryHistory {
     if (accept > 0 || hasDeadLetter || job.record.offset < firstOffset) return true
     if (!hasDeadLetterQueue && this.#mayBeDiscarded(job, 0)) return true
     if (isReadCommitted && job.outcome === 'aborted') return true
-    return this.log.mayBeRemoved(job) && !this.delays.isDeletedEarly(job)
+    return this.log.mayBeRemoved(job) && job.record.offset < (this.#retainedFrom ?? Infinity)
   }
 
   #mayBeDiscarded(job: Job, pendingCount?: number): boolean {

@@ -101,7 +101,7 @@ export class ShareGroup implements ShareContext {
   }
 
   check(): void {
-    for (const { delays } of this.histories) delays.followRetention()
+    for (const history of this.histories) history.checkRetention()
     for (const { locks } of this.#allMembers) locks.check(this.cluster.clock.monotonic())
   }
 

@@ -114,13 +114,11 @@ export class ShareWorkload implements GroupEnvironment {
 
   /** The cases that have occurred, once the run has ended. */
   summarize(): string[] {
-    const { image } = this.cluster.committedMetadata
     const cases = new Set([...this.coverage, ...pageCoverage(this.cluster)])
     for (const { options } of this.#groups.filter(({ hasPosition }) => hasPosition)) {
       if (options.isQueue) cases.add('group: queue created by a worker')
       if (options.recordsPerSecond > 0) cases.add('group: rate limited')
     }
-    if (image.retentionHolds.size > 0) cases.add('retention: held')
     return [...cases]
   }
 

@@ -1,0 +1,106 @@
+// Time retention stops at a queue's oldest unfinished job.
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { smallInternalTopics } from '../support/internal-topics.ts'
+import { naru } from '../support/naru.ts'
+import { numbered, QueueFixture } from '../support/queue-fixture.ts'
+import { TestCluster } from '../support/test-cluster.ts'
+
+let cluster: TestCluster
+
+beforeAll(async () => {
+  const settings = { ...smallInternalTopics, 'log.retention.check.interval.ms': '200' }
+  cluster = await TestCluster.start({ settings })
+})
+
+afterAll(() => cluster?.[Symbol.asyncDispose]())
+
+const poll = <T>(read: () => Promise<T>) => expect.poll(read, { timeout: 45_000, interval: 100 })
+const run = (...args: string[]) => naru([...args, '-b', cluster.bootstrap])
+
+async function setUp(configs: Record<string, string> = {}) {
+  const jobs = await QueueFixture.create(cluster.bootstrap, { replicas: 3, configs })
+  const { client, topic, groupId } = jobs
+  const { admin } = client
+  const warning = `queue ${groupId} keeps topic ${topic} beyond retention.ms: it has unfinished jobs`
+  const warnings = async () =>
+    (await admin.cluster.describe({ symptoms: true })).retentionWarnings ?? []
+  const records = () => Array.fromAsync(client.consume(topic, { from: 'earliest', untilEnd: true }))
+  await admin.alterTopicConfigs(topic, { 'retention.ms': '1' })
+  return {
+    jobs,
+    admin,
+    topic,
+    groupId,
+    warning,
+    seek: () => admin.queues.seek(groupId, { to: 'earliest', topics: [{ topic }] }),
+    partitions: async () => (await admin.queues.describe(groupId)).partitions,
+    expectKept: async (count: number) => {
+      await poll(warnings).toContain(warning)
+      expect(await records()).toHaveLength(count)
+    },
+    expectDeleted: async () => {
+      await poll(records).toEqual([])
+      await poll(warnings).not.toContain(warning)
+    },
+  }
+}
+
+/** A queue that has never had a worker, with five expired jobs. */
+async function abandoned() {
+  const test = await setUp({ 'naru.share.defaults': 'queue' })
+  await test.seek()
+  await test.jobs.send(numbered(5))
+  await test.expectKept(5)
+  return test
+}
+
+it('keeps the jobs of a paused queue until they have run, and health names it', async () => {
+  const { jobs, admin, groupId, ...test } = await setUp({ 'naru.share.paused': 'true' })
+  await jobs.work()
+  await poll(test.partitions).toMatchObject([{ startOffset: 0n }])
+  await jobs.send(numbered(5))
+  await test.expectKept(5)
+  const health = await run('cluster', 'health', '--until', 'healthy')
+  expect(health).toMatchObject({ code: 0, stdout: expect.stringContaining(test.warning) })
+  await admin.configs.alter({ kind: 'group', name: groupId }, { 'naru.share.paused': 'false' })
+  await jobs.confirmed(5)
+  await test.expectDeleted()
+  expect(await test.partitions()).toMatchObject([{ lag: 0n, deleted: 0n }])
+})
+
+it('keeps the jobs of a topic that is created after the last worker has stopped', async () => {
+  const { jobs, admin, topic, groupId, ...test } = await setUp()
+  await admin.deleteTopic(topic)
+  const { queue } = await jobs.work()
+  await poll(() => admin.findTopic(`dlq.${groupId}`)).toBeDefined()
+  await queue.close()
+  await admin.createTopic(topic, { partitions: 1, configs: { 'retention.ms': '1' } })
+  await jobs.send(numbered(5))
+  await test.expectKept(5)
+  await poll(test.partitions).toMatchObject([{ lag: 5n }])
+})
+
+it('counts the jobs that are deleted unfinished, although no worker has ever run', async () => {
+  const { jobs, admin, topic, groupId, ...test } = await abandoned()
+  await admin.deleteRecords(topic, new Map([[0, 2n]]))
+  await poll(test.partitions).toMatchObject([{ lag: 3n, deleted: 2n }])
+  await admin.alterTopicConfigs(topic, { 'retention.bytes': '0' })
+  await poll(test.partitions).toMatchObject([{ lag: 0n, deleted: 5n }])
+  expect((await run('queue', 'describe', groupId)).stdout).toContain('5 deleted unfinished')
+  await test.seek()
+  expect(await test.partitions()).toMatchObject([{ deleted: 0n }])
+})
+
+it.each(['queue', 'offsets'])('deleting the %s frees the topic', async (subject) => {
+  const { admin, topic, groupId, expectDeleted } = await abandoned()
+  if (subject === 'queue') await admin.queues.delete(groupId)
+  else await admin.queues.deleteOffsets(groupId, [topic])
+  await expectDeleted()
+})
+
+it("a share group with Kafka's defaults keeps no records", async () => {
+  const { jobs, seek, expectDeleted } = await setUp()
+  await seek()
+  await jobs.send(numbered(5))
+  await expectDeleted()
+})
