@@ -20,7 +20,7 @@ export type ShareOptions = ReturnType<typeof randomShareOptions>
 /** The models of deletion, transactions and resets do not allow for unclean elections. */
 export function randomTopicOptions(random: SeededRandom, scenario: Scenario) {
   const isClean = !scenario.hasUncleanElections
-  const cleanups = ['none', 'none', 'compaction', 'retention', 'expiry'] as const
+  const cleanups = ['none', 'none', 'compaction', 'retention', 'expiry', 'expiry'] as const
   return {
     ...scenario,
     groupCount: random.pick([2, 2, 2, 3]),
@@ -36,7 +36,7 @@ export function randomShareOptions(random: SeededRandom, topic: TopicOptions, in
   const groupId = `group-${index}`
   const workerChance = [random.pick([1, 1, 1, 0.5]), 0][index] ?? random.pick([0, 0.5, 1])
   /** A queue gets the configs in `queueConfigs` from its first worker. */
-  const isQueue = workerChance === 1 && random.chance(0.7)
+  const isQueue = workerChance === 1 && random.chance(topic.cleanup === 'expiry' ? 0.95 : 0.7)
   const hasOwnTopic = isQueue && random.chance(0.7)
   const hasDeadLetterQueue = isQueue || random.chance(0.85)
   const deadLetterTopic = hasOwnTopic ? `dlq.${groupId}` : sharedDeadLetters.name
