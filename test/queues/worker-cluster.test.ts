@@ -45,6 +45,56 @@ it('a worker with one handler serves all partitions of all brokers in turn', asy
   expect(jobs.started.filter(({ deliveryCount }) => deliveryCount > 1)).toEqual([])
 })
 
+it('an idle worker sends no fetches, and wakes for jobs, delays, a resume and a shutdown', async () => {
+  const jobs = await create({ partitions: 6 })
+  const { topic, groupId, client } = jobs
+  // No wait ends by itself, so a lost wakeup fails the test.
+  const queue = (await jobs.connect()).queue(groupId, { fetchMaxWaitMs: 600_000 })
+  const done = queue.process(topic, () => {}, { concurrency: 1 })
+  const requests = (api: string) =>
+    jobs.events.filter((it) => it.type === 'request' && it.api === api).length
+  const idle = () =>
+    eventually('three heartbeats without a fetch', async () => {
+      const [fetches, heartbeats] = [requests('ShareFetch'), requests('ShareGroupHeartbeat')]
+      await jobs.until('heartbeats', () => requests('ShareGroupHeartbeat') >= heartbeats + 3)
+      return requests('ShareFetch') === fetches || undefined
+    })
+  for (let partition = 0; partition < 6; partition++) {
+    await jobs.send(['job'], partition)
+    await jobs.confirmed(partition + 1)
+  }
+  await idle()
+  await client.producer().send({ topic, value: 'delayed', deliverAtMs: Date.now() + 500 })
+  await jobs.confirmed(7)
+  const group = { kind: 'group', name: groupId } as const
+  await client.admin.configs.alter(group, { 'naru.share.paused': 'true' })
+  await idle()
+  await jobs.send(['paused'])
+  await idle()
+  await client.admin.configs.alter(group, { 'naru.share.paused': 'false' })
+  await jobs.confirmed(8)
+  await idle()
+  await Promise.all([queue.close(), done])
+  expect(jobs.errors).toEqual([])
+})
+
+it('an idle worker finds the next leader when the one that it waits at freezes', async () => {
+  const jobs = await create({})
+  await jobs.work()
+  await jobs.send(['before'])
+  await jobs.confirmed(1)
+  const describe = async () => (await jobs.client.admin.describeTopic(jobs.topic)).partitions[0]!
+  const broker = cluster.broker(Number((await describe()).leader))
+  await broker.pause()
+  try {
+    await jobs.send(['after'])
+    await jobs.confirmed(2)
+  } finally {
+    await broker.resume()
+  }
+  await eventually('a full ISR', async () => (await describe()).isr.length === 3 || undefined)
+})
+
 it('a group that starts at the latest offset reads a recreated topic from its first record', async () => {
   const jobs = await create({})
   await jobs.send(['skipped'])

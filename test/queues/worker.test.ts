@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { setTimeout } from 'node:timers/promises'
 import { DeserializationError, defineTopic, RejectError, RetryError, serdes } from '@naru/client'
 import { Cluster, parseAddresses, resolveOptions, ShareConsumer } from '@naru/client/internal'
 import { expect, expectTypeOf, it, onTestFinished } from 'vitest'
@@ -118,16 +119,12 @@ describeOnNaruAndKafka((broker) => {
   it('an acknowledgement does not wait for a long poll', async () => {
     const jobs = await QueueFixture.create(broker.bootstrap)
     await jobs.send(['job'])
-    const fetches = () =>
-      jobs.events.filter((event) => event.type === 'request' && event.api === 'ShareFetch').length
     const client = await jobs.connect()
-    const handle = async () => {
-      const before = fetches()
-      await jobs.until('idle fetches', () => fetches() >= before + 3)
-    }
+    // Long enough for the spare credit to start a request.
+    const handle = () => setTimeout(300)
     client
       .queue(jobs.groupId, { fetchMaxWaitMs: 600_000 })
-      .process(jobs.topic, handle, { autoOffsetReset: 'earliest' })
+      .process(jobs.topic, handle, { autoOffsetReset: 'earliest', concurrency: 2 })
       .catch(() => {})
     await jobs.confirmed(1)
   })

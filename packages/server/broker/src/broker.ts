@@ -321,6 +321,7 @@ function metadataHooks(
       stamps.onMetadataRecords(records)
       components.role?.onMetadataRecords(records)
       components.groups?.onMetadataRecords(records)
+      components.sharePartitions?.onMetadataRecords(records)
       components.watches?.onMetadataRecords(records)
       components.dynamicConfig?.refresh()
       components.logDirs?.onMetadataChanged()

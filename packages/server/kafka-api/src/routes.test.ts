@@ -17,6 +17,7 @@ const hooks = {
   onClose() {},
   onDisconnect: () => () => {},
   attachToResponse() {},
+  onNextRequest() {},
   retainRequest: () => () => {},
 }
 const samples: Record<string, unknown> = {

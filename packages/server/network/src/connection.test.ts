@@ -188,6 +188,20 @@ function connect({
 }
 
 describe('Connection', () => {
+  it('notifies a request once that another waits for it, whichever comes first', async () => {
+    const { contexts, send, complete } = connect()
+    const notified: number[] = []
+    send(request(0))
+    contexts[0]!.onNextRequest(() => notified.push(0))
+    expect(notified).toEqual([])
+    send(Buffer.concat([request(1), request(2)]))
+    for (const id of [1, 2]) {
+      await complete(id - 1)
+      contexts[id]!.onNextRequest(() => notified.push(id))
+    }
+    expect(notified).toEqual([0, 1])
+  })
+
   it('responds to a throttled request at once, and reads no more until the time is over', async () => {
     const { socket, started, timers, send, complete } = connect({ throttleMs: 100 })
     send(request(1, { pipelined: true }))
@@ -482,6 +496,7 @@ it('responds to an unsupported ApiVersions version with the supported range in v
   const frame = Buffer.from([0, 18, 0, 99, 0, 0, 0, 5, 0xff, 0xff])
   const context = {
     onClose() {},
+    onNextRequest() {},
     onDisconnect: () => () => {},
     attachToResponse() {},
     retainRequest: () => () => {},

@@ -193,6 +193,7 @@ export class Dispatcher {
       connection: session,
       dropConnection: session.drop ?? ignore,
       onClose: hooks.onClose,
+      onNextRequest: hooks.onNextRequest,
       onDisconnect: hooks.onDisconnect,
       attachToResponse: hooks.attachToResponse,
       retainRequest: hooks.retainRequest,

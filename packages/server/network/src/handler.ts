@@ -19,6 +19,8 @@ export interface RequestHooks {
    * complete early.
    */
   onClose(callback: () => void): void
+  /** Calls back once if another request has to wait for this one, which may already be the case. */
+  onNextRequest(callback: () => void): void
   /**
    * Calls back once the connection has closed, even long after the response, unless the result is
    * called first. The callback is never synchronous.

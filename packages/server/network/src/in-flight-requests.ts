@@ -8,6 +8,11 @@ import type { ResponseResources } from './response-writer.ts'
 const maxOrderedRequests = 128
 /** Higher, because unordered requests may wait long and must not hold up others. */
 const maxUnorderedRequests = 4_096
+/**
+ * A request up to this size that yields to the next one is as harmless as an idle connection. If it
+ * counted as held memory, a worker that waits for jobs would be evicted, and lose those it runs.
+ */
+const maxIdleRequestBytes = 1_024
 
 interface Request {
   readonly dispatch: Dispatch
@@ -18,6 +23,7 @@ interface Request {
   outcome: Outcome
   lease: MemoryLease | undefined
   onSent: (() => void) | undefined
+  onNextRequest: (() => void) | undefined
 }
 
 export interface InFlightRequestsOptions {
@@ -65,6 +71,7 @@ export class InFlightRequests {
     if (this.#started[0]?.dispatch.isPipelined) return 0
     return [...this.#started, ...this.#waiting]
       .filter(({ reservation }) => reservation.kind === kind)
+      .filter((it) => !it.onNextRequest || it.reservation.frameBytes > maxIdleRequestBytes)
       .reduce((sum, { reservation }) => sum + reservation.frameBytes, 0)
   }
 
@@ -77,10 +84,11 @@ export class InFlightRequests {
       outcome: undefined,
       lease: undefined,
       onSent: undefined,
+      onNextRequest: undefined,
     }
     this.#inFlightBytes += reservation.frameBytes
     if (dispatch.isUnordered) this.#start(request)
-    else this.#waiting.push(request)
+    else if (this.#waiting.push(request) === 1) this.#started[0]?.onNextRequest?.()
   }
 
   /** Outlines the next request, if ordering allows it to start. */
@@ -135,6 +143,10 @@ export class InFlightRequests {
       onClose: (callback) => {
         if (this.#isInterrupted) callback()
         else this.#closeCallbacks.add(callback)
+      },
+      onNextRequest: (callback) => {
+        if (this.#waiting.length > 0) callback()
+        else request.onNextRequest = callback
       },
       onDisconnect: this.#onDisconnect,
       attachToResponse: (lease, onSent) => {

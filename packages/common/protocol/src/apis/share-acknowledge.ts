@@ -72,5 +72,7 @@ export const shareAcknowledgeApi = defineApi({
       }),
     ),
     nodeEndpoints,
+    /** Naru's extension for workers: whether a fetch of the session would find anything now. */
+    hasRecords: s.extension(s.boolean),
   }),
 })

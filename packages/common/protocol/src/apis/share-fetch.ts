@@ -28,7 +28,10 @@ export const shareFetchApi = defineApi({
     topics: acknowledgedTopics,
     /** Partitions that leave the session. */
     forgottenTopicsData: s.array(s.struct({ topicId: s.uuid, partitions: s.array(s.int32) })),
-    /** Naru's extension, of a member that takes its locks to the next leader. */
+    /**
+     * Naru's extension, of a member that takes its locks to the next leader. With `maxRecords` 0,
+     * its request waits for records, or for the connection's next request, and acquires none.
+     */
     worker: s.extension(s.struct({ isPrefetch: s.boolean })),
   }),
   response: s.struct({
@@ -61,5 +64,7 @@ export const shareFetchApi = defineApi({
       }),
     ),
     nodeEndpoints,
+    /** Naru's extension for workers: whether a fetch of the session would find anything now. */
+    hasRecords: s.extension(s.boolean),
   }),
 })

@@ -41,6 +41,8 @@ export const clientSoftware = {
 export interface RequestOptions {
   /** Time for which the broker may delay the response; added to the request timeout. */
   readonly maxWaitMs?: number
+  /** When to start asking other brokers whether this one was replaced. Default: 2 s at most. */
+  readonly watchAfterMs?: number | undefined
   /** Lets a Naru broker send later responses ahead of this one. */
   readonly isUnordered?: boolean
   /** Why the request goes to this broker. Default: the route that the request implies. */
@@ -221,6 +223,7 @@ export class Connection {
     request: Q,
     {
       maxWaitMs = 0,
+      watchAfterMs = overdueAfterMs(maxWaitMs),
       isUnordered = this.#options.isUnordered ?? false,
       forwardedFor,
       route,
@@ -264,14 +267,13 @@ export class Connection {
           fail(this.#malformedResponseError(error))
         }
       }
-      const timer = this.#options.clock.setTimer(
-        Math.min(overdueAfterMs(maxWaitMs), timeoutMs),
-        () =>
-          this.#onOverdue(inFlight, {
-            api: api.name,
-            maxWaitMs,
-            route: route ?? routeOf(api, request),
-          }),
+      const timer = this.#options.clock.setTimer(Math.min(watchAfterMs, timeoutMs), () =>
+        this.#onOverdue(inFlight, {
+          api: api.name,
+          maxWaitMs,
+          elapsedMs: watchAfterMs,
+          route: route ?? routeOf(api, request),
+        }),
       )
       const inFlight: InFlightRequest = { sequence, deliver, fail, timer, unwatch: undefined }
       this.#inFlight.set(correlationId, inFlight)
@@ -282,11 +284,11 @@ export class Connection {
   /** Reports the request to the listener, and waits for the rest of its timeout. */
   #onOverdue(
     inFlight: InFlightRequest,
-    { api, maxWaitMs, route }: { api: string; maxWaitMs: number; route: Route | undefined },
+    request: { api: string; maxWaitMs: number; elapsedMs: number; route: Route | undefined },
   ): void {
+    const { api, maxWaitMs, elapsedMs, route } = request
     const { clock, requestTimeoutMs, onOverdue } = this.#options
     const { address } = this
-    const elapsedMs = overdueAfterMs(maxWaitMs)
     const timeoutMs = requestTimeoutMs + maxWaitMs
     const timeOut = () => {
       const message = `${this.#name} did not respond to ${api} in ${timeoutMs} ms`

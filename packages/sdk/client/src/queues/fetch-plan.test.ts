@@ -8,6 +8,7 @@ function plan(credit: number, ...overrides: Partial<FetchSource>[]) {
   const sources = overrides.map((override, index) => ({
     index,
     isReady: true,
+    canWait: false,
     hasBacklog: false,
     fetchedAtMs: 0,
     acquiredAtMs: 0,
@@ -22,6 +23,21 @@ function plan(credit: number, ...overrides: Partial<FetchSource>[]) {
     fetch.maxWaitMs,
   ])
 }
+
+it('spends credit only at those brokers that report records, if they can', () => {
+  const idle = { canWait: true }
+  const acknowledging = { ...idle, hasAcknowledgements: true }
+  expect(plan(16, idle, idle)).toEqual([])
+  expect(plan(16, acknowledging, { ...idle, hasBacklog: true })).toEqual([[1, 16, 0]])
+  expect(plan(16, idle, acknowledging)).toEqual([[1, 8, 0]])
+  expect(plan(16, idle, { canWait: false })).toEqual([[1, 1, 500]])
+})
+
+it('adds a fetch to acknowledgements until another backlog has waited for 50 ms', () => {
+  const current = { hasBacklog: true, hasAcknowledgements: true, fetchedAtMs: nowMs }
+  expect(plan(1, current, { hasBacklog: true, fetchedAtMs: nowMs - 49 })).toEqual([[0, 1, 0]])
+  expect(plan(1, current, { hasBacklog: true, fetchedAtMs: nowMs - 51 })).toEqual([[1, 1, 0]])
+})
 
 it('waits at every idle broker with one credit each, or at the only one with all', () => {
   expect(plan(16, {}, {})).toEqual([

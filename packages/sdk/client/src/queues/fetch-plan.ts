@@ -1,13 +1,18 @@
 /**
  * Divides a consumer's credit among its brokers. A fetch acquires what it returns and cannot be
  * canceled, so it ties up its credit until it ends, and delays the acknowledgements of its session.
+ *
+ * Naru's brokers report when they have records, so credit goes only there, in fetches that never
+ * wait. Apache Kafka reveals records only by delivering them, so its brokers are polled in turn.
  */
 
 /** A share session that has partitions and a connection. */
 export interface FetchSource {
   /** Whether it can send a fetch now. */
   readonly isReady: boolean
-  /** Whether its last fetch acquired anything. */
+  /** Whether its broker reports records without a fetch. */
+  readonly canWait: boolean
+  /** Whether its broker has reported records or, if it cannot, the last fetch acquired any. */
   readonly hasBacklog: boolean
   /** When its last fetch ended. */
   readonly fetchedAtMs: number
@@ -24,9 +29,9 @@ export interface PlannedFetch<S> {
   readonly maxWaitMs: number
 }
 
-/** While another broker has a backlog, an idle one is asked this often, without waiting. */
+/** While one broker has a backlog, the others get a turn this often. */
 export const probeIntervalMs = 50
-/** With too little credit to wait at all brokers, one round of them takes about this long. */
+/** With too little credit to poll all brokers, one round of them takes about this long. */
 const roundMs = 150
 const minWaitMs = 5
 /** The longest time for which a fetch can delay an acknowledgement. */
@@ -44,14 +49,20 @@ export function planFetches<S extends FetchSource>(
   const isScarce = !isOnly && unused < 2 * sources.length
   const turnMs = Math.max(2 * minWaitMs, roundMs / sources.length)
   const idleWaitMs = isScarce ? Math.min(turnMs, maxWaitMs) : maxWaitMs
-  const ready = sources.filter(({ isReady }) => isReady)
+  const mayHaveRecords = (source: S) => {
+    if (source.hasBacklog) return true
+    // An acknowledgement can free a record, such as the next one of its key.
+    if (source.canWait) return backlogs === 0 && source.hasAcknowledgements
+    return backlogs === 0 || nowMs - source.fetchedAtMs >= probeIntervalMs
+  }
+  const ready = sources.filter((source) => source.isReady && mayHaveRecords(source))
   const plan: PlannedFetch<S>[] = []
   let left = credit
-  for (const source of ready.sort((a, b) => a.fetchedAtMs - b.fetchedAtMs)) {
+  for (const source of ready.sort((a, b) => turnOf(a) - turnOf(b))) {
     if (left === 0) break
-    if (!source.hasBacklog && backlogs > 0 && nowMs - source.fetchedAtMs < probeIntervalMs) continue
-    // One record reveals that an idle broker has a backlog.
-    const share = source.hasBacklog || isOnly ? Math.ceil(capacity / Math.max(1, backlogs)) : 1
+    // One record reveals that a polled broker has a backlog.
+    const isProbe = !source.hasBacklog && !source.canWait && !isOnly
+    const share = isProbe ? 1 : Math.ceil(capacity / (backlogs || sources.length))
     const maxRecords = Math.min(left, share)
     // The response also confirms the acknowledgements that the request carries.
     const isUrgent = backlogs > 0 || source.hasAcknowledgements
@@ -60,6 +71,11 @@ export function planFetches<S extends FetchSource>(
     left -= maxRecords
   }
   return plan
+}
+
+/** A fetch with acknowledgements goes first for a while, because they share one write. */
+function turnOf({ fetchedAtMs, hasBacklog, hasAcknowledgements }: FetchSource): number {
+  return fetchedAtMs - (hasBacklog && hasAcknowledgements ? probeIntervalMs : 0)
 }
 
 /** Delays the acknowledgement of a record by about a quarter of its processing time at most. */

@@ -19,7 +19,10 @@ export interface QueueOptions<K = Buffer, V = Buffer> {
   readonly onDeserializationError?: ((error: DeserializationError) => unknown) | undefined
   /** `fetch.max.bytes`, per broker. A larger batch is still returned. Default: 1 MiB. */
   readonly fetchMaxBytes?: number | undefined
-  /** `fetch.max.wait.ms`. Shutdown may also wait this long. Default: 500. */
+  /**
+   * `fetch.max.wait.ms`: how long an idle worker's request waits for jobs. Default: 5 s. With
+   * Apache Kafka the default is 500, because a shutdown there has to wait as long.
+   */
   readonly fetchMaxWaitMs?: number | undefined
   /** How often to check for topics that match a pattern. Default: 30 s. */
   readonly topicRefreshIntervalMs?: number | undefined

@@ -24,7 +24,7 @@ export interface ShareConsumerOptions {
   readonly instanceId?: string | undefined
   /** The size of one response. A larger batch is still returned. Default: 1 MiB. */
   readonly fetchMaxBytes?: number | undefined
-  /** The longest poll of an idle consumer, which `stop` may have to wait for. Default: 500. */
+  /** Default: 5 s for a wait, and 500 for a poll of Apache Kafka, which delays `stop`. */
   readonly fetchMaxWaitMs?: number | undefined
   /** The records of a batch that decompresses to more are released. Default: unlimited. */
   readonly maxBatchBytes?: number | undefined
@@ -289,7 +289,9 @@ export class ShareConsumer {
       this.#credit -= planned.maxRecords
       planned.source.fetch({ ...planned, isPrefetch: this.isPrefetching })
     }
-    if (this.#credit > 0 && sources.some(({ isBusy }) => !isBusy))
+    // Also if the credit has just been spent, or one broker's backlog would hide another's records.
+    if (credit > 0) for (const source of sources) source.wait(this.#options.fetchMaxWaitMs)
+    if (this.#credit > 0 && sources.some(({ isBusy, canWait }) => !isBusy && !canWait))
       this.#wakeAt(nowMs + probeIntervalMs, nowMs)
   }
 

@@ -1,21 +1,18 @@
-/** A member's share session with one leader, which has at most one request in flight. */
+/** A member's share session with one leader, which responds to its requests in order. */
 import { backoffMs } from '@naru/base'
-import { isError, type KafkaError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { apis, type ResponseOf } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import type { Connection } from '../connection/connection.ts'
+import { overdueMs } from '../connection/overdue.ts'
 import { brokerError, checkErrorCode, closedError, NaruError } from '../errors.ts'
 import { formatPartition } from '../partition-views.ts'
 import { AcquiredBatch } from './acquired-batch.ts'
 import { decodeAcquisition } from './acquired-records.ts'
 import type { FetchSource } from './fetch-plan.ts'
 import { keyOf, type SharePartition } from './record-lock.ts'
-import {
-  acknowledgementBatchesOf,
-  isLeaderError,
-  type RecordLocks,
-  type SentAcknowledgements,
-} from './record-locks.ts'
+import { isLeaderError, type RecordLocks, type SentAcknowledgements } from './record-locks.ts'
+import { errorOf, resultsOf, type Sent, topicsOf } from './share-messages.ts'
 import { AcquiredRecord } from './share-record.ts'
 
 export interface ShareSessionOptions {
@@ -37,7 +34,6 @@ export interface ShareSessionOptions {
   onError(error: unknown, failingForMs: number): void
 }
 
-type Sent = ReadonlyMap<string, SentAcknowledgements>
 type FetchedPartition = ResponseOf<
   typeof apis.shareFetch
 >['responses'][number]['partitions'][number]
@@ -47,6 +43,7 @@ interface FetchLimits {
   readonly maxWaitMs: number
   /** Whether some of the records may have to wait for a handler. */
   readonly isPrefetch: boolean
+  readonly watchAfterMs?: number
 }
 
 interface Fetched {
@@ -56,6 +53,11 @@ interface Fetched {
 }
 
 const noRecords: FetchLimits = { maxRecords: 0, maxWaitMs: 0, isPrefetch: false }
+/**
+ * A wait is renewed this often, which shows that its broker is alive. Asking the other brokers
+ * instead, as for a long poll, would take more requests.
+ */
+const defaultWaitMs = 5_000
 const openEpoch = 0
 const closeEpoch = -1
 const maxEpoch = 2 ** 31 - 1
@@ -68,7 +70,6 @@ const retryBackoff = { initialMs: 10, maxMs: 250 }
 export class ShareSession implements FetchSource {
   /** The partitions to fetch from, by `keyOf`. */
   partitions: ReadonlyMap<string, SharePartition> = new Map()
-  isBusy = false
   hasBacklog = false
   fetchedAtMs = 0
   acquiredAtMs = 0
@@ -86,7 +87,14 @@ export class ShareSession implements FetchSource {
   /** The partitions that the broker has in the session. */
   #known: ReadonlyMap<string, SharePartition> = new Map()
   #failures: { count: number; readonly sinceMs: number } | undefined
-  #sent: Sent = new Map()
+  /** The requests in flight, without waits. */
+  #requestCount = 0
+  /** The acknowledgements of each request in flight. */
+  readonly #sent = new Set<Sent>()
+  /** The wait in flight, unless a later request has ended it. */
+  #wait: Promise<void> | undefined
+  /** Whether the broker's last response lacked `hasRecords`. */
+  #isPolled = false
 
   constructor(cluster: Cluster, nodeId: number, options: ShareSessionOptions) {
     this.#cluster = cluster
@@ -98,6 +106,14 @@ export class ShareSession implements FetchSource {
 
   get isConnected(): boolean {
     return this.#connection !== undefined
+  }
+
+  get isBusy(): boolean {
+    return this.#requestCount > 0
+  }
+
+  get canWait(): boolean {
+    return this.#locks.isDurable && !this.#isPolled
   }
 
   get isReady(): boolean {
@@ -133,10 +149,11 @@ export class ShareSession implements FetchSource {
     const { maxRecords } = limits
     this.reservedCount = maxRecords
     void this.#run(async () => {
-      const fetched: Fetched = { records: [], batches: [], sizeBytes: 0 }
+      const fetched = nothingFetched()
       try {
         if (this.#skipsEpoch()) await this.#acknowledge(new Map())
-        await this.#fetch(limits, fetched)
+        const mayPiggyback = this.#epoch !== openEpoch && this.#canPiggyback
+        await this.#fetch(limits, mayPiggyback ? this.#take() : new Map(), fetched)
       } finally {
         this.reservedCount = 0
         this.fetchedAtMs = this.#cluster.clock.monotonic()
@@ -148,16 +165,38 @@ export class ShareSession implements FetchSource {
     })
   }
 
+  /**
+   * Makes sure that the broker will report its next records. A wait uses no credit, and does not
+   * make the session busy: the broker ends it as soon as another request arrives.
+   */
+  wait(maxWaitMs = defaultWaitMs): void {
+    if (!this.canWait || this.hasBacklog || this.isBusy || this.hasAcknowledgements) return
+    if (this.#wait !== undefined && this.#known === this.partitions) return
+    const connection = this.#connection
+    const watchAfterMs = Math.min(maxWaitMs, defaultWaitMs) + overdueMs
+    const wait = this.#fetch({ ...noRecords, maxWaitMs, watchAfterMs })
+      .catch((error: NaruError) => {
+        if (connection !== this.#connection) return
+        // A wait that was given up has acquired nothing, so the running jobs can keep their locks.
+        if (error.code !== 'NARU_TIMEOUT' || !connection?.isOpen) this.#reset(error)
+        this.#backOff([error])
+      })
+      .finally(() => {
+        if (this.#wait === wait) this.#wait = undefined
+        this.#options.onChange()
+      })
+    this.#wait = wait
+  }
+
   acknowledge(): void {
     void this.#run(async () => {
       // Only a fetch can open the session at the leader that has inherited the locks.
-      if (this.#epoch === openEpoch)
-        await this.#fetch(noRecords, { records: [], batches: [], sizeBytes: 0 })
+      if (this.#epoch === openEpoch) await this.#fetch(noRecords)
       else await this.#acknowledge(this.#take())
     })
   }
 
-  /** Ends a session that has no request in flight. */
+  /** Ends a session that is not busy. */
   async close(): Promise<void> {
     if (this.#epoch !== openEpoch) {
       this.#epoch = closeEpoch
@@ -190,18 +229,20 @@ export class ShareSession implements FetchSource {
    */
   #skipsEpoch(): boolean {
     const isStriding = this.#epoch > this.#fetchEpoch + 1 && this.partitions.size > 1
-    return isStriding && this.hasBacklog && this.#cluster.random.uint32() % 4 === 0
+    return (
+      isStriding && this.#isPolled && this.hasBacklog && this.#cluster.random.uint32() % 4 === 0
+    )
   }
 
   async #run(request: () => Promise<void>): Promise<void> {
-    this.isBusy = true
+    this.#requestCount++
     try {
       await request()
     } catch (error) {
       this.#reset(error as Error)
       this.#backOff([error])
     } finally {
-      this.isBusy = false
+      this.#requestCount--
       this.#options.onChange()
     }
   }
@@ -216,16 +257,18 @@ export class ShareSession implements FetchSource {
     this.#epoch = openEpoch
     this.#known = new Map()
     this.hasBacklog = false
-    const where = { nodeId: this.#nodeId, sent: this.#sent.values(), isFinal }
+    this.#isPolled = false
+    const sent = [...this.#sent].flatMap((request) => [...request.values()])
+    const where = { nodeId: this.#nodeId, sent, isFinal }
     this.#locks.interrupt(cause, where, this.#cluster.clock.monotonic())
-    this.#sent = new Map()
+    this.#sent.clear()
   }
 
-  #backOff(errors: readonly unknown[]): void {
+  #backOff(errors: readonly unknown[], { isProgressing = false } = {}): void {
     const nowMs = this.#cluster.clock.monotonic()
     this.#failures ??= { count: 0, sinceMs: nowMs }
     const policy = { ...retryBackoff, random: this.#cluster.random }
-    if (!this.hasBacklog) this.retryAtMs = nowMs + backoffMs(policy, this.#failures.count++)
+    if (!isProgressing) this.retryAtMs = nowMs + backoffMs(policy, this.#failures.count++)
     for (const error of errors) this.#options.onError(error, nowMs - this.#failures.sinceMs)
   }
 
@@ -235,16 +278,17 @@ export class ShareSession implements FetchSource {
     const { groupId, memberId } = this.#options
     const shareSessionEpoch = this.#epoch
     this.#epoch = (shareSessionEpoch % maxEpoch) + 1
-    this.#sent = sent
+    if (sent.size > 0) this.#sent.add(sent)
+    this.#wait = undefined
     return { connection, header: { groupId, memberId, shareSessionEpoch } }
   }
 
   async #fetch(
-    { maxRecords, maxWaitMs, isPrefetch }: FetchLimits,
-    fetched: Fetched,
+    { maxRecords, maxWaitMs, isPrefetch, watchAfterMs }: FetchLimits,
+    sent: Sent = new Map(),
+    fetched = nothingFetched(),
   ): Promise<void> {
     const { partitions } = this
-    const sent = this.#epoch !== openEpoch && this.#canPiggyback ? this.#take() : new Map()
     const named = [...partitions].filter(([key]) => !this.#known.has(key) || sent.has(key))
     const forgotten = [...this.#known].flatMap(([key, entry]) => (partitions.has(key) ? [] : entry))
     const { connection, header } = this.#begin(sent)
@@ -269,17 +313,19 @@ export class ShareSession implements FetchSource {
         partitions: entries.map(({ partitionIndex }) => partitionIndex),
       })),
     }
-    const options = { maxWaitMs, route: this.#route }
+    const options = { maxWaitMs, watchAfterMs, route: this.#route }
     const response = await connection.request(apis.shareFetch, request, options)
     this.#checkResponse(response, 'fetch from')
     const results = resultsOf(response.responses)
     const lockMs = response.acquisitionLockTimeoutMs
     // Acknowledgements come first, because the response may deliver a released record again.
-    const errors = this.#complete(lockMs, (key) => {
+    const errors = this.#complete(sent, lockMs, (key) => {
       const result = results.get(key)
       return errorOf(result?.acknowledgeErrorCode, result?.acknowledgeErrorMessage)
     })
-    this.hasBacklog = false
+    const hasAcquired = results.values().some(({ acquiredRecords }) => acquiredRecords.length > 0)
+    this.#isPolled = response.hasRecords === undefined
+    this.hasBacklog = response.hasRecords ?? hasAcquired
     for (const [key, result] of results) {
       const source = partitions.get(key)
       if (source === undefined) continue
@@ -292,8 +338,11 @@ export class ShareSession implements FetchSource {
       if (isLeaderError(kafka)) this.#interrupt(key, kafka, error)
       errors.push(error)
     }
-    if (errors.length > 0) this.#backOff(errors)
-    else this.#failures = undefined
+    // A partition that cannot be read has records, but no fetch will acquire them.
+    const isProgressing = hasAcquired || (maxRecords === 0 && this.hasBacklog)
+    if (errors.length > 0) this.#backOff(errors, { isProgressing })
+    // A wait reads nothing, so it does not show that reads have recovered.
+    else if (maxRecords > 0 || !this.hasBacklog) this.#failures = undefined
   }
 
   #acquire(
@@ -309,7 +358,6 @@ export class ShareSession implements FetchSource {
     if (inheritedRecords !== undefined && !isFetchedElsewhere(keyOf(source)))
       locks.reconcile(source, inheritedRecords, lock)
     if (acquiredRecords.length === 0) return
-    this.hasBacklog = true
     this.acquiredAtMs = nowMs
     const session = { locks, onChange }
     if (this.#options.onBatches !== undefined) {
@@ -349,7 +397,8 @@ export class ShareSession implements FetchSource {
     )
     this.#checkResponse(response, 'acknowledge records at')
     const results = resultsOf(response.responses)
-    const errors = this.#complete(response.acquisitionLockTimeoutMs, (key) => {
+    this.hasBacklog = response.hasRecords ?? this.hasBacklog
+    const errors = this.#complete(sent, response.acquisitionLockTimeoutMs, (key) => {
       const result = results.get(key)
       return errorOf(result?.errorCode, result?.errorMessage)
     })
@@ -361,11 +410,15 @@ export class ShareSession implements FetchSource {
     checkErrorCode(response.errorCode, `${verb} broker ${this.#nodeId}`, details)
   }
 
-  /** Settles the acknowledgements in flight. Returns the errors that call for new metadata. */
-  #complete(lockMs: number, errorAt: (key: string) => KafkaError | undefined): NaruError[] {
+  /** Settles the acknowledgements of a request. Returns the errors that call for new metadata. */
+  #complete(
+    request: Sent,
+    lockMs: number,
+    errorAt: (key: string) => KafkaError | undefined,
+  ): NaruError[] {
     const nowMs = this.#cluster.clock.monotonic()
     const errors: NaruError[] = []
-    for (const [key, sent] of this.#sent) {
+    for (const [key, sent] of request) {
       const kafka = errorAt(key)
       if (kafka === undefined) this.#locks.confirm(sent, nowMs, lockMs)
       else if (this.#locks.isInterruption(kafka)) {
@@ -377,7 +430,7 @@ export class ShareSession implements FetchSource {
         if (renewalError) this.#cluster.report('acknowledge', renewalError, this.#options.groupId)
       }
     }
-    this.#sent = new Map()
+    this.#sent.delete(request)
     return errors
   }
 
@@ -388,36 +441,6 @@ export class ShareSession implements FetchSource {
   }
 }
 
-function topicsOf(sources: readonly SharePartition[], sent: Sent) {
-  return [...Map.groupBy(sources, ({ topicId }) => topicId)].map(([topicId, ofTopic]) => ({
-    topicId,
-    partitions: ofTopic.map((source) => {
-      const acknowledgements = sent.get(keyOf(source))
-      const acknowledgementBatches = acknowledgements
-        ? acknowledgementBatchesOf(acknowledgements)
-        : []
-      return { partitionIndex: source.partition, acknowledgementBatches }
-    }),
-  }))
-}
-
-function resultsOf<P extends { readonly partitionIndex: number }>(
-  responses: readonly { readonly topicId: string; readonly partitions: readonly P[] }[],
-): Map<string, P> {
-  return new Map(
-    responses.flatMap(({ topicId, partitions }) =>
-      partitions.map(
-        (result) => [keyOf({ topicId, partition: result.partitionIndex }), result] as const,
-      ),
-    ),
-  )
-}
-
-/** A partition that is missing from a response is not confirmed. */
-function errorOf(code: number | undefined, message?: string | null): KafkaError | undefined {
-  if (code === 0) return undefined
-  if (code === undefined)
-    return kafkaErrors.UNKNOWN_SERVER_ERROR.withMessage('The response omits the partition')
-  const error = kafkaErrorByCode(code)
-  return message ? error.withMessage(message) : error
+function nothingFetched(): Fetched {
+  return { records: [], batches: [], sizeBytes: 0 }
 }

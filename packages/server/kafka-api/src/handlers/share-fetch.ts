@@ -47,6 +47,7 @@ export function shareFetch(ports: FetchPorts) {
           partitions.map((partition) => ({ topicId, partition })),
         ),
         limits: request.maxRecords > 0 && allowance > 0 ? limits : undefined,
+        wait: waitOf(request, context),
         onClose: context.onClose,
         onDisconnect: context.onDisconnect,
       })
@@ -109,6 +110,15 @@ function parseRequest(
   }
 }
 
+function waitOf({ worker, maxRecords, maxWaitMs }: FetchRequest, context: HandlerContext) {
+  if (worker === undefined || maxRecords !== 0) return undefined
+  const onInterrupt = (callback: () => void) => {
+    context.onClose(callback)
+    context.onNextRequest(callback)
+  }
+  return { maxWaitMs, onInterrupt }
+}
+
 function validateFetch(request: FetchRequest): KafkaError | undefined {
   const { shareAcquireMode: mode } = request
   if (mode !== acquireModes.batchOptimized && mode !== acquireModes.recordLimit)
@@ -155,6 +165,7 @@ function toResponse<Fields>(
     ...errorFields(undefined),
     acquisitionLockTimeoutMs: response.lockDurationMs,
     responses,
+    hasRecords: response.hasRecords,
     nodeEndpoints: brokers.filter(({ nodeId }) => leaderIds.has(nodeId)),
   }
 }

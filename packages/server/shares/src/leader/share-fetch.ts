@@ -1,6 +1,6 @@
 /** The fetching part of one ShareFetch request. */
 import type { Clock } from '@naru/base'
-import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
+import { isError, type KafkaError, type Result } from '@naru/model'
 import type { FetchMemory } from '@naru/replicas'
 import { appendDelivered, countOf, type DeliveredRange } from '@naru/share-partition'
 import type { Delivery, Turn } from './delivery.ts'
@@ -288,10 +288,8 @@ export class ShareFetch implements Waiter {
 
   /** Loads and writes are retried, so their errors wait for the end of the long poll. */
   #reportStateErrors(): void {
-    for (const [entry, { loadError, outageError }] of this.#leaders) {
-      const error = (loadError && toFetchError(loadError)) ?? outageError
-      if (error !== undefined) this.#errors.set(entry, error)
-    }
+    for (const [entry, { stateError }] of this.#leaders)
+      if (stateError !== undefined) this.#errors.set(entry, stateError)
   }
 
   #results(): Map<Entry, Result<Acquisition>> {
@@ -310,12 +308,4 @@ export class ShareFetch implements Waiter {
     }
     return results
   }
-}
-
-/** Java's share consumer throws on any partition error that a plain fetch could not have. */
-function toFetchError(error: KafkaError): KafkaError | undefined {
-  if (isError(error, kafkaErrors.KAFKA_STORAGE_ERROR)) return error
-  if (isError(error, kafkaErrors.GROUP_ID_NOT_FOUND))
-    return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(error.message)
-  return error.retriable ? undefined : kafkaErrors.UNKNOWN_SERVER_ERROR.withMessage(error.message)
 }

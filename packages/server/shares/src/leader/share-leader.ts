@@ -48,7 +48,7 @@ export interface ShareLeaderOptions extends Omit<PartitionReaderOptions, 'partit
  * fenced, or it is no longer needed. The next fetch then creates another.
  */
 export class ShareLeader {
-  readonly turns = new TurnQueue(() => this.delivery?.readyBytes() ?? 0)
+  readonly turns: TurnQueue
   /** Resolves once no load is in flight and none will follow. */
   readonly loading: Promise<void>
   /** Set while loaded. */
@@ -67,6 +67,7 @@ export class ShareLeader {
 
   constructor(options: ShareLeaderOptions) {
     this.#options = options
+    this.turns = new TurnQueue(options.clock, () => this.delivery?.readyBytes() ?? 0)
     this.#unwatch = options.replica.watch(() => this.#onReplicaChanged())
     this.loading = this.#load()
   }
@@ -84,8 +85,13 @@ export class ShareLeader {
     return this.#outage !== undefined
   }
 
+  /** What a fetch without records reports about a state that cannot be loaded or written. */
+  get stateError(): KafkaError | undefined {
+    return (this.loadError && toFetchError(this.loadError)) ?? this.#outageError
+  }
+
   /** Set during a long outage. All clients retry this code, unlike those of coordinators. */
-  get outageError(): KafkaError | undefined {
+  get #outageError(): KafkaError | undefined {
     const outage = this.#outage
     if (outage === undefined) return undefined
     if (this.#options.clock.monotonic() - outage.sinceMs < outageReportMs) return undefined
@@ -189,7 +195,9 @@ export class ShareLeader {
     // This stores an initial position, and its commit resumes the dead letters.
     delivery.writer.schedule()
     this.#scheduleIdleCheck()
-    this.turns.offer()
+    // Workers learn of their inherited locks only from a response.
+    if (delivery.status().acquiredCount > 0) this.turns.wakeAll()
+    else this.turns.offer()
   }
 
   #scheduleIdleCheck(): void {
@@ -214,6 +222,14 @@ function limitWaitingRecords(settings: ShareGroupSettings, state: LoadedShareSta
   if (state.isOverLimit) return { ...settings, maxWaitingRecords: 0 }
   if (state.isPaged || settings.maxWaitingRecords <= maxUnpagedWaitingRecords) return settings
   return { ...settings, maxWaitingRecords: maxUnpagedWaitingRecords }
+}
+
+/** Java's share consumer throws on any partition error that a plain fetch could not have. */
+function toFetchError(error: KafkaError): KafkaError | undefined {
+  if (isError(error, kafkaErrors.KAFKA_STORAGE_ERROR)) return error
+  if (isError(error, kafkaErrors.GROUP_ID_NOT_FOUND))
+    return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(error.message)
+  return error.retriable ? undefined : kafkaErrors.UNKNOWN_SERVER_ERROR.withMessage(error.message)
 }
 
 /** Validates the target of an offset reset. Beyond the log, it would skip future records. */

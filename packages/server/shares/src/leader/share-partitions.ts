@@ -1,6 +1,14 @@
 import { type Clock, type Logger, SharedLimit } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { errorOf, isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
+import type { MetadataRecord } from '@naru/metadata'
+import {
+  errorOf,
+  isError,
+  type KafkaError,
+  kafkaErrors,
+  type Result,
+  resourceTypes,
+} from '@naru/model'
 import type { LocalReplica, Partitions } from '@naru/replicas'
 import {
   type AcknowledgementBatch,
@@ -17,12 +25,14 @@ import type {
 } from '../ports.ts'
 import { BatchCache } from './batch-cache.ts'
 import type { Delivery } from './delivery.ts'
+import { hasRecords, type WaitLimits, waitForRecords } from './record-wait.ts'
 import {
   type Acquisition,
   type Entry,
   type FetchLimits,
   type Session,
   ShareFetch,
+  type ShareFetchOptions,
 } from './share-fetch.ts'
 import { LeaderLease, locateOffset, ShareLeader } from './share-leader.ts'
 import {
@@ -77,6 +87,8 @@ export interface ShareFetchRequest extends ShareAcknowledgeRequest {
   readonly keepsLocks?: boolean
   /** Undefined if the request only acknowledges, or changes the session. */
   readonly limits: FetchLimits | undefined
+  /** Set instead of `limits` to wait for records without acquiring them. */
+  readonly wait?: WaitLimits | undefined
   /** Calls back if the connection starts closing before the response. */
   readonly onClose: (callback: () => void) => void
   /** Calls back when the connection has closed, unless the result is called first. */
@@ -94,6 +106,8 @@ export interface ShareResponse {
   readonly lockDurationMs: number
   /** The partitions of the request, and others of its session that have records or an error. */
   readonly partitions: readonly SharePartitionResult[]
+  /** Only for a member that keeps its locks: whether a fetch would find anything now. */
+  readonly hasRecords?: boolean | undefined
 }
 
 /** Serves the share sessions of a broker from the partitions that it leads. */
@@ -138,7 +152,7 @@ export class SharePartitions implements Disposable {
 
   /** Acknowledges records, and acquires others. Resolves once both are committed. */
   async fetch(request: ShareFetchRequest): Promise<Result<ShareResponse>> {
-    const { sessionEpoch, limits, authorize } = request
+    const { sessionEpoch } = request
     if (sessionEpoch === finalEpoch) return this.acknowledge(request)
     const session =
       sessionEpoch === initialEpoch
@@ -151,21 +165,13 @@ export class SharePartitions implements Disposable {
       await this.#close(session)
       return error
     }
-    const { clock, settingsOf } = this.#options
-    const { lockDurationMs } = settingsOf(session.groupId)
+    const { lockDurationMs } = this.#options.settingsOf(session.groupId)
     const commit = this.#applyAcknowledgements(session, request)
-    if (limits === undefined) return { lockDurationMs, partitions: [...(await commit()).values()] }
-    const fetch = new ShareFetch({
-      ...limits,
-      clock,
+    const fetched = await this.#acquireOrWait(request, {
       session,
       lockDurationMs,
-      authorize,
-      resolve: (entry) => this.#resolve(session, entry, authorize),
       commitAcknowledgements: commit,
     })
-    request.onClose(fetch.abort)
-    const fetched = await fetch.run()
     const results = await commit()
     for (const [{ topicId, partition }, result] of fetched) {
       const key = partitionKey({ topicId, partition })
@@ -182,7 +188,7 @@ export class SharePartitions implements Disposable {
       if (inherited.length > 0)
         results.set(key, { topicId, partition, ...results.get(key), inherited })
     }
-    return { lockDurationMs, partitions: [...results.values()] }
+    return responseOf(session, lockDurationMs, results)
   }
 
   /** Resolves once the acknowledgements are committed. The final epoch then closes the session. */
@@ -193,7 +199,7 @@ export class SharePartitions implements Disposable {
     const commit = this.#applyAcknowledgements(session, request)
     const closing = request.sessionEpoch === finalEpoch && this.#close(session)
     const [results] = await Promise.all([commit(), closing])
-    return { lockDurationMs, partitions: [...results.values()] }
+    return responseOf(session, lockDurationMs, results)
   }
 
   /** See {@link locateOffset}. */
@@ -213,6 +219,14 @@ export class SharePartitions implements Disposable {
     return errorOf(leader)
   }
 
+  /** A change of a group's configs can make records ready, as when it ends a pause. */
+  onMetadataRecords(records: readonly MetadataRecord[]): void {
+    for (const record of records) {
+      if (record.type !== 'config' || record.resourceType !== resourceTypes.group) continue
+      for (const { turns } of this.#leaders.get(record.resourceName)?.values() ?? []) turns.offer()
+    }
+  }
+
   /** Must precede the closing of the listeners, which would cost the held records an attempt. */
   onStopping(): void {
     this.#isStopping = true
@@ -222,6 +236,23 @@ export class SharePartitions implements Disposable {
     this.#isDisposed = true
     for (const leaders of this.#leaders.values())
       for (const leader of leaders.values()) leader.close()
+  }
+
+  #acquireOrWait(
+    { limits, wait, partitions, authorize, onClose }: ShareFetchRequest,
+    context: Pick<ShareFetchOptions, 'session' | 'lockDurationMs' | 'commitAcknowledgements'>,
+  ): Promise<ReadonlyMap<Entry, Result<Acquisition>>> {
+    const { clock } = this.#options
+    const resolve = (entry: Entry) => this.#resolve(context.session, entry, authorize)
+    if (wait !== undefined) {
+      // A named partition has acknowledgements to confirm, or may have inherited locks to report.
+      const maxWaitMs = partitions.length > 0 ? 0 : wait.maxWaitMs
+      return waitForRecords(context.session, { ...wait, maxWaitMs, clock, resolve })
+    }
+    if (limits === undefined) return Promise.resolve(new Map())
+    const fetch = new ShareFetch({ ...limits, ...context, clock, authorize, resolve })
+    onClose(fetch.abort)
+    return fetch.run()
   }
 
   /** A member that replaces its session keeps its records, as in Kafka. */
@@ -361,5 +392,17 @@ export class SharePartitions implements Disposable {
     })
     this.#leaders.set(groupId, leaders.set(key, leader))
     return leader
+  }
+}
+
+function responseOf(
+  session: Session,
+  lockDurationMs: number,
+  results: ReadonlyMap<string, SharePartitionResult>,
+): ShareResponse {
+  return {
+    lockDurationMs,
+    partitions: [...results.values()],
+    hasRecords: session.keepsLocks ? hasRecords(session) : undefined,
   }
 }

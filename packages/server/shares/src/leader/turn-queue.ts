@@ -1,3 +1,8 @@
+import type { Clock, Timer } from '@naru/base'
+
+/** How long woken watchers have to fetch before more are woken. */
+export const watcherGraceMs = 10
+
 /** A fetch, as the share-partitions that it waits for see it. */
 export interface Waiter {
   /** How many bytes a partition must have ready. */
@@ -10,19 +15,34 @@ export interface Waiter {
  * Lets one fetch at a time read a share-partition, since concurrent reads would find the same
  * records. Parked fetches get their turn in order of arrival, and only while there is something to
  * read, so a new record wakes one of them.
+ *
+ * Without a parked fetch, the record wakes one watcher: a worker that waits without acquiring. That
+ * worker may never fetch, as when it has just taken a job from another broker. So for as long as
+ * records remain, each grace period wakes twice as many watchers as the one before.
  */
 export class TurnQueue {
+  /** In order of arrival. Each must remove itself when it is called. */
+  readonly watchers = new Set<() => void>()
+  readonly #clock: Clock
   readonly #readyBytes: () => number
   readonly #waiters = new Set<Waiter>()
   #holder: Waiter | undefined
+  #grace: Timer | undefined
+  #wakeCount = 1
 
   /** `readyBytes` estimates what a read would find, and is 0 if it would find nothing. */
-  constructor(readyBytes: () => number) {
+  constructor(clock: Clock, readyBytes: () => number) {
+    this.#clock = clock
     this.#readyBytes = readyBytes
   }
 
   get hasWaiters(): boolean {
-    return this.#waiters.size > 0
+    return this.#waiters.size > 0 || this.watchers.size > 0
+  }
+
+  /** Whether a new fetch would get the turn. */
+  get isReadable(): boolean {
+    return this.#holder === undefined && this.#readyBytes() > 0
   }
 
   canTake(waiter: Waiter): boolean {
@@ -53,15 +73,31 @@ export class TurnQueue {
 
   /** Must follow whatever can make records ready. */
   offer(): void {
-    if (this.#holder !== undefined || !this.hasWaiters) return
-    const bytes = this.#readyBytes()
-    if (bytes === 0) return
+    if (this.#holder !== undefined) return
+    const bytes = this.hasWaiters ? this.#readyBytes() : 0
+    if (bytes === 0) {
+      this.#grace?.cancel()
+      this.#grace = undefined
+      this.#wakeCount = 1
+      return
+    }
     this.#holder = this.#waiters.values().find((waiter) => isEnough(bytes, waiter))
-    this.#holder?.wake(this)
+    if (this.#holder !== undefined) this.#holder.wake(this)
+    else if (this.#grace === undefined && this.watchers.size > 0) this.#wakeWatchers()
   }
 
   wakeAll(): void {
     for (const waiter of this.#waiters) waiter.wake()
+    for (const wake of this.watchers) wake()
+  }
+
+  #wakeWatchers(): void {
+    for (const wake of this.watchers.values().take(this.#wakeCount)) wake()
+    this.#grace = this.#clock.setTimer(watcherGraceMs, () => {
+      this.#grace = undefined
+      this.#wakeCount *= 2
+      this.offer()
+    })
   }
 }
 

@@ -225,6 +225,7 @@ export interface Fetched {
   /** The names of the request's error, or else of its partitions' errors. */
   readonly errors: string[]
   readonly inherited?: string[]
+  readonly hasRecords?: boolean | undefined
   readonly records: Buffer
   readonly allocatedBytes: number
 }
@@ -300,8 +301,9 @@ export class TestMember {
 
 function summarize(response: Result<ShareResponse>): Omit<Fetched, 'allocatedBytes'> {
   if (isError(response)) return { acquired: [], errors: [response.name], records: Buffer.alloc(0) }
-  const { partitions } = response
+  const { partitions, hasRecords } = response
   return {
+    hasRecords,
     acquired: partitions.flatMap(({ partition, acquired = [] }) =>
       acquired.map((r) => `${partition}:${r.firstOffset}-${r.lastOffset}#${r.deliveryCount}`),
     ),
