@@ -1,6 +1,7 @@
 import { max, min } from '@naru/base'
 import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { maxTimeMs } from './delays.ts'
+import type { ExpiredLocks } from './expired-locks.ts'
 import type { OffsetRange } from './snapshot.ts'
 import type { UnfinishedRecords } from './unfinished-records.ts'
 
@@ -129,6 +130,7 @@ export function validateAcknowledgement(
   acknowledgement: Acknowledgement,
   memberId: string,
   { startOffset, endOffset, records, recent }: Window,
+  expired: ExpiredLocks,
 ): Result<boolean> {
   const { firstOffset, lastOffset, type } = acknowledgement
   if (lastOffset >= endOffset) {
@@ -142,7 +144,9 @@ export function validateAcknowledgement(
   for (const range of records.from(firstOffset)) {
     if (range.firstOffset > lastOffset) break
     if (range.firstOffset > nextOffset && type !== 'gap') return notAcquired(nextOffset)
-    if (range.lock?.memberId !== memberId) return notAcquired(max(range.firstOffset, nextOffset))
+    const isOwn = range.lock?.memberId === memberId
+    if (!isOwn && !expired.canRestore(memberId, range, acknowledgement))
+      return notAcquired(max(range.firstOffset, nextOffset))
     isHeld = true
     nextOffset = range.lastOffset + 1n
     if (nextOffset > lastOffset) break

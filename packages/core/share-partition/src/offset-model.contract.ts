@@ -18,6 +18,8 @@ interface Unfinished {
   attempts: number
   wasAbandoned: boolean
   lock: Lock | undefined
+  /** The last delivery, if it went to a worker whose lock has expired and whose session lasts. */
+  late?: { readonly lock: Lock; readonly attempts: number } | undefined
   notBeforeMs: number
   cause: DeadLetterCause | undefined
   /** Undefined if the broker, and not a member, has given the reason. */
@@ -57,6 +59,13 @@ export class OffsetModel {
 
   heldBy(memberId?: string): number[] {
     return this.#where(({ lock }) => lock && (memberId ?? lock.memberId) === lock.memberId)
+  }
+
+  /** What the member holds, or may still acknowledge late. */
+  acknowledgeableBy(memberId: string): number[] {
+    return this.#where(
+      ({ lock, late, cause }) => !cause && (lock ?? late?.lock)?.memberId === memberId,
+    )
   }
 
   inheritedBy(memberId: string): number[] {
@@ -129,6 +138,7 @@ export class OffsetModel {
         isInherited: false,
       }
       record.notBeforeMs = 0
+      record.late = undefined
       return [offset, ++record.attempts]
     })
   }
@@ -147,8 +157,9 @@ export class OffsetModel {
       offsetsOf(entry).map((offset) => ({ ...entry, offset })),
     )
     const repeatable = new Set(this.#acknowledged.slice(-maxRecentAcknowledgements).flat())
+    const own = this.acknowledgeableBy(memberId)
     const isValid = entries.every(({ offset, type }) => {
-      if (this.records.has(offset)) return this.#at(offset).lock?.memberId === memberId
+      if (this.records.has(offset)) return own.includes(offset)
       if (type === 'gap') return offset < this.endOffset
       return offset < this.startOffset && repeatable.has(`${memberId} ${type} ${offset}`)
     })
@@ -157,6 +168,7 @@ export class OffsetModel {
       this.#acknowledged.push(offsetsOf(entry).map((at) => `${memberId} ${entry.type} ${at}`))
     for (const { offset, type, error, retryAtMs = 0 } of entries) {
       const record = this.records.get(offset)
+      if (record?.late) Object.assign(record, record.late, { late: undefined, notBeforeMs: 0 })
       if (record?.lock === undefined) continue
       const deadlineMs = time.nowMs + this.settings.lockDurationMs
       if (type === 'renew')
@@ -173,12 +185,16 @@ export class OffsetModel {
   }
 
   releaseMember(memberId: string, time: Time): void {
+    for (const offset of this.acknowledgeableBy(memberId)) this.#at(offset).late = undefined
     for (const offset of this.heldBy(memberId)) this.#abandon(offset, time)
   }
 
   expire(time: Time): void {
-    for (const offset of this.#where(({ lock }) => lock && lock.deadlineMs <= time.nowMs))
+    for (const offset of this.#where(({ lock }) => lock && lock.deadlineMs <= time.nowMs)) {
+      const { lock, attempts } = this.#at(offset)
+      if (lock?.isDurable) this.#at(offset).late = { lock, attempts }
       this.#abandon(offset, time)
+    }
   }
 
   archive(bounds: OffsetRange): void {
@@ -205,6 +221,7 @@ export class OffsetModel {
       if (lock?.isDurable && this.isPaged) record.lock = { ...lock, deadlineMs, isInherited: true }
       else if (lock) revert(record)
       record.isOrdered = false
+      record.late = undefined
       if (this.isPaged) continue
       Object.assign(record, { key: undefined, error: undefined, wasAbandoned: false })
       if (record.cause === 'delayRefused') record.cause = 'rejected'

@@ -288,7 +288,7 @@ const operations = fc.oneof(
   operation(2, [nat(20)], (h, n) => h.read(n + 1)),
   operation(2, [request], (h, fetch) => h.acquire(fetch)),
   operation(10, [member, nat(2), types], (h, id, skipped, list) =>
-    h.acknowledge(id, h.model.heldBy(id).slice(skipped), list),
+    h.acknowledge(id, h.model.acknowledgeableBy(id).slice(skipped), list),
   ),
   operation(3, [member, nat(12), nat(4), types], (h, id, position, count, list) => {
     const first = Math.max(0, h.model.startOffset + position - 3)

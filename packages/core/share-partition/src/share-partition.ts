@@ -10,6 +10,7 @@ import {
 import { admittedRange, appendDelivered, RecordBudget, waitsForSuspect } from './acquisition.ts'
 import { Attempts } from './attempts.ts'
 import { createCounters } from './counters.ts'
+import { ExpiredLocks } from './expired-locks.ts'
 import { type LogRead, prefixOf, type RecordRun, runFrom } from './log-read.ts'
 import { beginAttempt, type Lock, type Range, revertAttempt, storedRange } from './range.ts'
 import { restoreRecords, type StoredState } from './restore.ts'
@@ -69,6 +70,7 @@ export class SharePartition {
   /** All below `#endOffset`. */
   readonly #records = new UnfinishedRecords()
   readonly #recent = new RecentAcknowledgements()
+  readonly #expired = new ExpiredLocks()
   #settings: DeliverySettings
   #endOffset: bigint
   #logStartOffset = 0n
@@ -265,20 +267,20 @@ export class SharePartition {
     const window = { startOffset, endOffset, records: this.#records, recent: this.#recent }
     const finished = new Set<Acknowledgement>()
     for (const acknowledgement of acknowledgements) {
-      const isHeld = validateAcknowledgement(acknowledgement, memberId, window)
+      const isHeld = validateAcknowledgement(acknowledgement, memberId, window, this.#expired)
       if (isError(isHeld)) return isHeld
       if (!isHeld && finished.add(acknowledgement).size > maxFinishedRanges) return tooManyFinished
     }
     const attempts = this.#attempts(time)
     const deadlineMs = time.nowMs + this.#settings.lockDurationMs
     for (const acknowledgement of acknowledgements) {
-      for (const range of finished.has(acknowledgement)
-        ? []
-        : this.#records.isolate(acknowledgement)) {
+      this.#recent.add(memberId, acknowledgement)
+      if (finished.has(acknowledgement)) continue
+      this.#expired.restore(acknowledgement, this.#records)
+      for (const range of this.#records.isolate(acknowledgement)) {
         if (acknowledgement.type !== 'renew') attempts.acknowledge(range, acknowledgement)
         else range.lock = { ...(range.lock as Lock), deadlineMs, origin: 'delivered' }
       }
-      this.#recent.add(memberId, acknowledgement)
     }
     this.#onChanged()
     return undefined
@@ -301,6 +303,7 @@ export class SharePartition {
 
   /** Releases all records of a member whose session has ended. */
   releaseMember(memberId: string, time: Time): void {
+    this.#expired.deleteMember(memberId)
     this.#abandon((lock) => lock.memberId === memberId, 'sessionEnded', time)
   }
 
@@ -437,6 +440,7 @@ export class SharePartition {
   }
 
   #lock(bounds: OffsetRange, lock: Lock, acquired: DeliveredRange[]): void {
+    this.#expired.delete(bounds)
     for (const range of this.#records.isolate(bounds)) {
       beginAttempt(range, lock)
       if (range.deliveryCount > 1) this.counters.redelivered += sizeOf(range)
@@ -448,6 +452,7 @@ export class SharePartition {
   #abandon(selects: (lock: Lock) => boolean, reason: 'sessionEnded' | 'lockExpired', time: Time) {
     const selected = [...this.#records.acquired().filter(({ lock }) => selects(lock as Lock))]
     if (selected.length === 0) return
+    if (reason === 'lockExpired') for (const range of selected) this.#expired.add(range)
     const attempts = this.#attempts(time)
     for (const bounds of selected)
       for (const range of this.#records.isolate(bounds)) attempts.abandon(range, reason)

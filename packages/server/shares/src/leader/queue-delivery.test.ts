@@ -149,3 +149,20 @@ it('delayed records use none of the rate', async () => {
   }
   expect(count).toBeGreaterThanOrEqual(38)
 })
+
+it("a worker's late acknowledgement counts unless the job was delivered again", async () => {
+  const leader = await startPaged()
+  await leader.append(4)
+  const [own, kafka, other] = [leader.member('own'), leader.member('k'), leader.member('other')]
+  await own.fetch({ ...worker, maxRecords: 3 })
+  await kafka.fetch()
+  await leader.advance(31_000)
+  expect((await other.fetch({ maxRecords: 1 })).acquired).toEqual(['0:0-0#2'])
+  await other.acknowledge(ack('release', 0))
+  expect(await own.acknowledge(ack('accept', 0, 1))).toEqual(['INVALID_RECORD_STATE'])
+  expect(await own.acknowledge(ack('accept', 1), ack('renew', 2))).toEqual([])
+  expect(await kafka.acknowledge(ack('accept', 3))).toEqual(['INVALID_RECORD_STATE'])
+  expect((await other.fetch()).acquired).toEqual(['0:0-0#3', '0:3-3#2'])
+  expect(await own.acknowledge({ ...ack('release', 2), ...details(0) })).toEqual([])
+  expect((await other.fetch()).acquired).toEqual(['0:2-2#1'])
+})

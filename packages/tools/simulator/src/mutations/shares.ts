@@ -40,8 +40,15 @@ export const shareMutations: readonly Mutation[] = [
   {
     rule: 'only the holder of a record can acknowledge it',
     file: core('acknowledgements'),
-    from: 'if (range.lock?.memberId !== memberId) return',
-    to: 'if (range.lock === undefined) return',
+    from: 'range.lock?.memberId === memberId',
+    to: 'range.lock !== undefined',
+  },
+  {
+    rule: 'a late acknowledgement fails once its record was delivered again',
+    file: core('share-partition'),
+    from: '    this.#expired.delete(bounds)\n',
+    to: '',
+    detectedBy: leader('queue-delivery.test'),
   },
   {
     rule: 'a late acknowledgement of a finished record fails',

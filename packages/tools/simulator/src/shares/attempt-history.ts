@@ -2,7 +2,7 @@
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { Job } from './job-log.ts'
-import type { Acknowledgement, Hold } from './observations.ts'
+import type { Acknowledgement, Exchange, Hold } from './observations.ts'
 import type { ShareOptions } from './share-options.ts'
 
 /** A fetch can wait this long at the broker after its member has given it up. */
@@ -76,6 +76,23 @@ export class AttemptHistory {
   onConfirmed(hold: Hold): void {
     const attempt = this.#attemptOf(hold)
     if (attempt !== undefined) attempt.isConfirmed = true
+  }
+
+  /**
+   * A leader that has confirmed an acknowledgement, even a late one, has not delivered the record
+   * to another member in between. A lost fetch may have returned it to the first member, though.
+   */
+  checkLatest(hold: Hold, { isRepeated }: Acknowledgement, { sentMs }: Exchange): void {
+    const lostMs = this.#lostFetchesMs.at(-1) ?? Number.NEGATIVE_INFINITY
+    if (isRepeated || lostMs >= hold.receivedMs - maxLingerMs) return
+    const later = this.holdsOf(hold.job).find(
+      ({ fetch, receivedMs }) => fetch.sentMs > hold.receivedMs && receivedMs < sentMs,
+    )
+    checkInvariant(
+      later === undefined,
+      'an acknowledgement fails after a later delivery',
+      () => `${hold.job.name} of ${hold.receivedMs} was delivered again at ${later?.receivedMs}`,
+    )
   }
 
   /** A dead letter for a record that was rejected, or whose last attempt has failed. */

@@ -189,6 +189,14 @@ export class DeliveryHistory {
     const { type, retryAtMs } = acknowledgement
     const { job, deliveryCount } = hold
     this.#checkFencing(exchange)
+    if (exchange.leaderEpoch !== undefined && exchange.leaderEpoch === hold.fetch.leaderEpoch) {
+      this.attempts.checkLatest(hold, acknowledgement, exchange)
+      if (
+        hold.isDurable &&
+        exchange.sentMs > Math.max(hold.receivedMs, hold.lockedMs) + lockDurationMs
+      )
+        this.#coverage.add('locks: acknowledged late')
+    }
     if (hold.isDurable && (exchange.leaderEpoch ?? -1) > (hold.fetch.leaderEpoch ?? Infinity))
       this.#coverage.add(
         `locks: ${type === 'renew' ? 'renewed' : 'acknowledged'} at the next leader`,
