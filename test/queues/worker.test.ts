@@ -80,11 +80,14 @@ describeOnNaruAndKafka((broker) => {
     const jobs = await QueueFixture.create(broker.bootstrap)
     await jobs.send(numbered(4))
     const steps: string[] = []
-    await jobs.work(() => {
-      steps.push('job')
-      setImmediate(() => steps.push('loop'))
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30)
-    })
+    await jobs.work(
+      () => {
+        steps.push('job')
+        setImmediate(() => steps.push('loop'))
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30)
+      },
+      { concurrency: 4 },
+    )
     await jobs.confirmed(4)
     expect(steps.join()).not.toContain('job,job')
   })

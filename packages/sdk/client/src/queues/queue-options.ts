@@ -32,7 +32,10 @@ export interface QueueOptions<K = Buffer, V = Buffer> {
 
 /** The options of `Queue.process`. */
 export interface QueueProcessOptions {
-  /** Maximum number of handlers that run at a time. Default: 16. */
+  /**
+   * Maximum number of handlers that run at a time. Raise it for handlers that wait for I/O. Those
+   * that compute share one event loop, and need more processes instead. Default: 1.
+   */
   readonly concurrency?: number | undefined
   /**
    * The time after which an attempt fails with NARU_TIMEOUT. The handler's signal then aborts, and

@@ -23,6 +23,8 @@ class ShareBrokers extends Cluster {
   readonly down = new Set<number>()
   /** `share.auto.offset.reset` by node id. A change reaches broker 2 only if the test says so. */
   readonly offsetResets = new Map<number, string>()
+  /** How long the response with the record takes to reach the worker. */
+  deliveryDelayMs = 0
   #isDelivered = false
 
   constructor(clock = new SimulatedClock()) {
@@ -49,6 +51,7 @@ class ShareBrokers extends Cluster {
   override async broker(nodeId: number): Promise<Connection> {
     const request = async ({ name }: Api<never, unknown>, body: { maxWaitMs?: number }) => {
       await this.time.sleep(1 + (body.maxWaitMs ?? 0))
+      if (name === 'ShareFetch' && !this.#isDelivered) await this.time.sleep(this.deliveryDelayMs)
       if (this.down.has(nodeId)) throw unreachable
       return { errorCode: 0, ...this.#responses[name]?.(body as never, nodeId) }
     }
@@ -113,7 +116,7 @@ beforeEach(() => {
 
 function work(settings: Partial<WorkerSettings<unknown, unknown>> = {}) {
   const handle = vi.fn<QueueHandler<unknown, unknown>>()
-  const all = { groupId: 'g', topics: ['t'], concurrency: 1, ...settings }
+  const all = { groupId: 'g', topics: ['t'], ...settings }
   const worker = new QueueWorker(brokers, all, handle)
   return { worker, handle, done: worker.run() }
 }
@@ -153,6 +156,13 @@ it('no handler starts for a record whose lock is lost while it is deserialized',
   await advance(1)
   expect(handle).not.toHaveBeenCalled()
   expect(brokers.errors).toContainEqual(expect.stringMatching(/^acknowledge: Lost the lock/))
+})
+
+it('no handler starts for a record whose response is read after its lock has expired', async () => {
+  brokers.deliveryDelayMs = lockMs
+  const { handle } = work()
+  await advance(2 * lockMs)
+  expect(handle).not.toHaveBeenCalled()
 })
 
 it("a failed request aborts a handler's signal with its cause, before the lock expires", async () => {

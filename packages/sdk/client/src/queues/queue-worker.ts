@@ -1,6 +1,6 @@
 /** One call of `Queue.process`: a member of the group, with one credit for each job. */
 import { unlessAborted } from '@naru/async'
-import { sleep, type Timer, TimeSlicer } from '@naru/base'
+import { type Clock, sleep, type Timer, TimeSlicer } from '@naru/base'
 import { deliverAtHeader } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import { Condition } from '../consumer/condition.ts'
@@ -40,6 +40,8 @@ const drainShare = 1 / 2
 /** Delays follow the wall clock, which may jump, and may exceed the range of a timer. */
 const maxHoldStepMs = 60_000
 const accepted: Outcome = { type: 'accept' }
+/** The consumers of each event loop. A handler that blocks it holds up those of all queues. */
+const consumersByClock = new WeakMap<Clock, Set<ShareConsumer>>()
 
 export class QueueWorker<K, V> {
   readonly #cluster: Cluster
@@ -47,6 +49,7 @@ export class QueueWorker<K, V> {
   readonly #handle: QueueHandler<K, V>
   readonly #handlers: Handlers
   readonly #slicer: TimeSlicer
+  readonly #neighbors: Set<ShareConsumer>
   readonly #concurrency: number
   readonly #prefetch: Prefetch
   readonly #stopping = new AbortController()
@@ -66,7 +69,9 @@ export class QueueWorker<K, V> {
     this.#cluster = cluster
     this.#settings = settings
     this.#slicer = new TimeSlicer(cluster.clock)
-    this.#concurrency = settings.concurrency ?? 16
+    this.#neighbors = consumersByClock.get(cluster.clock) ?? new Set()
+    consumersByClock.set(cluster.clock, this.#neighbors)
+    this.#concurrency = settings.concurrency ?? 1
     this.#prefetch = new Prefetch(this.#concurrency)
     this.#handle = cluster.tracing?.forConsumer(settings)?.wrap(handle) ?? handle
     this.#handlers = new Handlers((error) => cluster.report('handler', error, settings.groupId))
@@ -105,6 +110,7 @@ export class QueueWorker<K, V> {
     const drained = unlessAborted(this.#drain(), this.#cluster.closed)
     await resolvesWithin(clock, drainShare * timeoutMs, drained)
     await this.#consumer?.close({ timeoutMs: Math.max(0, deadlineMs - clock.monotonic()) })
+    if (this.#consumer !== undefined) this.#neighbors.delete(this.#consumer)
     this.#giveBackTimer?.cancel()
     this.#handlers.abandonAll()
     this.#closed.resolve()
@@ -130,6 +136,7 @@ export class QueueWorker<K, V> {
       onRecords: (records) => this.#onRecords(records),
     })
     this.#consumer = consumer
+    this.#neighbors.add(consumer)
     consumer.failed.addEventListener('abort', () => this.#fail(consumer.failed.reason))
     consumer.request(this.#concurrency)
   }
@@ -212,6 +219,8 @@ export class QueueWorker<K, V> {
     await this.#handlers.run(() => this.#process(acquired))
     this.#runningCount--
     this.#returnCredit(1)
+    const nowMs = this.#cluster.clock.monotonic()
+    for (const consumer of this.#neighbors) consumer.flush(nowMs)
     this.#startWaiting()
     this.#handlerEnded.notify()
   }
@@ -227,9 +236,8 @@ export class QueueWorker<K, V> {
     }
     // Synchronous handlers would otherwise run back to back, with no renewal between them.
     if (this.#slicer.shouldYield()) await this.#slicer.yield()
-    // Another worker may have the record by now. The acknowledgement only reports the loss.
-    if (acquired.isLost) return this.#acknowledge(acquired, givenBack)
     const startMs = clock.monotonic()
+    if (!this.#consumer?.prepare(acquired, startMs)) return this.#acknowledge(acquired, givenBack)
     try {
       await this.#run(acquired, record)
       this.#acknowledge(acquired, accepted)

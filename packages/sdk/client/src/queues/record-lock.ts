@@ -47,6 +47,9 @@ export class RecordLock {
   /** Undefined while the record is being processed. */
   outcome: Outcome | undefined
   confirmation: PromiseWithResolvers<void> | undefined
+  durationMs = 0
+  /** When the fetch or the latest renewal was sent, whether or not that is confirmed. */
+  requestedAtMs = 0
   renewAtMs = Number.POSITIVE_INFINITY
   expiresAtMs = Number.POSITIVE_INFINITY
   /** Whether its acknowledgement must not share a request with others of its partition. */

@@ -16,6 +16,8 @@ const typeCodes = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4 } as cons
 /** Two renewals may be late before the lock expires. */
 const renewalsPerLock = 3
 const renewalRetryMs = 200
+/** After a stall, the time in which a broker can confirm that it has restored an expired lock. */
+const lateGraceMs = 5_000
 /** Between attempts to reach the locks of a partition whose leader is changing. */
 const reclaimRetryMs = 50
 
@@ -51,6 +53,7 @@ export class RecordLocks {
   nextCheckMs = Number.POSITIVE_INFINITY
   /** By `keyOf`. Has only partitions with locks. */
   readonly #partitions = new Map<string, PartitionLocks>()
+  #graceUntilMs = 0
 
   /** The brokers at which the member has locks. */
   get nodeIds(): Iterable<number> {
@@ -67,15 +70,19 @@ export class RecordLocks {
     return this.#dueAt(nodeId, nowMs).length > 0
   }
 
-  /** Whether a fetch from `partitions` may carry all due acknowledgements (KIP-1222). */
+  /**
+   * Whether a fetch from `partitions` may carry all due acknowledgements. That excludes renewals
+   * (KIP-1222), and late ones: if one of those failed, the fetch would acquire the others again.
+   */
   canPiggyback(nodeId: number, partitions: ReadonlyMap<string, unknown>, nowMs: number): boolean {
+    const isTimely = (lock: RecordLock) => lock.outcome !== undefined && lock.expiresAtMs > nowMs
     return this.#dueAt(nodeId, nowMs).every(
-      ({ source, due }) => partitions.has(keyOf(source)) && due.values().every((it) => it.outcome),
+      ({ source, due }) => partitions.has(keyOf(source)) && due.values().every(isTimely),
     )
   }
 
   /** Returns a function that adds the locks of one response from a broker. */
-  acquire(nodeId: number, source: SharePartition, nowMs: number, durationMs: number) {
+  acquire(nodeId: number, source: SharePartition, lockedAtMs: number, durationMs: number) {
     const key = keyOf(source)
     if ((this.#partitions.get(key)?.nodeId ?? nodeId) !== nodeId && !this.isDurable)
       this.#loseAll(this.#partitions.get(key), 'the partition has a new leader')
@@ -90,7 +97,7 @@ export class RecordLocks {
       }
       const lock = new RecordLock(partition, range)
       partition.held.set(range.firstOffset, lock)
-      this.#extend(lock, nowMs, durationMs)
+      this.#extend(lock, lockedAtMs, durationMs)
       return lock
     }
   }
@@ -150,6 +157,17 @@ export class RecordLocks {
     }
   }
 
+  /** Naru restores the locks that have expired in a stall, unless their records were redelivered. */
+  onStalled(nowMs: number): void {
+    if (this.isDurable) this.#graceUntilMs = nowMs + lateGraceMs
+  }
+
+  /** Schedules early renewals of the locks that are in use. */
+  renewOlderThan(ageMs: number, nowMs: number): void {
+    for (const lock of this.#all())
+      if (!lock.outcome && nowMs - lock.requestedAtMs > ageMs) this.#renew(lock, nowMs)
+  }
+
   /** Schedules renewals, and gives up the locks that have expired. */
   check(nowMs: number): void {
     if (nowMs < this.nextCheckMs) return
@@ -159,15 +177,13 @@ export class RecordLocks {
       if (retryAtMs > nowMs) this.#checkAt(retryAtMs)
       // The response decides on an acknowledgement that is in flight.
       if (lock.outcome !== undefined && !due.has(lock)) continue
-      if (lock.expiresAtMs <= nowMs) {
+      const lostAtMs = Math.max(lock.expiresAtMs, this.#graceUntilMs)
+      if (lostAtMs <= nowMs) {
         this.#lose(lock, 'the lock has expired')
         continue
       }
-      if (lock.renewAtMs <= nowMs) {
-        lock.renewAtMs = Number.POSITIVE_INFINITY
-        due.add(lock)
-      }
-      this.#checkAt(Math.min(lock.renewAtMs, lock.expiresAtMs))
+      if (lock.renewAtMs <= nowMs) this.#renew(lock, nowMs)
+      this.#checkAt(Math.min(lock.renewAtMs, lostAtMs))
     }
   }
 
@@ -187,10 +203,10 @@ export class RecordLocks {
     return sent
   }
 
-  confirm({ entries }: SentAcknowledgements, nowMs: number, durationMs: number): void {
+  confirm({ entries }: SentAcknowledgements, lockedAtMs: number, durationMs: number): void {
     for (const { lock, outcome } of entries) {
       lock.isSuspect = false
-      if (outcome === undefined) this.#extend(lock, nowMs, durationMs)
+      if (outcome === undefined) this.#extend(lock, lockedAtMs, durationMs)
       else {
         this.#remove(lock)
         lock.confirmation?.resolve()
@@ -219,8 +235,10 @@ export class RecordLocks {
       } else if (outcome) this.#drop(lock, isInvalid ? error : error.withUnknownOutcome())
       // Only the message distinguishes a group that disables renewals from a lost lock. An unknown
       // message gives up the lock, which is the safe mistake.
-      else if (isInvalid && /enable/i.test(kafka.message)) renewalError = error
-      else if (!kafka.retriable) this.#drop(lock, error)
+      else if (isInvalid && /enable/i.test(kafka.message)) {
+        renewalError = error
+        lock.renewAtMs = Number.POSITIVE_INFINITY
+      } else if (!kafka.retriable) this.#drop(lock, error)
       else {
         lock.renewAtMs = nowMs + renewalRetryMs
         this.#checkAt(lock.renewAtMs)
@@ -279,9 +297,18 @@ export class RecordLocks {
     return this.#at(nodeId).filter(({ due, retryAtMs }) => due.size > 0 && retryAtMs <= nowMs)
   }
 
-  #extend(lock: RecordLock, nowMs: number, durationMs: number): void {
-    lock.expiresAtMs = nowMs + durationMs
-    lock.renewAtMs = nowMs + durationMs / renewalsPerLock
+  /** The next renewal does not wait for the response, which a blocked event loop cannot read. */
+  #renew(lock: RecordLock, nowMs: number): void {
+    lock.requestedAtMs = nowMs
+    lock.renewAtMs = nowMs + lock.durationMs / renewalsPerLock
+    lock.partition.due.add(lock)
+  }
+
+  #extend(lock: RecordLock, lockedAtMs: number, durationMs: number): void {
+    lock.durationMs = durationMs
+    lock.requestedAtMs = lockedAtMs
+    lock.expiresAtMs = lockedAtMs + durationMs
+    lock.renewAtMs = lockedAtMs + durationMs / renewalsPerLock
     this.#checkAt(lock.renewAtMs)
   }
 

@@ -47,6 +47,8 @@ const fatalErrors = [
 const maxFetchRecords = 10_000
 /** How long a closing consumer looks for the next leader of its locks. */
 const closeReclaimMs = 2_000
+/** A timer that is this late shows that the event loop has stalled. */
+const stallMs = 1_000
 
 /**
  * Joins the group at once, and acquires no more records than `request` has allowed. Outlives
@@ -79,6 +81,10 @@ export class ShareConsumer {
   #isPaused = false
   #isDispatchPending = false
   #timer: { readonly atMs: number; readonly timer: Timer } | undefined
+  /** Whether the next dispatch must not wait for the responses to earlier requests. */
+  #isUrgent = false
+  #hasTimerFired = false
+  #dispatchedAtMs = 0
   #reportedAtMs = Number.NEGATIVE_INFINITY
   #closing: Promise<void> | undefined
 
@@ -136,6 +142,30 @@ export class ShareConsumer {
   set isPaused(isPaused: boolean) {
     this.#isPaused = isPaused
     this.#schedule()
+  }
+
+  /**
+   * Sends what is due without waiting for the event loop, at most once a second.
+   *
+   * Sixteen handlers that resume in one tick and compute for 3 s each leave no turn to timers and
+   * responses for 48 s. Their locks survive only if the caller flushes between them.
+   */
+  flush(nowMs: number): void {
+    if (nowMs - this.#dispatchedAtMs >= stallMs) this.#dispatch()
+  }
+
+  /**
+   * Gives a record nearly its whole lock duration, for work that may block the event loop. Returns
+   * false if the work must not start, because another member may get the record.
+   */
+  prepare(record: AcquiredRecord, nowMs: number): boolean {
+    if (record.isLost || record.isExpiring(nowMs)) return false
+    if (nowMs - record.lockRequestedAtMs > stallMs) {
+      this.#locks.renewOlderThan(stallMs, nowMs)
+      this.#isUrgent = true
+      this.#dispatch()
+    }
+    return true
   }
 
   /** Stops fetching. Resolves once the fetches in flight have delivered their records. */
@@ -249,13 +279,16 @@ export class ShareConsumer {
     this.#isDispatchPending = true
     this.#cluster.clock.setImmediate(() => {
       this.#isDispatchPending = false
-      if (!this.#destroyed.signal.aborted) this.#dispatch()
+      this.#dispatch()
       this.#dispatched.notify()
     })
   }
 
   #dispatch(): void {
+    if (this.#destroyed.signal.aborted) return
     const nowMs = this.#cluster.clock.monotonic()
+    this.#dispatchedAtMs = nowMs
+    this.#detectStall(nowMs)
     this.#locks.isDurable = this.#hasExtensions && nowMs < this.#reclaimUntilMs
     this.#locks.route((key) => this.#leaderIds.get(key))
     this.#locks.check(nowMs)
@@ -263,12 +296,28 @@ export class ShareConsumer {
       if (!this.#sessions.has(nodeId)) this.#sessions.set(nodeId, this.#createSession(nodeId))
     if (!this.#isStopped && !this.#isPaused) this.#fetch(nowMs)
     for (const session of this.#sessions.values()) {
-      if (session.isBusy || !session.hasAcknowledgements) continue
-      if (session.isConnected) session.acknowledge()
-      else if (nowMs < session.retryAtMs) this.#wakeAt(session.retryAtMs, nowMs)
-      else session.connect()
+      if (session.hasAcknowledgements) this.#acknowledge(session, nowMs)
+      // Only a late timer reveals that the response could not be read.
+      if (session.isBusy) this.#wakeAt(nowMs + stallMs, nowMs)
     }
+    this.#isUrgent = false
     this.#wakeAt(this.#locks.nextCheckMs, nowMs)
+  }
+
+  #acknowledge(session: ShareSession, nowMs: number): void {
+    if (session.isBusy && !(this.#isUrgent && session.isConnected)) return
+    if (session.isConnected) session.acknowledge()
+    else if (nowMs < session.retryAtMs) this.#wakeAt(session.retryAtMs, nowMs)
+    else session.connect()
+  }
+
+  #detectStall(nowMs: number): void {
+    const lateMs = nowMs - (this.#timer?.atMs ?? nowMs)
+    if (this.#hasTimerFired) this.#timer = undefined
+    this.#hasTimerFired = false
+    if (lateMs < stallMs) return
+    this.#isUrgent = true
+    this.#locks.onStalled(nowMs)
   }
 
   #fetch(nowMs: number): void {
@@ -299,10 +348,10 @@ export class ShareConsumer {
     if (atMs >= (this.#timer?.atMs ?? Number.POSITIVE_INFINITY)) return
     this.#timer?.timer.cancel()
     const timer = this.#cluster.clock.setTimer(Math.ceil(atMs - nowMs), () => {
-      this.#timer = undefined
+      this.#hasTimerFired = true
       this.#schedule()
     })
-    this.#timer = { atMs, timer }
+    this.#timer = { atMs: Math.max(atMs, nowMs), timer }
   }
 }
 

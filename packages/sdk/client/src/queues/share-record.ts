@@ -44,6 +44,16 @@ export class AcquiredRecord implements TopicPartition {
     return this.#lock.lostError !== undefined
   }
 
+  /** The monotonic time at which the lock was last requested or renewed. */
+  get lockRequestedAtMs(): number {
+    return this.#lock.requestedAtMs
+  }
+
+  /** Whether a renewal might not reach the broker before another worker gets the record. */
+  isExpiring(nowMs: number): boolean {
+    return nowMs >= this.#lock.expiresAtMs - this.#lock.durationMs / 10
+  }
+
   /**
    * Resolves once the broker has confirmed the acknowledgement. Rejects with INVALID_RECORD_STATE
    * if the lock is lost, with the broker's error, or with NARU_INVALID on a second call. The record

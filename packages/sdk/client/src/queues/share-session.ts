@@ -34,6 +34,7 @@ export interface ShareSessionOptions {
   onError(error: unknown, failingForMs: number): void
 }
 
+type ShareResponse = ResponseOf<typeof apis.shareAcknowledge>
 type FetchedPartition = ResponseOf<
   typeof apis.shareFetch
 >['responses'][number]['partitions'][number]
@@ -44,6 +45,15 @@ interface FetchLimits {
   /** Whether some of the records may have to wait for a handler. */
   readonly isPrefetch: boolean
   readonly watchAfterMs?: number
+}
+
+/**
+ * The locks of a response. Their time counts from the request, because a blocked event loop may
+ * read the response so late that other workers have its records by then.
+ */
+interface LockTerm {
+  readonly lockedAtMs: number
+  readonly durationMs: number
 }
 
 interface Fetched {
@@ -95,6 +105,8 @@ export class ShareSession implements FetchSource {
   #wait: Promise<void> | undefined
   /** Whether the broker's last response lacked `hasRecords`. */
   #isPolled = false
+  /** A quota delays the requests of the connection until this time. */
+  #throttledUntilMs = 0
 
   constructor(cluster: Cluster, nodeId: number, options: ShareSessionOptions) {
     this.#cluster = cluster
@@ -188,6 +200,7 @@ export class ShareSession implements FetchSource {
     this.#wait = wait
   }
 
+  /** Sends the due acknowledgements. If the session is busy, they follow its other requests. */
   acknowledge(): void {
     void this.#run(async () => {
       // Only a fetch can open the session at the leader that has inherited the locks.
@@ -280,7 +293,8 @@ export class ShareSession implements FetchSource {
     this.#epoch = (shareSessionEpoch % maxEpoch) + 1
     if (sent.size > 0) this.#sent.add(sent)
     this.#wait = undefined
-    return { connection, header: { groupId, memberId, shareSessionEpoch } }
+    const sentAtMs = Math.max(this.#cluster.clock.monotonic(), this.#throttledUntilMs)
+    return { connection, sentAtMs, header: { groupId, memberId, shareSessionEpoch } }
   }
 
   async #fetch(
@@ -291,7 +305,7 @@ export class ShareSession implements FetchSource {
     const { partitions } = this
     const named = [...partitions].filter(([key]) => !this.#known.has(key) || sent.has(key))
     const forgotten = [...this.#known].flatMap(([key, entry]) => (partitions.has(key) ? [] : entry))
-    const { connection, header } = this.#begin(sent)
+    const { connection, header, sentAtMs } = this.#begin(sent)
     this.#fetchEpoch = header.shareSessionEpoch
     this.#known = partitions
     const request = {
@@ -315,11 +329,10 @@ export class ShareSession implements FetchSource {
     }
     const options = { maxWaitMs, watchAfterMs, route: this.#route }
     const response = await connection.request(apis.shareFetch, request, options)
-    this.#checkResponse(response, 'fetch from')
+    const term = this.#checkResponse(response, 'fetch from', sentAtMs + maxWaitMs)
     const results = resultsOf(response.responses)
-    const lockMs = response.acquisitionLockTimeoutMs
     // Acknowledgements come first, because the response may deliver a released record again.
-    const errors = this.#complete(sent, lockMs, (key) => {
+    const errors = this.#complete(sent, term, (key) => {
       const result = results.get(key)
       return errorOf(result?.acknowledgeErrorCode, result?.acknowledgeErrorMessage)
     })
@@ -331,7 +344,7 @@ export class ShareSession implements FetchSource {
       if (source === undefined) continue
       const kafka = errorOf(result.errorCode, result.errorMessage)
       if (kafka === undefined) {
-        this.#acquire(source, result, lockMs, fetched)
+        this.#acquire(source, result, term, fetched)
         continue
       }
       const error = brokerError(kafka, `fetch from ${formatPartition(source)}`)
@@ -348,17 +361,16 @@ export class ShareSession implements FetchSource {
   #acquire(
     source: SharePartition,
     { records: bytes, acquiredRecords, inheritedRecords }: FetchedPartition,
-    lockMs: number,
+    term: LockTerm,
     fetched: Fetched,
   ): void {
     if (acquiredRecords.length === 0 && inheritedRecords === undefined) return
     const { groupId, locks, maxBatchBytes, onChange, isFetchedElsewhere } = this.#options
-    const nowMs = this.#cluster.clock.monotonic()
-    const lock = locks.acquire(this.#nodeId, source, nowMs, lockMs)
+    const lock = locks.acquire(this.#nodeId, source, term.lockedAtMs, term.durationMs)
     if (inheritedRecords !== undefined && !isFetchedElsewhere(keyOf(source)))
       locks.reconcile(source, inheritedRecords, lock)
     if (acquiredRecords.length === 0) return
-    this.acquiredAtMs = nowMs
+    this.acquiredAtMs = this.#cluster.clock.monotonic()
     const session = { locks, onChange }
     if (this.#options.onBatches !== undefined) {
       fetched.batches.push(
@@ -389,38 +401,42 @@ export class ShareSession implements FetchSource {
     const all = [...sent.values()]
     const sources = all.map(({ source }) => source)
     const isRenewAck = all.some(({ entries }) => entries.some(({ outcome }) => !outcome))
-    const { connection, header } = this.#begin(sent)
+    const { connection, header, sentAtMs } = this.#begin(sent)
     const response = await connection.request(
       apis.shareAcknowledge,
       { ...header, isRenewAck, topics: topicsOf(sources, sent) },
       { route: { type: 'leader', partitions: sources } },
     )
-    this.#checkResponse(response, 'acknowledge records at')
+    const term = this.#checkResponse(response, 'acknowledge records at', sentAtMs)
     const results = resultsOf(response.responses)
     this.hasBacklog = response.hasRecords ?? this.hasBacklog
-    const errors = this.#complete(sent, response.acquisitionLockTimeoutMs, (key) => {
+    const errors = this.#complete(sent, term, (key) => {
       const result = results.get(key)
       return errorOf(result?.errorCode, result?.errorMessage)
     })
     for (const error of errors) this.#options.onError(error, 0)
   }
 
-  #checkResponse(response: { errorCode: number; errorMessage: string | null }, verb: string): void {
+  #checkResponse(response: ShareResponse, verb: string, servedAtMs: number): LockTerm {
     const details = { message: response.errorMessage }
     checkErrorCode(response.errorCode, `${verb} broker ${this.#nodeId}`, details)
+    const nowMs = this.#cluster.clock.monotonic()
+    if (response.throttleTimeMs > 0) this.#throttledUntilMs = nowMs + response.throttleTimeMs
+    const durationMs = response.acquisitionLockTimeoutMs
+    return { lockedAtMs: Math.min(nowMs, servedAtMs), durationMs }
   }
 
   /** Settles the acknowledgements of a request. Returns the errors that call for new metadata. */
   #complete(
     request: Sent,
-    lockMs: number,
+    term: LockTerm,
     errorAt: (key: string) => KafkaError | undefined,
   ): NaruError[] {
     const nowMs = this.#cluster.clock.monotonic()
     const errors: NaruError[] = []
     for (const [key, sent] of request) {
       const kafka = errorAt(key)
-      if (kafka === undefined) this.#locks.confirm(sent, nowMs, lockMs)
+      if (kafka === undefined) this.#locks.confirm(sent, term.lockedAtMs, term.durationMs)
       else if (this.#locks.isInterruption(kafka)) {
         const error = brokerError(kafka, `acknowledge records of ${formatPartition(sent.source)}`)
         this.#interrupt(key, kafka, error, [sent])
