@@ -32,7 +32,7 @@ import {
 import { partitionFields } from './partition-views.ts'
 import { type Bytes, Producer, type ProducerOptions } from './producer/index.ts'
 import { Queue, type QueueOptions } from './queues/index.ts'
-import { type CloseOptions, closeTimeoutOf } from './resources.ts'
+import { type CloseOptions, closeRules } from './resources.ts'
 import { clientTracing, type Tracing } from './tracing/index.ts'
 import {
   isTypedTopic,
@@ -270,13 +270,13 @@ export class Client implements AsyncDisposable {
    * memberships close first, as by their own `close`, in at most two thirds of that time. Then
    * readers and event streams end, and producers flush and abort their open transactions. Sends
    * that are still unacknowledged at the timeout fail with NARU_CLOSED. May be called from a
-   * handler.
+   * handler. Without `timeoutMs`, the limit is 30 s, but queues first finish their running jobs.
    */
   async close(options: CloseOptions = {}): Promise<void> {
     checkArguments('close', arguments, { options: is.options })
-    const timeoutMs = closeTimeoutOf(options)
+    const checked = checkOptions('close', options, closeRules)
     try {
-      await this.#cluster.resources.close(this.#cluster.clock, timeoutMs)
+      await this.#cluster.resources.close(this.#cluster.clock, checked)
     } finally {
       await this.destroy()
     }

@@ -3,24 +3,28 @@
 import { unlessAborted } from '@naru/async'
 import type { Clock } from '@naru/base'
 import { closedError, NaruError } from './errors.ts'
-import { checkOptions, is } from './validation.ts'
+import { checkOptions, is, type Rules } from './validation.ts'
 
 /** Limits the duration of a `close` call. */
 export interface CloseOptions {
   /**
    * The time after which unfinished work is abandoned. May be `Infinity`, which is the default of a
-   * producer. Otherwise the default is 30 s.
+   * producer and of a queue. Otherwise the default is 30 s.
    */
   readonly timeoutMs?: number | undefined
 }
 
+export const closeRules: Rules<CloseOptions> = { timeoutMs: is.number(0) }
+
 export function closeTimeoutOf(options: CloseOptions, defaultMs = 30_000): number {
-  return checkOptions('close', options, { timeoutMs: is.number(0) }).timeoutMs ?? defaultMs
+  return checkOptions('close', options, closeRules).timeoutMs ?? defaultMs
 }
 
 export interface Resource {
   /** Must be idempotent. */
   close(options: CloseOptions): Promise<void>
+  /** Whether this member may outlast the default timeout of its client, though not a given one. */
+  readonly hasOwnTimeout?: boolean
 }
 
 /** The share of a client's timeout that its group members may use. The rest is for producers. */
@@ -56,13 +60,17 @@ export class Resources {
   }
 
   /** Closes the group members first, because their handlers may still use the other resources. */
-  async close(clock: Clock, timeoutMs: number): Promise<void> {
+  async close(clock: Clock, options: CloseOptions): Promise<void> {
     this.#isClosed = true
-    const deadlineMs = clock.monotonic() + timeoutMs
-    const options = { timeoutMs: memberShare * timeoutMs }
-    await Promise.all([...this.#members].map((member) => member.close(options)))
+    const timeoutMs = closeTimeoutOf(options)
+    const startMs = clock.monotonic()
+    const memberMs = memberShare * timeoutMs
+    const optionsOf = ({ hasOwnTimeout }: Resource) =>
+      hasOwnTimeout && options.timeoutMs === undefined ? {} : { timeoutMs: memberMs }
+    await Promise.all([...this.#members].map((member) => member.close(optionsOf(member))))
+    const leftMs = timeoutMs - Math.min(clock.monotonic() - startMs, memberMs)
     const closing = [...this.#others].map((reference) => reference.deref()?.close({}))
-    await resolvesWithin(clock, deadlineMs - clock.monotonic(), Promise.all(closing))
+    await resolvesWithin(clock, leftMs, Promise.all(closing))
   }
 
   #add(reference: Pick<WeakRef<Resource>, 'deref'>): Disposable {

@@ -59,7 +59,10 @@ export interface QueueProcessOptions {
     | undefined
   /** Shuts the worker down like `Queue.close` when aborted. */
   readonly signal?: AbortSignal | undefined
-  /** The `timeoutMs` of a shutdown that `signal` or a failure starts. Default: 30 s. */
+  /**
+   * Limits a shutdown that has no `timeoutMs` of its own: see `Queue.close`. Default: unlimited, so
+   * that running jobs finish.
+   */
   readonly shutdownTimeoutMs?: number | undefined
 }
 

@@ -7,6 +7,7 @@ import { Cluster } from '../cluster.ts'
 import { resolveOptions } from '../connect.ts'
 import type { Connection } from '../connection/connection.ts'
 import { NaruError } from '../errors.ts'
+import { Queue } from './queue.ts'
 import { type QueueHandler, QueueWorker, type WorkerSettings } from './queue-worker.ts'
 
 const lockMs = 3_000
@@ -144,6 +145,23 @@ it('a shutdown during a deserializer outage releases the record, and succeeds', 
   await advance(lockMs)
   await brokers.time.drive(Promise.all([worker.close(Infinity), done]))
   expect(outcomes()).toEqual(['release'])
+})
+
+it.each([
+  ['signal', 300_000, undefined],
+  ['queue', 300_000, undefined],
+  ['client', 300_000, undefined],
+  ['signal', 25_000, 30_000],
+] as const)('a shutdown by the %s waits for a job of %i ms', async (trigger, jobMs, limitMs) => {
+  const queue = new Queue(brokers, 'g', {})
+  const stop = new AbortController()
+  const options = { signal: stop.signal, shutdownTimeoutMs: limitMs }
+  const done = queue.process('t', () => brokers.time.sleep(jobMs), options)
+  await advance(1_000)
+  if (trigger === 'signal') stop.abort()
+  else void (trigger === 'queue' ? queue.close() : brokers.resources.close(brokers.time, {}))
+  await brokers.time.drive(done)
+  expect(outcomes()).toEqual(['accept'])
 })
 
 it('no handler starts for a record whose lock is lost while it is deserialized', async () => {

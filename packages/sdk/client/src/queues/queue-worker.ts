@@ -35,8 +35,10 @@ export interface WorkerSettings<K, V> extends QueueOptions<K, V>, QueueProcessOp
   readonly topics: readonly string[] | RegExp
 }
 
-/** The share of a shutdown's timeout for which it waits for handlers, as in a group consumer. */
-const drainShare = 1 / 2
+/** The end of a shutdown's timeout, or half of a short one, is for acknowledging and leaving. */
+const leaveReserveMs = 2_000
+/** Also bounds a shutdown without a timeout, once its handlers have ended. */
+const maxLeaveMs = 30_000
 /** Delays follow the wall clock, which may jump, and may exceed the range of a timer. */
 const maxHoldStepMs = 60_000
 const accepted: Outcome = { type: 'accept' }
@@ -92,7 +94,7 @@ export class QueueWorker<K, V> {
   }
 
   /** A second call can shorten the time that remains. */
-  close(timeoutMs: number): Promise<void> {
+  close(timeoutMs?: number): Promise<void> {
     this.#handlers.abandonCaller()
     return this.#shutDown(timeoutMs)
   }
@@ -102,14 +104,15 @@ export class QueueWorker<K, V> {
     return this.#consumer?.hasExtensions ?? false
   }
 
-  async #shutDown(timeoutMs = this.#settings.shutdownTimeoutMs ?? 30_000): Promise<void> {
+  async #shutDown(timeoutMs = this.#settings.shutdownTimeoutMs ?? Infinity): Promise<void> {
     const { clock } = this.#cluster
     const deadlineMs = clock.monotonic() + timeoutMs
     this.#stopping.abort()
     this.#startWaiting()
     const drained = unlessAborted(this.#drain(), this.#cluster.closed)
-    await resolvesWithin(clock, drainShare * timeoutMs, drained)
-    await this.#consumer?.close({ timeoutMs: Math.max(0, deadlineMs - clock.monotonic()) })
+    await resolvesWithin(clock, Math.max(timeoutMs / 2, timeoutMs - leaveReserveMs), drained)
+    const leftMs = Math.max(0, deadlineMs - clock.monotonic())
+    await this.#consumer?.close({ timeoutMs: Math.min(leftMs, maxLeaveMs) })
     if (this.#consumer !== undefined) this.#neighbors.delete(this.#consumer)
     this.#giveBackTimer?.cancel()
     this.#handlers.abandonAll()

@@ -2,7 +2,7 @@ import type { Cluster } from '../cluster.ts'
 import { closedError } from '../errors.ts'
 import { checkTopics, isTopics } from '../groups/group-options.ts'
 import { resolveTopics, type Topics } from '../groups/group-record.ts'
-import { type CloseOptions, closeTimeoutOf } from '../resources.ts'
+import { type CloseOptions, closeRules } from '../resources.ts'
 import { checkArguments, checkOptions, checkValue, is } from '../validation.ts'
 import {
   type QueueContext,
@@ -89,7 +89,10 @@ export class Queue<K = Buffer, V = Buffer> implements AsyncDisposable {
     const given = { ...this.#options, ...checked, groupId: this.#groupId }
     const settings = resolveTopics<K, V, typeof given>(topics, given)
     const worker = new QueueWorker<K, V>(this.#cluster, settings, handle)
-    using _ = this.#cluster.resources.addMember({ close: (closing) => this.close(closing) })
+    using _ = this.#cluster.resources.addMember({
+      close: (closing) => this.close(closing),
+      hasOwnTimeout: true,
+    })
     this.#workers.add(worker)
     try {
       await worker.run()
@@ -100,15 +103,16 @@ export class Queue<K = Buffer, V = Buffer> implements AsyncDisposable {
 
   /**
    * Stops fetching, waits for the running handlers, sends their acknowledgements and leaves the
-   * group, all within `timeoutMs`. Running calls of `process` then resolve, and later ones fail
-   * with NARU_CLOSED.
+   * group. Running calls of `process` then resolve, and later ones fail with NARU_CLOSED.
    *
-   * Handlers get half of the time. After that their signals abort and their records are released,
-   * as is the record of a handler that itself awaits this call. With Naru, that costs no attempt.
+   * `timeoutMs` defaults to each worker's `shutdownTimeoutMs`, and so to no limit. With a limit,
+   * handlers get all but its last 2 s, and at least half. After that their signals abort and their
+   * records are released, as is the record of a handler that itself awaits this call. With Naru,
+   * that costs no attempt.
    */
   async close(options: CloseOptions = {}): Promise<void> {
     checkArguments('close', arguments, { options: is.options })
-    const timeoutMs = closeTimeoutOf(options)
+    const { timeoutMs } = checkOptions('close', options, closeRules)
     this.#isClosed = true
     await Promise.all([...this.#workers].map((worker) => worker.close(timeoutMs)))
   }
