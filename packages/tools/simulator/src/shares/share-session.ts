@@ -188,6 +188,14 @@ export class ShareSession {
     return this.#worker && doubtful.length > 0 && !this.#isLeaving ? doubtful : due
   }
 
+  /** With a limit of 0, a worker waits for records without acquiring them. */
+  #pickLimit(): { isRecordLimit: boolean; maxRecords: number } {
+    const { options, isDraining } = this.#context
+    if (this.#worker && this.#random.chance(0.15)) return { isRecordLimit: true, maxRecords: 0 }
+    const limits = options.hasBursts || isDraining ? [10, 50, 200] : [1, 3, 10]
+    return { isRecordLimit: this.#random.chance(0.5), maxRecords: this.#random.pick(limits) }
+  }
+
   /** Only acknowledges if `maxWaitMs` is undefined. */
   #send(sent: readonly Sent[], maxWaitMs: number | undefined): void {
     const { cluster, options, histories, isDraining } = this.#context
@@ -195,8 +203,7 @@ export class ShareSession {
     const isFetch = maxWaitMs !== undefined
     const mayBeInvalid = !isDraining && !this.#isLeaving && !this.#worker && sent.length > 0
     const isInvalid = mayBeInvalid && random.chance(0.04)
-    const isRecordLimit = random.chance(0.5)
-    const maxRecords = random.pick(options.hasBursts || isDraining ? [10, 50, 200] : [1, 3, 10])
+    const { isRecordLimit, maxRecords } = this.#pickLimit()
     const request: Request = {
       sentMs: this.#nowMs,
       broker: this.#viewBroker(),
@@ -243,9 +250,11 @@ export class ShareSession {
       return
     }
     const forgotten = this.#joined.filter((partition) => !listed.includes(partition))
+    const waits = maxRecords === 0 && sent.length === 0 && `${listed}` === `${this.#joined}`
     this.#joined = listed
     const fetch = {
       ...acknowledge,
+      topics: waits ? [] : acknowledge.topics,
       maxWaitMs,
       minBytes: 1,
       maxBytes: random.pick([200, 100_000]),
