@@ -26,6 +26,7 @@ class ShareBrokers extends Cluster {
   readonly offsetResets = new Map<number, string>()
   /** How long the response with the record takes to reach the worker. */
   deliveryDelayMs = 0
+  lockMs = lockMs
   #isDelivered = false
 
   constructor(clock = new SimulatedClock()) {
@@ -103,7 +104,7 @@ class ShareBrokers extends Cluster {
     this.#isDelivered = true
     const result = { partitionIndex: 0, errorCode: 0, acknowledgeErrorCode: 0, acquiredRecords }
     const responses = [{ topicId: 'id', partitions: [{ ...result, records: job }] }]
-    return { acquisitionLockTimeoutMs: lockMs, responses }
+    return { acquisitionLockTimeoutMs: this.lockMs, responses }
   }
 }
 
@@ -181,6 +182,14 @@ it('no handler starts for a record whose response is read after its lock has exp
   const { handle } = work()
   await advance(2 * lockMs)
   expect(handle).not.toHaveBeenCalled()
+})
+
+it('a lock that has aged is renewed when its handler starts', async () => {
+  brokers.lockMs = 30_000
+  brokers.deliveryDelayMs = 5_000
+  work()
+  await advance(7_000)
+  expect(brokers.acknowledgements).toEqual(['renew', 'accept'])
 })
 
 it("a failed request aborts a handler's signal with its cause, before the lock expires", async () => {

@@ -185,19 +185,18 @@ export class QueueWorker<K, V> {
       void this.#start(next.acquired)
     }
     if (this.#waiting.length > 0 && this.#canPostpone)
-      this.#giveBackTimer ??= this.#cluster.clock.setTimer(maxPrefetchWaitMs / 2, () =>
-        this.#giveBackLate(),
-      )
+      this.#giveBackTimer ??= this.#cluster.clock.setTimer(maxPrefetchWaitMs / 2, () => {
+        this.#giveBackTimer = undefined
+        this.#giveBackLate(this.#cluster.clock.monotonic())
+        this.#startWaiting()
+      })
   }
 
-  #giveBackLate(): void {
-    this.#giveBackTimer = undefined
-    const waitedMs = this.#cluster.clock.monotonic() - (this.#waiting[0]?.sinceMs ?? Number.NaN)
-    if (waitedMs >= maxPrefetchWaitMs) {
-      this.#prefetch.reset()
-      this.#giveBack()
-    }
-    this.#startWaiting()
+  #giveBackLate(nowMs: number): void {
+    const waitedMs = nowMs - (this.#waiting[0]?.sinceMs ?? nowMs)
+    if (waitedMs < maxPrefetchWaitMs || !this.#canPostpone) return
+    this.#prefetch.reset()
+    this.#giveBack()
   }
 
   #giveBack(): void {
@@ -223,6 +222,8 @@ export class QueueWorker<K, V> {
     this.#runningCount--
     this.#returnCredit(1)
     const nowMs = this.#cluster.clock.monotonic()
+    // No timer has fired if the handler has blocked the event loop.
+    this.#giveBackLate(nowMs)
     for (const consumer of this.#neighbors) consumer.flush(nowMs)
     this.#startWaiting()
     this.#handlerEnded.notify()

@@ -157,7 +157,7 @@ export class RecordLocks {
     }
   }
 
-  /** Naru restores the locks that have expired in a stall, unless their records were redelivered. */
+  /** Naru restores locks that expire in a stall, unless their records were redelivered. */
   onStalled(nowMs: number): void {
     if (this.isDurable) this.#graceUntilMs = nowMs + lateGraceMs
   }
