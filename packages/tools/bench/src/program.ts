@@ -15,6 +15,7 @@ export function program(): Program {
     clients: () => import('./commands/clients.ts'),
     transactions: () => import('./commands/transactions.ts'),
     queue: () => import('./commands/queue.ts'),
+    bullmq: () => import('./commands/bullmq.ts'),
     'sql-latency': () => import('./commands/sql-latency.ts'),
     streams: () => import('./commands/streams.ts'),
     sql: () => import('./commands/sql.ts'),

@@ -8,17 +8,10 @@ import { benchFormats, partitionsOption } from '../bench-commands.ts'
 import { executable } from '../executable.ts'
 import { failoverClientOptions, recoveryTimeoutMs, waitForRecovery } from '../isr-recovery.ts'
 import { timeoutFailure } from '../load.ts'
-import { measureBullmq } from '../queues/bullmq.ts'
 import { AcceptRate, watchCpu, watchMemory } from '../queues/meters.ts'
 
 interface Row {
-  readonly measurement:
-    | 'accepted'
-    | 'bullmq'
-    | 'backlog-memory'
-    | 'delayed-memory'
-    | 'delayed-cost'
-    | 'resume'
+  readonly measurement: 'accepted' | 'backlog-memory' | 'delayed-memory' | 'delayed-cost' | 'resume'
   readonly value: number
   readonly unit: string
 }
@@ -50,19 +43,13 @@ export const command = resultCommand('queue', view, benchFormats)
   .option('--concurrency <n>', 'handlers of the worker', integer('--concurrency', 1, 10_000), 1_000)
   .option('--backlog <n>', 'waiting records', integer('--backlog', 1_000, 1e9), 1_000_000)
   .option('--rounds <n>', 'number of leader kills', integer('--rounds', 0, 1000), 5)
-  .option('--bullmq <directory>', 'also measure the BullMQ installed there, on redis-server')
   .addHelpText('after', examples('npm run bench -- queue'))
 
 command.action(async (options) => {
-  const rows = await measureNaru(options)
-  if (options.bullmq !== undefined) {
-    const rate = await measureBullmq(options.bullmq, { ...options, data: value.toString() })
-    rows.push({ measurement: 'bullmq', value: rate, unit: 'records/s' })
-  }
-  await printRows(view, rows, options)
+  await printRows(view, await measure(options), options)
 })
 
-async function measureNaru(
+async function measure(
   options: Record<'partitions' | 'records' | 'concurrency' | 'backlog' | 'rounds', number>,
 ): Promise<Row[]> {
   await using cluster = await launchTemporaryCluster({ executable, brokers: 3 })

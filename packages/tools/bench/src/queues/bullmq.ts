@@ -5,47 +5,49 @@ import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createTemporaryDirectory, isListening, leasePorts } from '@naru/launcher'
-import { AcceptRate } from './meters.ts'
+import { cpuSeconds } from '../process-usage.ts'
+import { jobData, type QueueSystem } from './queue-system.ts'
 
-interface Jobs {
-  readonly records: number
-  readonly concurrency: number
-  readonly data: string
-}
+/** Redis flushes its log before each response, or once a second. */
+type AppendFsync = 'always' | 'everysec'
 
-const name = 'bench'
-const jobsPerAdd = 5_000
 const pollIntervalMs = 10
 
-/** Returns the jobs per second whose completion one Redis server has confirmed after a flush. */
-export async function measureBullmq(project: string, jobs: Jobs): Promise<number> {
-  const { records, concurrency, data } = jobs
+/** Starts one Redis server, which runs until `stack` is disposed. */
+export async function startBullmq(
+  stack: AsyncDisposableStack,
+  project: string,
+  appendfsync: AppendFsync,
+): Promise<QueueSystem> {
   const { Queue, Worker } = createRequire(join(resolve(project), 'package.json'))('bullmq')
-  await using stack = new AsyncDisposableStack()
-  const connection = { host: '127.0.0.1', port: await startRedis(stack) }
-  const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true } })
-  stack.defer(() => queue.close())
-  for (let added = 0; added < records; added += jobsPerAdd) {
-    const length = Math.min(jobsPerAdd, records - added)
-    await queue.addBulk(Array.from({ length }, () => ({ name, data })))
+  const { port, pid } = await startRedis(stack, appendfsync)
+  const connection = { host: '127.0.0.1', port }
+  return {
+    name: `bullmq-${appendfsync}`,
+    cpuMs: async () => 1000 * (await cpuSeconds(pid)),
+    async createQueue(name) {
+      const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true } })
+      stack.defer(() => queue.close())
+      await queue.waitUntilReady()
+      return {
+        send: (count) =>
+          count === 1
+            ? queue.add(name, jobData)
+            : queue.addBulk(new Array(count).fill({ name, data: jobData })),
+        startWorker({ handle, concurrency, onCompleted, onError }) {
+          const worker = new Worker(name, handle, { connection, concurrency })
+          worker.on('error', onError).on('completed', onCompleted)
+          return { [Symbol.asyncDispose]: () => worker.close() }
+        },
+      }
+    },
   }
-  const rate = new AcceptRate(records)
-  const worker = new Worker(name, async () => {}, { connection, concurrency })
-  stack.defer(() => worker.close(true))
-  await new Promise<void>((done, fail) => {
-    worker.on('error', fail).on('completed', () => {
-      rate.count()
-      if (rate.accepted === records) done()
-    })
-  })
-  return rate.perSecond
 }
 
-/** Returns the server's port. */
-async function startRedis(stack: AsyncDisposableStack): Promise<number> {
+async function startRedis(stack: AsyncDisposableStack, appendfsync: AppendFsync) {
   const { basePort: port } = stack.use(await leasePorts(1))
   const { path: cwd } = stack.use(await createTemporaryDirectory('naru-redis-'))
-  const config = { bind: '127.0.0.1', port, save: '', appendonly: 'yes', appendfsync: 'always' }
+  const config = { bind: '127.0.0.1', port, save: '', appendonly: 'yes', appendfsync }
   const args = Object.entries(config).flatMap(([key, value]) => [`--${key}`, String(value)])
   const server = spawn('redis-server', args, { cwd, stdio: ['ignore', 'ignore', 'inherit'] })
   await once(server, 'spawn')
@@ -58,5 +60,5 @@ async function startRedis(stack: AsyncDisposableStack): Promise<number> {
     if (server.exitCode !== null) throw new Error(`redis-server exited with ${server.exitCode}`)
     await sleep(pollIntervalMs)
   }
-  return port
+  return { port, pid: server.pid as number }
 }
