@@ -74,6 +74,12 @@ type Concurrency int32
 
 func (n Concurrency) work(s *narupb.ReceiveStart) { s.CreditRecords = int32(n) }
 
+// Attempts is a [WorkOption]: the attempts after which a record has failed for good, from 1 to 100.
+// The value becomes a config of the group, for all its workers. A new queue has 10.
+type Attempts int32
+
+func (n Attempts) work(s *narupb.ReceiveStart) { s.Attempts = (*int32)(&n) }
+
 // ProcessingTimeout is a [ConsumeOption] and a [WorkOption]: how long a handler may take before the
 // broker delivers its record again. The default is five minutes.
 type ProcessingTimeout time.Duration

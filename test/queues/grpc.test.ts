@@ -223,6 +223,18 @@ it.each([
   expect(await stream.ended).toMatchObject({ code: 3, field })
 })
 
+it('a worker sets the attempts of its queue, within their bounds', async () => {
+  await createQueue('once', ['job'])
+  for (const attempts of [0, 101]) {
+    const { stream } = new Worker('once', { attempts })
+    expect(await stream.ended).toMatchObject({ code: status.INVALID_ARGUMENT })
+  }
+  const worker = new Worker('once', { attempts: 1 })
+  await worker.confirm('RELEASE', await worker.delivery(0))
+  await lettersOf('once', 1)
+  expect(worker.attempts).toEqual(['job#1'])
+})
+
 it('dead letters reach leaders on other brokers', async () => {
   // All dead letters go to one broker, and each broker leads a source partition.
   await createQueue('remote', numbered(3), { partitions: 3, configs: deadLetters('remote') })

@@ -25,6 +25,15 @@ describeOnNaruAndKafka((broker) => {
     expect(jobs.errors).toEqual([])
   })
 
+  it('a worker sets the attempts of its group', async () => {
+    const jobs = await QueueFixture.create(broker.bootstrap, { hasDeadLetters: true })
+    await jobs.send(['job'])
+    await jobs.work(() => Promise.reject(new Error('failed')), { attempts: 2, onError() {} })
+    expect(await jobs.deadLetters(1)).toEqual(['job'])
+    expect(jobs.deliveries).toEqual(['job#1', 'job#2'])
+    expect(jobs.errors).toEqual([])
+  })
+
   it('a worker acquires no more records than it can start', async () => {
     const jobs = await QueueFixture.create(broker.bootstrap)
     await jobs.send(numbered(20))

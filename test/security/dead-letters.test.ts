@@ -18,7 +18,7 @@ let wire: WireClient
 
 beforeAll(async () => {
   const broker = resources.use(
-    await startAclBroker(['tenant'], {
+    await startAclBroker(['tenant', 'reader'], {
       'errors.deadletterqueue.auto.create.topics.enable': 'true',
       'share.coordinator.state.topic.num.partitions': '1',
     }),
@@ -158,4 +158,22 @@ it("a queue's default of copies needs the ACLs of copies", async () => {
   expect(await alter(tenant, 'copied', { 'naru.share.defaults': 'queue' })).toContain('WRITE')
   await alter(root, 'copied', { 'naru.share.defaults': 'queue', [copyKey]: 'false' })
   expect(await alter(tenant, 'copied', { [copyKey]: undefined })).toContain('WRITE')
+})
+
+it('a worker needs ALTER_CONFIGS only to change the attempts before a dead letter', async () => {
+  await root.admin.createTopic('tries', { partitions: 1 })
+  await root.producer().send({ topic: 'tries', value: 'job' })
+  await alter(root, 'tries', { 'share.delivery.count.limit': '3' })
+  await root.admin.acls.create([
+    allow('reader', 'READ', 'TOPIC', 'tries'),
+    allow('reader', 'READ', 'GROUP', 'tries'),
+    allow('reader', 'DESCRIBE_CONFIGS', 'GROUP', 'tries'),
+  ])
+  await using reader = await connectAs('reader', address)
+  const ran: number[] = []
+  const work = (attempts: number) =>
+    reader.queue('tries').process('tries', () => ran.push(attempts), { attempts })
+  await expect(work(1)).rejects.toMatchObject({ kafka: { name: 'GROUP_AUTHORIZATION_FAILED' } })
+  void work(3)
+  await expect.poll(() => ran, poll).toEqual([3])
 })

@@ -169,6 +169,7 @@ class Client:
         *,
         group: str,
         concurrency: int = 1,
+        attempts: int | None = None,
         processing_timeout: timedelta | None = None,
     ) -> None:
         """Process topics as a queue. After `close` or Ctrl-C, finish the running handlers and end.
@@ -177,6 +178,8 @@ class Client:
             handler: Called at least once for each record. Returning accepts the record, raising
                 Reject makes it a dead letter, and any other exception releases it for a retry.
             concurrency: The number of threads that run `handler`.
+            attempts: The attempts after which a record has failed for good, from 1 to 100. The
+                value becomes a config of the group, for all its workers. A new queue has 10.
             processing_timeout: How long a handler may take before its record is released.
                 Default: 5 minutes.
 
@@ -193,6 +196,7 @@ class Client:
             topics=_listed(topics),
             member_id=str(uuid.uuid4()),
             credit_records=concurrency,
+            attempts=attempts,
             processing_timeout=processing_timeout,
         )
         _worker.work(self._cluster, request, handler)

@@ -72,6 +72,14 @@ export const queueDefaults: Readonly<Record<string, string>> = {
   'naru.share.retry.backoff.max.ms': '300000',
 }
 
+/** The bounds of a queue's configs, where the brokers' own are not set. Kafka's are narrower. */
+export const queueBounds: Readonly<Partial<Record<GroupBrokerKeyName, number>>> = {
+  'group.share.min.delivery.count.limit': 1,
+  'group.share.max.delivery.count.limit': 100,
+  'group.share.min.record.lock.duration.ms': 5_000,
+  'group.share.max.record.lock.duration.ms': 3_600_000,
+}
+
 const standaloneKeys = [
   {
     name: 'share.auto.offset.reset',
@@ -198,7 +206,7 @@ export const groupConfigKeys: readonly GroupConfigKey[] = [
   ...timeoutKeys('share'),
   bounded(
     'share.delivery.count.limit',
-    ['5', 2],
+    ['5', 1],
     'Delivery attempts after which a record is archived.',
   ),
   bounded(

@@ -83,6 +83,7 @@ export {
   defaultDeadLetterTopic,
   groupConfigKeys,
   parseShareOffsetReset,
+  queueBounds,
   queueDefaults,
   validateGroupConfig,
 } from './group-config.ts'

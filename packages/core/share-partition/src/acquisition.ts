@@ -75,9 +75,9 @@ export class RecordBudget {
   }
 
   /** Returns how many of `available` records to acquire. After 0, the acquisition must end. */
-  take(available: number, deliveryCount: number): number {
-    const halvings = this.#halvingsAt(deliveryCount)
-    const suspectCount = halvings > 0 ? deliveryCount : undefined
+  take(available: number, range: Range): number {
+    const halvings = this.#halvingsOf(range)
+    const suspectCount = halvings > 0 ? range.deliveryCount : undefined
     if (this.#taken === 0) {
       this.#suspectCount = suspectCount
       this.#limit = Math.max(1, Math.floor(this.#maxRecords / 2 ** halvings))
@@ -87,9 +87,10 @@ export class RecordBudget {
     return count
   }
 
-  #halvingsAt(deliveryCount: number): number {
+  #halvingsOf({ deliveryCount, wasAbandoned }: Range): number {
     const threshold = Math.max(2, Math.ceil(this.#deliveryCountLimit / 2))
-    if (deliveryCount > 0 && deliveryCount + 1 >= this.#deliveryCountLimit)
+    // With a limit of 1, the only sign of a crash is a prefetch that was not counted.
+    if ((deliveryCount > 0 || wasAbandoned) && deliveryCount + 1 >= this.#deliveryCountLimit)
       return Number.POSITIVE_INFINITY
     return Math.max(0, deliveryCount - threshold + 1)
   }

@@ -269,9 +269,9 @@ export class OffsetModel {
 
   /** How often a fetch that starts with this record is halved. The last attempt is made alone. */
   #suspicion(offset: number): number {
-    const { attempts } = this.#at(offset)
+    const { attempts, wasAbandoned } = this.#at(offset)
     const limit = this.settings.deliveryCountLimit
-    if (attempts > 0 && attempts >= limit - 1) return Infinity
+    if ((attempts > 0 || wasAbandoned) && attempts >= limit - 1) return Infinity
     return Math.max(0, attempts + 1 - Math.max(2, Math.ceil(limit / 2)))
   }
 
@@ -303,7 +303,8 @@ export class OffsetModel {
         continue
       }
       const first = chosen[0] ?? offset
-      const hasSuspect = this.#suspicion(first) + this.#suspicion(offset) > 0
+      if (this.#suspicion(first) !== this.#suspicion(offset)) break
+      const hasSuspect = this.#suspicion(first) > 0
       if (hasSuspect && this.#at(first).attempts !== this.#at(offset).attempts) break
       if (chosen.push(offset) + 1 > limit / 2 ** this.#suspicion(first)) break
     }

@@ -19,7 +19,7 @@ interface LogRecord {
 const nat = (max: number) => fc.nat({ max })
 const settings = fc.record<DeliverySettings>({
   lockDurationMs: fc.constantFrom(10, 100),
-  deliveryCountLimit: fc.integer({ min: 2, max: 7 }),
+  deliveryCountLimit: fc.integer({ min: 1, max: 7 }),
   maxRecordLocks: fc.constantFrom(1, 3, 8, 100),
   maxWaitingRecords: fc.constantFrom(0, 4, 100),
   windowType: fc.constantFrom('records', 'offsets'),

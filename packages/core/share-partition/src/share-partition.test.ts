@@ -72,6 +72,20 @@ describe('acquisition', () => {
     expect(queue.fetch('b', 5, false)).toBe('0-0#1 1-4#2')
   })
 
+  it('gives the records that a crashed member had prefetched their only attempt alone', () => {
+    const queue = new Queue([run(0, 4)], { deliveryCountLimit: 1 })
+    const request = { memberId: 'a', maxRecords: 5, isRecordLimit: true, isPrefetch: true }
+    queue.partition.acquire(
+      request,
+      { fromOffset: 0n, endOffset: 5n, runs: queue.runs },
+      queue.time,
+    )
+    queue.partition.releaseMember('a', queue.time)
+    expect([queue.fetch('b'), queue.fetch('b')]).toEqual(['0-0#1', ''])
+    queue.partition.releaseMember('b', queue.time)
+    expect(queue.fetch('c')).toBe('1-1#1')
+  })
+
   it('keeps the version when a fetch finds nothing', () => {
     const queue = new Queue([run(0, 9)])
     queue.fetch('a')

@@ -219,7 +219,7 @@ export class SharePartition {
       const prefix = prefixOf(read, { ...range, firstOffset: max(range.firstOffset, offset) })
       if (prefix.run === undefined) this.#forget(prefix)
       else {
-        const count = budget.take(sizeOf(prefix), range.deliveryCount)
+        const count = budget.take(sizeOf(prefix), range)
         if (count === 0) break
         prefix.lastOffset = prefix.firstOffset + BigInt(count - 1)
         this.#lock(prefix, lock, acquired)

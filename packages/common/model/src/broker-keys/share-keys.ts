@@ -54,7 +54,8 @@ export const shareKeys = [
     default: '10',
     min: 2,
     max: 25,
-    documentation: 'Upper bound for the group-level `share.delivery.count.limit`.',
+    documentation:
+      'Upper bound for the group-level `share.delivery.count.limit`. Unless this is set, that of a queue is 100.',
   },
   {
     name: 'group.share.max.heartbeat.interval.ms',
@@ -77,7 +78,8 @@ export const shareKeys = [
     default: '60000',
     min: 1,
     max: 3_600_000,
-    documentation: 'Upper bound for the group-level `share.record.lock.duration.ms`.',
+    documentation:
+      'Upper bound for the group-level `share.record.lock.duration.ms`. Unless this is set, that of a queue is 3600000.',
   },
   {
     name: 'group.share.max.session.timeout.ms',
@@ -114,7 +116,8 @@ export const shareKeys = [
     default: '2',
     min: 2,
     max: 25,
-    documentation: 'Lower bound for the group-level `share.delivery.count.limit`.',
+    documentation:
+      'Lower bound for the group-level `share.delivery.count.limit`. Unless this is set, that of a queue is 1.',
   },
   {
     name: 'group.share.min.heartbeat.interval.ms',
@@ -137,7 +140,8 @@ export const shareKeys = [
     default: '15000',
     min: 1,
     max: 3_600_000,
-    documentation: 'Lower bound for the group-level `share.record.lock.duration.ms`.',
+    documentation:
+      'Lower bound for the group-level `share.record.lock.duration.ms`. Unless this is set, that of a queue is 5000.',
   },
   {
     name: 'group.share.min.session.timeout.ms',

@@ -1,10 +1,11 @@
-import { configSources, kafkaErrors, resourceTypes } from '@naru/model'
+import { configSources, kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
+import { withCoordinator } from '../admin/describe-group.ts'
 import type { Cluster } from '../cluster.ts'
-import { brokerError, checkErrorCode, isOutage, NaruError } from '../errors.ts'
+import { brokerError, isOutage, NaruError } from '../errors.ts'
+import { describeGroupConfigs, setGroupConfigs } from './group-configs.ts'
 
 const name = 'share.auto.offset.reset'
-const setOperation = 0
 
 /**
  * Sets a group's `share.auto.offset.reset` unless it is set already, and reports a different value.
@@ -12,19 +13,12 @@ const setOperation = 0
  * records for good. Only the call that sets the value waits for unreachable brokers.
  */
 export async function initOffsetReset(cluster: Cluster, groupId: string, value: string) {
-  const resource = { resourceType: resourceTypes.group, resourceName: groupId }
   const operation = `set ${name} of group ${groupId}`
   let hasAltered = false
   const describe = async (nodeId: number) => {
     const connection = await cluster.broker(nodeId)
     connection.versionOf(apis.shareFetch)
-    const { results } = await connection.request(apis.describeConfigs, {
-      resources: [{ ...resource, configurationKeys: [name] }],
-      includeSynonyms: false,
-      includeDocumentation: false,
-    })
-    checkErrorCode(results[0]?.errorCode ?? -1, operation, { message: results[0]?.errorMessage })
-    const config = results[0]?.configs.find((entry) => entry.name === name)
+    const [config] = await describeGroupConfigs(connection, groupId, [name])
     const isDefault = config?.configSource !== configSources.dynamicGroup
     // The default of a new group is `latest` only until its first worker makes it a queue.
     return isDefault && (config?.value !== value || value === 'latest') ? undefined : config?.value
@@ -46,7 +40,9 @@ export async function initOffsetReset(cluster: Cluster, groupId: string, value: 
     let values = await describeAll()
     if (values.length > 0 && values.every((entry) => entry === undefined)) {
       hasAltered = true
-      await setGroupConfigs(cluster, groupId, { [name]: value })
+      await withCoordinator(cluster, groupId, (connection) =>
+        setGroupConfigs(connection, groupId, { [name]: value }),
+      )
       values = await describeAll()
     }
     const [first] = values
@@ -57,24 +53,4 @@ export async function initOffsetReset(cluster: Cluster, groupId: string, value: 
   if (actual === value) return
   const message = `autoOffsetReset "${value}" has no effect: group ${groupId} has ${name}=${actual}`
   cluster.report('membership', new NaruError('NARU_INVALID', message), groupId)
-}
-
-export async function setGroupConfigs(
-  cluster: Cluster,
-  groupId: string,
-  values: Readonly<Record<string, string>>,
-): Promise<void> {
-  const configs = Object.entries(values).map(([key, value]) => ({
-    name: key,
-    configOperation: setOperation,
-    value,
-  }))
-  const { responses } = await cluster.sendToAnyBroker(apis.incrementalAlterConfigs, {
-    resources: [{ resourceType: resourceTypes.group, resourceName: groupId, configs }],
-    validateOnly: false,
-  })
-  const { errorCode = -1, errorMessage: message } = responses[0] ?? {}
-  checkErrorCode(errorCode, `set ${Object.keys(values).join(', ')} of group ${groupId}`, {
-    message,
-  })
 }

@@ -43,6 +43,21 @@ export interface QueueProcessOptions {
    */
   readonly jobTimeoutMs?: number | undefined
   /**
+   * The attempts after which a job has failed for good, from 1 to 100. This is the group config
+   * `share.delivery.count.limit`, so it applies to all workers, and outlasts this one. The worker
+   * sets it when it starts, and reports a `background-error` if that replaces a value that was set.
+   * `process` rejects if the brokers' bounds exclude the value, or if the user lacks
+   * DESCRIBE_CONFIGS on the group, or ALTER_CONFIGS for a change. Default: the group's config,
+   * which for a new queue is 10.
+   */
+  readonly attempts?: number | undefined
+  /**
+   * How long a job stays with a worker that does not renew its lock, as while a handler blocks the
+   * event loop, from 5 s to 1 hour. This is the group config `share.record.lock.duration.ms`, and
+   * is set like `attempts`. Default: the group's config, which for a new queue is 30 s.
+   */
+  readonly lockDurationMs?: number | undefined
+  /**
    * Initializes the group config `share.auto.offset.reset`, which decides where the group starts in
    * a topic that it has never read. A value that is already set stays, and is reported as a
    * `background-error` if it differs. Needs the DESCRIBE_CONFIGS permission on the group, and
@@ -159,6 +174,8 @@ export const queueRules: Rules<QueueOptions<unknown, unknown>> = {
 export const queueProcessRules: Rules<QueueProcessOptions> = {
   concurrency: is.integer(1),
   jobTimeoutMs: isTimeout,
+  attempts: is.integer(1),
+  lockDurationMs: is.integer(1),
   autoOffsetReset: is.oneOf('earliest', 'latest'),
   onError: is.function,
   signal: is.signal,

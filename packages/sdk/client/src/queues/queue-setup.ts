@@ -5,13 +5,14 @@ import {
   defaultDeadLetterTopic,
   kafkaErrors,
   queueDefaults,
-  resourceTypes,
 } from '@naru/model'
 import { apis } from '@naru/protocol'
-import { findGroup } from '../admin/describe-group.ts'
+import { findGroup, withCoordinator } from '../admin/describe-group.ts'
 import type { Cluster } from '../cluster.ts'
 import { checkErrorCode, NaruError } from '../errors.ts'
-import { initOffsetReset, setGroupConfigs } from './offset-reset.ts'
+import { describeGroupConfigs, setGroupConfigs } from './group-configs.ts'
+import { initOffsetReset } from './offset-reset.ts'
+import { type WorkerConfigOptions, workerConfigsOf } from './worker-configs.ts'
 
 /** Kafka's `share.version` with dead-letter topics (KIP-1191). */
 const deadLettersLevel = 2
@@ -26,8 +27,9 @@ const missingFeatures = [
 
 export async function setUpQueue(
   cluster: Cluster,
-  { groupId, autoOffsetReset }: { groupId: string; autoOffsetReset?: string | undefined },
+  options: WorkerConfigOptions & { readonly autoOffsetReset?: string | undefined },
 ): Promise<void> {
+  const { groupId, autoOffsetReset } = options
   if (autoOffsetReset !== undefined) await initOffsetReset(cluster, groupId, autoOffsetReset)
   const levels = await cluster.retry(async () => {
     const connection = await cluster.broker(await cluster.coordinatorOf(groupId))
@@ -40,7 +42,7 @@ export async function setUpQueue(
   if (levels.naru > 0) return
   const missing = [...missingFeatures]
   try {
-    const hasDeadLetters = await configure(cluster, groupId, levels.share >= deadLettersLevel)
+    const hasDeadLetters = await configure(cluster, options, levels.share >= deadLettersLevel)
     if (!hasDeadLetters)
       missing.unshift('the group has no dead-letter topic, so it discards failed jobs')
   } catch (error) {
@@ -57,29 +59,30 @@ export async function setUpQueue(
  * Gives a new group those defaults of a queue that the cluster knows, where it has no config yet.
  * Resolves with whether the group has a dead-letter topic.
  */
-async function configure(cluster: Cluster, groupId: string, supportsDeadLetters: boolean) {
-  const { results } = await cluster.sendToAnyBroker(apis.describeConfigs, {
-    resources: [
-      { resourceType: resourceTypes.group, resourceName: groupId, configurationKeys: null },
-    ],
-    includeSynonyms: false,
-    includeDocumentation: false,
-  })
-  const { errorCode = -1, errorMessage: message, configs = [] } = results[0] ?? {}
-  checkErrorCode(errorCode, `describe the configs of group ${groupId}`, { message })
+async function configure(
+  cluster: Cluster,
+  options: WorkerConfigOptions,
+  supportsDeadLetters: boolean,
+) {
+  const { groupId } = options
+  const set = (values: Record<string, string>) =>
+    withCoordinator(cluster, groupId, (connection) => setGroupConfigs(connection, groupId, values))
+  const configs = await withCoordinator(cluster, groupId, (connection) =>
+    describeGroupConfigs(connection, groupId, null),
+  )
   const hasTopic = configs.some(({ name, value }) => name === topicKey && value)
   if ((await findGroup(cluster, groupId)) !== undefined) return hasTopic
   const unset = configs.filter(({ configSource }) => configSource === configSources.default)
   const isUnset = (key: string) => unset.some(({ name }) => name === key)
   if (isUnset(offsetResetKey)) await initOffsetReset(cluster, groupId, 'earliest')
   const defaults = Object.entries(queueDefaults).filter(
-    ([key]) => isUnset(key) && key !== offsetResetKey,
+    ([key]) => isUnset(key) && key !== offsetResetKey && !(key in workerConfigsOf(options)),
   )
-  if (defaults.length > 0) await setGroupConfigs(cluster, groupId, Object.fromEntries(defaults))
+  if (defaults.length > 0) await set(Object.fromEntries(defaults))
   if (!supportsDeadLetters || !isUnset(topicKey)) return hasTopic
   const topic = defaultDeadLetterTopic(groupId)
   await createDeadLetterTopic(cluster, topic)
-  await setGroupConfigs(cluster, groupId, { [topicKey]: topic })
+  await set({ [topicKey]: topic })
   return true
 }
 

@@ -14,9 +14,9 @@ import { type Leaders, ShareLeaders } from './share-leaders.ts'
 import { ShareMember } from './share-member.ts'
 import type { AcquiredRecord } from './share-record.ts'
 import { ShareSession } from './share-session.ts'
+import type { WorkerConfigOptions } from './worker-configs.ts'
 
-export interface ShareConsumerOptions {
-  readonly groupId: string
+export interface ShareConsumerOptions extends WorkerConfigOptions {
   /** Names, or a pattern that is tested against all non-internal topics. */
   readonly topics: readonly string[] | RegExp
   readonly rack?: string | undefined

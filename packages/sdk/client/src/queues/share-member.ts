@@ -6,12 +6,13 @@ import type { Cluster } from '../cluster.ts'
 import { checkErrorCode, NaruError } from '../errors.ts'
 import { CoordinatorClient } from '../groups/coordinator-client.ts'
 import { TopicWatch, type TopicWatchOptions } from '../groups/topic-watch.ts'
+import { applyWorkerConfigs, type WorkerConfigOptions } from './worker-configs.ts'
 
 export type ShareAssignment = NonNullable<
   ResponseOf<typeof apis.shareGroupHeartbeat>['assignment']
 >['topicPartitions']
 
-export interface ShareMemberOptions extends TopicWatchOptions {
+export interface ShareMemberOptions extends TopicWatchOptions, WorkerConfigOptions {
   readonly memberId: string
   readonly instanceId?: string | undefined
   readonly rack?: string | undefined
@@ -37,6 +38,8 @@ export class ShareMember {
   #assignment: ShareAssignment = []
   #warning: string | null = null
   #hasSentFullState = false
+  /** Until the group has the worker's configs, no assignment is passed on. */
+  #isConfigured = false
   /** Whether the coordinator may know this member. */
   #hasSentJoin = false
   /** The heartbeats since the member joined or its topics changed. */
@@ -57,7 +60,7 @@ export class ShareMember {
       while (!signal.aborted) {
         try {
           // If all brokers go down meanwhile, only this timer keeps a worker's process alive.
-          await sleep(this.#cluster.foregroundClock, await this.#sendHeartbeat(), signal)
+          await sleep(this.#cluster.foregroundClock, await this.#sendHeartbeat(signal), signal)
         } catch (error) {
           this.#hasSentFullState = false
           if (!signal.aborted) await this.#coordinator.backOff(error, signal)
@@ -74,7 +77,7 @@ export class ShareMember {
   }
 
   /** Returns the time until the next heartbeat. */
-  async #sendHeartbeat(): Promise<number> {
+  async #sendHeartbeat(signal: AbortSignal): Promise<number> {
     const { groupId, memberId, rack = null } = this.#options
     if (await this.#subscription.refresh()) {
       this.#hasSentFullState = false
@@ -103,10 +106,14 @@ export class ShareMember {
     }
     const details = { message: response.errorMessage, address: connection.address }
     checkErrorCode(response.errorCode, `heartbeat to share group ${groupId}`, details)
-    const hasChanged = response.assignment !== null || response.memberEpoch !== this.#epoch
+    const hasChanged =
+      !this.#isConfigured || response.assignment !== null || response.memberEpoch !== this.#epoch
     this.#epoch = response.memberEpoch
     this.#assignment = response.assignment?.topicPartitions ?? this.#assignment
     this.#hasSentFullState = true
+    if (!this.#isConfigured)
+      await applyWorkerConfigs(this.#cluster.withSignal(signal), this.#options)
+    this.#isConfigured = true
     this.#coordinator.resetBackoff()
     this.#warn(response.queue?.warning ?? null)
     this.#options.onHeartbeat(response.queue !== undefined)

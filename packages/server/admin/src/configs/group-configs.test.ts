@@ -14,10 +14,15 @@ const brokerDefaults: Readonly<Record<string, number>> = {
   'group.share.min.record.lock.duration.ms': 15_000,
   'group.share.max.record.lock.duration.ms': 60_000,
   'group.share.delivery.count.limit': 5,
+  'group.share.min.delivery.count.limit': 2,
+  'group.share.max.delivery.count.limit': 10,
   'group.share.partition.max.record.locks': 2_000,
 }
 
-function setUp(overrides: Readonly<Record<string, string>> = {}) {
+function setUp(
+  overrides: Readonly<Record<string, string>> = {},
+  setBrokerKey = 'group.consumer.heartbeat.interval.ms',
+) {
   const image = emptyImage()
   const settings = new Map(Object.entries(overrides))
   if (settings.size > 0) image.configs.set(configKey(resourceTypes.group, 'g'), settings)
@@ -26,7 +31,7 @@ function setUp(overrides: Readonly<Record<string, string>> = {}) {
     submitted.push(command)
     return {}
   }
-  const isSet = (name: string) => name === 'group.consumer.heartbeat.interval.ms'
+  const isSet = (name: string) => name === setBrokerKey
   const configs = new GroupConfigs({
     metadata: { image, submit: submit as never },
     brokerConfig: (name) => ({ value: brokerDefaults[name] ?? 0, isSet: isSet(name) }),
@@ -135,6 +140,30 @@ it('a queue has safe defaults, and its failed records await a topic', () => {
   })
   const described = configs.describe('g').find(({ name }) => name === 'share.auto.offset.reset')
   expect(described?.value).toBe('earliest')
+})
+
+it.each([
+  ['share.delivery.count.limit', 'min', 1, 'deliveryCountLimit', 2],
+  ['share.delivery.count.limit', 'max', 12, 'deliveryCountLimit', 10],
+  ['share.record.lock.duration.ms', 'max', 300_000, 'lockDurationMs', 60_000],
+] as const)("only a queue's %s may pass Kafka's %s", async (name, side, value, field, bound) => {
+  const queue = { 'naru.share.defaults': 'queue' }
+  const brokerKey = name.replace('share.', `group.share.${side}.`)
+  const problemOf = async ({ configs, image }: ReturnType<typeof setUp>, level = 15, more = {}) => {
+    image.features.set('naru.version', level)
+    const changes = Object.entries<string>({ ...more, [name]: `${value}` }).map(
+      ([name, value]) => ({ name, operation: 'set', value }) as const,
+    )
+    return (await configs.alter('g', changes, false))?.message
+  }
+  expect(await problemOf(setUp(queue))).toBeUndefined()
+  expect(await problemOf(setUp(), 15, queue)).toBeUndefined()
+  expect(await problemOf(setUp())).toContain(`${bound} (${brokerKey}), got ${value}`)
+  expect(await problemOf(setUp(queue, brokerKey))).toContain(`${bound} (${brokerKey})`)
+  expect(await problemOf(setUp(queue), 14)).toContain('naru cluster upgrade')
+  const own = { [name]: `${value}` }
+  expect(setUp({ ...own, ...queue }).configs.shareSettings('g')[field]).toBe(value)
+  expect(setUp(own).configs.shareSettings('g')[field]).toBe(bound)
 })
 
 it('parses the settings of a share group once for each change', () => {

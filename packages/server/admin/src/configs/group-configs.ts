@@ -1,7 +1,7 @@
 /** Per-group config overrides, bounded by broker configs. */
 import type { MetadataRuntime } from '@naru/consensus'
 import type { ConsumerGroupTimeouts } from '@naru/group-coordinator'
-import { type ConfigChange, configKey } from '@naru/metadata'
+import { type ConfigChange, configKey, firstReleaseLevel, naruLevelOf } from '@naru/metadata'
 import {
   configSources,
   errorOf,
@@ -12,6 +12,7 @@ import {
   type KafkaError,
   kafkaErrors,
   parseShareOffsetReset,
+  queueBounds,
   queueDefaults,
   resourceTypes,
   validateGroupConfig,
@@ -23,6 +24,7 @@ type Synonym = DescribedConfig['synonyms'][number]
 type Overrides = ReadonlyMap<string, string> | undefined
 
 const topicKey = 'errors.deadletterqueue.topic.name'
+const defaultsKey = 'naru.share.defaults'
 const noOverrides: ReadonlyMap<string, string> = new Map()
 const keysByName = new Map<string, GroupConfigKey>(groupConfigKeys.map((key) => [key.name, key]))
 
@@ -146,7 +148,11 @@ export class GroupConfigs {
     changes: readonly ConfigChange[],
     validateOnly: boolean,
   ): Promise<KafkaError | undefined> {
-    const violations = changes.flatMap((change) => this.#validateChange(change) ?? [])
+    const conversion = changes.find(({ name }) => name === defaultsKey)
+    const isForQueue = conversion
+      ? conversion.operation === 'set' && conversion.value === 'queue'
+      : isQueue(this.#overrides(group))
+    const violations = changes.flatMap((change) => this.#validateChange(change, isForQueue) ?? [])
     if (violations[0] !== undefined) return kafkaErrors.INVALID_CONFIG.withMessage(violations[0])
     const command = { type: 'alterGroupConfig', group, changes, validateOnly } as const
     return errorOf(await this.#options.metadata.submit(command))
@@ -164,21 +170,24 @@ export class GroupConfigs {
     const { value, isSet } = this.#options.brokerConfig(brokerKeys.default)
     const own = override ?? (isQueue(overrides) && !isSet ? queueDefaults[name] : undefined)
     if (own === undefined) return value
-    const { min, max } = this.#boundsOf(brokerKeys)
-    return Math.min(Math.max(Number(own), min), max)
+    const bound = (side: 'min' | 'max') => this.#boundOf(brokerKeys[side], isQueue(overrides))
+    return Math.min(Math.max(Number(own), bound('min')), bound('max'))
   }
 
   #defaultOf(overrides: Overrides, name: GroupConfigName): string {
     return (isQueue(overrides) ? queueDefaults[name] : undefined) ?? keyOf(name).default
   }
 
-  #boundsOf(brokerKeys: NonNullable<GroupConfigKey['brokerKeys']>): { min: number; max: number } {
-    const numberOf = (name: GroupBrokerKeyName) => this.#options.brokerConfig(name).value
-    return { min: numberOf(brokerKeys.min), max: numberOf(brokerKeys.max) }
+  #boundOf(name: GroupBrokerKeyName, isForQueue: boolean): number {
+    const { value, isSet } = this.#options.brokerConfig(name)
+    return (isForQueue && !isSet ? queueBounds[name] : undefined) ?? value
   }
 
   /** Applies the broker's limits. Ignores invalid values, which the controller rejects. */
-  #validateChange({ name, operation, value: rawValue }: ConfigChange): string | undefined {
+  #validateChange(
+    { name, operation, value: rawValue }: ConfigChange,
+    isForQueue: boolean,
+  ): string | undefined {
     if (operation !== 'set' || rawValue === null) return undefined
     const checked = validateGroupConfig(name, rawValue)
     if (checked.problem !== undefined) return undefined
@@ -189,17 +198,30 @@ export class GroupConfigs {
     }
     const { brokerKeys } = keyOf(name)
     if (brokerKeys === undefined) return undefined
-    const { min, max } = this.#boundsOf(brokerKeys)
-    const value = Number(checked.value)
-    if (value < min) return `${name} must be at least ${min} (${brokerKeys.min}), got ${value}`
-    return value > max
-      ? `${name} must be at most ${max} (${brokerKeys.max}), got ${value}`
-      : undefined
+    const problemOf = (hasQueueBounds: boolean) =>
+      this.#validateBounds(brokerKeys, Number(checked.value), hasQueueBounds)
+    const [asGroup, asQueue] = [problemOf(false), problemOf(true)]
+    if (asGroup === undefined) return undefined
+    if (asQueue !== undefined) return `${name} ${isForQueue ? asQueue : asGroup}`
+    if (!isForQueue) return `${name} ${asGroup}; a group with ${defaultsKey}=queue allows that`
+    // An older leader would silently clamp the value.
+    if (naruLevelOf(this.#options.metadata.image) >= firstReleaseLevel) return undefined
+    return `${name} ${asGroup}; a queue allows that after \`naru cluster upgrade\``
+  }
+
+  #validateBounds(
+    keys: Record<'min' | 'max', GroupBrokerKeyName>,
+    value: number,
+    isForQueue: boolean,
+  ): string | undefined {
+    const [min, max] = [this.#boundOf(keys.min, isForQueue), this.#boundOf(keys.max, isForQueue)]
+    if (value < min) return `must be at least ${min} (${keys.min}), got ${value}`
+    return value > max ? `must be at most ${max} (${keys.max}), got ${value}` : undefined
   }
 }
 
 function isQueue(overrides: Overrides): boolean {
-  return overrides?.get('naru.share.defaults') === 'queue'
+  return overrides?.get(defaultsKey) === 'queue'
 }
 
 /** `name` must be a known key. */

@@ -24,6 +24,7 @@ export interface QueueMemberOptions {
   /** The client's `member_id`, which its streams have in common. */
   readonly instanceId: string | undefined
   readonly topics: readonly string[]
+  readonly attempts: number | undefined
   readonly creditRecords: number
   readonly processingTimeoutMs: number
   readonly fetchMaxBytes: number
@@ -63,7 +64,7 @@ export class QueueMember {
   #isClosing = false
 
   constructor(stream: BidiStream<ReceiveRequest, ReceiveResponse>, options: QueueMemberOptions) {
-    const { clock, groupId, instanceId, topics, fetchMaxBytes } = options
+    const { clock, groupId, instanceId, topics, attempts, fetchMaxBytes } = options
     this.#stream = stream
     this.#options = options
     this.#sender = new KeepaliveSender(stream, clock, { idle: {} })
@@ -75,6 +76,7 @@ export class QueueMember {
       groupId,
       instanceId,
       topics,
+      attempts,
       fetchMaxBytes,
       onRecords: () => {},
       onBatches: (batches, sizeBytes) => this.#onBatches(batches, sizeBytes),

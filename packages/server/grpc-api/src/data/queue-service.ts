@@ -29,6 +29,9 @@ export function queueService(
         const start = (await stream.frames.next()).value?.start
         if (start === undefined)
           return invalidField('start', 'The first message of the stream must be start')
+        const { attempts } = start
+        if (attempts !== undefined && attempts < 1)
+          return invalidField('start.attempts', `start.attempts must be >= 1, got ${attempts}`)
         const join = async (fetchMaxBytes: number) => {
           const found = await lookupSubscription(metadata, start.topics)
           if (isError(found)) return found
@@ -39,6 +42,7 @@ export function queueService(
             groupId: start.group,
             instanceId: start.memberId || undefined,
             topics: start.topics,
+            attempts,
             creditRecords: Math.min(start.creditRecords || 1, affordable),
             processingTimeoutMs: processingTimeoutMsOf(start.processingTimeout),
             fetchMaxBytes,

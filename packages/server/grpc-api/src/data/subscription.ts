@@ -10,7 +10,7 @@ const defaultProcessingTimeoutMs = 300_000
 const maxProcessingTimeoutMs = 24 * 60 * 60_000
 
 export function validateSubscription(
-  { group, topics, creditRecords, processingTimeout }: ReceiveStart,
+  { group, topics, creditRecords, processingTimeout }: Omit<ReceiveStart, 'attempts'>,
   maxCreditRecords: number,
 ): KafkaError | undefined {
   const invalid = (name: string, problem: string) =>

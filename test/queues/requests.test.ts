@@ -1,0 +1,61 @@
+// What applications commonly ask of a queue, on brokers with the default bounds.
+import { defineTopic, RejectError, serdes } from '@naru/client'
+import { afterAll, beforeAll, expect, expectTypeOf, it } from 'vitest'
+import { smallInternalTopics } from '../support/internal-topics.ts'
+import { naru } from '../support/naru.ts'
+import { numbered, QueueFixture } from '../support/queue-fixture.ts'
+import { TestCluster } from '../support/test-cluster.ts'
+
+const poll = { timeout: 60_000, interval: 100 }
+const dayMs = 86_400_000
+const attemptsKey = 'share.delivery.count.limit'
+let cluster: TestCluster
+
+beforeAll(async () => {
+  cluster = await TestCluster.start({ settings: smallInternalTopics })
+})
+afterAll(() => cluster?.[Symbol.asyncDispose]())
+
+const create = (configs: Record<string, string> = {}) =>
+  QueueFixture.create(cluster.bootstrap, { replicas: 3, configs })
+const run = (...args: string[]) =>
+  naru(['queue', ...args], { env: { NARU_BOOTSTRAP: cluster.bootstrap } })
+
+function fail(): never {
+  throw new Error('The bank is down')
+}
+
+it.each([1, 12])('a job of a new queue with attempts: %i runs that often', async (attempts) => {
+  const jobs = await create({ 'naru.share.retry.backoff.ms': '0' })
+  await jobs.send(['job'])
+  await jobs.work(fail, { attempts })
+  expect(await jobs.deadLetters(1)).toEqual(['job'])
+  expect(jobs.started).toHaveLength(attempts)
+  expect(jobs.errorsOf('membership')).toEqual([])
+})
+
+it("a worker's options replace the group's configs with a report, and outlast it", async () => {
+  const jobs = await create({ [attemptsKey]: '3' })
+  const options = { attempts: 4, lockDurationMs: 300_000 }
+  for (const [index, given] of [options, options, {}].entries()) {
+    await jobs.send(['job'])
+    const { queue } = await jobs.work(undefined, given)
+    await jobs.confirmed(index + 1)
+    await queue.close()
+  }
+  expect(jobs.errors.map(String)).toEqual([expect.stringContaining('from 3 to 4')])
+  const keys = [attemptsKey, 'share.record.lock.duration.ms']
+  const configs = jobs.client.admin.configs.describe({ kind: 'group', name: jobs.groupId }, keys)
+  expect(await configs).toMatchObject([{ value: '4' }, { value: '300000' }])
+})
+
+it.each([
+  ['queue', 101, 'at most 100'],
+  ['kafka', 1, 'at least 2'],
+])('a worker of a %s group runs no job with attempts: %i', async (defaults, attempts, bound) => {
+  const jobs = await create({ 'naru.share.defaults': defaults })
+  await jobs.send(['job'])
+  const { done } = await jobs.work(undefined, { attempts })
+  await expect(done).rejects.toThrow(bound)
+  expect(jobs.started).toEqual([])
+})
