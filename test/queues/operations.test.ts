@@ -92,7 +92,8 @@ it('failed lists each job with its error, until a redrive has sent it', async ()
 it('a job with a refused delay fails again when it is redriven, and outlives its queue', async () => {
   const started: unknown[] = []
   const { topic, group, failed, stop } = await startQueue((job) => started.push(job))
-  await client.producer().send({ topic, value: 'job', deliverAtMs: Date.now() + 400 * 86_400_000 })
+  const headers = { 'naru.deliver.at.ms': `${Date.now() + 400 * 86_400_000}` }
+  await client.producer().send({ topic, value: 'job', headers })
   const rejection = (offset: bigint) => [
     { source: { offset }, error: expect.stringContaining('The delay must be') },
   ]

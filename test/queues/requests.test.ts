@@ -59,3 +59,16 @@ it.each([
   await expect(done).rejects.toThrow(bound)
   expect(jobs.started).toEqual([])
 })
+
+it('a delay is either rejected when it is sent, or kept', async () => {
+  const jobs = await create()
+  const { topic, client } = jobs
+  const send = (days: number) =>
+    client.producer().send({ topic, value: `${days}`, deliverAtMs: Date.now() + days * dayMs })
+  await expect(send(366)).rejects.toThrow(/deliverAtMs must be <= \d+ \(in 365 days\)/)
+  for (const days of [90, 365, 0]) await send(days)
+  await jobs.work(fail, { attempts: 1 })
+  // Dead letters are written in the order of their offsets.
+  expect(await jobs.deadLetters(1)).toEqual(['0'])
+  expect(jobs.deliveries).toEqual(['0#1'])
+})

@@ -184,7 +184,9 @@ it('the records of a key run in order across workers, also through retries', asy
 })
 
 it('a delay beyond the retention of its topic is accepted, and one beyond the limit is refused', async () => {
-  const jobs = await create({})
+  const jobs = await create({
+    configs: { 'naru.share.delivery.delay.max.ms': `${31 * 86_400_000}` },
+  })
   const { topic, client } = jobs
   await jobs.work()
   const dayMs = 86_400_000

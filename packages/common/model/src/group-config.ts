@@ -1,5 +1,6 @@
 /** Group-level configs (KIP-848, KIP-932), stored in the metadata. */
 import { type ConfigKey, type ValidatedValue, validateConfigValue } from './config-key.ts'
+import { maxDeliveryDelayMs } from './protocol-constants.ts'
 import { validateTopicName } from './topic-name.ts'
 
 type Timeout = 'assignment.interval.ms' | 'heartbeat.interval.ms' | 'session.timeout.ms'
@@ -80,6 +81,9 @@ export const queueBounds: Readonly<Partial<Record<GroupBrokerKeyName, number>>> 
   'group.share.max.record.lock.duration.ms': 3_600_000,
 }
 
+/** A day more than producers allow, so that a clock that is ahead makes no dead letter. */
+const maxGroupDelayMs = maxDeliveryDelayMs + 86_400_000
+
 const standaloneKeys = [
   {
     name: 'share.auto.offset.reset',
@@ -137,9 +141,9 @@ const standaloneKeys = [
     name: 'naru.share.delivery.delay.max.ms',
     type: 'long',
     effect: 'supported',
-    default: `${31 * 86_400_000}`,
+    default: `${maxGroupDelayMs}`,
     min: 0,
-    max: 365 * 86_400_000,
+    max: maxGroupDelayMs,
     documentation:
       'Longest delay that the record header `naru.deliver.at.ms` or a retry may request. A record with a longer one becomes a dead letter, or waits if the group has none. With 0, the header is ignored.',
   },

@@ -111,6 +111,7 @@ export {
   configSources,
   deadLetterErrorHeader,
   deliverAtHeader,
+  maxDeliveryDelayMs,
   maxStringBytes,
   resourceTypes,
   upgradeTypes,

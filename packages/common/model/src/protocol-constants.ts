@@ -27,5 +27,7 @@ export const maxStringBytes = 0x7fff
 
 /** The record header of delayed delivery in share groups: epoch milliseconds as decimal text. */
 export const deliverAtHeader = 'naru.deliver.at.ms'
+/** The longest delay that Naru's producers send. A constant, because they know no group. */
+export const maxDeliveryDelayMs = 365 * 86_400_000
 /** The header of a dead letter that has the reason for the failure, such as a handler's error. */
 export const deadLetterErrorHeader = 'naru.dlq.error'

@@ -1,5 +1,5 @@
 import { isUint8Array } from 'node:util/types'
-import { deliverAtHeader } from '@naru/model'
+import { deliverAtHeader, maxDeliveryDelayMs } from '@naru/model'
 import type { Record as KafkaRecord, RecordHeader } from '@naru/records'
 import { NaruError } from '../errors.ts'
 import type { SerdeContext, Serializer } from '../serde.ts'
@@ -19,8 +19,8 @@ export interface RecordContent<K = Bytes, V = Bytes> {
   readonly timestamp?: bigint | undefined
   /**
    * The time in epoch milliseconds before which a queue does not deliver the record. Sent as the
-   * header `naru.deliver.at.ms`. A queue makes a dead letter of a record whose time is further
-   * ahead than its `naru.share.delivery.delay.max.ms` (31 days). Consumers ignore it.
+   * header `naru.deliver.at.ms`. A time more than 365 days ahead fails the send with NARU_INVALID.
+   * Consumers ignore it.
    */
   readonly deliverAtMs?: number | undefined
 }
@@ -63,7 +63,8 @@ export function serializeRecord<K, V>(
     checkFields(content)
     headers = toHeaderArray(content.headers ?? noHeaders)
     validateRecord(content.timestamp ?? undefined, headers)
-    if (content.deliverAtMs !== undefined) headers = withDeliverAt(headers, content.deliverAtMs)
+    if (content.deliverAtMs !== undefined)
+      headers = withDeliverAt(headers, content.deliverAtMs, Number(now))
   } catch (error) {
     return Promise.reject(error)
   }
@@ -99,9 +100,15 @@ function checkFields(record: object): void {
 }
 
 /** Replaces the header of a consumed record that is sent again. */
-function withDeliverAt(headers: readonly RecordHeader[], timeMs: number): RecordHeader[] {
+function withDeliverAt(
+  headers: readonly RecordHeader[],
+  timeMs: number,
+  nowMs: number,
+): RecordHeader[] {
   if (typeof timeMs !== 'number' || !(timeMs >= 0 && timeMs <= Number.MAX_SAFE_INTEGER))
     throw invalidValue('deliverAtMs', 'epoch milliseconds >= 0', timeMs)
+  if (timeMs > nowMs + maxDeliveryDelayMs)
+    throw invalidValue('deliverAtMs', `<= ${nowMs + maxDeliveryDelayMs} (in 365 days)`, timeMs)
   const header = { key: deliverAtHeader, value: Buffer.from(String(Math.ceil(timeMs))) }
   return [...headers.filter(({ key }) => key !== deliverAtHeader), header]
 }

@@ -102,7 +102,7 @@ it("gives a share group Kafka's defaults, and then its overrides", () => {
     offsetReset: 'latest',
     isReadCommitted: false,
     isRenewEnabled: true,
-    maxDelayMs: 31 * 86_400_000,
+    maxDelayMs: 366 * 86_400_000,
     deadLetters: undefined,
   }
   const { configs } = setUp({
@@ -128,7 +128,7 @@ it("gives a share group Kafka's defaults, and then its overrides", () => {
 
 it('a queue has safe defaults, and its failed records await a topic', () => {
   const { configs } = setUp({ 'naru.share.defaults': 'queue' })
-  const limits = { maxDelayMs: 31 * 86_400_000, maxWaitingRecords: 2_000_000 }
+  const limits = { maxDelayMs: 366 * 86_400_000, maxWaitingRecords: 2_000_000 }
   expect(configs.shareSettings('other')).toMatchObject({ ...limits, hasDeadLetterQueue: false })
   expect(configs.shareSettings('g')).toMatchObject({
     ...limits,

@@ -1,12 +1,26 @@
 /** Helpers for produced records. */
+import { deliverAtHeader, maxDeliveryDelayMs } from '@naru/model'
 import type { Record } from '@naru/records'
 import type { ProducerRecord } from './record-kind.ts'
 
+/** Bounds the text that is parsed. Any later digit is a fraction, or far beyond the limit. */
+const maxTimeLength = 32
+
 /** Returns an error message if the records are invalid. */
-export function validateRecords(records: readonly ProducerRecord[]): string | undefined {
+export function validateRecords(
+  records: readonly ProducerRecord[],
+  nowMs: number,
+): string | undefined {
   if (records.length === 0) return 'records must not be empty'
-  const negative = records.find(({ timestamp = 0n }) => timestamp < 0n)
-  return negative ? `Record timestamp must be >= 0, got ${negative.timestamp}` : undefined
+  const latestMs = nowMs + maxDeliveryDelayMs
+  for (const { timestamp = 0n, headers } of records) {
+    if (timestamp < 0n) return `Record timestamp must be >= 0, got ${timestamp}`
+    const header = headers.findLast(({ key }) => key === deliverAtHeader)
+    const timeMs = Number(header?.value?.toString('latin1', 0, maxTimeLength))
+    if (timeMs > latestMs)
+      return `Header ${deliverAtHeader} must be <= ${latestMs} (in 365 days), got ${timeMs}`
+  }
+  return undefined
 }
 
 /** Defaults missing timestamps to the current time. */

@@ -52,7 +52,7 @@ export async function prepareWrite(
   request: ProduceRequest,
   ports: WritePorts,
 ): Promise<Result<TopicWrite>> {
-  const invalid = validateRequest(request)
+  const invalid = validateRequest(request, ports.clock.now())
   if (invalid !== undefined) return invalid
   const options = parseWriteOptions(request)
   if (isError(options)) return options
@@ -183,13 +183,12 @@ function isInvalidBatch(outcome: BatchResult['outcome']): boolean {
   )
 }
 
-function validateRequest({
-  topic,
-  records,
-  idempotencyKey,
-}: ProduceRequest): KafkaError | undefined {
+function validateRequest(
+  { topic, records, idempotencyKey }: ProduceRequest,
+  nowMs: number,
+): KafkaError | undefined {
   if (topic === '') return invalidField('topic', 'topic is required')
-  const invalid = validateRecords(records)
+  const invalid = validateRecords(records, nowMs)
   if (invalid !== undefined) return invalidField('records', invalid)
   if (Buffer.byteLength(idempotencyKey) <= maxKeyBytes) return undefined
   return invalidField(

@@ -46,7 +46,7 @@ export async function transact(
     if (frame === undefined || signal.aborted) return undefined
     const { step } = frame
     if (step === undefined) return invalidField('step', 'Expected a step frame after start')
-    const invalid = validateStep(step, start.group)
+    const invalid = validateStep(step, start.group, clock.now())
     if (invalid !== undefined) return invalid
     using _lease = await reserveWrite(memory, bytesOf(step), { caller, signal })
     transaction ??= await producer.beginTransaction()
@@ -141,6 +141,7 @@ function parseStart({
 function validateStep(
   { writes, offsets, end }: TransactStep,
   group: string,
+  nowMs: number,
 ): KafkaError | undefined {
   if (!(end in ends)) return invalidField('step.end', `Unknown TransactionEnd ${end}`)
   if (writes.length > maxWrites)
@@ -150,7 +151,7 @@ function validateStep(
     )
   for (const { topic, records } of writes) {
     if (topic === '') return invalidField('step.writes.topic', 'topic is required')
-    const problem = validateRecords(records)
+    const problem = validateRecords(records, nowMs)
     if (problem !== undefined) return invalidField('step.writes.records', problem)
   }
   if (offsets.length > 0 && group === '')
