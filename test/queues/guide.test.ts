@@ -37,7 +37,9 @@ it('the examples of QUEUES.md print what the guide says', async () => {
     expect(await exited).toEqual(isEndless ? [null, 'SIGTERM'] : [0, null])
     expect(output).toBe(expected)
     const throws = program.includes('throw new Error')
-    expect(errors).toMatch(throws ? /^\[naru] handler of group .* failed: .*\n {4}at / : /^$/)
+    expect(errors).toMatch(
+      throws ? /^\[naru] handler of group .* for job \w+:\d+@\d+ failed: .*\n {4}at / : /^$/,
+    )
   })
   await Promise.all(runs)
 })

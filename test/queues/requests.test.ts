@@ -72,3 +72,16 @@ it('a delay is either rejected when it is sent, or kept', async () => {
   expect(await jobs.deadLetters(1)).toEqual(['0'])
   expect(jobs.deliveries).toEqual(['0#1'])
 })
+
+it('the error of a handler and that of a timeout name their jobs', async () => {
+  const jobs = await create()
+  await jobs.send(['throws', 'hangs'])
+  const options = { attempts: 1, jobTimeoutMs: 10 }
+  await jobs.work(({ offset }) => (offset === 0n ? fail() : new Promise(() => {})), options)
+  await jobs.deadLetters(2)
+  const [first, second] = numbered(2, `${jobs.topic}:0@`)
+  expect(jobs.events.filter(({ type }) => type === 'background-error')).toMatchObject([
+    { job: first, error: { message: 'The bank is down' } },
+    { job: second, error: { message: expect.stringContaining(`Job ${second} did not finish`) } },
+  ])
+})

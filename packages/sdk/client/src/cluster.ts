@@ -167,9 +167,10 @@ export class Cluster {
   }
 
   /** Reports an error that no call can reject with. */
-  report(task: BackgroundTask, error: unknown, groupId?: string): void {
-    this.observe?.({ type: 'background-error', task, groupId, error })
-    this.#options.onError(error, { task, groupId })
+  report(task: BackgroundTask, error: unknown, groupId?: string, job?: string): void {
+    const origin = { task, groupId, ...(job && { job }) }
+    this.observe?.({ type: 'background-error', ...origin, error })
+    this.#options.onError(error, origin)
   }
 
   /**

@@ -7,6 +7,7 @@ export interface ErrorOrigin {
   /** The work that has failed, such as `handler` or `auto-commit`. */
   readonly task: string
   readonly groupId: string | undefined
+  readonly job?: string
 }
 
 export interface ErrorSink {
@@ -44,14 +45,14 @@ export class ErrorLog {
 
   /** Suits the client's `onError`. */
   readonly report = (error: unknown, origin: ErrorOrigin): void => {
-    const { task, groupId } = origin
+    const { task, groupId, job } = origin
     const { kind, headline, frames } = partsOf(error)
     const subject = groupId === undefined ? task : `${task} of group ${toLine(groupId)}`
-    const summary = `${subject} failed: ${headline}`
+    const summary = `${subject}${job === undefined ? '' : ` for job ${job}`} failed: ${headline}`
     const site = `${task}\n${kind}\n${frames[0]}`
     const pattern = `${site}\n${headline.replaceAll(/\d[\da-f]*/gi, '0')}`
     const scopes: [key: string, limit: number][] = [
-      [`${pattern}\n${summary}`, limits.identical],
+      [`${pattern}\n${subject}\n${headline}`, limits.identical],
       [pattern, limits.sameButNumbers],
       [site, limits.sameThrowSite],
       ['', limits.all],

@@ -49,6 +49,8 @@ export type ClientEvent =
       readonly type: 'background-error'
       readonly task: BackgroundTask
       readonly groupId: string | undefined
+      /** The job of a queue that the error is about, as `topic:partition@offset`. */
+      readonly job?: string
       readonly error: unknown
     }
   /** A producer batch was acknowledged or has finally failed. */
@@ -104,7 +106,11 @@ export type Observer = (event: ClientEvent) => void
 
 export type ErrorListener = (
   error: unknown,
-  origin: { readonly task: BackgroundTask; readonly groupId: string | undefined },
+  origin: {
+    readonly task: BackgroundTask
+    readonly groupId: string | undefined
+    readonly job?: string
+  },
 ) => void
 
 export interface InstrumentationOptions {

@@ -84,6 +84,11 @@ export function formatPartition({ topic, partition }: TopicPartition): string {
   return `${topic}:${partition}`
 }
 
+/** The name of a job in errors and listings, such as `emails:0@17`. */
+export function formatJob(source: TopicPartition, offset: bigint): string {
+  return `${formatPartition(source)}@${offset}`
+}
+
 /** Flattens per-topic partition lists into a sorted list. */
 export function flattenPartitions(
   topics: readonly { readonly topic: string; readonly partitions: readonly number[] }[],

@@ -262,7 +262,7 @@ export class QueueWorker<K, V> {
     if (jobTimeoutMs === undefined) return this.#handle(record, context)
     return new Promise((resolve, reject) => {
       const timer = this.#cluster.clock.setTimer(jobTimeoutMs, () => {
-        const message = `The job did not finish within ${jobTimeoutMs} ms (jobTimeoutMs)`
+        const message = `Job ${acquired.name} did not finish within ${jobTimeoutMs} ms (jobTimeoutMs)`
         const error = new NaruError('NARU_TIMEOUT', message)
         reject(error)
         acquired.abort(error)
@@ -283,7 +283,8 @@ export class QueueWorker<K, V> {
       acquired,
       isInterrupted ? givenBack : { type, error: describeJobError(error) },
     )
-    const report = (cause: unknown) => this.#cluster.report('handler', cause, groupId)
+    const report = (cause: unknown) =>
+      this.#cluster.report('handler', cause, groupId, acquired.name)
     await Promise.try(onError ?? report, error, record).catch(report)
   }
 
@@ -297,7 +298,8 @@ export class QueueWorker<K, V> {
     if (isOutage(error)) return this.#acknowledge(acquired, givenBack)
     const { groupId, onDeserializationError } = this.#settings
     try {
-      if (onDeserializationError === undefined) this.#cluster.report('deserialize', error, groupId)
+      if (onDeserializationError === undefined)
+        this.#cluster.report('deserialize', error, groupId, acquired.name)
       else await onDeserializationError(error as DeserializationError)
       this.#acknowledge(acquired, { type: 'reject', error: describeJobError(error) })
     } catch (thrown) {
@@ -353,7 +355,7 @@ export class QueueWorker<K, V> {
           deliveryCount,
           outcome: outcome.type as AcknowledgeType,
         }),
-      (error: unknown) => this.#cluster.report('acknowledge', error, groupId),
+      (error: unknown) => this.#cluster.report('acknowledge', error, groupId, acquired.name),
     )
   }
 }

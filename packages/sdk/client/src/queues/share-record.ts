@@ -1,6 +1,6 @@
 import type { StoredRecord } from '@naru/records'
 import type { NaruError } from '../errors.ts'
-import type { TopicPartition } from '../partition-views.ts'
+import { formatJob, type TopicPartition } from '../partition-views.ts'
 import type { Outcome, RecordLock } from './record-lock.ts'
 import type { RecordLocks } from './record-locks.ts'
 
@@ -27,6 +27,10 @@ export class AcquiredRecord implements TopicPartition {
     this.deliveryCount = deliveryCount
     this.#session = session
     this.#lock = lock
+  }
+
+  get name(): string {
+    return formatJob(this, this.record.offset)
   }
 
   /** Aborts with a `NaruError` when the lock is lost, or the consumer closes while it holds it. */
