@@ -85,3 +85,27 @@ it('the error of a handler and that of a timeout name their jobs', async () => {
     { job: second, error: { message: expect.stringContaining(`Job ${second} did not finish`) } },
   ])
 })
+
+it('a handler of a typed topic receives no null value or required key', async () => {
+  const jobs = await create()
+  const { topic } = jobs
+  const typed = defineTopic(topic, { key: serdes.string, value: serdes.json<{ cents: number }>() })
+  const client = await jobs.connect()
+  await client.producer().sendAll([
+    { topic, key: 'ada', value: null },
+    { topic, value: '{"cents":1}' },
+    { topic, key: 'bob', value: '{"cents":2}' },
+  ])
+  const seen: string[] = []
+  await using queue = client.queue(jobs.groupId)
+  void queue.process(typed, ({ key, value }) => {
+    expectTypeOf(key).toEqualTypeOf<string>()
+    seen.push(`${key} ${value.cents}`)
+  })
+  expect(await jobs.failedJobs(2)).toMatchObject([
+    { error: expect.stringMatching(/the value of .* got null/) },
+    { error: expect.stringMatching(/the key of .* got null/) },
+  ])
+  await jobs.confirmed(1)
+  expect(seen).toEqual(['bob 2'])
+})

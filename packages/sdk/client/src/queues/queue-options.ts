@@ -87,11 +87,18 @@ export interface QueueRecord<K = Buffer, V = Buffer> extends ConsumedRecord<K, V
   readonly deliveryCount: number
 }
 
-/** What a queue of keys `K` and values `V` delivers for the topics `T`. */
+/**
+ * What a queue of keys `K` and values `V` delivers for the topics `T`. A record of a typed topic
+ * that lacks its value or a required key fails like one that cannot be deserialized.
+ */
 export type QueueRecordOf<T, K, V> = T extends readonly (infer Element)[]
   ? QueueRecordOf<Element, K, V>
   : T extends TypedTopic
-    ? QueueRecord<KeyOf<T>, ValueOf<T>> & { readonly topic: T['name'] }
+    ? Omit<QueueRecord, 'key' | 'value'> & {
+        readonly topic: T['name']
+        readonly key: T['requiresKey'] extends true ? KeyOf<T> : KeyOf<T> | null
+        readonly value: ValueOf<T>
+      }
     : QueueRecord<K, V>
 
 /** The second argument of a queue's handler. */

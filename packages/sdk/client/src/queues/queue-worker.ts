@@ -13,6 +13,7 @@ import { type Chunk, deserializeChunks } from '../consumer/decode.ts'
 import { NaruError } from '../errors.ts'
 import { Handlers } from '../groups/handlers.ts'
 import { resolvesWithin } from '../resources.ts'
+import type { TypedTopic } from '../typed/index.ts'
 import { describeJobError } from './job-error.ts'
 import { maxPrefetchWaitMs, Prefetch } from './prefetch.ts'
 import {
@@ -27,12 +28,14 @@ import { setUpQueue } from './queue-setup.ts'
 import { type AcknowledgeType, givenBack, type Outcome } from './record-lock.ts'
 import { ShareConsumer } from './share-consumer.ts'
 import type { AcquiredRecord } from './share-record.ts'
+import { checkTypedJob } from './typed-jobs.ts'
 
 export type QueueHandler<K, V> = (record: QueueRecord<K, V>, context: QueueContext) => unknown
 
 export interface WorkerSettings<K, V> extends QueueOptions<K, V>, QueueProcessOptions {
   readonly groupId: string
   readonly topics: readonly string[] | RegExp
+  readonly typedTopics?: readonly TypedTopic[]
 }
 
 /** The end of a shutdown's timeout, or half of a short one, is for acknowledging and leaving. */
@@ -331,6 +334,7 @@ export class QueueWorker<K, V> {
   async #deserialize(acquired: AcquiredRecord): Promise<QueueRecord<K, V>> {
     const { topic, partition, deliveryCount } = acquired
     const { keyDeserializer, valueDeserializer } = this.#settings
+    checkTypedJob(acquired, this.#settings.typedTopics)
     const chunk = { records: [acquired.record], leaderEpoch: -1 }
     const steps = deserializeChunks(acquired, [chunk], { keyDeserializer, valueDeserializer })
     let step = steps.next().value

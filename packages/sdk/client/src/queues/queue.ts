@@ -3,6 +3,7 @@ import { closedError } from '../errors.ts'
 import { checkTopics, isTopics } from '../groups/group-options.ts'
 import { resolveTopics, type Topics } from '../groups/group-record.ts'
 import { type CloseOptions, closeRules } from '../resources.ts'
+import { isTypedTopic } from '../typed/typed-topic.ts'
 import { checkArguments, checkOptions, checkValue, is } from '../validation.ts'
 import {
   type QueueContext,
@@ -86,7 +87,8 @@ export class Queue<K = Buffer, V = Buffer> implements AsyncDisposable {
     const checked = checkOptions('process', options, queueProcessRules)
     if (this.#isClosed) throw closedError('queue')
     if (this.#cluster.closed.aborted) throw closedError('client')
-    const given = { ...this.#options, ...checked, groupId: this.#groupId }
+    const typedTopics = [topics].flat().filter(isTypedTopic)
+    const given = { ...this.#options, ...checked, groupId: this.#groupId, typedTopics }
     const settings = resolveTopics<K, V, typeof given>(topics, given)
     const worker = new QueueWorker<K, V>(this.#cluster, settings, handle)
     using _ = this.#cluster.resources.addMember({
