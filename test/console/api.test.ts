@@ -187,6 +187,9 @@ it("lists and redrives failed jobs only with the user's own permissions", async 
   await admin.acls.create([allow('alice', 'READ', 'TOPIC', letters)])
   expect([await statusOf('failed'), await statusOf('redrive')]).toEqual([200, 403])
   expect((await admin.queues.failed(group)).jobs).toHaveLength(1)
+  await admin.acls.create([allow('alice', 'WRITE', 'TOPIC', topic)])
+  expect(await statusOf('redrive')).toBe(200)
+  expect((await admin.queues.failed(group)).jobs).toEqual([])
 })
 
 it('rejects a record whose text UTF-8 would change', async () => {

@@ -109,3 +109,33 @@ it('a handler of a typed topic receives no null value or required key', async ()
   await jobs.confirmed(1)
   expect(seen).toEqual(['bob 2'])
 })
+
+it('a job that is redriven alone is sent once, also if a full redrive follows', async () => {
+  const jobs = await create()
+  const { topic, groupId, client, deadLetterTopic } = jobs
+  const { queues } = client.admin
+  const read = (name: string) =>
+    Array.fromAsync(client.consume(name, { from: 'earliest', untilEnd: true }))
+  const failed = async () => (await queues.failed(groupId)).jobs.map(({ value }) => `${value}`)
+  await jobs.send(['a', 'b', 'c', 'd'])
+  await jobs.work(({ offset }) => offset < 4n && Promise.reject(new RejectError('No')))
+  await jobs.deadLetters(4)
+  // As after a failover, the second job has two letters.
+  await client.producer().sendAll((await read(deadLetterTopic)).slice(1, 2))
+  const job = `${topic}:0@1`
+  const one = { sent: new Map([[topic, 1]]), isComplete: true }
+  expect(await queues.redrive(groupId, { job, dryRun: true })).toMatchObject(one)
+  expect(await queues.redrive(groupId, { job })).toMatchObject(one)
+  await expect(queues.redrive(groupId, { job })).rejects.toThrow(`redriven, got "${job}"`)
+  expect(await run('redrive', groupId, '--job', `${topic}:0@3`, '--yes')).toMatchObject({ code: 0 })
+  expect(await failed()).toEqual(['a', 'c'])
+  await queues.redrive(groupId, { limit: 2 })
+  expect(await failed()).toEqual(['c'])
+  await queues.redrive(groupId)
+  expect(await failed()).toEqual([])
+  await jobs.confirmed(4)
+  expect((await read(topic)).map(({ value }) => value).join('')).toBe('abcdbdac')
+  const progress = await read(`${deadLetterTopic}.redriven`)
+  const compacted = new Map(progress.map(({ key, value }) => [`${key}`, value]))
+  expect([...compacted.values()].filter(Boolean).map(String)).toEqual(['5'])
+})

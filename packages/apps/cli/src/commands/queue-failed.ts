@@ -19,7 +19,7 @@ const maxBytes = 32 << 20
 
 const view: View<FailedJob> = {
   kind: 'FailedJobList',
-  name: ({ source }) => positionOf(source) ?? '-',
+  name: ({ name }) => name,
   fields: [
     { name: 'topic', type: 'string', value: ({ source }) => source?.topic },
     { name: 'partition', type: 'int32', value: ({ source }) => source?.partition },
@@ -83,7 +83,7 @@ function columnsOf(format: Format, showsRedriven: boolean): Field<FailedJob>[] {
     value,
   })
   return [
-    column('job', ({ source }) => positionOf(source)),
+    column('job', ({ name }) => name),
     column('failed', ({ failedAtMs }) =>
       isWide ? new Date(failedAtMs).toJSON() : formatAge(Math.max(0, Date.now() - failedAtMs)),
     ),
@@ -99,8 +99,8 @@ function columnsOf(format: Format, showsRedriven: boolean): Field<FailedJob>[] {
   ]
 }
 
-function positionOf(position: FetchFrom | undefined): string | undefined {
-  return position && `${formatPartition(position)}@${position.offset}`
+function positionOf(position: FetchFrom): string {
+  return `${formatPartition(position)}@${position.offset}`
 }
 
 function shorten(text: string, length: number): string {

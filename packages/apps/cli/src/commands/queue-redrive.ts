@@ -47,6 +47,7 @@ records (the default of Kafka's share consumers) may receive up to 500 records t
 export const command = clientCommand('redrive', view)
   .description("send a queue's failed jobs back to their source topics")
   .argument('<group>')
+  .option('--job <job>', 'send only this job, as `naru queue failed` names it')
   .option('--from <topic>', "the dead-letter topic (default: the queue's)")
   .option('--skip-missing', 'pass over letters whose record or topic is gone, instead of stopping')
   .addOption(ifExistsOption(queueType))
@@ -55,22 +56,33 @@ export const command = clientCommand('redrive', view)
   .addHelpText('after', notes)
   .addHelpText(
     'after',
-    examples('naru queue redrive mailers --dry-run', 'naru queue redrive mailers --yes'),
+    examples(
+      'naru queue redrive mailers --dry-run',
+      'naru queue redrive mailers --yes',
+      'naru queue redrive mailers --job emails:0@17',
+    ),
   )
 
 command.action(async (groupId, options) => {
-  const { format, skipMissing, dryRun: isDryRun = false } = options
+  const { format, job, skipMissing, dryRun: isDryRun = false } = options
   const operation = `redrive queue ${groupId}`
   if (await skipIfRequested({ type: queueType, view, options }, groupId)) return
   return withClient(options, operation, async (client, asFailure) => {
     await requireQueue(client, groupId, operation)
     const from = await requireDeadLetterTopic(client, groupId, { ...options, operation })
-    const plan = `send the dead letters of ${groupId} in ${from} to their source topics, where other groups receive them again too`
-    await confirm(options, plan, { expectedInput: 'y', prompt: 'Send them? (y/n)' })
+    const plan =
+      job !== undefined
+        ? `send the failed job ${job} of ${groupId} to its topic, where other groups receive it again too`
+        : `send the dead letters of ${groupId} in ${from} to their source topics, where other groups receive them again too`
+    await confirm(options, plan, {
+      expectedInput: 'y',
+      prompt: `Send ${job === undefined ? 'them' : 'it'}? (y/n)`,
+    })
     let total = 0
     const counts = await client.admin.queues
       .redrive(groupId, {
         from,
+        job,
         dryRun: isDryRun,
         skipMissing,
         signal: interruptSignal(),
@@ -80,7 +92,10 @@ command.action(async (groupId, options) => {
         },
       })
       .catch((error: unknown) => {
-        const progress = isDryRun ? undefined : `sent ${pluralize(total, 'record')}`
+        const progress =
+          isDryRun || (job !== undefined && total === 0)
+            ? undefined
+            : `sent ${pluralize(total, 'record')}`
         throw missingRecordFailure(error, progress) ?? withProgress(asFailure(error), progress)
       })
     const rows = [...counts.sent].map(([topic, records]) => ({ topic, records }))

@@ -1,6 +1,6 @@
 /** What only share groups have. The group routes describe and seek them. */
 import { type Clock, sleep } from '@naru/base'
-import { type FailedJob as DeadLetter, formatPartition } from '@naru/client'
+import type { FailedJob as DeadLetter } from '@naru/client'
 import { type Caller, HttpError, Type } from '@naru/service-kit'
 import type { Config, FailedJob, FailedJobs, Redrive } from '../api-types.ts'
 import { type ConsoleContext, requires } from '../context.ts'
@@ -13,9 +13,13 @@ const listing = { limit: 100, maxBytes: 8 << 20, timeoutMs: 5000 }
 const redriving = { limit: 10_000, timeoutMs: 20_000 }
 const maxTextLength = 1024
 
-const redriveShape = Type.Object({ skipsMissing: Type.Optional(Type.Boolean()) })
-const describeRedrive = ({ skipsMissing }: typeof redriveShape.static) =>
-  skipsMissing ? 'skipping missing records' : 'all records'
+const redriveShape = Type.Object({
+  skipsMissing: Type.Optional(Type.Boolean()),
+  job: Type.Optional(Type.String({ minLength: 1, maxLength: maxTextLength })),
+})
+const describeRedrive = ({ skipsMissing, job }: typeof redriveShape.static) =>
+  [job && `job ${job}`, skipsMissing && 'skipping missing records'].filter(Boolean).join(', ') ||
+  'all records'
 
 export function addQueueRoutes(
   { app, clock, memory, streams }: ConsoleContext,
@@ -61,6 +65,7 @@ export function addQueueRoutes(
       let progress: Redrive = { sent: 0, skipped: 0, isComplete: false }
       const redrive = caller.client.admin.queues.redrive(group, {
         limit: redriving.limit,
+        job: body.job,
         skipMissing: body.skipsMissing,
         budget: resources.use(memory.budget(caller.principal, () => reply.raw.destroy())),
         signal: deadline(resources, clock, redriving.timeoutMs),
@@ -70,7 +75,8 @@ export function addQueueRoutes(
       })
       try {
         const { isComplete } = await redrive
-        return { ...progress, isComplete }
+        const hasSentJob = body.job !== undefined && progress.sent > 0
+        return { ...progress, isComplete: isComplete || hasSentJob }
       } catch (error) {
         // A plain error would hide that jobs have been sent or skipped.
         if (progress.sent + progress.skipped === 0) throw error
@@ -108,7 +114,7 @@ async function previewOf(job: DeadLetter, decoder: PayloadDecoder): Promise<Fail
   }
   return {
     letter: `${letter.partition}/${letter.offset}`,
-    source: source && `${formatPartition(source)}@${source.offset}`.slice(-maxTextLength),
+    source: source && job.name.slice(-maxTextLength),
     failedAtMs,
     attempts,
     error: error.slice(0, maxTextLength),

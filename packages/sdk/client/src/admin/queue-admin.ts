@@ -134,7 +134,8 @@ export class QueueAdmin {
    * Appends the failed jobs that exist now to their source partitions, where all other groups
    * receive them again too. Each is the original record, or else its letter's copy, and keeps its
    * delivery time. Progress is committed with the records, in the topic `TOPIC.redriven`: a later
-   * call continues there, and fences one that is still running.
+   * call continues there, and fences one that is still running. With `job`, sends only that one,
+   * which later calls omit, and rejects with NARU_INVALID unless `failed` would list it.
    *
    * Rejects with NARU_INVALID if the group has no dead-letter topic. At a letter whose record is
    * gone or whose topic the group does not read, it commits the earlier ones and rejects with

@@ -1,7 +1,8 @@
 /**
  * A group's dead-letter topic, and how far it has been redriven. A checkpoint is the next offset of
  * one partition, in a compacted topic. Committed group offsets would not do: they expire, possibly
- * before the letters.
+ * before the letters. A letter that is redriven alone gets a mark in the same topic, which is
+ * deleted when the checkpoint passes it.
  */
 import type { StoredRecord } from '@naru/records'
 import { NaruError } from '../errors.ts'
@@ -13,12 +14,13 @@ import type { DeadLetterOptions } from './options.ts'
 
 const topicKey = 'errors.deadletterqueue.topic.name'
 
-/** The letters of one partition. Those from `next` on have not been redriven. */
+/** The letters of one partition. Those from `next` on have not been redriven, unless marked. */
 export interface LetterRange {
   readonly partition: number
   readonly start: bigint
   readonly next: bigint
   readonly end: bigint
+  readonly marked: Set<bigint>
 }
 
 export class DeadLetterLog {
@@ -60,7 +62,10 @@ export class DeadLetterLog {
       .map(([partition, end]) => {
         const start = starts.get(partition) ?? 0n
         const checkpoint = checkpoints.get(this.#keyOf(partition)) ?? start
-        return { partition, start, next: checkpoint > start ? checkpoint : start, end }
+        const marked = new Set<bigint>()
+        for (const [key, offset] of checkpoints)
+          if (key === this.#markKeyOf(partition, offset)) marked.add(offset)
+        return { partition, start, next: checkpoint > start ? checkpoint : start, end, marked }
       })
   }
 
@@ -72,6 +77,10 @@ export class DeadLetterLog {
   checkpoint(partition: number, nextOffset: bigint): ProducerRecord {
     const key = this.#keyOf(partition)
     return { topic: this.#checkpointTopic, partition: 0, key, value: `${nextOffset}` }
+  }
+
+  mark(partition: number, offset: bigint): ProducerRecord {
+    return { ...this.checkpoint(partition, offset), key: this.#markKeyOf(partition, offset) }
   }
 
   async createCheckpointTopic(): Promise<void> {
@@ -91,6 +100,10 @@ export class DeadLetterLog {
   /** With the topic id, a dead-letter topic that was recreated is read from its start. */
   #keyOf(partition: number): string {
     return `${this.#view.topicId} ${partition} ${this.groupId}`
+  }
+
+  #markKeyOf(partition: number, offset: bigint): string {
+    return `@${offset} ${this.#keyOf(partition)}`
   }
 
   async #readCheckpoints(): Promise<Map<string, bigint>> {

@@ -2,12 +2,14 @@
 import { copyBytes } from '@naru/base'
 import { deadLetterErrorHeader } from '@naru/model'
 import type { RecordHeader, StoredRecord } from '@naru/records'
+import type { FetchFrom } from '../consumer/single-fetch.ts'
+import { formatJob } from '../partition-views.ts'
 import type { FailedJob } from './options.ts'
 
 const kafkaPrefix = '__dlq.errors.'
 const naruPrefix = 'naru.dlq.'
 
-export type DeadLetter = Omit<FailedJob, 'letter' | 'isRedriven'>
+export type DeadLetter = Omit<FailedJob, 'name' | 'letter' | 'isRedriven'>
 export type Content = Pick<DeadLetter, 'key' | 'value' | 'headers'>
 
 /** Returns undefined unless the record is a dead letter of this group. */
@@ -27,6 +29,11 @@ export function deadLetterOf(record: StoredRecord, groupId: string): DeadLetter 
     copyError: header(`${naruPrefix}copy.error`),
     ...copyContent({ ...record, headers: record.headers.filter(isJobHeader) }),
   }
+}
+
+export function jobNameOf({ source }: DeadLetter, position: FetchFrom): string {
+  const named = source ?? position
+  return formatJob(named, named.offset)
 }
 
 function isJobHeader({ key }: RecordHeader): boolean {

@@ -1,4 +1,4 @@
-import { contentBytes, deadLetterOf } from './dead-letter.ts'
+import { contentBytes, deadLetterOf, jobNameOf } from './dead-letter.ts'
 import type { DeadLetterLog } from './dead-letter-log.ts'
 import { isInterruption } from './next-records.ts'
 import type { FailedJob, FailedJobs, FailedJobsOptions } from './options.ts'
@@ -11,13 +11,15 @@ export async function listFailedJobs(
   const jobs: FailedJob[] = []
   let bytes = 0
   try {
-    for (const { partition, start, next, end } of await log.ranges()) {
+    for (const { partition, start, next, end, marked } of await log.ranges()) {
       for await (const record of log.read(partition, includeRedriven ? start : next, end)) {
         const letter = deadLetterOf(record, groupId)
-        if (letter === undefined) continue
-        if (jobs.length >= limit || bytes > maxBytes) return { topic, jobs, isComplete: false }
         const { offset } = record
-        jobs.push({ ...letter, letter: { topic, partition, offset }, isRedriven: offset < next })
+        const isRedriven = offset < next || marked.has(offset)
+        if (letter === undefined || (isRedriven && !includeRedriven)) continue
+        if (jobs.length >= limit || bytes > maxBytes) return { topic, jobs, isComplete: false }
+        const position = { topic, partition, offset }
+        jobs.push({ ...letter, name: jobNameOf(letter, position), letter: position, isRedriven })
         bytes += contentBytes(record)
       }
     }

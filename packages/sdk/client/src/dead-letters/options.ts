@@ -28,6 +28,8 @@ export interface FailedJobsOptions extends DeadLetterOptions {
 
 /** A job that a share group has given up, as its dead letter (KIP-1191) describes it. */
 export interface FailedJob {
+  /** `topic:partition@offset` of the job, as in errors, or of the letter if that is malformed. */
+  readonly name: string
   /** The position of the dead letter. */
   readonly letter: FetchFrom
   /** The position of the job. Undefined if the letter is malformed. */
@@ -60,6 +62,8 @@ export interface FailedJobs {
 
 /** The options of `admin.queues.redrive`. */
 export interface RedriveOptions extends DeadLetterOptions {
+  /** The `name` of the only failed job to send, such as `emails:0@17`. Default: all are sent. */
+  readonly job?: string | undefined
   /** Whether to count the records without sending them. Default: false. */
   readonly dryRun?: boolean | undefined
   /** Whether to pass over a letter whose record is gone, for good. Default: false. */
@@ -98,6 +102,7 @@ export const failedJobsRules: Rules<FailedJobsOptions> = {
 
 export const redriveRules: Rules<RedriveOptions> = {
   ...sharedRules,
+  job: is.name,
   dryRun: is.boolean,
   skipMissing: is.boolean,
   limit: is.limit,

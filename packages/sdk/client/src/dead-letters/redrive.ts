@@ -1,16 +1,16 @@
 /**
  * Sends a group's dead letters back to their source partitions. Each transaction also writes a
- * checkpoint, so each letter is committed once.
+ * checkpoint or a mark, so each letter is committed once.
  */
 import { kafkaErrors } from '@naru/model'
 import { NaruError } from '../errors.ts'
 import type { Producer, ProducerRecord } from '../producer/index.ts'
 import type { ClientPort } from './client-port.ts'
-import { contentBytes, deadLetterOf } from './dead-letter.ts'
+import { contentBytes, type DeadLetter, deadLetterOf, jobNameOf } from './dead-letter.ts'
 import type { DeadLetterLog, LetterRange } from './dead-letter-log.ts'
 import { isInterruption } from './next-records.ts'
 import type { RedriveOptions, RedriveResult } from './options.ts'
-import { SourceRecords } from './source-records.ts'
+import { hasSameContent, SourceRecords } from './source-records.ts'
 
 /** The limits of a transaction. They bound what an interruption can repeat, and its duration. */
 const maxRecords = 500
@@ -18,7 +18,7 @@ const maxBytes = 4 << 20
 
 interface Pending {
   readonly records: ProducerRecord[]
-  /** Including those that are skipped, and those of other groups. */
+  /** Including those that are skipped or marked, and those of other groups. */
   letters: number
   bytes: number
   copies: number
@@ -57,7 +57,7 @@ export class Redrive {
   async run(): Promise<RedriveResult> {
     await using _producer = this.#producer
     try {
-      const isComplete = await this.#redriveAll()
+      const isComplete = await this.#redrive()
       return { ...this.#committed, isComplete }
     } catch (error) {
       if (!isInterruption(error, this.#options.signal)) throw error
@@ -66,57 +66,104 @@ export class Redrive {
   }
 
   /** Stops at the end offsets of its start, so that records which fail again are not chased. */
-  async #redriveAll(): Promise<boolean> {
+  async #redrive(): Promise<boolean> {
     if (!this.#options.dryRun) {
       await this.#log.createCheckpointTopic()
       // This fences a concurrent redrive and ends its transaction, so the checkpoints are final.
       await this.#producer.initTransactions()
     }
-    for (const range of await this.#log.ranges())
-      if (!(await this.#redrivePartition(range))) return false
+    const ranges = await this.#log.ranges()
+    if (this.#options.job !== undefined) return this.#redriveJob(this.#options.job, ranges)
+    for (const range of ranges) if (!(await this.#redrivePartition(range))) return false
     return true
   }
 
   /** Resolves with false if it has reached the limit before the end. */
-  async #redrivePartition({ partition, next, end }: LetterRange): Promise<boolean> {
-    const { skipMissing, signal } = this.#options
+  async #redrivePartition(range: LetterRange): Promise<boolean> {
+    const { partition, next, end, marked } = range
     for await (const record of this.#log.read(partition, next, end)) {
-      signal?.throwIfAborted()
+      const { offset } = record
+      this.#options.signal?.throwIfAborted()
       if (this.#remainingLetters-- === 0) {
-        await this.#commit(partition, record.offset)
+        await this.#commitUpTo(range, offset)
         return false
       }
-      const letter = deadLetterOf(record, this.#log.groupId)
-      const recovery = letter && (await this.#sources.recover(letter))
-      if (recovery?.from === 'nowhere' && !skipMissing) {
-        await this.#commit(partition, record.offset)
-        const position = `offset ${record.offset} of ${this.#log.topic}:${partition}`
-        const message = `The dead letter at ${position} cannot be sent: ${recovery.reason}`
-        throw new NaruError('NARU_INVALID', message, { kafka: kafkaErrors.OFFSET_OUT_OF_RANGE })
+      const letter = marked.has(offset) ? undefined : deadLetterOf(record, this.#log.groupId)
+      const error = letter && (await this.#add(letter, partition, offset))
+      if (error !== undefined) {
+        await this.#commitUpTo(range, offset)
+        throw error
       }
       const pending = this.#pending
       pending.letters++
-      if (recovery?.from === 'nowhere') pending.skipped++
-      else if (recovery !== undefined) {
-        pending.records.push(recovery.record)
-        pending.bytes += contentBytes(recovery.record)
-        if (recovery.from === 'copy') pending.copies++
-      }
       if (pending.records.length >= maxRecords || pending.bytes >= maxBytes)
-        await this.#commit(partition, record.offset + 1n)
+        await this.#commitUpTo(range, offset + 1n)
     }
-    await this.#commit(partition, end)
+    await this.#commitUpTo(range, end)
     return true
   }
 
-  async #commit(partition: number, nextOffset: bigint): Promise<void> {
-    const { records, letters, copies, skipped } = this.#pending
+  /**
+   * Reads on after the job's letter, because a failover may have written a second one, which a full
+   * redrive would send. A letter with the same name and other content is from a recreated topic.
+   */
+  async #redriveJob(job: string, ranges: readonly LetterRange[]): Promise<boolean> {
+    const { topic, groupId } = this.#log
+    let previous: DeadLetter | undefined
+    for (const { partition, next, end, marked } of ranges) {
+      for await (const record of this.#log.read(partition, next, end)) {
+        const { offset } = record
+        this.#options.signal?.throwIfAborted()
+        if (this.#remainingLetters-- === 0) return false
+        const letter = marked.has(offset) ? undefined : deadLetterOf(record, groupId)
+        if (!letter || jobNameOf(letter, { topic, partition, offset }) !== job) continue
+        const isDuplicate = previous !== undefined && hasSameContent(previous, letter)
+        const error = isDuplicate ? undefined : await this.#add(letter, partition, offset)
+        if (error !== undefined) throw error
+        await this.#commit([this.#log.mark(partition, offset)])
+        previous = letter
+      }
+    }
+    if (previous !== undefined) return true
+    const message = `job must be the topic:partition@offset of a failed job of ${groupId} that has not been redriven, got "${job}"`
+    throw new NaruError('NARU_INVALID', message)
+  }
+
+  /** Adds the letter's record to the next transaction. Resolves with an error if it has none. */
+  async #add(letter: DeadLetter, partition: number, offset: bigint) {
+    const recovery = await this.#sources.recover(letter)
+    const pending = this.#pending
+    if (recovery.from !== 'nowhere') {
+      pending.records.push(recovery.record)
+      pending.bytes += contentBytes(recovery.record)
+      if (recovery.from === 'copy') pending.copies++
+    } else if (this.#options.skipMissing) pending.skipped++
+    else {
+      const position = `offset ${offset} of ${this.#log.topic}:${partition}`
+      const message = `The dead letter at ${position} cannot be sent: ${recovery.reason}`
+      return new NaruError('NARU_INVALID', message, { kafka: kafkaErrors.OFFSET_OUT_OF_RANGE })
+    }
+    return undefined
+  }
+
+  async #commitUpTo({ partition, marked }: LetterRange, nextOffset: bigint): Promise<void> {
+    if (this.#pending.letters === 0) return
+    const progress = [this.#log.checkpoint(partition, nextOffset)]
+    for (const offset of marked) {
+      if (offset >= nextOffset) continue
+      progress.push({ ...this.#log.mark(partition, offset), value: null })
+      marked.delete(offset)
+    }
+    await this.#commit(progress)
+  }
+
+  async #commit(progress: readonly ProducerRecord[]): Promise<void> {
+    const { records, copies, skipped } = this.#pending
     this.#pending = emptyPending()
-    if (letters === 0) return
     if (!this.#options.dryRun) {
       await this.#producer.transaction(async (transaction) => {
         // Kafka's share groups read aborted records by default, so the likelier denial comes first.
-        await transaction.send(this.#log.checkpoint(partition, nextOffset))
+        await transaction.sendAll(progress)
         await transaction.sendAll(records)
       })
     }

@@ -85,7 +85,7 @@ export class SourceRecords {
   }
 }
 
-function hasSameContent(a: Content, b: Content): boolean {
+export function hasSameContent(a: Content, b: Content): boolean {
   const equals = (x: Buffer | null, y: Buffer | null) => (x && y ? x.equals(y) : x === y)
   return equals(a.key, b.key) && equals(a.value, b.value)
 }

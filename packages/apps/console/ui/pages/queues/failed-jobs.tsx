@@ -51,9 +51,7 @@ export function FailedJobs({ group, query }: { group: string; query: Query<Listi
             )}
             <Card
               title="Failed jobs"
-              actions={
-                <RedriveButton group={group} isDisabled={jobs.length === 0} onDone={setOutcome} />
-              }
+              actions={<RedriveButton group={group} jobs={jobs} onDone={setOutcome} />}
             >
               <Table
                 label="Failed jobs"
@@ -74,18 +72,19 @@ export function FailedJobs({ group, query }: { group: string; query: Query<Listi
 
 function RedriveButton(props: {
   group: string
-  isDisabled: boolean
+  jobs: readonly FailedJob[]
   onDone: (outcome: Redrive) => void
 }) {
-  const { group, isDisabled, onDone } = props
+  const { group, jobs, onDone } = props
+  const names = [...new Set(jobs.flatMap(({ source }) => source ?? []))]
   return (
     <FormButton
-      button={{ label: 'Redrive', icon: 'restart', isDisabled }}
+      button={{ label: 'Redrive', icon: 'restart', isDisabled: jobs.length === 0 }}
       title={`Redrive the failed jobs of ${group}`}
       submitLabel="Send them again"
       isDestructive
       onSubmit={async (field) => {
-        const body = { skipsMissing: field('skip') !== '' }
+        const body = { skipsMissing: field('skip') !== '', job: field('job') || undefined }
         onDone(await mutate<Redrive>('POST', path`/queues/${group}/redrive`, body))
       }}
     >
@@ -93,6 +92,15 @@ function RedriveButton(props: {
         The jobs are appended to their source partitions, so every other group and consumer of those
         topics receives them again too.
       </p>
+      <label class="field">
+        Jobs to send
+        <select name="job">
+          <option value="">All failed jobs</option>
+          {names.map((name) => (
+            <option key={name}>{name}</option>
+          ))}
+        </select>
+      </label>
       <label class="checkbox">
         <input type="checkbox" name="skip" />
         Skip for good the jobs whose record or topic is gone
