@@ -106,6 +106,7 @@ it('a job with a refused delay fails again when it is redriven, and outlives its
   await stop()
   const { code, stderr } = await run('delete', group, '--yes')
   expect(code, stderr).toBe(0)
+  expect(stderr).toContain(`Finished jobs would run again: they remain in ${topic},`)
   expect(stderr).toContain(`Failed jobs remain in dlq.${group}: 1.`)
   expect((await json('failed', group)).items).toMatchObject([{ value: 'job' }])
 })

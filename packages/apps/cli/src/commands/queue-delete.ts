@@ -18,7 +18,7 @@ import {
   yesOption,
 } from '@naru/cli-kit/program'
 import { queueType } from '../cluster/resource-types.ts'
-import { findConfigs } from '../queues/queue-configs.ts'
+import { configKeys, findConfigs, type QueueConfigs } from '../queues/queue-configs.ts'
 import { formatFailed, type QueueStatus, statusOf } from '../queues/queue-status.ts'
 import { backlogOf } from '../queues/queue-view.ts'
 import { requireQueue } from '../queues/require-queue.ts'
@@ -76,19 +76,33 @@ command.action((names, options) =>
       const subject = depth
         ? `${target} · ${pluralize(Number(depth), 'unfinished record')}`
         : target
-      const status = await statusOf(client, group, await findConfigs(client, group))
+      const topics = [...new Set(partitions.map((entry) => entry.topic))]
+      const configs = await findConfigs(client, group)
+      const status = await statusOf(client, group, configs)
+      if (topics.length > 0) warn(restartWarning(group, topics, configs))
       for (const warning of remainsOf(group, status)) warn(warning)
       const prompt = 'Type the name of the queue to confirm:'
       await confirm(options, `delete ${subject}`, { expectedInput: group, prompt })
       if (!isDryRun)
         await (topic === undefined ? queues.delete(group) : queues.deleteOffsets(group, [topic]))
-      const topics = [...new Set(partitions.map((entry) => entry.topic))]
       const text = () =>
         isDryRun ? planLine(`delete ${subject}`) : successLine(`deleted ${subject}`)
       return { rows: [{ group, topics, depth }], text }
     })
   }),
 )
+
+/** The queue's state is the only record of which jobs are finished. */
+function restartWarning(
+  group: string,
+  topics: readonly string[],
+  configs: QueueConfigs | undefined,
+) {
+  const names = topics.join(', ')
+  if (configs?.overrides[configKeys.offsetReset] === 'latest')
+    return `The next worker of ${group} starts at the end of ${names}, so unfinished jobs would never run`
+  return `Finished jobs would run again: they remain in ${names}, where the next worker of ${group} can start over. To drop the backlog instead, run \`naru queue seek ${shellWord(group)} --to latest\``
+}
 
 function remainsOf(group: string, { failed, isPaused }: QueueStatus): string[] {
   const name = shellWord(group)

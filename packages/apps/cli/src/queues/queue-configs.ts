@@ -2,6 +2,7 @@ import { type Client, type ConfigView, type GroupView, NaruError } from '@naru/c
 
 export const configKeys = {
   defaults: 'naru.share.defaults',
+  offsetReset: 'share.auto.offset.reset',
   paused: 'naru.share.paused',
   rate: 'naru.share.max.records.per.second',
   backoff: 'naru.share.retry.backoff.ms',

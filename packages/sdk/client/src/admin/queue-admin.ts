@@ -209,6 +209,7 @@ export class QueueAdmin {
 
   /**
    * Deletes an empty group and its state, but not its configs. `dryRun` only validates the request.
+   * The jobs remain in their topics, so the next worker of a queue runs the finished ones again.
    * Rejects with NON_EMPTY_GROUP if it has members, and with GROUP_ID_NOT_FOUND if it is unknown.
    */
   async delete(groupId: string, options: { readonly dryRun?: boolean } = {}): Promise<void> {
