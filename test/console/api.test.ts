@@ -167,10 +167,10 @@ it("lists and redrives failed jobs only with the user's own permissions", async 
   const context = Object.entries({ group, topic, partition: '0', offset: '0' })
   const headers = Object.fromEntries(context.map(([key, text]) => [`__dlq.errors.${key}`, text]))
   await client.producer().send({ topic: letters, value: 'job', headers })
-  const statusOf = async (action: string) => {
+  const statusOf = async (action: string, body = {}) => {
     const response = await fetch(`${origin}/api/queues/${group}/${action}`, {
       headers: { ...json, ...basicAuth('alice') },
-      ...(action !== 'failed' && { method: 'POST', body: '{}' }),
+      ...(action !== 'failed' && { method: 'POST', body: JSON.stringify(body) }),
     })
     return response.status
   }
@@ -188,7 +188,8 @@ it("lists and redrives failed jobs only with the user's own permissions", async 
   expect([await statusOf('failed'), await statusOf('redrive')]).toEqual([200, 403])
   expect((await admin.queues.failed(group)).jobs).toHaveLength(1)
   await admin.acls.create([allow('alice', 'WRITE', 'TOPIC', topic)])
-  expect(await statusOf('redrive')).toBe(200)
+  expect(await statusOf('redrive', { job: 'jobs:0@1' })).toBe(400)
+  expect(await statusOf('redrive', { job: 'jobs:0@0' })).toBe(200)
   expect((await admin.queues.failed(group)).jobs).toEqual([])
 })
 

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
 import type { FailedJob, FailedJobs as Listing, Redrive } from '../../../src/api-types.ts'
-import { Button } from '../../components/controls.tsx'
+import { Button, Field, Options } from '../../components/controls.tsx'
 import { FormButton } from '../../components/dialog.tsx'
 import { Card } from '../../components/layout.tsx'
 import { Loaded, Notice } from '../../components/status.tsx'
@@ -84,7 +84,8 @@ function RedriveButton(props: {
       submitLabel="Send them again"
       isDestructive
       onSubmit={async (field) => {
-        const body = { skipsMissing: field('skip') !== '', job: field('job') || undefined }
+        const job = field('job') === 'all' ? undefined : field('job')
+        const body = { skipsMissing: field('skip') !== '', job }
         onDone(await mutate<Redrive>('POST', path`/queues/${group}/redrive`, body))
       }}
     >
@@ -92,15 +93,13 @@ function RedriveButton(props: {
         The jobs are appended to their source partitions, so every other group and consumer of those
         topics receives them again too.
       </p>
-      <label class="field">
-        Jobs to send
-        <select name="job">
-          <option value="">All failed jobs</option>
-          {names.map((name) => (
-            <option key={name}>{name}</option>
-          ))}
+      <Field label="Jobs to send">
+        {/* If a refresh removes the chosen job, the choice must not fall back to all. */}
+        <select name="job" required>
+          <Options of={{ '': 'Choose…', all: 'All failed jobs' }} />
+          <Options of={names} />
         </select>
-      </label>
+      </Field>
       <label class="checkbox">
         <input type="checkbox" name="skip" />
         Skip for good the jobs whose record or topic is gone
