@@ -218,7 +218,11 @@ type ReceiveStart struct {
 	// A client-generated id, such as a UUID. A new stream with the same id, on any broker, replaces
 	// this one. Within the group's heartbeat interval, this stream then fails with ABORTED, and its
 	// records are released. If its broker is frozen, they wait until their locks expire.
-	MemberId      string `protobuf:"bytes,5,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	MemberId string `protobuf:"bytes,5,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// The attempts after which a record has failed for good, from 1 to 100. Sets the group config
+	// share.delivery.count.limit, for all members. Needs DESCRIBE_CONFIGS on the group, and
+	// ALTER_CONFIGS if the value differs. Default: the group's config, which for a new queue is 10.
+	Attempts      *int32 `protobuf:"varint,6,opt,name=attempts,proto3,oneof" json:"attempts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -286,6 +290,13 @@ func (x *ReceiveStart) GetMemberId() string {
 		return x.MemberId
 	}
 	return ""
+}
+
+func (x *ReceiveStart) GetAttempts() int32 {
+	if x != nil && x.Attempts != nil {
+		return *x.Attempts
+	}
+	return 0
 }
 
 // Acknowledges deliveries, in any order. The broker responds with Acknowledged.
@@ -896,13 +907,15 @@ const file_naru_v1_queue_proto_rawDesc = "" +
 	"\vacknowledge\x18\x02 \x01(\v2\x14.naru.v1.AcknowledgeH\x00R\vacknowledge\x12&\n" +
 	"\x05drain\x18\x03 \x01(\v2\x0e.naru.v1.DrainH\x00R\x05drain\x12#\n" +
 	"\x04idle\x18\x04 \x01(\v2\r.naru.v1.IdleH\x00R\x04idleB\a\n" +
-	"\x05frame\"\xca\x01\n" +
+	"\x05frame\"\xf8\x01\n" +
 	"\fReceiveStart\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12%\n" +
 	"\x0ecredit_records\x18\x03 \x01(\x05R\rcreditRecords\x12H\n" +
 	"\x12processing_timeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x11processingTimeout\x12\x1b\n" +
-	"\tmember_id\x18\x05 \x01(\tR\bmemberId\"\xa9\x01\n" +
+	"\tmember_id\x18\x05 \x01(\tR\bmemberId\x12\x1f\n" +
+	"\battempts\x18\x06 \x01(\x05H\x00R\battempts\x88\x01\x01B\v\n" +
+	"\t_attempts\"\xa9\x01\n" +
 	"\vAcknowledge\x12,\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x18.naru.v1.AcknowledgeTypeR\x04type\x12!\n" +
 	"\fdelivery_ids\x18\x02 \x03(\x03R\vdeliveryIds\x12\x14\n" +
@@ -1019,6 +1032,7 @@ func file_naru_v1_queue_proto_init() {
 		(*ReceiveRequest_Drain)(nil),
 		(*ReceiveRequest_Idle)(nil),
 	}
+	file_naru_v1_queue_proto_msgTypes[1].OneofWrappers = []any{}
 	file_naru_v1_queue_proto_msgTypes[2].OneofWrappers = []any{}
 	file_naru_v1_queue_proto_msgTypes[4].OneofWrappers = []any{
 		(*ReceiveResponse_Batch)(nil),

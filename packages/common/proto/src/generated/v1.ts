@@ -402,6 +402,7 @@ export interface ReceiveStart {
   readonly creditRecords: number
   readonly processingTimeout?: google.Duration | null | undefined
   readonly memberId: string
+  readonly attempts?: number | undefined
 }
 
 export interface ReceiveStarted {
