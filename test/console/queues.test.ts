@@ -55,7 +55,11 @@ it('lists and redrives failed jobs, and pauses and resumes their queue', async (
 
   await page.getByRole('link', { name: 'mailers' }).click()
   await page.getByRole('link', { name: 'Show flow' }).click()
-  await flowNode(page, /^mailers Queue Paused/, /^From emails \(depth \d.*To dlq.mailers/).click()
+  await flowNode(
+    page,
+    /^mailers Queue Paused/,
+    /^From emails \(unfinished \d.*To dlq.mailers/,
+  ).click()
   await click('Resume')
   await click('Resume deliveries')
   await expect.poll(() => done, poll).toEqual(['ada'])

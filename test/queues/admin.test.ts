@@ -144,7 +144,7 @@ describeOnNaruAndKafka((broker) => {
         vi.waitFor(async () => {
           const { stdout } = await run('queue', 'describe', group)
           expect(stdout).toContain(`${group} · Stable · 1 member · depth 1`)
-          expect(stdout).toMatch(/ 0 +0 +5 +1 +5 h ago +1\n/)
+          expect(stdout).toMatch(/ 0 +0 +5 +1 +0\+? +5 h ago +1\n/)
         }, poll),
         expect
           .poll(async () => (await json('queue', 'list')).items, poll)

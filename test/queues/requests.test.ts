@@ -139,3 +139,36 @@ it('a job that is redriven alone is sent once, also if a full redrive follows', 
   const compacted = new Map(progress.map(({ key, value }) => [`${key}`, value]))
   expect([...compacted.values()].filter(Boolean).map(String)).toEqual(['5'])
 })
+
+it('delayed jobs are counted apart from the depth, whether or not a fetch has reached them', async () => {
+  const jobs = await create({ 'naru.share.retry.backoff.ms': '300000' })
+  const { topic, groupId, client } = jobs
+  const describe = async () => (await client.admin.queues.describe(groupId)).partitions
+  const counts = (depth: bigint, delayed: bigint, isDelayedExact = true) => [
+    { depth, delayed, isDelayedExact, lag: depth + delayed },
+  ]
+  const delay = (count: number, delayMs = dayMs) => {
+    const firstMs = Date.now() + delayMs
+    const records = numbered(count).map((value, i) => ({ topic, value, deliverAtMs: firstMs + i }))
+    return client.producer().sendAll(records)
+  }
+  // More pages than the coordinator decodes in one step, and a job that waits for its retry.
+  await delay(12_000)
+  await jobs.send(['fails'])
+  const { queue } = await jobs.work(fail)
+  await jobs.confirmed(1, 'release')
+  await queue.close()
+  await expect.poll(describe, poll).toMatchObject(counts(0n, 12_001n))
+
+  await delay(2)
+  await delay(3, -dayMs)
+  await expect.poll(describe, poll).toMatchObject(counts(3n, 12_003n))
+  expect((await run('describe', groupId)).stdout).toContain('depth 3 · 12003 delayed')
+
+  await delay(10_000)
+  await expect.poll(describe, poll).toMatchObject(counts(10_005n, 12_001n, false))
+  expect((await run('list')).stdout).toMatch(/ 10,?005 +12001\+ /)
+
+  await client.admin.deleteRecords(topic, new Map([[0, 22_000n]]))
+  await expect.poll(describe, poll).toMatchObject(counts(6n, 0n, false))
+})

@@ -198,7 +198,7 @@ describeOnNaruAndKafka((broker) => {
     const seen: unknown[] = []
     await using queue = client.queue(jobs.groupId)
     void queue.process(topic, ({ value }) => {
-      expectTypeOf(value).toEqualTypeOf<{ id: number } | null>()
+      expectTypeOf(value).toEqualTypeOf<{ id: number }>()
       seen.push(value)
     })
     expect(await jobs.deadLetters(1)).toEqual(['not json'])

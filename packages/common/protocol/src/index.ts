@@ -38,6 +38,7 @@ export {
   array,
   boolean,
   bytes,
+  extension,
   float64,
   int8,
   int16,

@@ -66,6 +66,7 @@ export type {
 } from './admin/partition-explanation.ts'
 export type { PartitionProgress } from './admin/partition-progress.ts'
 export type { QueueAdmin, QueuePartition, QueueView } from './admin/queue-admin.ts'
+export type { QueueDepth } from './admin/queue-depth.ts'
 export type { QuotaAdmin } from './admin/quota-admin.ts'
 export type { ReassignmentView } from './admin/reassignments.ts'
 export type {

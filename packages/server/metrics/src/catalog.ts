@@ -213,7 +213,10 @@ const groups = {
 }
 
 const shareBacklogs = {
-  naru_share_group_depth: gauge('Offsets that are undelivered, in progress or waiting.', ...share),
+  naru_share_group_depth: gauge(
+    'Offsets that are undelivered, in progress or waiting, including delayed ones.',
+    ...share,
+  ),
   naru_share_group_age_seconds: gauge(
     'Age of the batch with the oldest unfinished record; 0 if there is none.',
     ...share,

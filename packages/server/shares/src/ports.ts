@@ -80,7 +80,7 @@ export interface ShareStateStore {
    */
   load(request: LoadRequest): Promise<Result<LoadedShareState>>
   /** The share-partitions in which the group has a position. */
-  describe(groupId: string): Promise<Result<ShareProgress[]>>
+  describe(groupId: string, options?: DescribeOptions): Promise<Result<ShareProgress[]>>
   /** Asks the partition's leader. Returns OFFSET_OUT_OF_RANGE beyond the end of its log. */
   locate(offset: StartOffset): Promise<Result<LocatedOffset>>
   /**
@@ -98,7 +98,13 @@ export interface ShareStateStore {
   ): Promise<KafkaError | undefined>
 }
 
+export interface DescribeOptions {
+  readonly countsDelayed?: boolean | undefined
+}
+
 export interface ShareProgress extends SharePartitionId {
+  /** With `countsDelayed`: the part of `unfinishedCount` that waits for a time, if it is known. */
+  readonly delayedCount?: number | undefined
   readonly leaderEpoch: number
   readonly startOffset: bigint
   /** The lag is the distance from here to the log end, plus `unfinishedCount`. */

@@ -17,16 +17,16 @@ import {
   ifExistsOption,
   yesOption,
 } from '@naru/cli-kit/program'
+import type { QueueDepth } from '@naru/client'
 import { queueType } from '../cluster/resource-types.ts'
 import { configKeys, findConfigs, type QueueConfigs } from '../queues/queue-configs.ts'
 import { formatFailed, type QueueStatus, statusOf } from '../queues/queue-status.ts'
-import { backlogOf } from '../queues/queue-view.ts'
+import { backlogOf, depthFields } from '../queues/queue-view.ts'
 import { requireQueue } from '../queues/require-queue.ts'
 
-interface Deletion {
+interface Deletion extends QueueDepth {
   readonly group: string
   readonly topics: readonly string[]
-  readonly depth: bigint | undefined
 }
 
 const view: View<Deletion> = {
@@ -35,7 +35,7 @@ const view: View<Deletion> = {
   fields: [
     { name: 'group', type: 'string', value: ({ group }) => group },
     { name: 'topics', type: 'string[]', value: ({ topics }) => topics },
-    { name: 'depth', type: 'int64', value: ({ depth }) => depth },
+    ...depthFields,
   ],
 }
 
@@ -72,9 +72,10 @@ command.action((names, options) =>
       const { queues } = client.admin
       // Both deletions require an empty group.
       await queues.delete(group, { dryRun: true })
-      const { depth } = backlogOf({ partitions })
-      const subject = depth
-        ? `${target} · ${pluralize(Number(depth), 'unfinished record')}`
+      const backlog = backlogOf({ partitions })
+      const unfinished = backlog.depth === undefined ? 0n : backlog.depth + backlog.delayed
+      const subject = unfinished
+        ? `${target} · ${pluralize(Number(unfinished), 'unfinished record')}`
         : target
       const topics = [...new Set(partitions.map((entry) => entry.topic))]
       const configs = await findConfigs(client, group)
@@ -87,7 +88,7 @@ command.action((names, options) =>
         await (topic === undefined ? queues.delete(group) : queues.deleteOffsets(group, [topic]))
       const text = () =>
         isDryRun ? planLine(`delete ${subject}`) : successLine(`deleted ${subject}`)
-      return { rows: [{ group, topics, depth }], text }
+      return { rows: [{ group, topics, ...backlog }], text }
     })
   }),
 )

@@ -17,7 +17,14 @@ import { formatPartition, type QueuePartition, type QueueView } from '@naru/clie
 import { deadLetterWarning } from '../queues/config-warnings.ts'
 import { findConfigs } from '../queues/queue-configs.ts'
 import { formatFailed, type QueueStatus, statusOf } from '../queues/queue-status.ts'
-import { ageField, backlogOf, readableTable, statusFields } from '../queues/queue-view.ts'
+import {
+  ageField,
+  backlogOf,
+  depthFields,
+  formatDelayed,
+  readableTable,
+  statusFields,
+} from '../queues/queue-view.ts'
 import { requireQueue } from '../queues/require-queue.ts'
 import { view as memberView } from './group-members.ts'
 
@@ -37,7 +44,7 @@ const partitionView: View<Partition> = {
     { name: 'partition', type: 'int32', value: ({ partition }) => partition },
     { name: 'start', type: 'int64', value: ({ startOffset }) => startOffset },
     { name: 'end', type: 'int64', value: ({ endOffset }) => endOffset },
-    { name: 'depth', type: 'int64', value: ({ lag }) => lag },
+    ...depthFields,
     ageField,
     { name: 'deleted', type: 'int64', in: 'json', value: ({ deleted }) => deleted },
     { name: 'members', type: 'int32', value: ({ members }) => members },
@@ -52,7 +59,7 @@ const view: View<Description> = {
     { name: 'group', type: 'string', value: ({ groupId }) => groupId },
     { name: 'state', type: 'string', value: ({ state }) => state },
     { name: 'coordinator', type: 'int32', value: ({ coordinator }) => coordinator },
-    { name: 'depth', type: 'int64', value: ({ depth }) => depth },
+    ...depthFields,
     ageField,
     ...statusFields,
     { name: 'deleted', type: 'int64', value: deletedCountOf },
@@ -118,6 +125,7 @@ function formatText(description: Description, format: Format): string {
     isPaused ? styled('yellow', 'Paused') : escapeLine(state),
     pluralize(members.length, 'member'),
     `depth ${depth ?? 'unknown'}`,
+    `${formatDelayed(description)} delayed`,
     ...(failed ? [`${formatFailed(failed)} failed`] : []),
     ...(deleted > 0n ? [styled('yellow', `${deleted} deleted unfinished`)] : []),
     ...(maxPerS ? [`limit ${formatRate(maxPerS)}`] : []),

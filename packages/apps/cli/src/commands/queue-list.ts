@@ -4,7 +4,13 @@ import { clientCommand, examples } from '@naru/cli-kit/program'
 import type { QueueView } from '@naru/client'
 import { findConfigs } from '../queues/queue-configs.ts'
 import { type QueueStatus, statusOf } from '../queues/queue-status.ts'
-import { ageField, backlogOf, readableTable, statusFields } from '../queues/queue-view.ts'
+import {
+  ageField,
+  backlogOf,
+  depthFields,
+  readableTable,
+  statusFields,
+} from '../queues/queue-view.ts'
 import { isMissingGroup } from '../queues/require-queue.ts'
 
 type Row = QueueView & QueueStatus & ReturnType<typeof backlogOf>
@@ -16,7 +22,7 @@ const view: View<Row> = {
     { name: 'group', type: 'string', value: ({ groupId }) => groupId },
     { name: 'state', type: 'string', value: ({ state }) => state },
     { name: 'members', type: 'int32', value: ({ members }) => members.length },
-    { name: 'depth', type: 'int64', value: ({ depth }) => depth },
+    ...depthFields,
     ageField,
     ...statusFields,
     {

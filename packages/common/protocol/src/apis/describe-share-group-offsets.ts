@@ -2,6 +2,14 @@
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
+/** `count` of the lag's records wait for a time. Those at the unread offsets may wait too. */
+const delayed = s.struct({
+  partitionIndex: s.int32,
+  count: s.int32,
+  unreadOffset: s.int64,
+  unreadCount: s.int64,
+})
+
 export const describeShareGroupOffsetsApi = defineApi({
   key: 90,
   name: 'DescribeShareGroupOffsets',
@@ -13,6 +21,8 @@ export const describeShareGroupOffsetsApi = defineApi({
         groupId: s.string,
         /** Null for all topics. */
         topics: s.nullableArray(s.struct({ topicName: s.string, partitions: s.array(s.int32) })),
+        /** Naru's extension. */
+        countsDelayed: s.extension(s.boolean),
       }),
     ),
   }),
@@ -25,6 +35,8 @@ export const describeShareGroupOffsetsApi = defineApi({
           s.struct({
             topicName: s.string,
             topicId: s.uuid,
+            /** Naru's extension, with `countsDelayed`: the partitions that could be counted. */
+            delayed: s.extension(s.array(delayed)),
             partitions: s.array(
               s.struct({
                 partitionIndex: s.int32,

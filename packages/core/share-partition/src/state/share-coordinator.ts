@@ -1,8 +1,14 @@
-import { copyBytes, max, type SharedLimit } from '@naru/base'
+import { copyBytes, DecodeError, max, type SharedLimit } from '@naru/base'
 import { type KafkaError, kafkaErrors, type Result, type TopicId } from '@naru/model'
 import type { LogLineage } from '../log-lineage.ts'
 import type { EncodedPage, PageChanges, StoredPage } from '../snapshot.ts'
-import { encodeSnapshot, type SnapshotSummary, summarizeSnapshot } from './snapshot-codec.ts'
+import { countDelayed } from './delayed-count.ts'
+import {
+  decodeSnapshot,
+  encodeSnapshot,
+  type SnapshotSummary,
+  summarizeSnapshot,
+} from './snapshot-codec.ts'
 import {
   chunkOf,
   isArchiving,
@@ -50,6 +56,8 @@ export interface StateReset extends Omit<ShareStateKey, 'groupId'> {
 
 export interface StoredProgress extends Omit<ShareStateKey, 'groupId'>, SnapshotSummary {
   readonly leaderEpoch: number
+  /** The unfinished records that wait for a time, if they were counted. */
+  readonly delayedCount?: number | undefined
 }
 
 interface Entry {
@@ -67,6 +75,8 @@ type Response = (commitError?: KafkaError) => void
 const overheadBytes = 512
 /** The part of a principal's share that new share-partitions may use. The rest is for growth. */
 const creationShare = 0.75
+/** A few milliseconds of decoding. */
+const pagesPerCount = 256
 const noSnapshot = Buffer.alloc(0)
 const fenced = kafkaErrors.FENCED_STATE_EPOCH.withMessage(
   'The share-partition was loaded again, reset or deleted',
@@ -168,14 +178,37 @@ export class ShareCoordinator {
     this.#respond(respond, this.progressOf(groupId))
   }
 
+  /**
+   * Like `describe`, with the `delayedCount` of the given share-partition. That is undefined while
+   * pages remain for a later call. Responds with undefined if the state is gone or corrupt.
+   */
+  describeDelayed(
+    key: ShareStateKey,
+    timestampMs: number,
+    respond: Responder<StoredProgress | undefined>,
+  ): void {
+    this.#respond(respond, this.#delayedProgressOf(key, timestampMs))
+  }
+
+  #delayedProgressOf(key: ShareStateKey, timestampMs: number): StoredProgress | undefined {
+    const { state, pages } = this.#entry(key) ?? {}
+    if (state === undefined || state.snapshot.length === 0) return undefined
+    try {
+      const paged = pages ? pages.countDelayed(timestampMs, { pages: pagesPerCount }) : 0
+      if (paged === undefined) return progressOf(key, state)
+      const { count } = countDelayed(decodeSnapshot(state.snapshot).ranges, timestampMs)
+      return { ...progressOf(key, state), delayedCount: paged + count }
+    } catch (error) {
+      if (error instanceof DecodeError) return undefined
+      throw error
+    }
+  }
+
   /** Like `describe`, but includes uncommitted changes. */
   progressOf(groupId: string): StoredProgress[] {
     const progress: StoredProgress[] = []
-    for (const [{ topicId, partition }, state] of this.#statesOf(groupId)) {
-      if (state.snapshot.length === 0) continue
-      const leaderEpoch = state.snapshotLeaderEpoch
-      progress.push({ topicId, partition, leaderEpoch, ...summarizeSnapshot(state.snapshot) })
-    }
+    for (const [key, state] of this.#statesOf(groupId))
+      if (state.snapshot.length > 0) progress.push(progressOf(key, state))
     return progress
   }
 
@@ -388,6 +421,11 @@ export class ShareCoordinator {
   #respond<T>(respond: Responder<T>, result: Result<T>): void {
     this.#responses.push((commitError) => respond(commitError ?? result))
   }
+}
+
+function progressOf({ topicId, partition }: ShareStateKey, state: ShareState): StoredProgress {
+  const leaderEpoch = state.snapshotLeaderEpoch
+  return { topicId, partition, leaderEpoch, ...summarizeSnapshot(state.snapshot) }
 }
 
 function validateLeaderEpoch(stored: ShareState, leaderEpoch: number): KafkaError | undefined {

@@ -1,14 +1,19 @@
 import { firstIndexWhere } from '@naru/base'
 import type { EncodedPage, StoredPage } from '../snapshot.ts'
+import { countDelayed, type DelayedCount } from './delayed-count.ts'
+import { decodePage } from './snapshot-codec.ts'
 
-/** The map entry, its key and the header of the string. */
-const overheadBytes = 96
+/** The map entries, their key, the header of the string, and the count of delayed records. */
+const overheadBytes = 192
 
-/** The pages of one share-partition, which its coordinator never decodes. */
+/** The pages of one share-partition, which its coordinator decodes only to count them. */
 export class StoredPages {
   /** Estimated memory. */
   sizeBytes = 0
   readonly #pages = new Map<bigint, EncodedPage>()
+  readonly #delayed = new Map<bigint, DelayedCount>()
+  /** The pages whose entry in `#delayed` is missing or outdated. */
+  readonly #uncounted = new Set<bigint>()
   /** Kept between the reads of one load. */
   #sorted: BigInt64Array | undefined
 
@@ -26,6 +31,37 @@ export class StoredPages {
     this.sizeBytes += sizeOf(page) - sizeOf(this.#pages.get(offset) ?? null)
     if (page === null) this.#pages.delete(offset)
     else this.#pages.set(offset, page)
+    this.#delayed.delete(offset)
+    if (page === null) this.#uncounted.delete(offset)
+    else this.#uncounted.add(offset)
+  }
+
+  /**
+   * The records that wait for a time after `timestampMs`. Decodes only the pages that have changed
+   * or have had a record come due, and deducts them from `budget`. Returns undefined if that runs
+   * out, in which case the next call continues.
+   */
+  countDelayed(timestampMs: number, budget: { pages: number }): number | undefined {
+    const countPages = () => {
+      let sum = 0
+      for (const offset of this.#uncounted) {
+        if (budget.pages-- <= 0) return undefined
+        const ranges = decodePage(this.#pages.get(offset) as EncodedPage, offset)
+        const delayed = countDelayed(ranges, timestampMs)
+        this.#delayed.set(offset, delayed)
+        this.#uncounted.delete(offset)
+        sum += delayed.count
+      }
+      return sum
+    }
+    if (countPages() === undefined) return undefined
+    let unchanged = 0
+    this.#delayed.forEach(({ count, fromMs, untilMs }, offset) => {
+      if (timestampMs >= fromMs && timestampMs < untilMs) unchanged += count
+      else this.#uncounted.add(offset)
+    })
+    const recounted = countPages()
+    return recounted === undefined ? undefined : unchanged + recounted
   }
 
   /** The pages from `fromOffset` on, in order, until they have `maxBytes`. */

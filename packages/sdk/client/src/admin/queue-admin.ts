@@ -1,4 +1,4 @@
-/** Administers share groups (KIP-932), with Kafka's public APIs only. */
+/** Administers share groups (KIP-932). */
 
 import { kafkaErrors } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
@@ -15,7 +15,7 @@ import {
 import { brokerError, NaruError } from '../errors.ts'
 import { isOffsetList } from '../groups/committed-offsets.ts'
 import type { Position } from '../offsets.ts'
-import type { TopicPartition } from '../partition-views.ts'
+import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import { checkArguments, checkOptions, is } from '../validation.ts'
 import { findGroup } from './describe-group.ts'
 import { GroupAdmin, type PartitionLag } from './group-admin.ts'
@@ -28,16 +28,17 @@ import {
   requireEmpty,
   type TopicSelection,
 } from './offset-reset.ts'
+import { depthOf, fetchDelayedCounts, type QueueDepth } from './queue-depth.ts'
 import { alterStartOffsets, deleteStartOffsets, fetchStartOffsets } from './share-offsets.ts'
 
 /** The backlog of a share group in one partition. */
-export interface QueuePartition extends TopicPartition {
+export interface QueuePartition extends TopicPartition, QueueDepth {
   /** All earlier records are finished or deleted. Undefined until the group first fetches. */
   readonly startOffset: bigint | undefined
   /** The high watermark. Undefined if the partition has no leader. */
   readonly endOffset: bigint | undefined
   /**
-   * The depth of the queue: offsets that are undelivered, in progress or waiting for a retry. It
+   * All unfinished offsets, including the delayed ones, as of a moment before `depth`. The count
    * may include transaction markers. Undefined if one of the offsets is, and before Kafka 4.2.
    */
   readonly lag: bigint | undefined
@@ -75,8 +76,8 @@ const concurrentAges = 16
  *
  * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * const { partitions } = await client.admin.queues.describe('mailers')
- * for (const { topic, partition, lag, ageMs } of partitions) {
- *   console.log(topic, partition, lag, ageMs)
+ * for (const { topic, partition, depth, delayed, ageMs } of partitions) {
+ *   console.log(topic, partition, depth, delayed, ageMs)
  * }
  * ```
  */
@@ -98,20 +99,23 @@ export class QueueAdmin {
 
   /**
    * Describes the members and the backlog. Reads one batch of each partition that has a backlog,
-   * for its age. Rejects with GROUP_ID_NOT_FOUND if the group is unknown.
+   * for its age, and up to 4 MiB for its delayed jobs. Rejects with GROUP_ID_NOT_FOUND if the group
+   * is unknown.
    */
   async describe(groupId: string): Promise<QueueView> {
     checkArguments('describe', arguments, { groupId: is.name })
     const call = this.#cluster.startCall()
     const group = await requireQueue(call, groupId, `describe share group ${groupId}`)
     const lags = await new GroupAdmin(call).lagOf(group)
+    const counts = lags.some(({ lag }) => lag) ? await fetchDelayedCounts(call, groupId) : undefined
     const partitions: QueuePartition[] = []
     for (let from = 0; from < lags.length; from += concurrentAges) {
       const described = lags.slice(from, from + concurrentAges).map(async (entry) => {
         const { topic, partition, committed: startOffset, end: endOffset, lag } = entry
         const deleted = entry.deleted ?? 0n
+        const depth = await depthOf(call, entry, counts?.get(formatPartition(entry)))
         const ageMs = await ageOf(call, entry)
-        return { topic, partition, startOffset, endOffset, lag, ageMs, deleted }
+        return { topic, partition, startOffset, endOffset, lag, ...depth, ageMs, deleted }
       })
       partitions.push(...(await Promise.all(described)))
     }

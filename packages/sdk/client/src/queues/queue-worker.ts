@@ -1,7 +1,6 @@
 /** One call of `Queue.process`: a member of the group, with one credit for each job. */
 import { unlessAborted } from '@naru/async'
 import { type Clock, sleep, type Timer, TimeSlicer } from '@naru/base'
-import { deliverAtHeader } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import { Condition } from '../consumer/condition.ts'
 import {
@@ -10,6 +9,7 @@ import {
   isDeserializerOutage,
 } from '../consumer/consumed.ts'
 import { type Chunk, deserializeChunks } from '../consumer/decode.ts'
+import { deliveryTimeOf } from '../consumer/delivery-time.ts'
 import { NaruError } from '../errors.ts'
 import { Handlers } from '../groups/handlers.ts'
 import { resolvesWithin } from '../resources.ts'
@@ -156,7 +156,7 @@ export class QueueWorker<K, V> {
     const { clock } = this.#cluster
     const sinceMs = clock.monotonic()
     for (const acquired of records) {
-      const dueAtMs = this.#canPostpone ? 0 : deliveryTimeOf(acquired)
+      const dueAtMs = this.#canPostpone ? 0 : deliveryTimeOf(acquired.record)
       if (dueAtMs > clock.now()) void this.#delay(acquired, dueAtMs)
       else this.#waiting.push({ acquired, sinceMs })
     }
@@ -368,9 +368,4 @@ export class QueueWorker<K, V> {
 function isOutage(error: unknown): boolean {
   const { status } = Object(error instanceof DeserializationError && error.cause)
   return isDeserializerOutage(error) || status === 401 || status === 403
-}
-
-/** NaN without a valid header. */
-function deliveryTimeOf({ record }: AcquiredRecord): number {
-  return Number(record.headers.findLast(({ key }) => key === deliverAtHeader)?.value?.toString())
 }

@@ -9,7 +9,7 @@ import type { Ports } from '../ports.ts'
 
 type DescribePorts = Pick<
   Ports,
-  'executor' | 'metadata' | 'shareState' | 'highWatermarks' | 'access'
+  'executor' | 'metadata' | 'shareState' | 'highWatermarks' | 'access' | 'groupConfigs'
 >
 type GroupRequest = RequestOf<typeof apis.describeShareGroupOffsets>['groups'][number]
 type TopicRequest = NonNullable<GroupRequest['topics']>[number]
@@ -34,15 +34,18 @@ export function describeShareGroupOffsets(ports: DescribePorts) {
 
 async function describeGroup(
   ports: DescribePorts,
-  { groupId, topics }: GroupRequest,
+  { groupId, topics, countsDelayed }: GroupRequest,
   context: HandlerContext,
 ): Promise<Result<DescribedTopic[]>> {
   const { metadata, shareState, access } = ports
   const progress =
     access?.check(context, onGroup('DESCRIBE', groupId)) ??
-    (groupId === '' ? kafkaErrors.INVALID_GROUP_ID : await shareState.describe(groupId))
+    (groupId === ''
+      ? kafkaErrors.INVALID_GROUP_ID
+      : await shareState.describe(groupId, { countsDelayed }))
   if (isError(progress)) return progress
   const positions = await positionsOf(ports, progress)
+  const delayed = countsDelayed ? delayedOf(ports, groupId, progress, positions) : undefined
   const requested = topics ?? visibleTopics(ports, progress, context)
   return requested.map(({ topicName, partitions }) => {
     const denial = access?.check(context, onTopic('DESCRIBE', topicName))
@@ -51,6 +54,9 @@ async function describeGroup(
     return {
       topicName,
       topicId,
+      delayed:
+        delayed &&
+        partitions.flatMap((index) => delayed.get(topicPartitionKey(topicId, index)) ?? []),
       partitions: partitions.map((partitionIndex) => ({
         partitionIndex,
         ...(positions.get(topicPartitionKey(topicId, partitionIndex)) ?? noPosition),
@@ -75,6 +81,25 @@ async function positionsOf({ highWatermarks }: DescribePorts, progress: readonly
         topicPartitionKey(topicId, partition),
         { startOffset, leaderEpoch, lag, deletedCount },
       ]
+    }),
+  )
+}
+
+function delayedOf(
+  { groupConfigs }: DescribePorts,
+  groupId: string,
+  progress: readonly ShareProgress[],
+  positions: ReadonlyMap<string, { readonly lag: bigint }>,
+) {
+  const ignoresDelays =
+    Number(groupConfigs.overrideOf(groupId, 'naru.share.delivery.delay.max.ms')) === 0
+  return new Map(
+    progress.flatMap(({ topicId, partition, endOffset, unfinishedCount, delayedCount: count }) => {
+      const key = topicPartitionKey(topicId, partition)
+      const { lag } = positions.get(key) ?? noPosition
+      if (count === undefined || lag < 0n) return []
+      const unreadCount = ignoresDelays ? 0n : lag - BigInt(unfinishedCount)
+      return [[key, { partitionIndex: partition, count, unreadOffset: endOffset, unreadCount }]]
     }),
   )
 }

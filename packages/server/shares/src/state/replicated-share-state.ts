@@ -21,6 +21,7 @@ import {
 } from '@naru/share-partition'
 import type { LeaderOperations } from '../leader/leader-operations.ts'
 import type {
+  DescribeOptions,
   EmptinessCheck,
   LoadedShareState,
   LoadRequest,
@@ -109,10 +110,10 @@ export class ReplicatedShareState implements ShareStateStore {
     }
   }
 
-  async describe(groupId: string): Promise<Result<ShareProgress[]>> {
+  async describe(groupId: string, options: DescribeOptions = {}): Promise<Result<ShareProgress[]>> {
     const hasTopic = await this.#hasTopic()
     if (isError(hasTopic)) return hasTopic
-    return hasTopic ? this.#operations.describe({ groupId }) : []
+    return hasTopic ? this.#operations.describe({ ...options, groupId }) : []
   }
 
   async locate(offset: StartOffset): Promise<Result<LocatedOffset>> {

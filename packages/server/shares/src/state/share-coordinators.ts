@@ -2,6 +2,7 @@
  * The share groups whose state this broker keeps: those in the partitions of `__share_group_state`
  * that it leads.
  */
+import { SerialQueue } from '@naru/async'
 import type { SharedLimit, Timer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import {
@@ -68,6 +69,7 @@ interface GroupCheck {
 type Runtime = CoordinatorRuntime<ShareCoordinator, ShareStateRecord, readonly TopicId[]>
 
 const maxConcurrentDeletions = 100
+const maxCountMs = 1_000
 const sweepIntervalMs = 60_000
 /** Orphaned state is left by a write, so a group on disk is checked only for a while after one. */
 const orphanCheckMs = 10 * sweepIntervalMs
@@ -80,6 +82,8 @@ export class ShareCoordinators {
   /** The checks of sweeps that would delete state. */
   readonly #removals = new Set<GroupCheck>()
   readonly #rates = new RateLimiter()
+  /** One step of counting runs per turn of the event loop, however many requests ask for it. */
+  readonly #countTurns = new SerialQueue()
   #sweepTimer: Timer | undefined
 
   constructor(options: ShareCoordinatorsOptions) {
@@ -150,6 +154,27 @@ export class ShareCoordinators {
     )
     const { topicsById } = this.#options.metadata.image
     return isError(progress) ? progress : progress.filter(({ topicId }) => topicsById.has(topicId))
+  }
+
+  /** Like `describe`, with each `delayedCount` that is ready in time. A later call continues. */
+  async describeDelayed(groupId: string): Promise<Result<StoredProgress[]>> {
+    const { clock } = this.#options
+    const deadlineMs = clock.monotonic() + maxCountMs
+    const count = async (progress: StoredProgress): Promise<StoredProgress> => {
+      if (progress.unfinishedCount === 0) return { ...progress, delayedCount: 0 }
+      for (;;) {
+        await this.#countTurns.run(() => new Promise<void>((next) => clock.setImmediate(next)))
+        if (clock.monotonic() >= deadlineMs) return progress
+        const counted = await this.#host.execute<StoredProgress | undefined>(
+          groupId,
+          (core, respond) => core.describeDelayed({ ...progress, groupId }, clock.now(), respond),
+        )
+        if (counted === undefined || isError(counted)) return progress
+        if (counted.delayedCount !== undefined) return counted
+      }
+    }
+    const partitions = await this.describe(groupId)
+    return isError(partitions) ? partitions : Promise.all(partitions.map(count))
   }
 
   /** The groups in memory, for metrics. Includes uncommitted changes and deleted topics. */

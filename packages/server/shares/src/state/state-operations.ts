@@ -5,6 +5,7 @@ import {
   array,
   boolean,
   bytes,
+  extension,
   float64,
   int32,
   int64,
@@ -40,7 +41,15 @@ export function registerStateOperations(
   topic: Pick<CoordinatorTopic, 'findLeader'>,
   local: Pick<
     ShareCoordinators,
-    'load' | 'write' | 'readPages' | 'reserve' | 'describe' | 'version' | 'reset' | 'delete'
+    | 'load'
+    | 'write'
+    | 'readPages'
+    | 'reserve'
+    | 'describe'
+    | 'describeDelayed'
+    | 'version'
+    | 'reset'
+    | 'delete'
   >,
 ) {
   const route = ({ groupId }: { groupId: string }) => topic.findLeader(groupId)
@@ -70,7 +79,7 @@ export function registerStateOperations(
     ...registerQueueOperations(channel, route, local),
     describe: channel.register({
       name: 'describeShareState',
-      request: struct({ groupId: string }),
+      request: struct({ groupId: string, countsDelayed: extension(boolean) }),
       response: array(
         struct({
           ...partitionId,
@@ -79,11 +88,13 @@ export function registerStateOperations(
           endOffset: int64,
           unfinishedCount: int32,
           deletedCount: tagged(0, 0, int64, 0n),
+          delayedCount: extension(int32),
         }),
       ),
       sizeOf: ({ groupId }) => groupId.length + responseBytes,
       route,
-      handle: ({ groupId }) => local.describe(groupId),
+      handle: ({ groupId, countsDelayed }) =>
+        countsDelayed ? local.describeDelayed(groupId) : local.describe(groupId),
     }),
     version: channel.register({
       name: 'readShareStateVersion',

@@ -45,7 +45,7 @@ export function widthOf({ name, role }: FlowNode): number {
 export function lagText({ lag }: FlowEdge, reader: FlowNode | undefined): string | undefined {
   if (lag === undefined) return undefined
   const value = lag === null ? '?' : formatMeasure(lag, formatCompact)
-  return `${reader?.role === 'queue' ? 'depth' : 'lag'} ${value}`
+  return `${reader?.role === 'queue' ? 'unfinished' : 'lag'} ${value}`
 }
 
 function Detail({ node: { role, name, rate, state } }: { node: FlowNode }) {

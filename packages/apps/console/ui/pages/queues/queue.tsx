@@ -62,7 +62,7 @@ function Details({ queue }: { queue: Group }) {
               <GroupState {...queue} />
             </span>
           ),
-          Depth: <Quantity of={queue.lag} />,
+          Unfinished: <Quantity of={queue.lag} />,
           Age: <Quantity of={queue.lagMs} format={formatAge} />,
           Members: formatCount(queue.members.length),
           ...(failedUrl && {
@@ -75,7 +75,7 @@ function Details({ queue }: { queue: Group }) {
           'Dead letters': <DeadLetterTopic {...deadLetters} />,
         }}
       />
-      {queue.topics.length > 0 && <LagChart groupId={queue.groupId} label="Depth" />}
+      {queue.topics.length > 0 && <LagChart groupId={queue.groupId} label="Unfinished" />}
       <Tabs
         tabs={{
           Partitions: <Partitions queue={queue} />,
@@ -133,7 +133,7 @@ function Partitions({ queue: { offsets, members } }: { queue: Group }) {
     members.flatMap(({ assigned }) => assigned),
     (id) => id,
   )
-  const depths = offsets.map(({ lag }) => lag)
+  const lags = offsets.map(({ lag }) => lag)
   const columns: Column<Partition>[] = [
     { title: 'Topic', cell: ({ topic }) => <a href={path`#/topics/${topic}`}>{topic}</a> },
     { title: 'Partition', variant: 'number', cell: ({ partition }) => partition },
@@ -142,8 +142,8 @@ function Partitions({ queue: { offsets, members } }: { queue: Group }) {
     { title: 'End offset', variant: 'number', cell: ({ end }) => formatCount(end) },
     measureColumn('Age', ({ lagMs }) => lagMs, formatAge),
     {
-      ...measureColumn('Depth', ({ lag }: Partition) => lag),
-      cell: ({ lag }) => <Share of={lag} among={depths} />,
+      ...measureColumn('Unfinished', ({ lag }: Partition) => lag),
+      cell: ({ lag }) => <Share of={lag} among={lags} />,
     },
   ]
   return (

@@ -16,7 +16,11 @@ const noQueues = (
   </Empty>
 )
 
-const titles: Readonly<Record<string, string>> = { Group: 'Queue', 'Time lag': 'Age', Lag: 'Depth' }
+const titles: Readonly<Record<string, string>> = {
+  Group: 'Queue',
+  'Time lag': 'Age',
+  Lag: 'Unfinished',
+}
 
 export function Queues() {
   const filter = useParam('q')
@@ -27,7 +31,7 @@ export function Queues() {
   return (
     <Page
       title="Queues"
-      description="Depth is the number of records that a share group has not finished, and age is that of the oldest."
+      description="Unfinished jobs are waiting, running or delayed. The age is that of the oldest."
     >
       <div class="card">
         <header>
