@@ -126,6 +126,19 @@ it('does not blame a saturated disk for one read that arrives during a pause', a
   expect(probe.latencyMs).toBeLessThan(50)
 })
 
+it('does not blame the disk for the readahead of small background reads', async () => {
+  const { probe, queue, disk, clock, sleep } = setUpLoad({ bytesPerSecond: 1.5e6, writers: 0 })
+  const read = async () => {
+    for (;;) {
+      using _turn = await queue.background.acquire('read', 4_096)
+      await clock.sleep(disk.device?.transfer(512 << 10) ?? 0)
+    }
+  }
+  void read()
+  await sleep(10_000)
+  expect(probe.latencyMs).toBeLessThan(50)
+})
+
 it('costs a saturated disk almost none of its throughput', async () => {
   const { queue, sleep } = setUpLoad({})
   await sleep(20_000)

@@ -18,6 +18,8 @@ const block = Buffer.alloc(4_096)
 const slowDiskMs = 50
 /** Work explains a slow probe only if a disk of 1 MB/s would need as long for it. */
 const slowBytesPerMs = 1_000
+/** The work that the kernel may add to background reads, however small they are. */
+const readaheadBytes = 1 << 20
 /** A probe is not stalled while a disk of 5 MB/s would still be writing what was ahead of it. */
 const stalledBytesPerMs = 5_000
 /** Half of the time after which a disk is hung, so a hang that all brokers share shows on each. */
@@ -103,7 +105,8 @@ export class DiskProbe implements Disposable {
     this.#backgroundBytes = background.totalBytes
     const latencyMs = await this.#watchWrite()
     const writtenBytes = Math.max(flushingBytes, disk.flushedBytes - flushedBytes)
-    const workBytes = writtenBytes + background.totalBytes - earlierBytes
+    const backgroundBytes = background.totalBytes - earlierBytes
+    const workBytes = writtenBytes + backgroundBytes + (backgroundBytes > 0 ? readaheadBytes : 0)
     const mayBeBusy = workBytes >= latencyMs * slowBytesPerMs
     if (latencyMs < slowDiskMs || !mayBeBusy) return latencyMs
     if (clock.monotonic() < this.#unloaded.expiresMs) return this.#unloaded.latencyMs
