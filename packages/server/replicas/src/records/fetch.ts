@@ -304,13 +304,13 @@ async function readLog(
       const remoteRead = { ...read, isReadCommitted, client: request.client ?? memory }
       return await readRemote(replica, base, remoteRead)
     }
-    const result = await readUnlessStalled(replica.directory, memory, async (allocate) =>
+    const result = await readUnlessStalled(replica, read, memory, async (bounds) =>
       request.isReadCommitted
         ? {
             ...base,
-            ...(await readStableRecords(log, state.aborted, { ...read, allocate }, source)),
+            ...(await readStableRecords(log, state.aborted, { ...read, ...bounds }, source)),
           }
-        : { ...base, records: await readRecords(source, { ...read, allocate }) },
+        : { ...base, records: await readRecords(source, { ...read, ...bounds }) },
     )
     // A client that reads once, without a long poll, would take an empty response for the end.
     if (result === undefined)

@@ -1,6 +1,6 @@
 /** Keeps a read from a stalled disk from holding up the other partitions of its fetch. */
 import { crashOnAssertion } from '@naru/base'
-import type { LogDirectory } from '@naru/log'
+import type { Log, LogDirectory } from '@naru/log'
 import type { FetchMemory } from './fetch-memory.ts'
 
 /** A disk whose writes are stalled may still serve reads. */
@@ -9,17 +9,36 @@ const readGraceMs = 100
 /** Abandoned reads hold memory outside of the pool, so their directory starts no others. */
 const abandonedReads = new WeakMap<LogDirectory, number>()
 
+/**
+ * The retry of an abandoned read is at most this large. A saturated disk may stall briefly every
+ * few seconds, and a consumer whose reads take longer than that would never receive a record.
+ */
+const maxRetryBytes = 64 << 10
+const abandonedOffsets = new WeakMap<Log, bigint>()
+
+interface ReadLimits {
+  readonly maxBytes: number
+  readonly allocate: FetchMemory['allocate']
+}
+
 /** Settles like `read`, or resolves with undefined if that would wait for a stalled disk. */
 export async function readUnlessStalled<T extends object>(
-  directory: LogDirectory,
+  { directory, log }: { directory: LogDirectory; log: Log },
+  { offset, maxBytes }: { offset: bigint; maxBytes: number },
   memory: FetchMemory,
-  read: (allocate: FetchMemory['allocate']) => Promise<T>,
+  read: (limits: ReadLimits) => Promise<T>,
 ): Promise<T | undefined> {
   if (abandonedReads.get(directory)) return undefined
+  const isRetry = abandonedOffsets.get(log) === offset
+  if (isRetry) abandonedOffsets.delete(log)
   let allocate = memory.allocate
-  const reading = read((size) => allocate(size))
+  const reading = read({
+    maxBytes: isRetry ? Math.min(maxBytes, maxRetryBytes) : maxBytes,
+    allocate: (size) => allocate(size),
+  })
   const result = await directory.disk.unlessStalled(reading, readGraceMs)
   if (result !== undefined) return result
+  abandonedOffsets.set(log, offset)
   allocate = Buffer.allocUnsafeSlow
   memory.disown()
   const count = (change: number) =>
