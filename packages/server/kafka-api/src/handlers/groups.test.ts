@@ -11,6 +11,7 @@ import { LocalGroups } from '../testing/local-groups.ts'
 import { consumerGroupHeartbeat } from './consumer-group-heartbeat.ts'
 import { describeGroups } from './describe-groups.ts'
 import { findCoordinator } from './find-coordinator.ts'
+import { heartbeat as classicHeartbeat } from './heartbeat.ts'
 import { joinGroup } from './join-group.ts'
 import { leaveGroup } from './leave-group.ts'
 import { offsetCommit } from './offset-commit.ts'
@@ -169,6 +170,39 @@ describe('consumer-protocol members (KIP-848)', () => {
       return (await send(offsetFetch(ports), 9, request)).groups[0]?.errorCode
     }
     expect([await fetched(memberEpoch), await fetched(memberEpoch - 1)]).toEqual([0, stale])
+  })
+})
+
+describe('during a failover', () => {
+  const member = { groupId: 'g', memberId: 'm', generationId: 1, groupInstanceId: null }
+  const failWith = (name: keyof typeof kafkaErrors) =>
+    Object.assign(ports.groups, { execute: async () => kafkaErrors[name] })
+
+  it.each([
+    ['COORDINATOR_LOAD_IN_PROGRESS', 'NONE', 'REBALANCE_IN_PROGRESS'],
+    ['NOT_COORDINATOR', 'NOT_COORDINATOR', 'NOT_COORDINATOR'],
+  ] as const)('%s is %s for Heartbeat and %s for SyncGroup', async (cause, ...expected) => {
+    failWith(cause)
+    const sync = { ...member, protocolType: null, protocolName: null, assignments: [] }
+    expect([
+      await send(classicHeartbeat(ports), 4, member),
+      await send(syncGroup(ports), 5, sync),
+    ]).toMatchObject(expected.map((name) => ({ errorCode: kafkaErrors[name].code })))
+  })
+
+  it.each([
+    ['COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_LOAD_IN_PROGRESS'],
+    ['COORDINATOR_NOT_AVAILABLE', 'NOT_COORDINATOR'],
+    ['NOT_COORDINATOR', 'NOT_COORDINATOR'],
+  ] as const)('%s is %s for each partition of an OffsetFetch before v8', async (cause, name) => {
+    failWith(cause)
+    const errorCode = kafkaErrors[name].code
+    const topics = [{ name: 't', partitionIndexes: [0] }]
+    const request = { groupId: 'g', topics, requireStable: false, groups: [] }
+    for (const version of [1, 3, 7]) {
+      const response = await send(offsetFetch(ports), version, request)
+      expect(response).toMatchObject({ errorCode, topics: [{ partitions: [{ errorCode }] }] })
+    }
   })
 })
 

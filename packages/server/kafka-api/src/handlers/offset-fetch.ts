@@ -54,11 +54,13 @@ async function fetchGroup(
       coordinator.fetchOffsets(groupId, respond, member)
     }))
   const groupError = (error: KafkaError) => {
-    // Version 1 has no top-level error code.
-    const errorTopics =
-      context.apiVersion < 2 ? (topics ?? []).map((topic) => errorTopic(topic, error)) : []
+    const repeated = isRepeatedPerPartition(error, context.apiVersion) ? (topics ?? []) : []
+    const errorTopics = repeated.map((topic) => errorTopic(topic, error))
     return { groupId, errorCode: error.code, topics: errorTopics }
   }
+  // Like Kafka, for clients that look for the coordinator again only after NOT_COORDINATOR.
+  if (isError(offsets, kafkaErrors.COORDINATOR_NOT_AVAILABLE))
+    return groupError(kafkaErrors.NOT_COORDINATOR)
   if (isError(offsets)) return groupError(offsets)
   const fetched =
     topics?.map((topic) => fetchedTopic(topic, offsets, context, ports)) ??
@@ -73,6 +75,18 @@ async function fetchGroup(
     errorCode: kafkaErrors.NONE.code,
     topics: withoutUnstable(fetched, unstable),
   }
+}
+
+/**
+ * Whether each requested partition carries the error of its group. Version 1 has no other field.
+ *
+ * Later versions have a top-level error, with which Kafka sends no partitions. But aiokafka 0.14
+ * reads only the partitions, and takes a missing one to have no committed offset. If the
+ * coordinator moved just after a rebalance, the consumer would skip to the end of the log.
+ * Versions from 8 on have another layout, which such clients do not read.
+ */
+function isRepeatedPerPartition(error: KafkaError, apiVersion: number): boolean {
+  return apiVersion < 2 || (apiVersion < 8 && error.retriable)
 }
 
 /**

@@ -20,6 +20,10 @@ export function syncGroup({ groups }: Pick<Ports, 'groups'>) {
       return { errorCode: kafkaErrors.NONE.code, ...synced }
     }
     const emptyFields = { protocolType: null, protocolName: null, assignment: noAssignment }
-    return { errorCode: synced.code, ...emptyFields }
+    // Clients expect a loading coordinator from JoinGroup, but not from here. A rebalance that the
+    // previous coordinator left unfinished has to start over anyway.
+    const isLoading = synced.code === kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS.code
+    const { code } = isLoading ? kafkaErrors.REBALANCE_IN_PROGRESS : synced
+    return { errorCode: code, ...emptyFields }
   })
 }
