@@ -204,7 +204,7 @@ function autoCreator({ topics, defaultPartitions, access, logger }: CreationPort
     access?.auditChange(caller, operation, name)
     if (!isError(created) || created.code === kafkaErrors.TOPIC_ALREADY_EXISTS.code)
       return undefined
-    if (created.code !== kafkaErrors.REPLICA_NOT_AVAILABLE.code) return created
+    if (!created.retriable) return created
     // The response cannot carry the reason, and clients retry many times per second.
     if (created.message !== loggedReason)
       logger?.warn('topic-awaiting-brokers', { topic: name, reason: created.message })
