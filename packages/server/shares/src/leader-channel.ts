@@ -29,7 +29,6 @@ const leaderChanges = new Set(
     kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS,
     kafkaErrors.COORDINATOR_NOT_AVAILABLE,
     kafkaErrors.LEADER_NOT_AVAILABLE,
-    kafkaErrors.NETWORK_EXCEPTION,
     kafkaErrors.NOT_COORDINATOR,
     kafkaErrors.NOT_LEADER_OR_FOLLOWER,
     // The leader may not have applied the creation of the topic yet.
@@ -95,7 +94,8 @@ export class LeaderChannel {
     this.#operations.push(batched)
     return async (nodeId: NodeId, request: Q): Promise<Result<R>> => {
       const response = await batched.call(nodeId, request)
-      if (response === undefined) return kafkaErrors.NETWORK_EXCEPTION
+      if (response === undefined)
+        return kafkaErrors.COORDINATOR_NOT_AVAILABLE.withMessage(`Broker ${nodeId} did not respond`)
       const { errorCode, errorMessage } = response
       if (errorCode === 0) return response.values[0] as R
       return kafkaErrorByCode(errorCode).withMessage(errorMessage)

@@ -56,10 +56,15 @@ async function locateOffsets(
   const results = await executor.mutate(valid, async ({ topicId, entry }) => {
     const { partitionIndex: partition, startOffset } = entry
     const located = await shareState.locate({ topicId, partition, startOffset })
-    if (isError(located)) entry.error = located
+    if (isError(located)) entry.error = toPartitionError(located)
     return isError(located) ? [] : [located]
   })
   return results.flat()
+}
+
+/** Kafka consults no partition leader for this request, so clients expect no error of one. */
+function toPartitionError(error: KafkaError): KafkaError {
+  return error.retriable ? kafkaErrors.COORDINATOR_NOT_AVAILABLE.withMessage(error.message) : error
 }
 
 function checkTopic(

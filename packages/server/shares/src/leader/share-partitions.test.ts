@@ -113,7 +113,7 @@ describe('writes', () => {
     const { leader, a } = await leaderWith(2)
     await a.fetch()
     leader.store.writeError = kafkaErrors.NOT_COORDINATOR
-    expect(await a.acknowledge(ack('accept', 0))).toEqual(['REQUEST_TIMED_OUT'])
+    expect(await a.acknowledge(ack('accept', 0))).toEqual(['COORDINATOR_NOT_AVAILABLE'])
     leader.clock.setTimer(1_000, () => {
       leader.store.writeError = undefined
     })

@@ -6,7 +6,7 @@ import type { LoadedShareState } from '../ports.ts'
 /** How long a request waits for its write, as with Kafka's `share.coordinator.write.timeout.ms`. */
 export const commitTimeoutMs = 5_000
 const retryBackoff = { initialMs: 25, maxMs: 500 }
-const timedOut = kafkaErrors.REQUEST_TIMED_OUT.withMessage(
+const timedOut = kafkaErrors.COORDINATOR_NOT_AVAILABLE.withMessage(
   'The share state was not committed in time, and may still be',
 )
 

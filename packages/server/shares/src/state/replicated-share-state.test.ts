@@ -240,6 +240,12 @@ it('a waiting write is retried as soon as there is a new coordinator', async () 
   ).toBeUndefined()
 })
 
+it('a coordinator that does not respond is reported as unavailable', async () => {
+  const cluster = new Cluster()
+  cluster.lossRate = 1
+  expect(await cluster.describe()).toMatchObject({ name: 'COORDINATOR_NOT_AVAILABLE' })
+})
+
 it('state is created only for a share group, also if that is deleted during the load', async () => {
   const cluster = new Cluster()
   cluster.isShareGroup = async () => {

@@ -70,7 +70,7 @@ const leaderErrors: ReadonlySet<string> = new Set([
   'KAFKA_STORAGE_ERROR',
 ])
 const expectedErrors = leaderErrors.union(
-  new Set(['NONE', 'REQUEST_TIMED_OUT', 'INVALID_RECORD_STATE']),
+  new Set(['NONE', 'COORDINATOR_NOT_AVAILABLE', 'INVALID_RECORD_STATE']),
 )
 
 export class ShareSession {
