@@ -19,10 +19,10 @@ import { useAdminTools } from '../../support/admin-tools.ts'
 import { eventually } from '../../support/eventually.ts'
 import { hasJavaTools } from '../../support/java-tools.ts'
 import { batch } from '../../support/requests.ts'
+import { sampleRequest, type Target } from '../../support/sample-requests.ts'
 import type { SecuredBroker } from '../../support/secured-broker.ts'
 import { ServiceProcess } from '../../support/service-process.ts'
 import { WireClient } from '../../support/wire-client.ts'
-import { sampleRequest, type Target } from './sample-requests.ts'
 
 const adminTool = useAdminTools()
 

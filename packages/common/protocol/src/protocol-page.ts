@@ -1,4 +1,5 @@
 import { apis } from './apis/index.ts'
+import { failoverErrors } from './failover-errors.ts'
 
 /** Entries are [API keys, APIs, reason]. */
 const omissions = [
@@ -37,6 +38,14 @@ export function protocolPage(): string {
     '| --- | --- | --- | --- |',
     ...rows,
     '',
+    '## Errors during a failover',
+    '',
+    'While a coordinator loads or moves, a leader changes, or a broker starts or stops, a request gets its usual result, loses its connection, or fails with one of these errors. Many clients treat an unexpected error as fatal, even a retriable one, so each API keeps to errors that Apache Kafka returns from it. Exceptions are marked. Generated from `packages/common/protocol/src/failover-errors.ts`.',
+    '',
+    '| APIs | Errors | Notes |',
+    '| --- | --- | --- |',
+    ...failoverRows(),
+    '',
     '## Not implemented',
     '',
     'The table has every stable version of these APIs in Apache Kafka 4.4. The other APIs of its brokers are left out deliberately, and are not advertised:',
@@ -50,4 +59,21 @@ export function protocolPage(): string {
     'Controllers do not speak this protocol, so `--bootstrap-controller` (KIP-919) is not supported: use `--bootstrap-server`. With the address of a broker, that option fails with `MISMATCHED_ENDPOINT_TYPE`. With that of a plaintext controller listener, it fails with `UnsupportedVersionException`, as does `--bootstrap-server`. A secured controller listener closes the connection.',
     '',
   ].join('\n')
+}
+
+/** APIs with the same errors share a row. */
+function failoverRows(): string[] {
+  const names = Object.keys(failoverErrors) as (keyof typeof apis)[]
+  const rows = Map.groupBy(names, (name) => {
+    const { errors, additions = [], note = '' } = failoverErrors[name]
+    const all = [
+      ...errors.map((error) => `\`${error}\``),
+      ...additions.map((error) => `\`${error}\` (Naru only)`),
+    ]
+    return `${all.join(', ') || 'none'} | ${note}`
+  })
+  return Array.from(
+    rows,
+    ([cells, group]) => `| ${group.map((name) => apis[name].name).join(', ')} | ${cells} |`,
+  )
 }

@@ -1,7 +1,7 @@
 /** Generates a harmless request for any Kafka API from its schema. */
 import { zeroTopicId } from '@naru/model'
 import type { Api, Codec } from '@naru/protocol'
-import { batch } from '../../support/requests.ts'
+import { batch } from './requests.ts'
 
 /** A topic, group and transactional id of the same name. */
 export interface Target {
@@ -98,9 +98,9 @@ function sample({ shape }: Codec<unknown>, target: Target): unknown {
 const scalars: Fields = { uuid: zeroTopicId, int64: 0n, bytes: Buffer.alloc(0), boolean: false }
 
 function sampleField({ name, codec }: { name: string; codec: Codec<unknown> }, target: Target) {
+  if (target.values !== undefined && name in target.values) return target.values[name]
   if (name === 'topicId') return target.topicId
   // Kafka merges the markers of one producer.
   if (name === 'producerId') return BigInt(1_000 + target.name.length)
-  const values = { ...valuesByField, ...target.values }
-  return name in values ? values[name] : sample(codec, target)
+  return name in valuesByField ? valuesByField[name] : sample(codec, target)
 }
