@@ -2,15 +2,15 @@
 // Downloads and compiles what the slow tier needs, which then finds it cached.
 import { devNull } from 'node:os'
 import { join } from 'node:path'
-import { hasLibrdkafka } from '../test/faults/clients/librdkafka-consumer.ts'
 import { isPrepared, prepareExamples } from '../test/support/example-programs.ts'
 import { setup as downloadKafkaAndFlink } from '../test/support/flink-ready.ts'
 import { installProject } from '../test/support/npm-project.ts'
+import { hasPythonClients } from '../test/support/python-clients.ts'
 import { run } from '../test/support/run.ts'
 import { root } from '../test/support/sources.ts'
 
 await prepareExamples()
-await hasLibrdkafka()
+await hasPythonClients()
 downloadKafkaAndFlink()
 for (const project of ['registry/clients', 'kafkajs/nestjs'])
   await installProject(join(root, 'test', project))

@@ -8,7 +8,7 @@ export interface Component {
 }
 
 const kafka = 'support/shared-kafka.ts'
-const librdkafka = 'faults/clients/librdkafka-consumer.ts'
+const python = 'support/python-clients.ts'
 const examples = 'support/examples-ready.ts'
 
 export const components: Readonly<Record<string, Component>> = {
@@ -18,7 +18,7 @@ export const components: Readonly<Record<string, Component>> = {
   client: { packages: ['sdk/client'], setup: [kafka] },
   compatibility: {
     packages: ['common/protocol', 'core/group-coordinator', 'server/kafka-api'],
-    setup: [librdkafka],
+    setup: [python],
   },
   connectors: { packages: ['apps/connect', 'connectors', 'sdk/connect-api', 'sdk/data'] },
   console: { packages: ['apps/console'], setup: [kafka] },
@@ -28,7 +28,7 @@ export const components: Readonly<Record<string, Component>> = {
   docs: { packages: [] },
   // Includes the libraries in `clients/`.
   examples: { packages: [], setup: [examples, 'support/flink-ready.ts'] },
-  faults: { packages: ['tools/fakes', 'tools/simulator'], setup: [librdkafka] },
+  faults: { packages: ['tools/fakes', 'tools/simulator'], setup: [python] },
   fuzz: { packages: [] },
   grpc: { packages: ['server/grpc-api', 'server/rpc'] },
   kafkajs: { packages: ['sdk/kafkajs'], setup: [kafka] },
@@ -38,7 +38,7 @@ export const components: Readonly<Record<string, Component>> = {
   packaging: { packages: [] },
   queues: {
     packages: ['core/share-partition', 'server/shares'],
-    setup: [kafka, examples, librdkafka],
+    setup: [kafka, examples, python],
   },
   quorum: { packages: ['core/metadata', 'core/raft', 'server/consensus'] },
   registry: { packages: ['apps/registry', 'common/schemas', 'sdk/serdes'], setup: [kafka] },
@@ -52,11 +52,11 @@ export const components: Readonly<Record<string, Component>> = {
   tracing: { packages: [] },
   tiering: {
     packages: ['core/remote-log', 'server/s3-store', 'server/tiering'],
-    setup: [librdkafka],
+    setup: [python],
   },
   transactions: {
     packages: ['core/transaction-coordinator', 'server/coordinators'],
-    setup: [examples, librdkafka],
+    setup: [examples, python],
   },
   upgrades: { packages: [] },
 }

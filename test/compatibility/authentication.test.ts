@@ -3,12 +3,12 @@ import { pathToFileURL } from 'node:url'
 import { connect, securityOptions } from '@naru/client'
 import { Kafka, logLevel, Partitioners, type SASLOptions } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { hasLibrdkafka, python } from '../faults/clients/librdkafka-consumer.ts'
 import { useAdminTools } from '../support/admin-tools.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
 import { isInstalled } from '../support/installed.ts'
 import { hasJavaTools, javaOptions, quickJdkTool } from '../support/java-tools.ts'
+import { hasPythonClients, python } from '../support/python-clients.ts'
 import { run } from '../support/run.ts'
 import { passwords, type SecuredBroker, startSecuredBroker } from '../support/secured-broker.ts'
 
@@ -88,7 +88,7 @@ describe('librdkafka', () => {
   })
 
   it('logs in with each mechanism in the current version', async ({ skip }) => {
-    skip(!(await hasLibrdkafka()))
+    skip(!(await hasPythonClients()))
     const all = [...configs(), { ...configs()[0], 'sasl.mechanism': 'OAUTHBEARER', token }]
     const script = join(import.meta.dirname, 'librdkafka-login.py')
     expect(await run(python, [script, JSON.stringify(all)])).toBe('ok\n'.repeat(all.length))

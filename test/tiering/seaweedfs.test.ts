@@ -19,14 +19,14 @@ import {
   objectStoreContract,
 } from '../../packages/server/tiering/src/stores/object-store.contract.ts'
 import { startSeaweedFs } from '../connectors/servers/seaweedfs.ts'
-import { hasLibrdkafka, python } from '../faults/clients/librdkafka-consumer.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
 import { hasJavaTools, javaArguments } from '../support/java-tools.ts'
+import { hasPythonClients, python } from '../support/python-clients.ts'
 import { contentOf, leaderOf, waitForFullIsr } from '../support/replicated-topic.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
-const hasClients = hasJavaTools() && (await hasLibrdkafka())
+const hasClients = hasJavaTools() && (await hasPythonClients())
 let server: Awaited<ReturnType<typeof startSeaweedFs>>
 
 beforeAll(async () => {

@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { apis } from '@naru/protocol'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
-import { hasLibrdkafka, python } from '../faults/clients/librdkafka-consumer.ts'
 import { committedOffsets } from '../support/coordinator.ts'
 import { eventually } from '../support/eventually.ts'
 import { hasJavaTools, javaOptions, javaTool } from '../support/java-tools.ts'
+import { hasPythonClients, python } from '../support/python-clients.ts'
 import { create, newTopic } from '../support/requests.ts'
 import { run } from '../support/run.ts'
 import { TestCluster } from '../support/test-cluster.ts'
@@ -89,7 +89,7 @@ it.skipIf(!hasJavaTools())(
   },
 )
 
-it.skipIf(!(await hasLibrdkafka()))('librdkafka transactions are atomic', async () => {
+it.skipIf(!(await hasPythonClients()))('librdkafka transactions are atomic', async () => {
   const output = await run(python, [workload('workload.py'), cluster.bootstrap, 'librdkafka'])
   expect(sortedLines(output)).toEqual(expected)
 })

@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import { isInstalled } from '../../support/installed.ts'
 import { hasJavaTools, javaOptions, libraries, quickJdkTool } from '../../support/java-tools.ts'
+import { hasPythonClients } from '../../support/python-clients.ts'
 import { run } from '../../support/run.ts'
 import { root } from '../../support/sources.ts'
 import type { HistoryLine } from '../checker/history.ts'
@@ -11,7 +12,7 @@ import { GroupMember } from './group-member.ts'
 import type { Group } from './groups.ts'
 import { nonIdempotentClient } from './kafkajs-writer.ts'
 import { KcatReader, type Topic } from './kcat-reader.ts'
-import { hasLibrdkafka, LibrdkafkaConsumer } from './librdkafka-consumer.ts'
+import { LibrdkafkaConsumer } from './librdkafka-consumer.ts'
 
 /** The records per second of each producer. */
 export type Rates = Readonly<Record<'kafkajs' | 'java', number>>
@@ -60,7 +61,7 @@ export async function startClients(
   { directory, rates = defaultRates }: { directory: string; rates?: Rates | undefined },
 ): Promise<Clients> {
   const logFile = (client: string) => join(directory, `client-${client}.log`)
-  const librdkafka = (await hasLibrdkafka())
+  const librdkafka = (await hasPythonClients())
     ? new LibrdkafkaConsumer(topic, logFile('librdkafka'))
     : undefined
   /** Starts a program that prints history lines. */

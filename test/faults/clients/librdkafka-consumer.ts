@@ -5,36 +5,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually } from '../../support/eventually.ts'
-import { run } from '../../support/run.ts'
-import { root } from '../../support/sources.ts'
+import { python } from '../../support/python-clients.ts'
 import { ClientProcess } from './client-process.ts'
 import type { Topic } from './kcat-reader.ts'
-
-const version = '2.16.2'
-const environment = join(root, 'node_modules', '.cache', `confluent-kafka-${version}`)
-export const python = join(environment, 'bin', 'python')
-
-/** Installs the binding on first use. False without Python's venv module, which CI must have. */
-export async function hasLibrdkafka(): Promise<boolean> {
-  if (await canImport(python, 'confluent_kafka')) return true
-  if (process.env['CI'] !== 'true' && !(await canImport('python3', 'ensurepip'))) return false
-  const options = { timeoutMs: 300_000 }
-  await run('python3', ['-m', 'venv', '--clear', environment], options)
-  await run(python, ['-m', 'pip', 'install', `confluent-kafka==${version}`], options)
-  return true
-}
-
-/** Global setup: installs the binding before test files can race to do so. */
-export async function setup(): Promise<void> {
-  await hasLibrdkafka()
-}
-
-function canImport(interpreter: string, module: string): Promise<boolean> {
-  return run(interpreter, ['-c', `import ${module}`]).then(
-    () => true,
-    () => false,
-  )
-}
 
 export class LibrdkafkaConsumer {
   readonly #process: ClientProcess

@@ -1,10 +1,10 @@
 /** Java and librdkafka producers and consumers with default timeouts, and their progress. */
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { python } from '../../support/python-clients.ts'
 import type { HistoryLine } from '../checker/history.ts'
 import { ClientProcess, type Command } from '../clients/client-process.ts'
 import { compileJava, javaCommand } from '../clients/clients.ts'
-import { python } from '../clients/librdkafka-consumer.ts'
 import type { RecordedHistory } from '../recorded-history.ts'
 import { largePacketBytes } from './gray-faults.ts'
 import { assignments, bootstrap, sasl, topic } from './secured-cluster.ts'

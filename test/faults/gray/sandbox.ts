@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { hasJavaTools } from '../../support/java-tools.ts'
-import { hasLibrdkafka } from '../clients/librdkafka-consumer.ts'
+import { hasPythonClients } from '../../support/python-clients.ts'
 import type { Step } from './gray-faults.ts'
 import { findIoController } from './loop-disk.ts'
 
@@ -49,7 +49,7 @@ export async function missingRequirement(steps: readonly Step[]): Promise<string
   if (steps.some(({ fault }) => fault.startsWith('slow-disk')) && findIoController() === undefined)
     return 'the blkio or io controller of control groups'
   if (!hasJavaTools()) return 'Java and Maven'
-  return (await hasLibrdkafka()) ? undefined : 'Python with venv'
+  return (await hasPythonClients()) ? undefined : 'Python with venv'
 }
 
 /** Passes each line of the run's output to `log`, and resolves with whether the run passed. */

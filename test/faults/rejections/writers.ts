@@ -7,9 +7,9 @@
 import { join } from 'node:path'
 import { isInstalled } from '../../support/installed.ts'
 import { hasJavaTools, javaOptions, libraries, quickJdkTool } from '../../support/java-tools.ts'
+import { hasPythonClients, python } from '../../support/python-clients.ts'
 import { run } from '../../support/run.ts'
 import type { Command } from '../clients/client-process.ts'
-import { hasLibrdkafka, python } from '../clients/librdkafka-consumer.ts'
 
 /** Short timeouts are 1 s, so that requests time out while a follower lags. */
 export const modes = ['defaults', 'short-timeouts', 'transactional'] as const
@@ -42,7 +42,7 @@ export const writerPrograms: readonly WriterProgram[] = [
   },
   {
     client: 'librdkafka',
-    isAvailable: await hasLibrdkafka(),
+    isAvailable: await hasPythonClients(),
     prepare: async () => [python, sourceOf('writer.py')],
   },
   {

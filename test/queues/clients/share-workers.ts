@@ -6,9 +6,9 @@
  */
 import { join } from 'node:path'
 import type { Command } from '../../faults/clients/client-process.ts'
-import { hasLibrdkafka, python } from '../../faults/clients/librdkafka-consumer.ts'
 import { isPrepared } from '../../support/example-programs.ts'
 import { hasJavaTools, javaOptions } from '../../support/java-tools.ts'
+import { hasPythonClients, python } from '../../support/python-clients.ts'
 import { run } from '../../support/run.ts'
 
 export interface ShareWorker {
@@ -28,7 +28,7 @@ export const shareWorkers: readonly ShareWorker[] = [
   },
   {
     name: 'librdkafka',
-    isAvailable: await hasLibrdkafka(),
+    isAvailable: await hasPythonClients(),
     prepare: async () => [python, sourceOf('share-worker.py')],
   },
   {
