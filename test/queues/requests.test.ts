@@ -172,3 +172,19 @@ it('delayed jobs are counted apart from the depth, whether or not a fetch has re
   await client.admin.deleteRecords(topic, new Map([[0, 22_000n]]))
   await expect.poll(describe, poll).toMatchObject(counts(6n, 0n, false))
 })
+
+it('the depth counts neither transaction markers nor aborted jobs', async () => {
+  const { topic, groupId, client } = await create({ 'naru.share.defaults': 'queue' })
+  const { queues } = client.admin
+  await queues.seek(groupId, { to: 'earliest', topics: [{ topic }] })
+  const producer = client.producer({ transactionalId: groupId })
+  const job = { topic, value: 'job' }
+  await producer.transaction((transaction) =>
+    transaction.sendAll([job, { ...job, deliverAtMs: Date.now() + dayMs }]),
+  )
+  const aborted = producer.transaction((transaction) => transaction.send(job).then(fail))
+  await expect(aborted).rejects.toThrow('The bank is down')
+  await expect
+    .poll(async () => (await queues.describe(groupId)).partitions, poll)
+    .toMatchObject([{ lag: 5n, depth: 1n, delayed: 1n, isDelayedExact: true }])
+})

@@ -13,14 +13,14 @@ import type { PartitionLag } from './group-lag.ts'
 
 /** The unfinished jobs of a partition, by whether they are due. */
 export interface QueueDepth {
-  /** The unfinished offsets that are not counted as delayed. Undefined if the lag is. */
+  /** The unfinished jobs that are not counted as delayed. Undefined if the lag is. */
   readonly depth: bigint | undefined
   /** The jobs that wait for their `deliverAtMs` or for a retry. */
   readonly delayed: bigint
   /**
-   * If false, `depth` may include more delayed jobs. The jobs that no worker has reached are read
-   * from the log, which needs READ on the topic, and is limited to 10,000 offsets and 4 MiB. Apache
-   * Kafka counts no delayed jobs.
+   * If false, `depth` may include more delayed jobs, transaction markers and aborted records. The
+   * jobs that no worker has reached are read from the log, which needs READ on the topic, and is
+   * limited to 10,000 offsets and 4 MiB. Apache Kafka counts no delayed jobs.
    */
   readonly isDelayedExact: boolean
 }
@@ -72,29 +72,32 @@ export async function depthOf(
   if (!lag || counts === undefined || counts.startOffset < committed)
     return { depth: lag, delayed: 0n, isDelayedExact: lag === 0n }
   const unread = await countUnread(cluster, position, counts)
-  const delayed = BigInt(counts.count + unread.count)
-  return { depth: counts.lag - delayed, delayed, isDelayedExact: unread.isExact }
+  const delayed = BigInt(counts.count + unread.delayed)
+  return { depth: counts.lag - delayed - unread.gaps, delayed, isDelayedExact: unread.isExact }
 }
 
+/** `gaps` are the offsets without a job: transaction markers, and aborted or compacted records. */
 async function countUnread(
   cluster: Cluster,
   { topic, partition }: TopicPartition,
   { unreadOffset, unreadCount }: Counts,
 ) {
-  if (unreadCount > maxUnreadCount) return { count: 0, isExact: false }
+  if (unreadCount > maxUnreadCount) return { delayed: 0, gaps: 0n, isExact: false }
   const end = unreadOffset + unreadCount
   const nowMs = cluster.clock.now()
   let offset = unreadOffset
-  let count = 0
+  let delayed = 0
+  let jobCount = 0
   try {
     for (let fetches = 0; fetches < maxFetches && offset < end; fetches++) {
       const fetched = await fetchOnce(cluster, { topic, partition, offset }, fetchLimits)
-      for (const record of fetched.records)
-        if (record.offset < end && deliveryTimeOf(record) > nowMs) count++
-      offset = fetched.nextOffset
+      const jobs = fetched.records.filter((record) => record.offset < end)
+      jobCount += jobs.length
+      delayed += jobs.filter((job) => deliveryTimeOf(job) > nowMs).length
+      offset = fetched.nextOffset < end ? fetched.nextOffset : end
     }
   } catch (error) {
     if (!NaruError.is(error) || error.code === 'NARU_CLOSED') throw error
   }
-  return { count, isExact: offset >= end }
+  return { delayed, gaps: offset - unreadOffset - BigInt(jobCount), isExact: offset >= end }
 }
