@@ -65,3 +65,35 @@ it('lists and redrives failed jobs, and pauses and resumes their queue', async (
   await expect.poll(() => done, poll).toEqual(['ada'])
   expect(browser.problems).toEqual([])
 }, 240_000)
+
+it('shows delayed jobs apart from the depth, and the jobs that were deleted unfinished', async () => {
+  await using broker = await BrokerProcess.start(suiteSettings)
+  await using client = await connect(broker.bootstrap)
+  const config = { 'bootstrap.servers': broker.bootstrap, listeners: 'http://127.0.0.1:0' }
+  await using service = await startService(webConsole(), { config })
+  await using browser = await openBrowser(service.url)
+  const { admin } = client
+  const topic = 'emails'
+  await admin.createTopic(topic, { partitions: 2 })
+  await admin.configs.alter({ kind: 'group', name: 'mailers' }, { 'naru.share.defaults': 'queue' })
+  await admin.queues.seek('mailers', { to: 'earliest', topics: [{ topic }] })
+  const send = (partition: number, length: number, deliverAtMs?: number) =>
+    client
+      .producer()
+      .sendAll(Array.from({ length }, () => ({ topic, partition, value: '', deliverAtMs })))
+  await send(0, 3)
+  await send(1, 2, Date.now() + 3_600_000)
+
+  const page = await browser.context.newPage()
+  const stats = () => page.locator('.stats').first().textContent()
+  await page.goto('/#/queues/mailers')
+  await expect.poll(stats, poll).toContain('Depth3Delayed2Age')
+  expect(await page.getByText('deleted unfinished').count()).toBe(0)
+
+  await send(0, 10_001)
+  await admin.deleteRecords(topic, new Map([[0, 3n]]))
+  await page.getByText('3 jobs deleted unfinished').waitFor()
+  await expect.poll(stats, poll).toContain('Depth≤ 10,001Delayed≥ 2Age')
+  await audit(page, 'queue-deleted')
+  expect(browser.problems).toEqual([])
+}, 240_000)

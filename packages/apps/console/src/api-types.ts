@@ -294,6 +294,14 @@ export interface Delivery {
   readonly rateLimit: string | undefined
 }
 
+export interface QueueCounts {
+  /** The jobs that are due or running. An upper bound unless `delayed` is exact. */
+  readonly depth: number | undefined
+  readonly delayed: Measure
+  /** The offsets that were deleted unfinished since the last seek. */
+  readonly deleted: number
+}
+
 export interface FailedJob {
   /** `PARTITION/OFFSET` in the dead-letter topic. */
   readonly letter: string

@@ -2,9 +2,10 @@
 import { type Clock, sleep } from '@naru/base'
 import type { FailedJob as DeadLetter } from '@naru/client'
 import { type Caller, HttpError, Type } from '@naru/service-kit'
-import type { Config, FailedJob, FailedJobs, Redrive } from '../api-types.ts'
+import type { Config, FailedJob, FailedJobs, QueueCounts, Redrive } from '../api-types.ts'
 import { type ConsoleContext, requires } from '../context.ts'
 import { pausedKey } from '../groups/delivery.ts'
+import { countJobs } from '../groups/queue-counts.ts'
 import { type PayloadDecoder, truncate } from '../records/payloads.ts'
 import { groupParams as params } from './group-routes.ts'
 
@@ -21,10 +22,10 @@ const describeRedrive = ({ skipsMissing, job }: typeof redriveShape.static) =>
   [job && `job ${job}`, skipsMissing && 'skipping missing records'].filter(Boolean).join(', ') ||
   'all records'
 
-export function addQueueRoutes(
-  { app, clock, memory, streams }: ConsoleContext,
-  decoderFor: (caller: Caller) => PayloadDecoder,
-): void {
+type DecoderFor = (caller: Caller) => PayloadDecoder
+
+export function addQueueRoutes(context: ConsoleContext, decoderFor: DecoderFor): void {
+  const { app, clock, memory, streams } = context
   const config = requires.user
   app.get(
     '/api/queues/:group/configs',
@@ -35,6 +36,38 @@ export function addQueueRoutes(
     },
   )
 
+  app.get(
+    '/api/queues/:group/counts',
+    { config: { ...config, isRepeatable: true }, schema: { params } },
+    async ({ caller, params: { group } }): Promise<QueueCounts> => {
+      using resources = streams.reserve(caller)
+      // An evicted budget rejects further reads, and nothing is held between them.
+      const budget = resources.use(memory.budget(caller.principal, () => {}))
+      return await countJobs(caller, group, { clock, budget })
+    },
+  )
+
+  for (const [action, value] of [
+    ['pause', 'true'],
+    ['resume', undefined],
+  ] as const) {
+    app.post(
+      `/api/queues/:group/${action}`,
+      { config, schema: { params } },
+      async ({ caller, params: { group: name } }) => {
+        await caller.client.admin.configs.alter({ kind: 'group', name }, { [pausedKey]: value })
+        return {}
+      },
+    )
+  }
+  addFailedJobRoutes(context, decoderFor)
+}
+
+function addFailedJobRoutes(
+  { app, clock, memory, streams }: ConsoleContext,
+  decoderFor: DecoderFor,
+): void {
+  const config = requires.user
   app.get(
     '/api/queues/:group/failed',
     { config: { ...config, isRepeatable: true }, schema: { params } },
@@ -84,20 +117,6 @@ export function addQueueRoutes(
       }
     },
   )
-
-  for (const [action, value] of [
-    ['pause', 'true'],
-    ['resume', undefined],
-  ] as const) {
-    app.post(
-      `/api/queues/:group/${action}`,
-      { config, schema: { params } },
-      async ({ caller, params: { group: name } }) => {
-        await caller.client.admin.configs.alter({ kind: 'group', name }, { [pausedKey]: value })
-        return {}
-      },
-    )
-  }
 }
 
 function deadline(resources: DisposableStack, clock: Clock, timeoutMs: number): AbortSignal {

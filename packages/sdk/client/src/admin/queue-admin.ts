@@ -28,7 +28,7 @@ import {
   requireEmpty,
   type TopicSelection,
 } from './offset-reset.ts'
-import { depthOf, fetchDelayedCounts, type QueueDepth } from './queue-depth.ts'
+import { type DepthLimits, depthOf, fetchDelayedCounts, type QueueDepth } from './queue-depth.ts'
 import { alterStartOffsets, deleteStartOffsets, fetchStartOffsets } from './share-offsets.ts'
 
 /** The backlog of a share group in one partition. */
@@ -107,19 +107,38 @@ export class QueueAdmin {
     const call = this.#cluster.startCall()
     const group = await requireQueue(call, groupId, `describe share group ${groupId}`)
     const lags = await new GroupAdmin(call).lagOf(group)
-    const counts = lags.some(({ lag }) => lag) ? await fetchDelayedCounts(call, groupId) : undefined
+    const counts = await fetchDelayedCounts(call, groupId, lags)
     const partitions: QueuePartition[] = []
     for (let from = 0; from < lags.length; from += concurrentAges) {
       const described = lags.slice(from, from + concurrentAges).map(async (entry) => {
         const { topic, partition, committed: startOffset, end: endOffset, lag } = entry
         const deleted = entry.deleted ?? 0n
-        const depth = await depthOf(call, entry, counts?.get(formatPartition(entry)))
+        const depth = await depthOf(call, entry, counts.get(formatPartition(entry)))
         const ageMs = await ageOf(call, entry)
         return { topic, partition, startOffset, endOffset, lag, ...depth, ageMs, deleted }
       })
       partitions.push(...(await Promise.all(described)))
     }
     return { ...group, partitions }
+  }
+
+  /**
+   * The depths that `describe` reports, in the order of `lags`. Reads one partition at a time,
+   * because a budget accounts for one fetch.
+   *
+   * @internal
+   */
+  async depthsOf(
+    groupId: string,
+    lags: readonly PartitionLag[],
+    limits: DepthLimits,
+  ): Promise<QueueDepth[]> {
+    const call = this.#cluster.startCall()
+    const counts = await fetchDelayedCounts(call, groupId, lags)
+    const depths: QueueDepth[] = []
+    for (const entry of lags)
+      depths.push(await depthOf(call, entry, counts.get(formatPartition(entry)), limits))
+    return depths
   }
 
   /**

@@ -5,6 +5,7 @@
 import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import { deliveryTimeOf } from '../consumer/delivery-time.ts'
+import type { ReadBudget } from '../consumer/read-budget.ts'
 import { fetchOnce } from '../consumer/single-fetch.ts'
 import { checkErrorCode, NaruError } from '../errors.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
@@ -34,15 +35,24 @@ interface Counts {
   readonly unreadCount: bigint
 }
 
+/** Lets a service bound what it reads on behalf of a user. */
+export interface DepthLimits {
+  readonly budget?: ReadBudget
+  /** Called before each fetch. False leaves the count of the partition inexact. */
+  readonly mayRead?: (topic: string) => boolean
+}
+
 const maxUnreadCount = 10_000n
 const maxFetches = 4
 const fetchLimits = { maxBytes: 1 << 20, isolationLevel: 'read_committed' } as const
 
 /** By `formatPartition`. */
-export function fetchDelayedCounts(
+export async function fetchDelayedCounts(
   cluster: Cluster,
   groupId: string,
+  lags: readonly PartitionLag[],
 ): Promise<Map<string, Counts>> {
+  if (!lags.some(({ lag }) => lag)) return new Map()
   return withCoordinator(cluster, groupId, async (connection) => {
     const counts = new Map<string, Counts>()
     if (connection.featureLevel('naru.version') === 0) return counts
@@ -66,12 +76,13 @@ export async function depthOf(
   cluster: Cluster,
   position: PartitionLag,
   counts: Counts | undefined,
+  limits: DepthLimits = {},
 ): Promise<QueueDepth> {
   const { committed = 0n, lag } = position
   // A start offset before that of the log means that the counts include deleted records.
   if (!lag || counts === undefined || counts.startOffset < committed)
     return { depth: lag, delayed: 0n, isDelayedExact: lag === 0n }
-  const unread = await countUnread(cluster, position, counts)
+  const unread = await countUnread(cluster, position, counts, limits)
   const delayed = BigInt(counts.count + unread.delayed)
   return { depth: counts.lag - delayed - unread.gaps, delayed, isDelayedExact: unread.isExact }
 }
@@ -81,16 +92,18 @@ async function countUnread(
   cluster: Cluster,
   { topic, partition }: TopicPartition,
   { unreadOffset, unreadCount }: Counts,
+  { budget, mayRead = () => true }: DepthLimits,
 ) {
   if (unreadCount > maxUnreadCount) return { delayed: 0, gaps: 0n, isExact: false }
   const end = unreadOffset + unreadCount
+  const limits = { ...fetchLimits, budget }
   const nowMs = cluster.clock.now()
   let offset = unreadOffset
   let delayed = 0
   let jobCount = 0
   try {
-    for (let fetches = 0; fetches < maxFetches && offset < end; fetches++) {
-      const fetched = await fetchOnce(cluster, { topic, partition, offset }, fetchLimits)
+    for (let fetches = 0; fetches < maxFetches && offset < end && mayRead(topic); fetches++) {
+      const fetched = await fetchOnce(cluster, { topic, partition, offset }, limits)
       const jobs = fetched.records.filter((record) => record.offset < end)
       jobCount += jobs.length
       delayed += jobs.filter((job) => deliveryTimeOf(job) > nowMs).length

@@ -1,4 +1,4 @@
-import type { Config, Group, FailedJobs as Listing } from '../../../src/api-types.ts'
+import type { Config, Group, FailedJobs as Listing, QueueCounts } from '../../../src/api-types.ts'
 import { ConfigTable } from '../../components/config-table.tsx'
 import { FormButton } from '../../components/dialog.tsx'
 import { Page, Stats, Tabs } from '../../components/layout.tsx'
@@ -6,7 +6,7 @@ import { measureColumn, Quantity, Share } from '../../components/quantity.tsx'
 import { Loaded, Notice } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
 import { path } from '../../lib/api.ts'
-import { formatAge, formatCount } from '../../lib/format.ts'
+import { formatAge, formatCount, plural } from '../../lib/format.ts'
 import { mutate, useQuery } from '../../lib/query.ts'
 import { FlowLink } from '../flow/flow-link.tsx'
 import { Members } from '../groups/group.tsx'
@@ -46,6 +46,9 @@ function Details({ queue }: { queue: Group }) {
   const deadLetters = deadLettersOf(useQuery<Config[]>(configsUrl, 10_000).data)
   const failedUrl = deadLetters.topic ? path`/queues/${queue.groupId}/failed` : undefined
   const failed = useQuery<Listing>(failedUrl, 10_000)
+  const counted = useQuery<QueueCounts>(path`/queues/${queue.groupId}/counts`, 5000)
+  const counts = counted.error ? undefined : counted.data
+  const deleted = counted.data?.deleted ?? 0
   const failedCount = failed.data && {
     value: failed.data.jobs.length,
     isExact: failed.data.isComplete,
@@ -55,6 +58,12 @@ function Details({ queue }: { queue: Group }) {
       {queue.delivery?.isPaused && (
         <Notice tone="warn">This queue is paused: its workers receive no jobs.</Notice>
       )}
+      {deleted > 0 && (
+        <Notice tone="bad">
+          {plural(deleted, 'job')} deleted unfinished, by retention, compaction or a deletion of
+          records. A seek resets this count.
+        </Notice>
+      )}
       <Stats
         items={{
           State: (
@@ -62,7 +71,8 @@ function Details({ queue }: { queue: Group }) {
               <GroupState {...queue} />
             </span>
           ),
-          Unfinished: <Quantity of={queue.lag} />,
+          Depth: <Depth counts={counts} />,
+          Delayed: <Quantity of={counts?.delayed ?? null} />,
           Age: <Quantity of={queue.lagMs} format={formatAge} />,
           Members: formatCount(queue.members.length),
           ...(failedUrl && {
@@ -86,6 +96,13 @@ function Details({ queue }: { queue: Group }) {
       />
     </>
   )
+}
+
+function Depth({ counts }: { counts: QueueCounts | undefined }) {
+  if (counts?.depth === undefined) return <Quantity of={null} />
+  const text = formatCount(counts.depth)
+  if (counts.delayed?.isExact) return <span title="Jobs that are due or running">{text}</span>
+  return <span title="May include delayed jobs that were not examined">≤ {text}</span>
 }
 
 function PauseButton({ queue: { groupId, delivery } }: { queue: Group }) {
