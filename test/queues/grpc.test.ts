@@ -214,13 +214,20 @@ it.each([
   ['start.credit_records', { creditRecords: 1_001 }, []],
   ['acknowledge.type', {}, [{ acknowledge: { deliveryIds: [1] } }]],
   ['acknowledge.delivery_ids', {}, [{ acknowledge: { type: 1, deliveryIds: [1] } }]],
-  ['acknowledge.retry_at_ms', {}, [{ acknowledge: { type: 1, retryAtMs: 1 } }]],
+  ['acknowledge.retry_at_ms', {}, [{ acknowledge: { type: 1, retryAtMs: Date.now() } }]],
   ['frame', {}, [{ drain: {} }, { drain: {} }]],
 ])('an invalid %s ends the stream', async (field, start, frames) => {
   await createQueue(field, [])
   const { stream } = new Worker(field, start)
   stream.send(...frames)
   expect(await stream.ended).toMatchObject({ code: 3, field })
+})
+
+it('a duration as the time of a retry ends the stream', async () => {
+  await createQueue('duration', [])
+  const { stream } = new Worker('duration', {})
+  stream.send({ acknowledge: { type: 2, retryAtMs: 5_000 } })
+  expect(await stream.ended).toMatchObject({ code: 3, field: 'acknowledge.retry_at_ms' })
 })
 
 it('a worker sets the attempts of its queue, within their bounds', async () => {

@@ -1,5 +1,5 @@
 // What applications commonly ask of a queue, on brokers with the default bounds.
-import { defineTopic, RejectError, serdes } from '@naru/client'
+import { defineTopic, RejectError, RetryError, serdes } from '@naru/client'
 import { afterAll, beforeAll, expect, expectTypeOf, it } from 'vitest'
 import { smallInternalTopics } from '../support/internal-topics.ts'
 import { naru } from '../support/naru.ts'
@@ -187,4 +187,18 @@ it('the depth counts neither transaction markers nor aborted jobs', async () => 
   await expect
     .poll(async () => (await queues.describe(groupId)).partitions, poll)
     .toMatchObject([{ lag: 5n, depth: 1n, delayed: 1n, isDelayedExact: true }])
+})
+
+it('a duration or epoch seconds are rejected as the time of a job or a retry', async () => {
+  const { topic, client } = await create()
+  const send = (deliverAtMs: number) => client.producer().send({ topic, value: '', deliverAtMs })
+  for (const time of [5_000, 365 * dayMs, Date.now() / 1000]) {
+    const message = `must be epoch milliseconds (not a duration or seconds), got ${time}`
+    await expect(send(time)).rejects.toThrow(message)
+    expect(() => new RetryError({ retryAtMs: time })).toThrow(message)
+  }
+  for (const time of [0, Date.now() - 3_650 * dayMs]) {
+    await send(time)
+    expect(new RetryError({ retryAtMs: time }).retryAtMs).toBe(time)
+  }
 })

@@ -1,5 +1,10 @@
 import { isUint8Array } from 'node:util/types'
-import { deliverAtHeader, maxDeliveryDelayMs } from '@naru/model'
+import {
+  deliverAtHeader,
+  expectedDeliveryTime,
+  isDeliveryTime,
+  maxDeliveryDelayMs,
+} from '@naru/model'
 import type { Record as KafkaRecord, RecordHeader } from '@naru/records'
 import { NaruError } from '../errors.ts'
 import type { SerdeContext, Serializer } from '../serde.ts'
@@ -105,8 +110,7 @@ function withDeliverAt(
   timeMs: number,
   nowMs: number,
 ): RecordHeader[] {
-  if (typeof timeMs !== 'number' || !(timeMs >= 0 && timeMs <= Number.MAX_SAFE_INTEGER))
-    throw invalidValue('deliverAtMs', 'epoch milliseconds >= 0', timeMs)
+  if (!isDeliveryTime(timeMs)) throw invalidValue('deliverAtMs', expectedDeliveryTime, timeMs)
   if (timeMs > nowMs + maxDeliveryDelayMs)
     throw invalidValue('deliverAtMs', `<= ${nowMs + maxDeliveryDelayMs} (in 365 days)`, timeMs)
   const header = { key: deliverAtHeader, value: Buffer.from(String(Math.ceil(timeMs))) }

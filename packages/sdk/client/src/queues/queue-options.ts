@@ -1,4 +1,5 @@
 /** The options of queues, and what their handlers receive. */
+import { expectedDeliveryTime, isDeliveryTime } from '@naru/model'
 import type { ConsumedRecord, DeserializationError } from '../consumer/consumed.ts'
 import { deserializerRules } from '../consumer/read-options.ts'
 import type { Deserializer } from '../serde.ts'
@@ -151,7 +152,7 @@ export class RetryError extends Error {
   /** When the record is delivered again, in epoch milliseconds. */
   readonly retryAtMs: number
 
-  /** @throws NaruError with NARU_INVALID unless `retryAtMs` is a number of milliseconds. */
+  /** @throws NaruError with NARU_INVALID unless `retryAtMs` is epoch milliseconds, or 0. */
   constructor(options: { readonly retryAtMs: number }) {
     const retryAtMs = options?.retryAtMs
     checkValue('retryAtMs', retryAtMs, isTime)
@@ -160,10 +161,7 @@ export class RetryError extends Error {
   }
 }
 
-const isTime = is.rule(
-  'epoch milliseconds >= 0',
-  (value) => typeof value === 'number' && value >= 0 && value <= Number.MAX_SAFE_INTEGER,
-)
+const isTime = is.rule(expectedDeliveryTime, isDeliveryTime)
 /** A timer with a longer time would fire at once. */
 const isTimeout = is.rule(
   `a number from 1 to ${2 ** 31 - 1}`,

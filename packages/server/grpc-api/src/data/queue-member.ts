@@ -7,7 +7,7 @@ import type {
   AcquiredRecord,
   ShareConsumer,
 } from '@naru/client/internal'
-import { isError, type KafkaError, kafkaErrors } from '@naru/model'
+import { isDeliveryTime, isError, type KafkaError, kafkaErrors } from '@naru/model'
 import type { Acknowledge, ReceiveRequest } from '@naru/proto/v1'
 import { relayFootprint } from '@naru/replicas'
 import type { BidiStream } from '../calls/duplex-call.ts'
@@ -132,7 +132,7 @@ export class QueueMember {
       return invalidField('acknowledge.type', message)
     }
     const atMs = retryAtMs === undefined ? undefined : Number(retryAtMs)
-    if (atMs !== undefined && (type !== 'release' || !Number.isSafeInteger(atMs) || atMs < 0)) {
+    if (atMs !== undefined && (type !== 'release' || !isDeliveryTime(atMs))) {
       const message = `acknowledge.retry_at_ms must be epoch milliseconds of a RELEASE, got ${retryAtMs} for ${name}`
       return invalidField('acknowledge.retry_at_ms', message)
     }

@@ -4,11 +4,17 @@ import { validateRecords } from './record-message.ts'
 it('rejects a record that is delayed by more than 365 days', () => {
   const validate = (time: string) => {
     const headers = [{ key: 'naru.deliver.at.ms', value: Buffer.from(time) }]
-    return validateRecords([{ key: null, value: null, timestamp: 0n, headers }], 1_000)
+    return validateRecords([{ key: null, value: null, timestamp: 0n, headers }], 1_800_000_000_000)
   }
-  expect(validate('31536001000')).toBeUndefined()
-  expect(validate('31536001001')).toBe(
-    'Header naru.deliver.at.ms must be <= 31536001000 (in 365 days), got 31536001001',
+  expect(validate('1831536000000')).toBeUndefined()
+  expect(validate('1831536000001')).toBe(
+    'Header naru.deliver.at.ms must be <= 1831536000000 (in 365 days), got 1831536000001',
   )
   expect(validate('9'.repeat(1_000))).toContain('must be <=')
+})
+
+it('rejects a delivery time in epoch seconds', () => {
+  const headers = [{ key: 'naru.deliver.at.ms', value: Buffer.from('1800000060') }]
+  const records = [{ key: null, value: null, timestamp: 0n, headers }]
+  expect(validateRecords(records, 1_800_000_000_000)).toContain('must be epoch milliseconds')
 })

@@ -1,5 +1,10 @@
 /** Helpers for produced records. */
-import { deliverAtHeader, maxDeliveryDelayMs } from '@naru/model'
+import {
+  deliverAtHeader,
+  expectedDeliveryTime,
+  isDeliveryTime,
+  maxDeliveryDelayMs,
+} from '@naru/model'
 import type { Record } from '@naru/records'
 import type { ProducerRecord } from './record-kind.ts'
 
@@ -19,6 +24,8 @@ export function validateRecords(
     const timeMs = Number(header?.value?.toString('latin1', 0, maxTimeLength))
     if (timeMs > latestMs)
       return `Header ${deliverAtHeader} must be <= ${latestMs} (in 365 days), got ${timeMs}`
+    if (timeMs > 0 && !isDeliveryTime(timeMs))
+      return `Header ${deliverAtHeader} must be ${expectedDeliveryTime}, got ${timeMs}`
   }
   return undefined
 }
