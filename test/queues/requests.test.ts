@@ -202,3 +202,19 @@ it('a duration or epoch seconds are rejected as the time of a job or a retry', a
     expect(new RetryError({ retryAtMs: time }).retryAtMs).toBe(time)
   }
 })
+
+it('a worker reports that its dead-letter topic was deleted, and the failed jobs wait', async () => {
+  const jobs = await create()
+  const { groupId, client, deadLetterTopic } = jobs
+  await jobs.send(['before'])
+  await jobs.work(fail, { attempts: 1 })
+  await jobs.deadLetters(1)
+  await client.admin.deleteTopic(deadLetterTopic)
+  await expect
+    .poll(() => jobs.errorsOf('membership').map(String), poll)
+    .toEqual([expect.stringContaining('dead-letter topic does not exist')])
+  await jobs.send(['after'])
+  await jobs.confirmed(2, 'release')
+  expect(await run('set', groupId, '--dead-letters', deadLetterTopic)).toMatchObject({ code: 0 })
+  await expect.poll(async () => (await run('failed', groupId)).stdout, poll).toContain('after')
+})

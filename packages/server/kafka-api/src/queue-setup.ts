@@ -77,8 +77,13 @@ export async function ensureDeadLetters(
   context: HandlerContext,
   groupId: string,
 ): Promise<string | undefined> {
-  const { groupConfigs, deadLetterTopicPrefix } = ports
-  if (groupConfigs.overrideOf(groupId, topicKey) !== undefined) return undefined
+  const { groupConfigs, deadLetterTopicPrefix, metadata } = ports
+  const assigned = groupConfigs.overrideOf(groupId, topicKey)
+  // Recreating the topic would race with an operator who is replacing it. The name is omitted,
+  // because the worker may lack DESCRIBE_CONFIGS.
+  if (assigned && !ports.autoCreateDeadLetterTopics && !metadata.image.topics.has(assigned))
+    return 'Failed jobs wait, because their dead-letter topic does not exist; see `naru queue describe GROUP`'
+  if (assigned !== undefined) return undefined
   const topic = defaultDeadLetterTopic(groupId, deadLetterTopicPrefix)
   const remedy = `run \`naru queue set GROUP --dead-letters ${topic}\``
   if (groupConfigs.overrideOf(groupId, defaultsKey) !== 'queue')
