@@ -214,3 +214,10 @@ it('names a hold before its consequences, also if the state of the store is unkn
     detail: expect.stringMatching(/serves no records.*no gRPC listener/),
   })
 })
+
+it('names one queue that holds back retention in the summary, and all in the check', () => {
+  const cluster = { ...healthy.cluster, retentionWarnings: ['queue a', 'queue b', 'queue c'] }
+  const checks = healthChecks({ ...healthy, cluster })
+  expect(healthSummary(checks)).toMatch(/; queue a \(and 2 similar warnings\)$/)
+  expect(checks.at(-1)?.detail).toBe('queue a; queue b; queue c')
+})

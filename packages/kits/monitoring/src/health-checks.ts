@@ -26,6 +26,8 @@ export interface HealthCheck {
    */
   readonly status: 'ok' | 'warning' | 'failing' | 'unknown'
   readonly detail: string
+  /** Replaces a `detail` that may be too long for a headline. */
+  readonly summary?: string
 }
 
 /** Why a part of the cluster's state is missing. */
@@ -66,7 +68,10 @@ export function healthChecks(state: ClusterState): HealthCheck[] {
 /** Not a failure, or one job that is delayed for a month would block every rolling restart. */
 function retentionChecks({ retentionWarnings = [] }: ClusterView): HealthCheck[] {
   if (retentionWarnings.length === 0) return []
-  return [{ check: 'queue-retention', status: 'warning', detail: retentionWarnings.join('; ') }]
+  const [first, ...others] = retentionWarnings
+  const more = others.length > 0 ? ` (and ${pluralize(others.length, 'similar warning')})` : ''
+  const detail = retentionWarnings.join('; ')
+  return [{ check: 'queue-retention', status: 'warning', detail, summary: `${first}${more}` }]
 }
 
 function storageChecks({ cluster, storage }: ClusterState): HealthCheck[] {
@@ -110,7 +115,7 @@ export function healthSummary(checks: readonly HealthCheck[]): string {
   const overall = overallStatus(checks)
   const details = checks
     .filter(({ status }) => status === overall || status === 'warning')
-    .map(({ detail }) => detail)
+    .map(({ detail, summary }) => summary ?? detail)
   return `${headlines[overall]}: ${details.join('; ')}`
 }
 
