@@ -218,3 +218,12 @@ it('a worker reports that its dead-letter topic was deleted, and the failed jobs
   expect(await run('set', groupId, '--dead-letters', deadLetterTopic)).toMatchObject({ code: 0 })
   await expect.poll(async () => (await run('failed', groupId)).stdout, poll).toContain('after')
 })
+
+it('a seek warns that the group which it has created keeps no jobs yet', async () => {
+  const { topic, groupId } = await create()
+  const seek = () => run('seek', groupId, '--to', 'earliest', '--topic', topic)
+  const stderr = expect.stringContaining(`naru queue set ${groupId} naru.share.defaults=queue`)
+  expect(await seek()).toMatchObject({ code: 0, stderr })
+  await run('set', groupId, 'naru.share.defaults=queue')
+  await expect.poll(seek, poll).toMatchObject({ code: 0, stderr: '' })
+})

@@ -1,8 +1,10 @@
-import { printRows, skipIfRequested, usageError } from '@naru/cli-kit'
+import { printRows, shellWord, skipIfRequested, usageError, warn } from '@naru/cli-kit'
 import { requireTopic, withClient } from '@naru/cli-kit/client'
 import { clientCommand, dryRunOption, examples, ifExistsOption } from '@naru/cli-kit/program'
+import type { Client } from '@naru/client'
 import { collectTopicSelections } from '../cluster/partition-name.ts'
 import { queueType } from '../cluster/resource-types.ts'
+import { awaitsDefaults, configKeys, findConfigs } from '../queues/queue-configs.ts'
 import { rejectOtherGroup } from '../queues/require-queue.ts'
 import { position } from '../records/offset-range.ts'
 import { formatResets, view as groupView, positions } from './group-seek.ts'
@@ -51,5 +53,14 @@ command.action(async (group, options) => {
     }
     const document = { applied: !dryRun }
     await printRows(view, plan, { format, document, text: () => formatResets(group, plan, dryRun) })
+    if (!dryRun) await warnOfRetention(client, group)
   })
 })
+
+/** A group that a seek has created is listed like a queue, but is not yet one. */
+async function warnOfRetention(client: Client, group: string): Promise<void> {
+  const configs = await findConfigs(client, group)
+  if (!configs || !awaitsDefaults(await client.admin.groups.describe(group), configs)) return
+  const remedy = `run \`naru queue set ${shellWord(group)} ${configKeys.defaults}=queue\``
+  warn(`retention.ms deletes unfinished jobs until the first Naru worker joins; ${remedy}`)
+}
