@@ -319,6 +319,19 @@ describe('a checkpoint', () => {
     expect(await isDiscardedAfter(change)).toBe(true)
   })
 
+  it('holds compaction back during its first write', async () => {
+    const broker = new Broker()
+    const { store, log } = broker
+    const write = store.write.bind(store)
+    const limits: unknown[] = []
+    vi.spyOn(store, 'write').mockImplementation((...args) => {
+      limits.push(log.compactionLimit)
+      return write(...args)
+    })
+    await broker.abandonGroups(1)
+    expect(limits).toEqual([0n])
+  })
+
   it('keeps compaction below its offset', async () => {
     const broker = new Broker()
     await broker.abandonGroups(5)

@@ -201,9 +201,12 @@ export class Checkpoint<R, S> {
     await this.#verify()
     if (!this.#isVerified || !(force || this.#isDue()) || !(await log.open())) return
     const { lastStableOffset } = log
+    // A compaction that overtook the first write would make that checkpoint useless (rule K3).
+    log.limitCompaction(this.offset)
     while (this.offset < lastStableOffset) {
-      if (!storage.hasSpace() || !(await storage.writes.run(() => this.#advance()))) return
+      if (!storage.hasSpace() || !(await storage.writes.run(() => this.#advance()))) break
     }
+    log.limitCompaction(this.#position?.offset)
   }
 
   async #verify(): Promise<void> {
