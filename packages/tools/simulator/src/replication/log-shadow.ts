@@ -153,12 +153,12 @@ export function firstHole(content: Buffer): number | undefined {
 export function withHolesFilled(
   content: Buffer,
   baseOffset: bigint,
-  committed: Pick<LogShadow, 'batches'>,
+  originals: readonly ShadowBatch[],
 ): Buffer {
   const filled = Buffer.from(content)
   for (let hole = firstHole(filled); hole !== undefined; hole = firstHole(filled)) {
     const offset = endOffsetOf(filled.subarray(0, hole)) ?? baseOffset
-    const batch = committed.batches.find((it) => it.baseOffset === offset)
+    const batch = originals.find((it) => it.baseOffset === offset)
     if (batch === undefined) break
     batch.bytes.copy(filled, hole)
   }

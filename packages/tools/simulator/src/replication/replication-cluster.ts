@@ -62,6 +62,8 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   readonly logsFetchedCompacted = new Set<string>()
   /** The nodes that have lost the checkpoint without which their journal cannot be replayed. */
   readonly lostJournals = new Set<number>()
+  /** By node and path. Outlives the process, unlike the batches of a lost journal. */
+  readonly #shadows = new Map<string, LogShadow>()
   /** The batches of a segment, as the invariants see them. */
   readSegment: (file: SimulatedFile, logName: string) => Buffer = (file) => file.cached
 
@@ -222,14 +224,17 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     if (isCreated && this.invariants.isSuperseded(location)) return
     const partition = Number(log.name.slice(log.name.lastIndexOf('-') + 1))
     const committed = this.invariants.committedOf(topicId, partition)
+    const key = `${nodeId}:${log.path}`
     const shadow = isCreated
       ? new LogShadow(log.path, log.logStartOffset, committed.prefixHashAt(log.logStartOffset))
       : shadowOf(log, committed, (path, baseOffset) => {
           const file = dataDisk.disk.file(path)
           const content = file && this.readSegment(file, log.name)
           if (content === undefined || !this.lostJournals.has(nodeId)) return content
-          return withHolesFilled(content, baseOffset, committed)
+          const appended = this.#shadows.get(key)?.batches ?? []
+          return withHolesFilled(content, baseOffset, [...appended, ...committed.batches])
         })
+    this.#shadows.set(key, shadow)
     const tracker = this.invariants.trackerOf(location, shadow)
     tracker.onOpened(log, shadow, { isCreated })
     this.invariants.onLogOpened(log, tracker)
