@@ -21,8 +21,8 @@ export const describeShareGroupOffsetsApi = defineApi({
         groupId: s.string,
         /** Null for all topics. */
         topics: s.nullableArray(s.struct({ topicName: s.string, partitions: s.array(s.int32) })),
-        /** Naru's extension. */
-        countsDelayed: s.extension(s.boolean),
+        /** Naru's extension: asks for `deletedCount`, and optionally for `delayed`. */
+        details: s.extension(s.struct({ countsDelayed: s.boolean })),
       }),
     ),
   }),

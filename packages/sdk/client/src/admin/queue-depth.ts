@@ -56,7 +56,7 @@ export async function fetchDelayedCounts(
   return withCoordinator(cluster, groupId, async (connection) => {
     const counts = new Map<string, Counts>()
     if (connection.featureLevel('naru.version') === 0) return counts
-    const request = { groups: [{ groupId, topics: null, countsDelayed: true }] }
+    const request = { groups: [{ groupId, topics: null, details: { countsDelayed: true } }] }
     const { groups } = await connection.request(apis.describeShareGroupOffsets, request)
     const { errorCode = -1, errorMessage: message, topics = [] } = groups[0] ?? {}
     checkErrorCode(errorCode, `count the delayed jobs of share group ${groupId}`, { message })

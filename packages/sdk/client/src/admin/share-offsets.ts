@@ -28,7 +28,7 @@ export function fetchStartOffsets(
 }
 
 export async function startOffsetsOn(connection: Connection, groupId: string) {
-  const request = { groups: [{ groupId, topics: null }] }
+  const request = { groups: [{ groupId, topics: null, details: { countsDelayed: false } }] }
   const [group] = (await connection.request(apis.describeShareGroupOffsets, request)).groups
   const operation = `describe the offsets of share group ${groupId}`
   const { address } = connection

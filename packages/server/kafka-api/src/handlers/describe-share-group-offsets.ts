@@ -34,17 +34,18 @@ export function describeShareGroupOffsets(ports: DescribePorts) {
 
 async function describeGroup(
   ports: DescribePorts,
-  { groupId, topics, countsDelayed }: GroupRequest,
+  { groupId, topics, details }: GroupRequest,
   context: HandlerContext,
 ): Promise<Result<DescribedTopic[]>> {
   const { metadata, shareState, access } = ports
+  const countsDelayed = details?.countsDelayed
   const progress =
     access?.check(context, onGroup('DESCRIBE', groupId)) ??
     (groupId === ''
       ? kafkaErrors.INVALID_GROUP_ID
       : await shareState.describe(groupId, { countsDelayed }))
   if (isError(progress)) return progress
-  const positions = await positionsOf(ports, progress)
+  const positions = await positionsOf(ports, progress, { hasDetails: details !== undefined })
   const delayed = countsDelayed ? delayedOf(ports, groupId, progress, positions) : undefined
   const requested = topics ?? visibleTopics(ports, progress, context)
   return requested.map(({ topicName, partitions }) => {
@@ -67,12 +68,16 @@ async function describeGroup(
 }
 
 /** The lag (KIP-1226) is -1 while the partition's leader is unreachable. */
-async function positionsOf({ highWatermarks }: DescribePorts, progress: readonly ShareProgress[]) {
+async function positionsOf(
+  { highWatermarks }: DescribePorts,
+  progress: readonly ShareProgress[],
+  { hasDetails }: { hasDetails: boolean },
+) {
   const ends = await highWatermarks(progress)
   return new Map(
     progress.map((entry, index) => {
       const { topicId, partition, startOffset, endOffset, unfinishedCount } = entry
-      const deletedCount = entry.deletedCount || undefined
+      const deletedCount = (hasDetails && entry.deletedCount) || undefined
       // After an offset reset, no leader has written the state. Kafka reports epoch 0.
       const leaderEpoch = Math.max(0, entry.leaderEpoch)
       const end = ends[index]
