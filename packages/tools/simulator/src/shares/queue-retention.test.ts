@@ -175,7 +175,7 @@ it.each([
   const describe = () =>
     admin.send({
       api: apis.describeShareGroupOffsets,
-      request: { groups: [{ groupId, topics: null }] },
+      request: { groups: [{ groupId, topics: null, details: { countsDelayed: false } }] },
       errorCode: ({ groups }) => groups[0]?.errorCode,
       onSuccess: ({ groups }) => {
         position = groups[0]?.topics[0]?.partitions[0]
