@@ -1,7 +1,8 @@
 import { didYouMean, locate, SqlError } from '../errors.ts'
-import type { FunctionRegistry, Signature } from '../functions/definition.ts'
+import { type FunctionRegistry, findFunction, type Signature } from '../functions/definition.ts'
 import type { ColumnReference, Expression, FunctionCall, LambdaExpression } from '../parser/ast.ts'
 import { timeUnitMs } from '../parser/literals.ts'
+import type { Semantics } from '../semantics.ts'
 import * as types from '../types/sql-type.ts'
 import { standardCall } from './aggregate-calls.ts'
 import { checkDialect, replacementOf, withPatternFirst } from './dialects.ts'
@@ -17,6 +18,7 @@ import { cast, constant, convert, type Typed, type TypedCall } from './typed.ts'
 export interface Definitions {
   readonly functions: FunctionRegistry
   readonly types: CustomTypes
+  readonly semantics: Semantics
 }
 
 export interface CheckerOptions extends Definitions {
@@ -98,8 +100,8 @@ class Checker {
   }
 
   #call(syntax: FunctionCall): Typed {
-    const { functions } = this.#options
-    const definition = functions.get(syntax.name)
+    const { functions, semantics } = this.#options
+    const definition = findFunction(functions, syntax.name, semantics)
     if (definition === undefined) {
       const hint =
         replacementOf(syntax.name) ??

@@ -15,6 +15,7 @@ import { parseStatement } from '../parser/parse.ts'
 import { planQuery } from '../plan/query-planner.ts'
 import { sourceTablePlan } from '../plan/source-table.ts'
 import { allSteps, type ProjectStep } from '../plan/steps.ts'
+import { semanticsOf } from '../semantics.ts'
 import {
   persistentTopology,
   type QueryTopology,
@@ -56,6 +57,7 @@ export function replan(query: PersistentQuery, functions: FunctionRegistry): Pro
     sources,
     types: new Map(query.types),
     stateTtlMs: query.stateTtlMs,
+    semantics: semanticsOf(query.properties),
   }
   return planQuery(statement.query, context, true, query.isDefining ? undefined : query.sink).root
 }
@@ -101,7 +103,8 @@ export function compilePushQuery(
 ): PushQuery {
   const { functions } = runtime
   const stateTtlMs = defaultStateTtlMs(runtime.properties)
-  const context = { ...catalog, sources: withWriters(catalog), functions, stateTtlMs }
+  const semantics = semanticsOf(runtime.properties)
+  const context = { ...catalog, sources: withWriters(catalog), functions, semantics, stateTtlMs }
   const plan = planQuery(withImplicitGroup(query, functions), context, false)
   const columns = plan.valueColumns.map(({ name, expression }) => ({ name, type: expression.type }))
   return {

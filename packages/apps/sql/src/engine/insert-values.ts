@@ -8,6 +8,7 @@ import { compile, evaluateAll } from '../expressions/compile.ts'
 import { serializeRow } from '../formats/row-serde.ts'
 import type { Expression, StatementOf } from '../parser/ast.ts'
 import { checkPlacement } from '../plan/rules.ts'
+import { semanticsOf } from '../semantics.ts'
 import type { QueryRuntime } from './compile-query.ts'
 import { findWritable } from './insert-select.ts'
 
@@ -47,7 +48,12 @@ async function insertedRecord(
     )
   }
   const columns = targetColumns(statement, new Scope(columnsOf(target, target.name)))
-  const options = { ...catalog, functions: runtime.functions, scope: new Scope([]) }
+  const options = {
+    ...catalog,
+    functions: runtime.functions,
+    semantics: semanticsOf(runtime.properties),
+    scope: new Scope([]),
+  }
   const evaluators = statement.values.map((expression, index) => {
     const { name, type } = columns[index] as ScopeColumn
     const given = checkPlacement('VALUES', check(expression, options))

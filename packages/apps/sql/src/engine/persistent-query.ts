@@ -10,6 +10,7 @@ import { SqlError } from '../errors.ts'
 import type { Query } from '../parser/ast.ts'
 import { planQuery, type QueryPlan } from '../plan/query-planner.ts'
 import { allSteps, inputsOf, isExchange, type Step } from '../plan/steps.ts'
+import { semanticsOf } from '../semantics.ts'
 import { persistentTopology } from '../topology/queries.ts'
 import type { Environment, TopicInfo } from './plan.ts'
 import type { WithClause } from './with-clause.ts'
@@ -43,7 +44,13 @@ export function analyze(
   const stateTtlMs = writtenTtlMs ?? defaultStateTtlMs(properties)
   const plan = planQuery(
     query,
-    { sources: withWriters(catalog), functions, types, stateTtlMs },
+    {
+      sources: withWriters(catalog),
+      functions,
+      types,
+      stateTtlMs,
+      semantics: semanticsOf(properties),
+    },
     true,
     target,
   )

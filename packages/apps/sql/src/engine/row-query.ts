@@ -7,6 +7,7 @@ import type { Query } from '../parser/ast.ts'
 import { allQueries, nodesOf } from '../parser/queries.ts'
 import { planQuery } from '../plan/query-planner.ts'
 import { allSteps, type Step } from '../plan/steps.ts'
+import { semanticsOf } from '../semantics.ts'
 import { type RowProcessor, rowProcessor } from '../topology/row-steps.ts'
 import type { Field } from '../types/sql-type.ts'
 import type { QueryRuntime } from './compile-query.ts'
@@ -51,7 +52,7 @@ export function compileRowQuery(query: Query, catalog: Catalog, runtime: QueryRu
   }
   const { root, sources, valueColumns, keyPositions } = planQuery(
     query,
-    { ...catalog, functions: runtime.functions },
+    { ...catalog, functions: runtime.functions, semantics: semanticsOf(runtime.properties) },
     false,
   )
   return {

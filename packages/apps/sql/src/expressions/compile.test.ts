@@ -13,6 +13,7 @@ function evaluate(text: string, errors: string[] = []): string {
   const typed = check(query.where!, {
     functions: builtInFunctions,
     types: new Map(),
+    semantics: 'standard',
     scope: new Scope([]),
   })
   const onError = (_: unknown, expression: string) => errors.push(expression)

@@ -1,4 +1,6 @@
 /** How functions are declared, whether built in or loaded from a module. */
+
+import type { Semantics } from '../semantics.ts'
 import type { SqlType } from '../types/sql-type.ts'
 import type { SqlValue } from '../types/value.ts'
 
@@ -127,6 +129,8 @@ interface Definition<Kind, Overload> {
   readonly overloads: readonly Overload[]
   /** Whether a user-defined function may take the name, as one that ksqlDB leaves free. */
   readonly isReplaceable?: boolean
+  /** What the name means with ksqlDB's semantics, if that differs. */
+  readonly ksqldb?: { readonly description: string; readonly overloads: readonly Overload[] }
 }
 
 export type ScalarFunction = Definition<'scalar', ScalarOverload>
@@ -137,3 +141,14 @@ export type FunctionDefinition = ScalarFunction | TableFunction | AggregateFunct
 
 /** Functions by name. */
 export type FunctionRegistry = ReadonlyMap<string, FunctionDefinition>
+
+/** The function that `name` denotes in a statement with the given semantics. */
+export function findFunction(
+  functions: FunctionRegistry,
+  name: string,
+  semantics: Semantics,
+): FunctionDefinition | undefined {
+  const definition = functions.get(name)
+  if (semantics === 'standard' || definition?.ksqldb === undefined) return definition
+  return { ...definition, ...definition.ksqldb } as FunctionDefinition
+}

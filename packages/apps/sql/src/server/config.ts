@@ -6,6 +6,7 @@ import { resolveConfig } from '@naru/service-kit/thread'
 import { type Properties, stateTtlKey } from '../catalog/catalog.ts'
 import { didYouMean, SqlError } from '../errors.ts'
 import { standardNotKey } from '../expressions/comparisons.ts'
+import { allSemantics, semanticsKey } from '../semantics.ts'
 import {
   deadLetterTopicKey,
   failurePolicies,
@@ -78,6 +79,14 @@ export const queryKeys = {
     type: 'boolean',
     default: 'true',
     documentation: 'If false, windows close on the highest timestamp seen, as in ksqlDB.',
+  },
+  [semanticsKey]: {
+    type: 'string',
+    default: 'standard',
+    oneOf: allSemantics,
+    isCaseInsensitive: true,
+    documentation:
+      "With `ksqldb`, a statement has ksqlDB's deviations from standard SQL, such as dropping NULL groups. A persistent query keeps its value.",
   },
   [standardNotKey]: {
     type: 'boolean',

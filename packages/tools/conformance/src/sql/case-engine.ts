@@ -23,7 +23,7 @@ export class CaseEngine {
     this.registry = new CaseRegistry(test.topics).client
     this.#runtime = {
       functions: sql.builtInFunctions,
-      properties: test.properties,
+      properties: { 'naru.query.semantics': 'ksqldb', ...test.properties },
       registry: this.registry,
       now: Date.now,
       log: (entry: sql.ProcessingLogEntry) => void this.log.push(entry),

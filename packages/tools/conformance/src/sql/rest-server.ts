@@ -48,6 +48,7 @@ export async function startRestServer(
     'ksql.streams.auto.offset.reset': 'earliest',
     'ksql.streams.cache.max.bytes.buffering': 0,
     'ksql.streams.commit.interval.ms': 20,
+    'naru.query.semantics': 'ksqldb',
   } as const
   const { url } = stack.use(await startService(sqlServer, { config }))
   return Object.assign(stack.move(), { url, client })

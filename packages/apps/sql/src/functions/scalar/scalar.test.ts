@@ -13,6 +13,7 @@ function evaluate(text: string): string {
   const typed = check(rows[0]![0] as Expression, {
     functions,
     types: new Map(),
+    semantics: 'standard',
     scope: new Scope([]),
   })
   const errors: unknown[] = []
