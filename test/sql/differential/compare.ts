@@ -60,6 +60,15 @@ export async function* compareQueries(firstSeed: number, count: number): AsyncGe
 const canBeRead = ({ anomaly }: Event) => anomaly !== 'unfit value' && anomaly !== 'deleted'
 
 /**
+ * A query may accept a row with an unfit `A` only if its result does not depend on that column. The
+ * oracle gets a value that is not in the record, so a query that rounds it or reads NULL differs.
+ */
+function withUnknownValue(event: Event): Event {
+  if (event.anomaly !== 'unfit value') return event
+  return { ...event, anomaly: undefined, values: event.values?.with(0, 77) ?? null }
+}
+
+/**
  * The oracle either has an event or lacks it. That cannot describe a row that is late for only
  * some of its uses, as in a self-join or in overlapping windows.
  */
@@ -78,6 +87,7 @@ function isDecidable(
       // No row waits for its time. The versions that it misses are reported when they arrive.
       return reads > 0 && (source.isTable || phase === phases - 1 || !query.joinsChangingTable)
     case 'future clock':
+    case 'unfit value':
       return reads === 1 || (reads > 1 && query.statements.length === 1)
     default:
       return reads > 0
@@ -98,8 +108,8 @@ export async function compare(
   )
   if (result instanceof Error) return { ...outcome, problem: `${result}` }
   const reported = new Set(result.reports.map(({ event }) => event))
-  const accepted = events.filter((event) => !reported.has(event))
-  const isComplete = accepted.length === events.filter(canBeRead).length
+  const accepted = events.filter((event) => !reported.has(event)).map(withUnknownValue)
+  const isComplete = events.every((event) => reported.has(event) !== canBeRead(event))
   const expected = complete && isComplete ? complete : await batch.run(query, accepted)
   const wrong = result.reports.find(
     ({ kind, event }) => !event?.anomaly || allowedReports[event.anomaly] !== kind,

@@ -29,13 +29,10 @@ export function columnsOf(source: Source, alias: string, offset = 0): ScopeColum
 /** The columns that expressions can refer to. */
 export class Scope {
   readonly columns: readonly ScopeColumn[]
-  /** The positions of the columns that have been referred to. */
-  readonly used: Set<number>
   readonly #byName: Map<string, ScopeColumn[]>
 
-  constructor(columns: readonly ScopeColumn[], used = new Set<number>()) {
+  constructor(columns: readonly ScopeColumn[]) {
     this.columns = columns
-    this.used = used
     this.#byName = Map.groupBy(columns, ({ name }) => name)
   }
 
@@ -79,7 +76,6 @@ export class Scope {
 
   /** An expression for a column. */
   read({ source, name, type, index }: ScopeColumn, at: Span): Typed {
-    this.used.add(index)
     const qualifier = this.named(name).length > 1 ? source : undefined
     return slot(index, {
       type,

@@ -8,6 +8,8 @@ export interface Payload {
   readonly columns: readonly (types.Field & Pick<Column, 'schemaId' | 'isTruncated'>)[]
   readonly format: Format
   readonly isKey: boolean
+  /** The names of the columns that are read as NULL, whatever the record has for them. */
+  readonly skipped?: ReadonlySet<string>
 }
 
 interface Capabilities {
@@ -48,6 +50,16 @@ export function isUnwrapped({ columns, format, isKey }: Payload): boolean {
 export function payloadType(payload: Payload): types.SqlType {
   const fields = payload.columns.map(({ name, type }) => ({ name, type }))
   return isUnwrapped(payload) ? (fields[0] as types.Field).type : types.structOf(fields)
+}
+
+/** The columns as they are read. A skipped one has the type NULL, which accepts any value. */
+export function readColumns({ columns, skipped }: Payload): Payload['columns'] {
+  return columns.map((it) => (skipped?.has(it.name) ? { ...it, type: types.NULL } : it))
+}
+
+/** `payloadType` for reading. A bare value is never skipped, because a bare NULL is a tombstone. */
+export function readType(payload: Payload): types.SqlType {
+  return payloadType(isUnwrapped(payload) ? payload : { ...payload, columns: readColumns(payload) })
 }
 
 export function checkPayload({ columns, format, isKey }: Payload): void {

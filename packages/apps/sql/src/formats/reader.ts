@@ -104,11 +104,32 @@ const scalars: Readonly<Record<PrimitiveKind, Attempt>> = {
   TIMESTAMP: temporal(text.parseTimestamp, -1e8 * millisPerDay, 1e8 * millisPerDay),
 }
 
+/**
+ * Whether the digits of `value` beyond `scale` are the error of binary floating-point arithmetic,
+ * as in 352.84999999999997 for 70.57 * 5. Such a number is printed with nearly all 17 digits of a
+ * double, and is very close to a number of the scale.
+ *
+ * The error of a product is relative to the result. That of a difference is relative to the unknown
+ * operands (100.1 - 100 is 0.09999999999999432), so a millionth of the last place is always
+ * allowed. More than a hundredth never is: the half cent of 12345678901234.565 may be real.
+ */
+function hasFloatingPointNoise(value: Decimal, scale: number): boolean {
+  const digits = value.precision()
+  if (digits < 12 || digits > 17) return false
+  const lastPlace = 10 ** -scale
+  const error = Math.abs(value.minus(value.toDecimalPlaces(scale)).toNumber())
+  const tolerance = Math.max(lastPlace / 1e6, Math.abs(value.toNumber()) / 1e15)
+  return error < Math.min(tolerance, lastPlace / 100)
+}
+
 function decimalAttempt(type: DecimalType): Attempt {
   return (value) => {
     if (typeof value !== 'string' && !isNumber(value)) return undefined
     const decimal = text.parseDecimal(String(value))
-    return decimal.decimalPlaces() > type.scale ? undefined : fitDecimal(decimal, type)
+    const fits =
+      decimal.decimalPlaces() <= type.scale ||
+      (typeof value !== 'string' && hasFloatingPointNoise(decimal, type.scale))
+    return fits ? fitDecimal(decimal, type) : undefined
   }
 }
 

@@ -188,6 +188,7 @@ it.each<[declared: unknown, written: unknown, value: unknown, read: string]>([
   [debezium('Timestamp'), debezium('MicroTimestamp'), 5000n, '5'],
   [decimal(4, 1), decimal(6, 3), new Decimal('1.5'), '1.5'],
   [decimal(4, 1), decimal(6, 3), new Decimal('1.25'), 'fails'],
+  [decimal(4, 1), decimal(20, 16), new Decimal('1.2000000000000002'), 'fails'],
   [decimal(4, 1), decimal(6, 1), new Decimal('1000'), 'fails'],
   ['double', decimal(30, 20), new Decimal('0.10000000000000000001'), 'fails'],
   ['string', 'bytes', Buffer.from('é'), 'é'],

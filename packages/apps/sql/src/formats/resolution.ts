@@ -208,6 +208,9 @@ function scalarOf(type: types.SqlType, lineage: Lineage, subject: string): Conve
   }
   if (type.kind === 'DOUBLE' && writer.type === 'decimal')
     return (value) => exactDouble(`${value}`) ?? mismatch(type, subject, `${value}`)
+  // A decimal field has no floating-point noise, and text is never rounded.
+  if (type.kind === 'DECIMAL' && writer.type === 'decimal' && writer.scale > type.scale)
+    return String
   // Avro and Protobuf promote between strings and bytes as UTF-8.
   if (type.kind === 'BYTES' && declared?.type === 'bytes' && writer.type === 'string')
     return (text: string) => Buffer.from(text)

@@ -124,6 +124,20 @@ describe('a format', () => {
     )
   })
 
+  it('JSON rounds floating-point noise to the scale of a DECIMAL', () => {
+    const serde = serdeOf('JSON', types.decimalOf(14, 2))
+    const centsOf = (json: number | string) => {
+      const [value] = serde.deserialize(Buffer.from(`{"C0":${json}}`), context) as Decimal[]
+      return value?.times(100).toNumber()
+    }
+    for (let cents = 1; cents < 1e9; cents = Math.ceil(cents * 1.02)) {
+      expect(centsOf((cents / 100) * 777)).toBe(cents * 777)
+      expect(centsOf((cents + 10) / 100 - cents / 100)).toBe(10)
+      expect(centsOf((-cents / 100).toPrecision(17))).toBe(-cents)
+    }
+    expect(centsOf(0.1 + 0.2 - 0.3)).toBe(0)
+  })
+
   it('JSON matches names in any case, prefers the exact one, and converts scalars', () => {
     const serde = serdeOf('JSON', types.BIGINT, types.STRING, types.INTEGER)
     const json = '{"C0":"9007199254740993","c0":1,"c1":{"a":[1]},"other":true}'
@@ -138,6 +152,12 @@ describe('a format', () => {
     [types.INTEGER, '2147483648'],
     [types.decimalOf(4, 1), '1.25'],
     [types.decimalOf(4, 1), '1000'],
+    [types.decimalOf(4, 1), '999.9999999999999'],
+    [types.decimalOf(4, 1), '0.3333333333333333'],
+    [types.decimalOf(4, 1), '1.000000001'],
+    [types.decimalOf(4, 1), '1.00000000000000000001'],
+    [types.decimalOf(4, 1), '"0.30000000000000004"'],
+    [types.decimalOf(20, 2), '12345678901234.565'],
     [types.TIME, '86400000'],
     [types.arrayOf(types.INTEGER), '{}'],
   ])('JSON rejects a value that %j cannot hold: %s', (type, json) => {

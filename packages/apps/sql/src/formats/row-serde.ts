@@ -1,10 +1,16 @@
 import type { Serde } from '@naru/client'
 import type { SchemaRegistryClient } from '@naru/serdes'
 import { type Windowed, windowedSerdes } from '@naru/streams'
-import { type KeyWindow, keyColumns, type Source, valueColumns } from '../catalog/source.ts'
+import {
+  type KeyWindow,
+  keyColumns,
+  type Source,
+  systemColumns,
+  valueColumns,
+} from '../catalog/source.ts'
 import { maxRecordBytes } from '../functions/limits.ts'
 import type { Row, SqlValue } from '../types/value.ts'
-import { isUnwrapped, type Payload, payloadType, usesRegistry } from './capabilities.ts'
+import { isUnwrapped, type Payload, readColumns, readType, usesRegistry } from './capabilities.ts'
 import { delimitedSerde } from './delimited.ts'
 import { jsonSerde } from './json.ts'
 import { kafkaSerde } from './kafka.ts'
@@ -31,7 +37,7 @@ export function rowSerde(
 ): Serde<Row> {
   const { columns, format } = payload
   if (columns.length === 0) return ignoring(payload.isKey ? null : [])
-  if (format.name === 'DELIMITED') return delimitedSerde(columns, format.delimiter)
+  if (format.name === 'DELIMITED') return delimitedSerde(readColumns(payload), format.delimiter)
   const serde = valueSerde(payload, topic, registry)
   if (!isUnwrapped(payload)) return serde as Serde<Row>
   const wrap = (value: SqlValue) => (value === null ? null : [value]) as Row
@@ -45,7 +51,7 @@ function valueSerde(payload: Payload, topic: string, registry: SchemaRegistryCli
   const { format } = payload
   if (usesRegistry(format)) return registrySerde(payload, topic, requireRegistry(registry, format))
   if (format.name === 'PROTOBUF_NOSR') return bareProtobufSerde(payload)
-  return (format.name === 'KAFKA' ? kafkaSerde : jsonSerde)(payloadType(payload))
+  return (format.name === 'KAFKA' ? kafkaSerde : jsonSerde)(readType(payload))
 }
 
 /** A single NULL that is not wrapped in a record has no bytes. */
@@ -71,11 +77,22 @@ export function payloadsOf(source: Layout): [key: Payload, value: Payload] {
   ]
 }
 
-export function sourceSerdes(source: Source, registry: SchemaRegistryClient | undefined) {
+/**
+ * @param used For serdes that only deserialize: the positions to convert, in a row of
+ *   `systemColumns` and the source's columns. The key and the event time are always converted.
+ */
+export function sourceSerdes(
+  source: Source,
+  registry: SchemaRegistryClient | undefined,
+  used?: ReadonlySet<number>,
+) {
   const [key, value] = payloadsOf(source)
+  const isSkipped = (name: string, index: number) =>
+    used?.has(systemColumns.length + index) === false && name !== source.timestamp?.column
+  const skipped = new Set(source.columns.map(({ name }) => name).filter(isSkipped))
   return {
     keySerde: withWindow(bounded(rowSerde(key, source.topic, registry)), source.window),
-    valueSerde: bounded(rowSerde(value, source.topic, registry)),
+    valueSerde: bounded(rowSerde({ ...value, skipped }, source.topic, registry)),
   }
 }
 

@@ -11,7 +11,7 @@ import { EvaluationError } from '../errors.ts'
 import { type SqlType, sameType } from '../types/sql-type.ts'
 import type { SqlValue } from '../types/value.ts'
 import { withBigints } from '../types/widening.ts'
-import { formats, type Payload, payloadType } from './capabilities.ts'
+import { formats, type Payload, payloadType, readType } from './capabilities.ts'
 import { toSqlType, writerOf } from './data-model.ts'
 import { readerOf } from './reader.ts'
 import { codecOf, findSchema, generateSchema, mappingOptions, subjectOf } from './schemas.ts'
@@ -60,7 +60,7 @@ export function bareProtobufSerde(payload: Payload): Serde<SqlValue> {
   const writer = codecFor(payload.columns)
   // An int32 has the encoding of an int64, whose upper half it would silently drop.
   const reader = codecFor(payload.columns.map((it) => ({ ...it, type: withBigints(it.type) })))
-  const read = readerOf(type)
+  const read = readerOf(readType(payload))
   return {
     serialize: serializerOf(type, async () => writer()),
     deserialize: (data) => mapResult(reader(), (loaded) => read(loaded.decode(data))),

@@ -1,7 +1,7 @@
 /** Reads the records of a subject, whichever version of its schema wrote them. */
 import { type DataSchema, SchemaError } from '@naru/data'
 import type { SchemaRegistryClient } from '@naru/serdes'
-import { isUnwrapped, type Payload, payloadType } from './capabilities.ts'
+import { isUnwrapped, type Payload, payloadType, readType } from './capabilities.ts'
 import { type Reader, readerOf } from './reader.ts'
 import { type Convert, Resolver } from './resolution.ts'
 import { codecOf, findSchema, isNotFound, type RegisteredSchema } from './schemas.ts'
@@ -33,7 +33,7 @@ export class SubjectReader {
     this.#payload = payload
     this.#subject = subject
     this.#registry = registry
-    this.#read = readerOf(payloadType(payload))
+    this.#read = readerOf(readType(payload))
   }
 
   /** A promise only until the schemas are loaded. A failure is not remembered. */
@@ -65,10 +65,11 @@ export class SubjectReader {
   }
 
   #resolve(resolver: Resolver, writer: DataSchema, versions: DataSchema[]): Convert | undefined {
-    const { columns } = this.#payload
+    const { columns, skipped } = this.#payload
     const declaredOf = ({ schemaId = -1 }: Payload['columns'][number]) => this.#byId.get(schemaId)
+    const used = columns.filter(({ name }) => !skipped?.has(name))
     if (!isUnwrapped(this.#payload) && writer.type === 'struct')
-      return resolver.struct(columns, writer, declaredOf, versions)
+      return resolver.struct(used, writer, declaredOf, versions)
     const first = columns[0] as Payload['columns'][number]
     const lineage = { writer, declared: declaredOf(first), versions }
     return resolver.value(payloadType(this.#payload), lineage, first.name)

@@ -1,6 +1,7 @@
 import { identityOf, type Typed, textOf } from '../analyzer/typed.ts'
 import { formatName, formatType } from '../types/sql-type.ts'
 import { allSteps, inputsOf, type Step } from './steps.ts'
+import { usedColumnsOf } from './used-columns.ts'
 import { watermarkLagOf } from './watermarks.ts'
 
 const list = (nodes: readonly Typed[]) => nodes.map(textOf).join(', ')
@@ -96,13 +97,15 @@ export function stateLayout(root: Step): string[] {
   const steps = allSteps(root)
   // The rows of a subquery are in the state of the steps after it.
   const nested = steps.flatMap((step) => (step.kind === 'subquery' ? explain(step) : []))
-  // A join or a repartition keeps only the columns of a stream that the query uses.
+  // A join or a repartition keeps only the columns that the query uses.
   const keepsRows = steps.some(({ kind }) =>
-    ['join', 'updatingJoin', 'over', 'window'].includes(kind),
+    ['join', 'updatingJoin', 'over', 'window', 'repartition'].includes(kind),
   )
+  const usedColumns = usedColumnsOf(root)
   const own = steps.flatMap((step) => {
     if (step.kind === 'source') {
-      const used = step.types.map((type, index) => (step.isUsed(index) ? formatType(type) : '-'))
+      const positions = usedColumns.get(step.source.name)
+      const used = step.types.map((type, index) => (positions?.has(index) ? formatType(type) : '-'))
       return lineOf(step) + (keepsRows ? ` (${used.join(', ')})` : '')
     }
     // A longer grace period would open windows again whose results are final.

@@ -21,11 +21,7 @@ export interface FromClause extends Keyed {
 
 const maxJoins = 32
 
-export function sourceStep(
-  source: Source,
-  isUsed: SourceStep['isUsed'],
-  isStored: boolean,
-): SourceStep {
+export function sourceStep(source: Source, isStored: boolean): SourceStep {
   const isOpaque = usesRegistry(source.keyFormat)
   // A table is gathered as it is read, because it must have one row per key.
   const isScattered = source.partitioner === 'MIXED' && source.kind === 'STREAM'
@@ -35,7 +31,6 @@ export function sourceStep(
     name: `table-${source.name}`,
     source,
     isShared: false,
-    isUsed,
     isStored,
     isTable: source.kind === 'TABLE',
     key: { columns: keyColumns(source), format, isOpaque, isScattered, window: source.window },
@@ -49,17 +44,13 @@ export function planFrom(
   planSubquery: (subquery: Subquery) => Derived,
 ): FromClause {
   checkRelations([query.from, ...query.joins.map(({ relation }) => relation)])
-  const used = new Set<number>()
   const sourceSide = (relation: SourceRelation, offset: number): Side => {
     const source = findSource(planning, relation)
     const columns = columnsOf(source, relation.alias, offset)
-    // The stored rows of a table must suit the query that may replace this one.
-    const isUsed = (index: number) =>
-      used.has(offset + index) || (source.kind === 'TABLE' && index >= systemColumns.length)
     // Knowing the previous row, a filter can omit tombstones of rows that it never let through.
     // A persistent query may get its filter later, when it is replaced.
     const step = {
-      ...sourceStep(source, isUsed, planning.isPersistent || query.where !== undefined),
+      ...sourceStep(source, planning.isPersistent || query.where !== undefined),
       name: planning.names.first('table', `-${source.name}`),
       isShared: planning.sharedTopics.has(source.topic),
     }
@@ -73,7 +64,7 @@ export function planFrom(
         ? sourceSide(relation, offset)
         : derivedSide(planSubquery(relation), relation, offset)
     const { windows, alias } = relation
-    return windows ? withWindows(side, windows, { alias, offset, used }, planning) : side
+    return windows ? withWindows(side, windows, { alias, offset }, planning) : side
   }
   checkCommas(query.joins)
   let hasStandardJoin = query.joins.some(({ isComma }) => isComma)
@@ -82,7 +73,6 @@ export function planFrom(
       const right = sideOf(written.relation, left.step.types.length)
       const context = {
         ...planning,
-        used,
         isFirst: index === 0,
         hasMoreJoins: index < query.joins.length - 1,
         where: query.where,
@@ -96,11 +86,11 @@ export function planFrom(
   )
   const { step, columns } = joined
   if (!hasStandardJoin || step.isTable)
-    return { ...withNamedKey(joined, used, query.from.at), hasStandardJoin }
+    return { ...withNamedKey(joined, query.from.at), hasStandardJoin }
   return {
     step: convertKey(step, noKey, []),
     keys: [],
-    scope: new Scope(columns, used),
+    scope: new Scope(columns),
     hasStandardJoin,
   }
 }
@@ -120,10 +110,10 @@ function derivedSide({ step, columns, keys }: Derived, { alias, at }: Subquery, 
 }
 
 /** Adds a column ROWKEY for each column of a join's key that is not a column of a side. */
-function withNamedKey({ step, columns, keys }: Side, used: Set<number>, at: Span): FromClause {
+function withNamedKey({ step, columns, keys }: Side, at: Span): FromClause {
   const join = step.kind === 'filter' ? step.input : step
   if (join.kind !== 'updatingJoin' && (join.kind !== 'join' || join.foreignKey !== undefined))
-    return { step, keys, scope: new Scope(columns, used) }
+    return { step, keys, scope: new Scope(columns) }
   const names = new NameGenerator(columns)
   const named = keys.map((candidates) => candidates.filter((key) => unwidened(key).kind === 'slot'))
   const added = step.key.columns.map(({ type }, position): ScopeColumn | undefined => {
@@ -131,7 +121,7 @@ function withNamedKey({ step, columns, keys }: Side, used: Set<number>, at: Span
     const index = step.types.length - keys.length + position
     return { name: names.next('ROWKEY'), type, source: undefined, role: 'key', index }
   })
-  const scope = new Scope([...added.filter((column) => column !== undefined), ...columns], used)
+  const scope = new Scope([...added.filter((column) => column !== undefined), ...columns])
   const keyOf = (column: ScopeColumn | undefined, position: number) =>
     column ? [scope.read(column, at)] : (named[position] ?? [])
   return { step, keys: added.map(keyOf), scope }

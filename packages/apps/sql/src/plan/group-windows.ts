@@ -58,6 +58,6 @@ export function withGroupWindow(
       groupBy: [...keys, ...calls.map((it) => rewrite(it, bound))],
       having: query.having && rewrite(query.having, bound),
     },
-    from: { ...from, step, keys: [], scope: new Scope(columns, from.scope.used) },
+    from: { ...from, step, keys: [], scope: new Scope(columns) },
   }
 }

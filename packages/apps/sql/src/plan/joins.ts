@@ -17,7 +17,6 @@ export interface Side extends Keyed {
 }
 
 export interface JoinContext extends Planning {
-  readonly used: Set<number>
   /** Whether this is the first join of its FROM clause. */
   readonly isFirst: boolean
 }
@@ -26,7 +25,7 @@ export function planJoin(left: Side, right: Side, written: Join, context: JoinCo
   const join = withDefaultGrace(written, [left.step, right.step])
   const columns = [...left.columns, ...right.columns]
   const width = left.step.types.length
-  const options = { ...context, scope: new Scope(columns, context.used) }
+  const options = { ...context, scope: new Scope(columns) }
   const equalities = equalitiesOf(join.on, options, width)
   const { lookup, stream = left.step } = lookupOf(left.step, right.step, join, options) ?? {}
   checkKinds(left.step, right.step, join)

@@ -5,7 +5,7 @@ import { type ProjectStep, project } from './steps.ts'
 
 /** The plan that keeps a source table queryable. */
 export function sourceTablePlan(table: Source): ProjectStep {
-  const input = sourceStep(table, (index) => index >= systemColumns.length, false)
+  const input = sourceStep(table, false)
   const columns = table.columns.flatMap(({ name, type, role }, index): Typed[] => {
     const syntax = {
       kind: 'column',

@@ -30,7 +30,7 @@ interface Operands {
 
 const optionsOf = (left: Side, right: Side, context: Context): CheckerOptions => ({
   ...context,
-  scope: new Scope([...left.columns, ...right.columns], context.used),
+  scope: new Scope([...left.columns, ...right.columns]),
 })
 
 /** A comma binds less tightly than JOIN, which matters once a join preserves its right side. */

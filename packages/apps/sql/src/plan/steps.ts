@@ -34,8 +34,6 @@ export interface SourceStep extends Output {
   readonly source: Source
   /** Whether the plan reads the topic more than once. */
   readonly isShared: boolean
-  /** Whether a position of the row is read later. The others are left NULL. */
-  isUsed(index: number): boolean
   /** Whether a table keeps its rows even if no later step looks them up. */
   readonly isStored: boolean
 }

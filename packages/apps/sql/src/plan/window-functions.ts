@@ -37,10 +37,10 @@ export const boundColumns = (width: number, source: string | undefined, names = 
 export function withWindows(
   { step: input, columns }: Side,
   windows: WindowFunction,
-  { alias, offset, used }: { alias: string; offset: number; used: Set<number> },
+  { alias, offset }: { alias: string; offset: number },
   planning: Planning,
 ): Side {
-  const options: CheckerOptions = { ...planning, scope: new Scope(columns, used) }
+  const options: CheckerOptions = { ...planning, scope: new Scope(columns) }
   const step = windowStep(input, windows, (it) => shifted(check(it, options), offset), planning)
   // The bounds hide those of the windows that the input is the result of.
   const kept = columns.filter(({ name }) => !boundNames.includes(name))

@@ -83,14 +83,15 @@ export const toStream = (step: Step, built: Stream | Table) =>
 function buildSource(step: SourceStep, context: BuildContext): Stream | Table {
   const { name, source, isTable } = step
   const { columns, timestamp, topic } = source
-  const rowOf = rowBuilder(source, context.now, step.isUsed)
+  const used = context.usedColumns.get(source.name)
+  const rowOf = rowBuilder(source, context.now, used)
   const toRow = mapRecords(context, (record, origin) => {
     const { key, value, timestamp, headers } = record
     return { key, value: value && rowOf(record, origin), timestamp, headers }
   })
   const rows = context.builder
     .stream<Key | null, Row | null>(topic, {
-      ...sourceSerdes(source, context.registry),
+      ...sourceSerdes(source, context.registry, used),
       timestampExtractor: timestamp && timestampReader(columns, timestamp),
       delayMs: source.delayMs,
       isUnordered: source.isUnordered,

@@ -1,4 +1,5 @@
 /** Complete topologies: a plan, and where its rows go. */
+
 import {
   type LateRecord,
   type ProcessingError,
@@ -18,6 +19,7 @@ import {
 import type { QueryPlan } from '../plan/query-planner.ts'
 import { sortedStepsOf, versionedStepsOf } from '../plan/row-order.ts'
 import { isFold, type ProjectStep } from '../plan/steps.ts'
+import { usedColumnsOf } from '../plan/used-columns.ts'
 import type { Row } from '../types/value.ts'
 import { foldOf } from './aggregate.ts'
 import { buildStep, toStream } from './build.ts'
@@ -71,6 +73,7 @@ function contextOf(root: ProjectStep, runtime: Runtime, isOrdered = false): Buil
     tasks,
     sortedSteps: sortedStepsOf(root, root.isTable && isOrdered),
     versionedSteps: new Set(versionedStepsOf(root)),
+    usedColumns: usedColumnsOf(root),
     warn,
     builder: new StreamsBuilder(),
   }

@@ -15,6 +15,7 @@ import type { EvaluationContext } from '../expressions/compile.ts'
 import { internalSerde } from '../formats/internal.ts'
 import { type Key, rowSerde, withWindow } from '../formats/row-serde.ts'
 import type { KeyLayout, Step } from '../plan/steps.ts'
+import type { Positions } from '../plan/used-columns.ts'
 import type { Row } from '../types/value.ts'
 import { failurePolicyOf, isOutage, RecordError } from './failure-policy.ts'
 import type { KeyedRecord, Origin } from './source-rows.ts'
@@ -51,6 +52,8 @@ export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry
   readonly sortedSteps: ReadonlySet<Step>
   /** The steps that compute a table that the query itself joins by event time. */
   readonly versionedSteps: ReadonlySet<Step>
+  /** The positions that the plan reads, by the name of the source. */
+  readonly usedColumns: ReadonlyMap<string, Positions>
   /** The store that pull queries read. */
   readonly queriedStore?: string | undefined
   warn(message: string): void

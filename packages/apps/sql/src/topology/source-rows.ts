@@ -1,9 +1,11 @@
 /** Between the records of a source's topic and its rows. */
+
 import type { RecordPosition, StreamRecord } from '@naru/streams'
 import { type Column, type Source, systemColumns, type TimestampColumn } from '../catalog/source.ts'
 import { EvaluationError } from '../errors.ts'
 import { type Key, valuesOf, windowOf } from '../formats/row-serde.ts'
 import { compileTimestampParser } from '../functions/time-patterns.ts'
+import type { Positions } from '../plan/used-columns.ts'
 import type { Row, SqlValue } from '../types/value.ts'
 
 export type KeyedRecord = StreamRecord<Key | null, Row | null>
@@ -35,14 +37,16 @@ function getterOf(column: Column, columns: readonly Column[], now?: () => number
   return ({ headers }) => headers.findLast(({ key }) => key === header)?.value ?? null
 }
 
-/** Builds rows of `systemColumns` and the source's columns. Unused positions are NULL. */
+/** Builds rows of `systemColumns` and the source's columns. Those not in `positions` are NULL. */
 export function rowBuilder(
   { columns }: Pick<Source, 'columns'>,
   now?: () => number,
-  isUsed: (index: number) => boolean = () => true,
+  positions?: Positions,
 ): (record: KeyedRecord, origin: Origin) => Row {
   const getters = [...systemGetters, ...columns.map((column) => getterOf(column, columns, now))]
-  const used = getters.flatMap((get, index) => (isUsed(index) ? { get, index } : []))
+  const used = getters.flatMap((get, index) =>
+    (positions?.has(index) ?? true) ? { get, index } : [],
+  )
   const empty = [...systemColumns, ...columns].map((): SqlValue => null)
   return (record, origin) => {
     const row = empty.slice()

@@ -3,17 +3,19 @@ import { ProcessingError } from '@naru/streams'
 import type { RowQuery } from '../../engine/row-query.ts'
 import { sourceSerdes } from '../../formats/row-serde.ts'
 import { checkpoint } from '../../functions/limits.ts'
+import { usedColumnsOf } from '../../plan/used-columns.ts'
 import { errorHandler, type Runtime } from '../../topology/runtime.ts'
 import { type KeyedRecord, rowBuilder, timestampReader } from '../../topology/source-rows.ts'
 import type { ResultRow } from './result.ts'
 
 /** Computes the rows of a record, and applies the failure policy if it cannot. */
-export function recordProcessor(runtime: Runtime, { source, apply }: RowQuery) {
+export function recordProcessor(runtime: Runtime, { source, root, apply }: RowQuery) {
   const onError = errorHandler(runtime)
   const { topic, columns } = source
-  const { keySerde, valueSerde } = sourceSerdes(source, runtime.registry)
+  const [used] = usedColumnsOf(root).values()
+  const { keySerde, valueSerde } = sourceSerdes(source, runtime.registry, used)
   const timestampOf = source.timestamp && timestampReader(columns, source.timestamp)
-  const rowOf = rowBuilder(source, runtime.now)
+  const rowOf = rowBuilder(source, runtime.now, used)
   return async (
     partition: number,
     { key, value, headers, offset, timestamp }: BatchRecord,

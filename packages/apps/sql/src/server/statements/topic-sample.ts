@@ -57,7 +57,7 @@ export async function firstEventTime(
   since?: number,
 ): Promise<number> {
   const { topic, columns, timestamp: column } = source
-  const { keySerde, valueSerde } = sourceSerdes(source, registry)
+  const { keySerde, valueSerde } = sourceSerdes(source, registry, new Set())
   const timeOf = async (record: ConsumedBatch['records'][number]) => {
     const { headers } = record
     const timestamp = Number(record.timestamp)
