@@ -37,7 +37,11 @@ await runExample(async () => {
 
   const predictions = new Map<number, Prediction>()
   const collect = async () => {
-    const options = { from: 'earliest', valueDeserializer: serdes.json<Prediction>() } as const
+    const options = {
+      from: 'earliest',
+      isolationLevel: 'read_committed',
+      valueDeserializer: serdes.json<Prediction>(),
+    } as const
     for await (const { value } of client.consume(topics.predictions, options)) {
       if (value !== null) predictions.set(value.id, value)
     }

@@ -9,7 +9,11 @@ const weekMs = 7 * dayMs
 export async function train(client: Client, onPublish: (model: Model) => void): Promise<void> {
   await using producer = client.producer({ valueSerializer: serdes.json<Model>() })
   const valueDeserializer = serdes.json<LabeledObservation>()
-  const records = client.consume(topics.training, { from: 'earliest', valueDeserializer })
+  const records = client.consume(topics.training, {
+    from: 'earliest',
+    isolationLevel: 'read_committed',
+    valueDeserializer,
+  })
   const rows: LabeledObservation[] = []
   let version = 0
   let nextTraining: number | undefined

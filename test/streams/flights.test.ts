@@ -127,7 +127,6 @@ async function runWithFaults(bootstrap: string, brokerFaults: (() => Promise<unk
       applicationId,
       bootstrap,
       stateDir: join(directory.path, name),
-      processingGuarantee: 'exactly_once',
       replicationFactor: replicas,
       sessionTimeoutMs: 3000,
       transactionTimeoutMs: 4000,

@@ -74,6 +74,7 @@ describeOnNaruAndKafka((broker) => {
           applicationId: id,
           bootstrap,
           stateDir,
+          processingGuarantee: 'at_least_once',
           commitIntervalMs: 50,
           ...options,
         })

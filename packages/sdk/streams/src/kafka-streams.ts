@@ -62,7 +62,6 @@ export interface StreamsEvents {
  * const streams = new KafkaStreams(builder.build(), {
  *   applicationId: 'click-counter',
  *   bootstrap: 'localhost:9092,localhost:9093,localhost:9094',
- *   processingGuarantee: 'exactly_once',
  * })
  * streams.on('error', (error) => console.error(error))
  * await streams.start()

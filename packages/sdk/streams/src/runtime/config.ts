@@ -7,9 +7,12 @@ import type { QueryServerOptions } from '../queries/query-server.ts'
 import { defaultLogger } from './default-logger.ts'
 
 interface Settings {
-  /** Default: `at_least_once`. */
+  /**
+   * `exactly_once` commits output, state and offsets in one transaction. Read its output with
+   * `read_committed`. Default: `exactly_once`.
+   */
   readonly processingGuarantee: 'at_least_once' | 'exactly_once'
-  /** Default: 1 s, or 100 ms under exactly-once. */
+  /** Default: 100 ms, or 1 s under at-least-once. */
   readonly commitIntervalMs: number
   /** Instances on one machine may share it. Default: `.naru-streams`. */
   readonly stateDir: string
@@ -101,7 +104,7 @@ export function resolveConfig(options: StreamsOptions): StreamsConfig {
     if (choices.includes(value)) return value
     throw new TopologyError(`${name} must be ${choices.join(' or ')}, got ${value}`)
   }
-  const processingGuarantee = oneOf('processingGuarantee', 'at_least_once', 'exactly_once')
+  const processingGuarantee = oneOf('processingGuarantee', 'exactly_once', 'at_least_once')
   const isExactlyOnce = processingGuarantee === 'exactly_once'
   const commitIntervalMs = integer('commitIntervalMs', isExactlyOnce ? 100 : 1000, 1)
   const minTransactionMs = isExactlyOnce ? 2 * commitIntervalMs : 1

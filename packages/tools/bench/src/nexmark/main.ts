@@ -48,7 +48,12 @@ const counter = {
 }
 topology.addProcessor('counter', () => counter, { parents })
 
-const streams = new KafkaStreams(topology, { applicationId: output, bootstrap, stateDir })
+const streams = new KafkaStreams(topology, {
+  applicationId: output,
+  bootstrap,
+  stateDir,
+  processingGuarantee: 'at_least_once',
+})
 // A recovery would count events twice.
 await streams.on('recovery', finished.reject).start()
 await finished.promise
