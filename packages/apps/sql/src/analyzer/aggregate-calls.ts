@@ -2,20 +2,12 @@
 import { SqlError } from '../errors.ts'
 import type { AggregateOverload, Aggregator, BoundCall } from '../functions/definition.ts'
 import type { Expression, FunctionCall } from '../parser/ast.ts'
-import { BIGINT, containsType, structOf } from '../types/sql-type.ts'
+import { containsType } from '../types/sql-type.ts'
 import type { Row, SqlValue } from '../types/value.ts'
-import { describe, substitute, type Typed, type TypedCall } from './typed.ts'
-
-/** With fewer values than this, standard SQL yields NULL where ksqlDB yields 0. */
-const minValues: ReadonlyMap<string, bigint> = new Map([
-  ['SUM', 1n],
-  ['AVG', 1n],
-  ['STDDEV_SAMPLE', 2n],
-  ['VAR_SAMP', 2n],
-])
+import { describe, type Typed, type TypedCall } from './typed.ts'
 
 /**
- * Applies `DISTINCT`, `FILTER` and the standard's rule for groups without values.
+ * Applies `DISTINCT` and `FILTER`.
  * @param call The call without them.
  * @param syntax The whole expression.
  */
@@ -39,7 +31,7 @@ export function standardCall(call: Typed, condition: Typed | undefined, syntax: 
   const adapt = (create: AggregateOverload['create']) => (bound: BoundCall) => {
     const from = condition ? 1 : 0
     const own = { types: bound.types.slice(from), constants: bound.constants.slice(from) }
-    const aggregator = nullBelow(minValues.get(name), create({ ...bound, ...own }))
+    const aggregator = create({ ...bound, ...own })
     return condition ? filtered(aggregator) : aggregator
   }
   const overload: AggregateOverload = {
@@ -60,15 +52,6 @@ export function standardCall(call: Typed, condition: Typed | undefined, syntax: 
   } satisfies TypedCall
 }
 
-/** Gives the plain calls in `expression` the standard's rule for groups without values. */
-export function withStandardNulls(expression: Typed): Typed {
-  return substitute(expression, (node) =>
-    node.kind === 'call' && minValues.has(node.definition.name)
-      ? standardCall(node, undefined, node.syntax)
-      : undefined,
-  )
-}
-
 function checkComparable(operand: Typed): void {
   if (!containsType(operand.type, ({ kind }) => kind === 'MAP')) return
   throw new SqlError('INVALID_ARGUMENT', `DISTINCT cannot compare maps, got ${describe(operand)}`, {
@@ -80,28 +63,4 @@ function filtered(inner: Aggregator): Aggregator {
   const update = (method: 'add' | 'undo') => (state: SqlValue, values: Row) =>
     values[0] === true ? (inner[method]?.(state, values.slice(1)) ?? null) : state
   return { ...inner, add: update('add'), ...(inner.undo && { undo: update('undo') }) }
-}
-
-type Counted = readonly [count: bigint, state: SqlValue]
-
-function nullBelow(minCount: bigint | undefined, inner: Aggregator): Aggregator {
-  if (minCount === undefined) return inner
-  const update =
-    (method: 'add' | 'undo', change: bigint) =>
-    ([count, state]: Counted, values: Row): Counted => [
-      values[0] === null ? count : count + change,
-      inner[method]?.(state, values) ?? null,
-    ]
-  const counted: Aggregator<Counted> = {
-    stateType: structOf([
-      { name: 'COUNT', type: BIGINT },
-      { name: 'STATE', type: inner.stateType },
-    ]),
-    initial: () => [0n, inner.initial()],
-    add: update('add', 1n),
-    ...(inner.undo && { undo: update('undo', -1n) }),
-    merge: ([m, first], [n, second]) => [m + n, inner.merge(first, second)],
-    result: ([count, state]) => (count < minCount ? null : inner.result(state)),
-  }
-  return counted
 }

@@ -1,11 +1,12 @@
 import { didYouMean, locate, SqlError } from '../errors.ts'
 import { type FunctionRegistry, findFunction, type Signature } from '../functions/definition.ts'
+import { concatenation } from '../functions/scalar/strings.ts'
 import type { ColumnReference, Expression, FunctionCall, LambdaExpression } from '../parser/ast.ts'
 import { timeUnitMs } from '../parser/literals.ts'
 import type { Semantics } from '../semantics.ts'
 import * as types from '../types/sql-type.ts'
 import { standardCall } from './aggregate-calls.ts'
-import { checkDialect, replacementOf, withPatternFirst } from './dialects.ts'
+import { checkDialect, lenientBoolean, replacementOf } from './dialects.ts'
 import { intervalArithmetic, misplacedInterval } from './intervals.ts'
 import { operation } from './operations.ts'
 import { expectType } from './operators.ts'
@@ -25,9 +26,9 @@ export interface CheckerOptions extends Definitions {
   readonly scope: Scope
   /** Whether WINDOWSTART and WINDOWEND are those of the query's own window. */
   readonly isWindowed?: boolean
-  /** Whether the statement has syntax that ksqlDB lacks. */
-  readonly isStrict?: boolean
 }
+
+const operators: FunctionRegistry = new Map([[concatenation.name, concatenation]])
 
 /** Resolves the names in an expression and infers its type. */
 export function check(expression: Expression, options: CheckerOptions): Typed {
@@ -46,8 +47,8 @@ class Checker {
 
   check(syntax: Expression): Typed {
     return locate(syntax.at, () => {
-      const typed = this.#infer(syntax.kind === 'call' ? withPatternFirst(syntax) : syntax)
-      checkDialect(typed, this.#options.isStrict ?? false)
+      const typed = this.#infer(syntax)
+      checkDialect(typed, this.#options.semantics)
       types.checkTypeSize(typed.type)
       return typed
     })
@@ -70,6 +71,9 @@ class Checker {
     const operands = written.map((operand) => this.check(operand))
     if (syntax.kind !== 'cast') return operation(syntax, operands)
     const [operand, type] = [operands[0] as Typed, resolveType(syntax.type, this.#options.types)]
+    const parsesBoolean = operand.type.kind === 'STRING' && type.kind === 'BOOLEAN'
+    if (parsesBoolean && this.#options.semantics === 'ksqldb')
+      return lenientBoolean(operand, syntax)
     return cast(syntax.isLiteral ? convert(operand, type) : operand, type, syntax)
   }
 
@@ -94,14 +98,17 @@ class Checker {
   #standardCall(syntax: Expression): TypedCall {
     const [call, condition] = syntax.kind === 'filtered' ? syntax.operands : [syntax]
     const plain = this.#call(call as FunctionCall)
-    checkDialect(plain, true)
     const filter = condition && expectType('FILTER', types.BOOLEAN, this.check(condition))
     return standardCall(plain, filter, syntax)
   }
 
   #call(syntax: FunctionCall): Typed {
     const { functions, semantics } = this.#options
-    const definition = findFunction(functions, syntax.name, semantics)
+    const definition = findFunction(
+      syntax.name === '||' ? operators : functions,
+      syntax.name,
+      semantics,
+    )
     if (definition === undefined) {
       const hint =
         replacementOf(syntax.name) ??

@@ -13,7 +13,6 @@ const create = (expression: string) => `CREATE STREAM out AS SELECT ${expression
 
 it.each([
   ["REGEXP_EXTRACT(url, 'id=(\\d+)', 1)", '12'],
-  ["REGEXP_EXTRACT('id=(\\d+)', url, 1)", '12'],
   ["REGEXP_EXTRACT_ALL(url, '\\d', 0)", '[1,2]'],
   ["SPLIT_INDEX(url, '/', 2)", 'id=12'],
   ["SPLIT_INDEX(url, '/', 3)", 'null'],
@@ -30,7 +29,7 @@ it.each([
   [create('UNIX_TIMESTAMP() * 1000'), 'Remove the factor'],
   [create('UNIX_TIMESTAMP(url)'), 'CAST'],
   [create("DATE_FORMAT(dateTime, '%Y-%m')"), 'yyyy'],
-  ['CREATE TABLE t AS SELECT url, STDDEV_SAMP(n) FROM (SELECT * FROM s) GROUP BY 1', 'VAR_SAMP'],
+  [create("REGEXP_EXTRACT('id=(.)', url, 1)"), 'Exchange the arguments'],
   [`${create('n')} MATCH_RECOGNIZE (PATTERN (a b))`, 'LAG'],
 ])('a likely mistake is rejected with a hint: %s', async (statement, hint) => {
   expect((await engine.rejection(statement)).hint).toContain(hint)

@@ -1,6 +1,10 @@
 /** The calls that mean one thing in ksqlDB, and another in Flink or in standard SQL. */
 import { SqlError } from '../errors.ts'
+import { fixed, scalar } from '../functions/builders.ts'
 import type { Expression, FunctionCall } from '../parser/ast.ts'
+import type { Semantics } from '../semantics.ts'
+import { BOOLEAN, STRING } from '../types/sql-type.ts'
+import { parseBoolean } from '../types/text.ts'
 import type { Typed } from './typed.ts'
 
 const replacements: ReadonlyMap<string, string> = new Map([
@@ -22,23 +26,46 @@ function reject({ at }: Expression, message: string, hint: string): never {
 
 const isThousand = (node: Expression) => node.kind === 'literal' && node.value === 1000
 
-/** A pattern that varies is never applied to a constant text, so that is Flink's order. */
-export function withPatternFirst(call: FunctionCall): FunctionCall {
-  if (call.name !== 'REGEXP_EXTRACT' && call.name !== 'REGEXP_EXTRACT_ALL') return call
-  const [text, pattern, ...rest] = call.operands
-  if (text === undefined || text.kind === 'literal' || pattern?.kind !== 'literal') return call
-  if (call.name === 'REGEXP_EXTRACT_ALL' && rest.length === 0) {
-    const message = 'REGEXP_EXTRACT_ALL extracts group 1 in Flink, and whole matches in ksqlDB'
-    reject(call, message, 'Add the group as a third argument: 0 for whole matches.')
+const textAsBoolean = scalar(
+  'CAST AS BOOLEAN',
+  'Whether a text means true.',
+  fixed([STRING], BOOLEAN, (text: string) => parseBoolean(text) ?? false),
+)
+
+/** ksqlDB's cast of a text to BOOLEAN, which is false where that of standard SQL fails. */
+export function lenientBoolean(text: Typed, syntax: Expression): Typed {
+  return {
+    kind: 'call',
+    definition: textAsBoolean,
+    overload: 0,
+    type: BOOLEAN,
+    operands: [text],
+    syntax,
   }
-  return { ...call, operands: [pattern, text, ...rest] }
 }
 
-/**
- * Rejects an expression that only makes sense with the meaning of another dialect.
- * @param isExtended Whether the statement has syntax that ksqlDB lacks.
- */
-export function checkDialect(node: Typed, isExtended: boolean): void {
+/** Both arguments are strings, so the wrong order would silently yield NULL for every row. */
+function checkExtraction(call: FunctionCall, semantics: Semantics): void {
+  const { name, operands } = call
+  const [first, second, group] = operands
+  const isStandard = semantics === 'standard'
+  const [text, pattern] = isStandard ? [first, second] : [second, first]
+  if (text?.kind === 'literal' && pattern?.kind !== 'literal') {
+    const message = `${name} takes the ${isStandard ? 'text' : 'pattern'} first with ${semantics} semantics`
+    reject(
+      call,
+      message,
+      'Exchange the arguments. To search a constant text, write CAST(... AS STRING).',
+    )
+  }
+  if (isStandard && name === 'REGEXP_EXTRACT_ALL' && group === undefined) {
+    const message = 'REGEXP_EXTRACT_ALL extracts group 1 in Flink, and whole matches in DuckDB'
+    reject(call, message, 'Add the group as a third argument: 0 for whole matches.')
+  }
+}
+
+/** Rejects an expression that only makes sense with the meaning of another dialect. */
+export function checkDialect(node: Typed, semantics: Semantics): void {
   const { syntax } = node
   if (syntax.kind === 'arithmetic' && syntax.operator === '*') {
     const isEpoch = (each: Expression) => each.kind === 'call' && each.name === 'UNIX_TIMESTAMP'
@@ -68,8 +95,5 @@ export function checkDialect(node: Typed, isExtended: boolean): void {
     const hint = "For example: 'yyyy-MM-dd HH:mm:ss'."
     reject(syntax, `DATE_FORMAT takes a pattern of Java, not of MySQL, got '${pattern}'`, hint)
   }
-  if (syntax.name === 'STDDEV_SAMP' && isExtended) {
-    const message = 'STDDEV_SAMP is the standard deviation in SQL, but the variance in ksqlDB'
-    reject(syntax, message, 'Write STDDEV_SAMPLE or VAR_SAMP.')
-  }
+  if (/^REGEXP_EXTRACT(_ALL)?$/.test(syntax.name)) checkExtraction(syntax, semantics)
 }

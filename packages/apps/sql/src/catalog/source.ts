@@ -42,7 +42,7 @@ export interface Format {
   /** The registered schema to write with, instead of one derived from the columns. */
   readonly schemaId?: number | undefined
   readonly schemaName?: string | undefined
-  /** How Protobuf tells NULL from a default value. */
+  /** How Protobuf tells NULL from a default value. If set, a bare Avro key can be null. */
   readonly nullable?: 'OPTIONAL' | 'WRAPPER' | undefined
 }
 

@@ -3,11 +3,14 @@ import {
   currentStateVersion,
   definingQuery,
   type PersistentQuery,
+  type Properties,
 } from '../catalog/catalog.ts'
 import { type Format, isComputed, type Source } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
+import { formats, holdsNullKey } from '../formats/capabilities.ts'
 import type { StatementOf } from '../parser/ast.ts'
-import { allSteps } from '../plan/steps.ts'
+import { allSteps, isComputedKey } from '../plan/steps.ts'
+import { semanticsOf } from '../semantics.ts'
 import { checkDelay, versionedTopicsOf } from './input-order.ts'
 import { chooseOrdering, keptOrdering } from './output-order.ts'
 import { outputLagOf, outputTimeOf } from './output-time.ts'
@@ -51,7 +54,7 @@ export async function planCreateAsSelect(
     estimatesDeletions: plan.sources.some(estimatesDeletions) || undefined,
   }
   if (existing !== undefined) rules.checkReplacement(existing, source)
-  if (running !== undefined) checkUpgrade(running, statement.query, plan, environment)
+  if (running !== undefined) checkUpgrade(running, plan, environment)
   const { start, warnings = [] } = running
     ? {}
     : planStart(clause, plan, sink, catalog, environment)
@@ -118,6 +121,31 @@ function copiesTable({ root }: AnalyzedQuery): boolean {
   )
 }
 
+function inheritedKeyFormat({ keyColumns, sources }: AnalyzedQuery): Format | undefined {
+  if (keyColumns.length > 0)
+    return sources.find(({ keyFormat }) => keyFormat.name !== 'NONE')?.keyFormat
+  const first = sources[0] as Source
+  return first.columns.some(({ role }) => role === 'key') ? { name: 'NONE' } : first.keyFormat
+}
+
+/** With standard semantics, what the statement leaves open is chosen so that every key fits. */
+function keyFormatOf(plan: AnalyzedQuery, clause: WithClause, properties: Properties): Format {
+  const format = formatOf(clause, 'KEY', properties, inheritedKeyFormat(plan))
+  if (semanticsOf(properties) === 'ksqldb') return format
+  const { name, schemaId } = format
+  const types = plan.keyColumns.map(({ expression }) => expression.type)
+  const mayBeNull = plan.root.isTable && isComputedKey(plan.root.key)
+  if (name === 'AVRO' || name.startsWith('PROTOBUF')) {
+    const { nullable = 'OPTIONAL' } = format
+    return mayBeNull && schemaId === undefined ? { ...format, nullable } : format
+  }
+  const losesNull = mayBeNull && !types.every((type) => holdsNullKey(format, type))
+  const fits =
+    !losesNull && types.every(formats[name].supports) && (name !== 'KAFKA' || types.length <= 1)
+  const isWritten = ['FORMAT', 'KEY_FORMAT', 'KEY_DELIMITER'].some((it) => clause.at(it))
+  return fits || isWritten ? format : { name: 'JSON' }
+}
+
 /** Formats are inherited from the first source. */
 function sinkOf(
   { source: { name, at }, sourceKind, text }: Statement,
@@ -133,11 +161,6 @@ function sinkOf(
     throw new SqlError('WRONG_SOURCE_KIND', message, { at, hint: `Use CREATE ${kind}.` })
   }
   const first = sources[0] as Source
-  const inheritedKeyFormat = (): Format | undefined => {
-    if (keyColumns.length === 0)
-      return first.columns.some(({ role }) => role === 'key') ? { name: 'NONE' } : first.keyFormat
-    return sources.find(({ keyFormat }) => keyFormat.name !== 'NONE')?.keyFormat
-  }
   const valueFormat = formatOf(clause, 'VALUE', properties, first.valueFormat)
   const timestamp = rules.timestampOf(clause, columns)
   const prefix = properties['ksql.output.topic.name.prefix'] ?? ''
@@ -149,10 +172,7 @@ function sinkOf(
       clause,
       clause.text('KAFKA_TOPIC') ?? existing?.topic ?? `${prefix}${name}`,
     ),
-    keyFormat: rules.withKeySchemaName(
-      formatOf(clause, 'KEY', properties, inheritedKeyFormat()),
-      name,
-    ),
+    keyFormat: rules.withKeySchemaName(keyFormatOf(plan, clause, properties), name),
     valueFormat: withWrapping(valueFormat, valueColumns.length, clause, properties),
     window: keyColumns.length === 0 ? undefined : root.key.window,
     timestamp,

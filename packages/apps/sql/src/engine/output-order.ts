@@ -28,7 +28,7 @@ export async function chooseOrdering(
   return merges && !hasOrderedReaders(sink, catalog, environment.functions) ? undefined : ordering
 }
 
-function hasState(step: Step): boolean {
+export function hasState(step: Step): boolean {
   if (step.kind === 'window') return step.type === 'SESSION'
   return step.isTable || ['aggregate', 'join', 'over', 'rank'].includes(step.kind)
 }

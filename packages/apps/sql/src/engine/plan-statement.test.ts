@@ -34,16 +34,17 @@ describe('planning', () => {
     const statement = `CREATE STREAM out AS SELECT *, LEN(city) FROM orders o JOIN customers c ON customer = c.id WHERE city <> '' AND amount > 1`
     const { query, root } = await engine.start(statement, [])
     expect(formatColumns(query.sink!.columns)).toBe(
-      'O_CUSTOMER STRING KEY, O_ID INTEGER, O_AMOUNT DECIMAL(6, 2), C_ID STRING, C_CITY STRING, KSQL_COL_0 INTEGER',
+      'CUSTOMER STRING KEY, O_ID INTEGER, AMOUNT DECIMAL(6, 2), C_ID STRING, CITY STRING, KSQL_COL_0 INTEGER',
     )
     expect(explain(root).split('\n').slice(1)).toEqual([
       "  FILTER (CITY <> '')",
-      '    INNER JOIN asOf=eventTime',
+      '    LOOKUP INNER JOIN asOf=eventTime',
       '      REPARTITION join-1-left',
       '        REKEY CUSTOMER',
-      '          FILTER (AMOUNT > 1)',
+      '          FILTER ((NOT (CUSTOMER IS NULL)) AND (AMOUNT > 1))',
       '            SOURCE STREAM ORDERS topic=orders',
-      '      SOURCE TABLE CUSTOMERS topic=customers',
+      '      FILTER (NOT (C.ID IS NULL))',
+      '        SOURCE TABLE CUSTOMERS topic=customers',
     ])
   })
 
@@ -220,8 +221,7 @@ describe('planning', () => {
     ['TOPIC_MISMATCH', declare('a INT', ', PARTITIONS = 2')],
     ['UNKNOWN_SOURCE', stream('* FROM order')],
     ['WRONG_SOURCE_KIND', stream('* FROM customers')],
-    ['KEY_NOT_PROJECTED', stream('amount FROM orders')],
-    ['NO_VALUE_COLUMNS', stream('id FROM orders')],
+    ['NO_VALUE_COLUMNS', stream('customer FROM orders PARTITION BY customer')],
     ['AMBIGUOUS_COLUMN', stream('id FROM orders o JOIN rates r ON o.id = r.id')],
     ['INVALID_JOIN', stream('* FROM orders JOIN customers ON customer = city')],
     ['INVALID_JOIN', stream('* FROM orders o JOIN customers c ON o.id = c.id')],

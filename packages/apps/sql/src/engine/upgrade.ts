@@ -2,38 +2,31 @@
 import { identityOf, isSame, type Typed, textOf } from '../analyzer/typed.ts'
 import type { PersistentQuery } from '../catalog/catalog.ts'
 import { SqlError } from '../errors.ts'
-import { hasStandardNot, isComparison, standardNotKey } from '../expressions/comparisons.ts'
-import type { Query } from '../parser/ast.ts'
-import { descendants } from '../parser/expressions.ts'
-import { allQueries, nodesOf } from '../parser/queries.ts'
 import { stateLayout } from '../plan/explain.ts'
 import type { QueryPlan } from '../plan/query-planner.ts'
 import { allSteps, type ProjectStep } from '../plan/steps.ts'
+import { semanticsKey, semanticsOf } from '../semantics.ts'
 import { replan } from './compile-query.ts'
+import { hasState } from './output-order.ts'
 import type { Environment } from './plan.ts'
 
 export function checkUpgrade(
   running: PersistentQuery,
-  query: Query,
   { root }: QueryPlan,
   { functions, properties }: Environment,
 ): void {
   const current = replan(running, functions)
+  const [before, after] = [running.properties, properties].map(semanticsOf)
+  if (before !== after && allSteps(current).some(hasState)) {
+    const message = `The new query has ${after} semantics, but the state of ${running.id} has ${before} semantics`
+    throw new SqlError('INCOMPATIBLE_UPGRADE', message, {
+      hint: `First run SET '${semanticsKey}' = '${before}'.`,
+    })
+  }
   if (stateLayout(current).join('\n') !== stateLayout(root).join('\n')) {
     const message = `The new query cannot take over the state of ${running.id}`
     throw new SqlError('INCOMPATIBLE_UPGRADE', message, {
       hint: 'Sources, keys, joins, windows and aggregates must stay the same. To start without state, add START_FROM.',
-    })
-  }
-  const [before, after] = [running.properties, properties].map(hasStandardNot)
-  if (
-    before !== after &&
-    allSteps(root).some(({ isTable }) => isTable) &&
-    negatesComparison(query)
-  ) {
-    const message = `The new query changes the meaning of NOT for the rows that ${running.id} has stored`
-    throw new SqlError('INCOMPATIBLE_UPGRADE', message, {
-      hint: `First run SET '${standardNotKey}' = '${before}'.`,
     })
   }
   const change = changeOfRows(current, root)
@@ -42,12 +35,6 @@ export function checkUpgrade(
   throw new SqlError('INCOMPATIBLE_UPGRADE', message, {
     hint: 'Create another table, or drop this one with DELETE TOPIC and create it again.',
   })
-}
-
-function negatesComparison(query: Query): boolean {
-  return allQueries(query)
-    .flatMap(nodesOf)
-    .some((node) => node.kind === 'not' && descendants(node).some(isComparison))
 }
 
 /** A table computes a row only when it changes, so other rows would keep the old definition. */

@@ -1,7 +1,7 @@
 /** Whether the state and the results of a query stay exact when its columns get wider. */
 import { isSame, type Typed, textOf } from '../analyzer/typed.ts'
 import type { PersistentQuery } from '../catalog/catalog.ts'
-import { type AggregateStep, allSteps, isDistinct, type Step } from '../plan/steps.ts'
+import { type AggregateStep, allSteps, extremeOf, isDistinct, type Step } from '../plan/steps.ts'
 import { foldOf } from '../topology/aggregate.ts'
 import { numericKinds, type SqlType, sameType } from '../types/sql-type.ts'
 import { widensTo } from '../types/widening.ts'
@@ -98,7 +98,7 @@ function keepsAggregates(old: AggregateStep, next: AggregateStep, query: Persist
   const argumentsOf = ({ calls }: AggregateStep) => calls.flatMap(({ operands }) => operands)
   if (every(argumentsOf(old), argumentsOf(next), (a, b) => sameType(a.type, b.type))) return true
   // Such values are the keys of a store, in an encoding of their type.
-  if (next.keepsRows || next.calls.some(isDistinct)) return false
+  if ((next.keepsRows && next.calls.some(extremeOf)) || next.calls.some(isDistinct)) return false
   const context = { properties: query.properties, isStored: true, now: () => 0, onError() {} }
   // The state of a sum is not limited to the precision of its type.
   const isWiderNumber = (from: SqlType, to: SqlType) =>

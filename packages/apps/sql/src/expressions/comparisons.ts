@@ -1,21 +1,7 @@
-/**
- * In ksqlDB a comparison with NULL is false, so its negation is true. By default, the comparisons
- * under NOT are unknown instead, with which every condition selects the rows of standard SQL.
- */
-import type { Properties } from '../catalog/catalog.ts'
 import type { ComparisonOperator } from '../parser/ast.ts'
 import { type Comparator, comparatorOf, valuesEqual } from '../types/compare.ts'
 import type { SqlType } from '../types/sql-type.ts'
 import type { SqlValue } from '../types/value.ts'
-
-export const standardNotKey = 'naru.query.standard.not.enable'
-
-export const hasStandardNot = (properties: Properties) =>
-  Boolean(properties[standardNotKey] ?? true)
-
-export const isComparison = ({ kind }: { readonly kind: string }) =>
-  kind === 'comparison' || kind === 'between' || kind === 'in'
-
 export function comparisonOf(
   operator: ComparisonOperator,
   type: SqlType,

@@ -36,7 +36,7 @@ describe('an expression', () => {
     ['1 + 1.5e0', '2.5: DOUBLE'],
     ["'a' + 'b'", 'ab: STRING'],
     [`1 + ${noNumber}`, 'null: INTEGER'],
-    [`1 <> ${noNumber}`, 'false: BOOLEAN'],
+    [`1 <> ${noNumber}`, 'null: BOOLEAN'],
     [`NOT (1 > ${noNumber})`, 'null: BOOLEAN'],
     [`NOT (1 > ${noNumber} AND 1 > 2)`, 'true: BOOLEAN'],
     [`NOT (1 > ${noNumber} OR 1 > 2)`, 'null: BOOLEAN'],

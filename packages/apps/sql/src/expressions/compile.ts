@@ -4,12 +4,13 @@ import { EvaluationError, locate } from '../errors.ts'
 import type { BoundCall, ScalarOverload, TableOverload } from '../functions/definition.ts'
 import { checkpoint } from '../functions/limits.ts'
 import { pairsOf } from '../parser/expressions.ts'
+import { semanticsOf } from '../semantics.ts'
 import { type Converter, castBetween } from '../types/cast.ts'
 import { valuesEqual } from '../types/compare.ts'
 import type { SqlType } from '../types/sql-type.ts'
 import type { Row, SqlMap, SqlValue } from '../types/value.ts'
 import { arithmeticOf, negationOf } from './arithmetic.ts'
-import { comparisonOf, hasStandardNot, isComparison } from './comparisons.ts'
+import { comparisonOf } from './comparisons.ts'
 import { likeMatcher } from './like.ts'
 
 export type Evaluator<T = SqlValue> = (row: Row) => T
@@ -103,25 +104,13 @@ function evaluatorOf(node: Typed, context: EvaluationContext, cells: readonly Ce
         node.operands.map((operand) => guarded(operand, context, cells)),
         context,
       )
-    case 'not':
-      return hasStandardNot(context.properties)
-        ? threeValued(node, context, cells)
-        : operator(node, [evaluatorOf(node.operands[0] as Typed, context, cells)])
     default: {
       const operands = node.operands.map((operand) => evaluatorOf(operand, context, cells))
-      const isStrict = node.kind === 'arithmetic' && cells.length > 0
-      return operator(node, isStrict ? operands.map(rejectingNull) : operands)
+      if (semanticsOf(context.properties) === 'standard') return operator(node, operands, null)
+      const rejectsNull = node.kind === 'arithmetic' && cells.length > 0
+      return operator(node, rejectsNull ? operands.map(rejectingNull) : operands, false)
     }
   }
-}
-
-/** Evaluates a condition as in standard SQL, where a comparison with NULL is unknown. */
-function threeValued(node: Typed, context: EvaluationContext, cells: readonly Cell[]): Evaluator {
-  const isConnective = node.kind === 'not' || node.kind === 'logical'
-  if (!isConnective && !isComparison(node)) return evaluatorOf(node, context, cells)
-  const compileOperand = isConnective ? threeValued : evaluatorOf
-  const operands = node.operands.map((operand) => compileOperand(operand, context, cells))
-  return operator(node, operands, null)
 }
 
 /** In ksqlDB, arithmetic on NULL within a lambda fails the call that the lambda is passed to. */
@@ -163,8 +152,8 @@ function binary<A, B>(
   }
 }
 
-/** @param unknown The result of a comparison that a NULL leaves open. */
-function operator(node: Typed, operands: Evaluator[], unknown: false | null = false): Evaluator {
+/** @param unknown The result of a comparison that a NULL leaves open: false in ksqlDB. */
+function operator(node: Typed, operands: Evaluator[], unknown: false | null): Evaluator {
   const [a, b, c] = operands as [Evaluator, Evaluator, Evaluator]
   const operandType = node.operands[0]?.type as SqlType
   switch (node.kind) {

@@ -82,6 +82,13 @@ export function checkPayload({ columns, format, isKey }: Payload): void {
   }
 }
 
+/** False if the format could write a NULL in a key column only as one of its values. */
+export function holdsNullKey({ name, nullable }: Format, { kind }: types.SqlType): boolean {
+  if (name === 'KAFKA') return kind !== 'BYTES'
+  if (name === 'DELIMITED') return kind !== 'BYTES' && kind !== 'STRING'
+  return !name.startsWith('PROTOBUF') || nullable !== undefined
+}
+
 interface KeyEncoding {
   readonly columns: readonly types.Field[]
   readonly format: Format | undefined

@@ -46,3 +46,20 @@ const serdes: Readonly<Record<string, Serde<unknown>>> = {
 }
 
 export const kafkaSerde = ({ kind }: SqlType) => serdes[kind] as Serde<SqlValue>
+
+/**
+ * Kafka's serializers write NULL as a missing key, which the compacted topic of a table rejects.
+ * NULL therefore gets bytes that no value has: none for a number, and invalid UTF-8 for a string.
+ */
+export function kafkaKeySerde(type: SqlType): Serde<SqlValue> {
+  const serde = kafkaSerde(type)
+  if (type.kind === 'BYTES') return serde
+  const nullKey = type.kind === 'STRING' ? Buffer.of(0xff) : Buffer.alloc(0)
+  return {
+    serialize: (value, context) => (value === null ? nullKey : serde.serialize(value, context)),
+    deserialize: (data, context) =>
+      data.length === nullKey.length && data[0] === nullKey[0]
+        ? null
+        : serde.deserialize(data, context),
+  }
+}

@@ -13,7 +13,7 @@ import type { Row, SqlValue } from '../types/value.ts'
 import { isUnwrapped, type Payload, readColumns, readType, usesRegistry } from './capabilities.ts'
 import { delimitedSerde } from './delimited.ts'
 import { jsonSerde } from './json.ts'
-import { kafkaSerde } from './kafka.ts'
+import { kafkaKeySerde, kafkaSerde } from './kafka.ts'
 import { bareProtobufSerde, mapResult, registrySerde } from './schema-serdes.ts'
 import { requireRegistry } from './schemas.ts'
 
@@ -29,7 +29,10 @@ function ignoring(result: Row | null): Serde<Row> {
   return { serialize: () => Buffer.alloc(0), deserialize: () => result as Row }
 }
 
-/** Deserializes a bare NULL to null. Pass rows through `nullIfBare` before serializing them. */
+/**
+ * Deserializes a bare NULL value to null, so pass values through `nullIfBare` before serializing
+ * them. A NULL key has bytes of its own, if `holdsNullKey`.
+ */
 export function rowSerde(
   payload: Payload,
   topic = '',
@@ -40,7 +43,7 @@ export function rowSerde(
   if (format.name === 'DELIMITED') return delimitedSerde(readColumns(payload), format.delimiter)
   const serde = valueSerde(payload, topic, registry)
   if (!isUnwrapped(payload)) return serde as Serde<Row>
-  const wrap = (value: SqlValue) => (value === null ? null : [value]) as Row
+  const wrap = (value: SqlValue) => (value === null && !payload.isKey ? null : [value]) as Row
   return {
     serialize: (row, context) => serde.serialize(row[0] ?? null, context),
     deserialize: (data, context) => mapResult(serde.deserialize(data, context), wrap),
@@ -51,7 +54,8 @@ function valueSerde(payload: Payload, topic: string, registry: SchemaRegistryCli
   const { format } = payload
   if (usesRegistry(format)) return registrySerde(payload, topic, requireRegistry(registry, format))
   if (format.name === 'PROTOBUF_NOSR') return bareProtobufSerde(payload)
-  return (format.name === 'KAFKA' ? kafkaSerde : jsonSerde)(readType(payload))
+  if (format.name !== 'KAFKA') return jsonSerde(readType(payload))
+  return (payload.isKey ? kafkaKeySerde : kafkaSerde)(readType(payload))
 }
 
 /** A single NULL that is not wrapped in a record has no bytes. */

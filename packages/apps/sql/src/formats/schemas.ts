@@ -45,7 +45,12 @@ export function generateSchema(payload: Payload, latest?: Schema): Schema {
     payload.isKey ||
     (latest !== undefined && !/"additionalProperties"\s*:\s*false/.test(latest.schema))
   try {
-    return toFormatSchema(schemaType, schema, { ...mappingOptions(format), additionalProperties })
+    const generated = toFormatSchema(schemaType, schema, {
+      ...mappingOptions(format),
+      additionalProperties,
+    })
+    const isUnion = schemaType === 'AVRO' && format.nullable !== undefined && isUnwrapped(payload)
+    return isUnion ? { ...generated, schema: `["null",${generated.schema}]` } : generated
   } catch (error) {
     if (!(error instanceof SchemaError)) throw error
     throw new SqlError(

@@ -31,6 +31,19 @@ export function aggregate(
   return { kind: 'aggregate', name, description, overloads: overloads.flat() }
 }
 
+/** Gives a function another meaning with ksqlDB's semantics. `description` has the difference. */
+export function withKsqldb<F extends ScalarFunction | AggregateFunction>(
+  standard: F,
+  description: string,
+  ...overloads: (F['overloads'][number] | F['overloads'][number][])[]
+): F {
+  return {
+    ...standard,
+    description: `${standard.description} With ksqlDB's semantics: ${description}`,
+    ksqldb: { overloads: overloads.flat() },
+  }
+}
+
 /** An overload whose implementation is the same for every call. */
 export function fixed(
   parameters: readonly ParameterType[],

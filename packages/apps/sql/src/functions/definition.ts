@@ -130,7 +130,7 @@ interface Definition<Kind, Overload> {
   /** Whether a user-defined function may take the name, as one that ksqlDB leaves free. */
   readonly isReplaceable?: boolean
   /** What the name means with ksqlDB's semantics, if that differs. */
-  readonly ksqldb?: { readonly description: string; readonly overloads: readonly Overload[] }
+  readonly ksqldb?: { readonly description?: string; readonly overloads: readonly Overload[] }
 }
 
 export type ScalarFunction = Definition<'scalar', ScalarOverload>

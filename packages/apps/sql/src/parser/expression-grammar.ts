@@ -148,7 +148,7 @@ export class ExpressionGrammar extends Grammar {
   readonly concatenation: Rule<Expression> = this.RULE('concatenation', () =>
     this.#chain(this.sum, (left) => {
       this.words('||')
-      return { kind: 'call', name: 'CONCAT', operands: [left, this.SUBRULE(this.sum)] }
+      return { kind: 'call', name: '||', operands: [left, this.SUBRULE(this.sum)] }
     }),
   )
 

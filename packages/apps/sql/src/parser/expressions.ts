@@ -71,6 +71,7 @@ export function formatExpression(node: Expression): string {
         (node.source === undefined ? '' : `${formatName(node.source)}.`) + formatName(node.name)
       )
     case 'call':
+      if (node.name === '||') return `(${a} || ${b})`
       return `${node.name}(${node.isDistinct ? 'DISTINCT ' : ''}${all.join(', ')})`
     case 'filtered':
       return `${a} FILTER (WHERE ${b})`

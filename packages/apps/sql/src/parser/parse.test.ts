@@ -30,7 +30,7 @@ describe('expressions', () => {
     ['-a->b::INT + 1', '(-(CAST(A->B AS INT)) + 1)'],
     ['a::DOUBLE PRECISION < b::DECIMAL(4, 2)', '(CAST(A AS DOUBLE) < CAST(B AS DECIMAL(4, 2)))'],
     ['a - 1 - -b', '((A - 1) - -(B))'],
-    ["s.a->b[1]->`c d` || 'it''s'", "CONCAT(S.A->B[1]->`c d`, 'it''s')"],
+    ["s.a->b[1]->`c d` || 'it''s'", "(S.A->B[1]->`c d` || 'it''s')"],
     ['CASE a WHEN 1 THEN 2 ELSE 3 END', 'CASE WHEN (A = 1) THEN 2 ELSE 3 END'],
     ['reduce(a, (b), (s, x) => s + x)', 'REDUCE(A, B, (S, X) => (S + X))'],
     [

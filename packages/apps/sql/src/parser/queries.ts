@@ -44,13 +44,6 @@ export function nodesOf(query: Query): Expression[] {
     .flatMap(descendants)
 }
 
-/** Whether the query's own clauses have `DISTINCT`, `FILTER` or `OVER`, which ksqlDB lacks. */
-export function hasStandardCalls(query: Query): boolean {
-  const isStandard = (node: Expression) =>
-    node.kind === 'filtered' || node.kind === 'over' || (node.kind === 'call' && node.isDistinct)
-  return query.isDistinct || nodesOf(query).some(isStandard)
-}
-
 /** The operands of a chain of `AND`s. */
 export function conjunctsOf(condition: Expression | undefined): Expression[] {
   if (condition === undefined) return []

@@ -54,7 +54,10 @@ export function planAggregation(
   for (const call of calls) checkConstants(call)
   if (window !== undefined) checkWindow(window, input.step.isTable)
   const ttlMs = window === undefined ? ttlOver(input.step, planning) : undefined
+  const isStandard = planning.semantics === 'standard'
   const needsRepartition =
+    // Records without a key form one group, but can be in any partition.
+    isStandard ||
     ttlMs !== undefined ||
     // The sets of a window expire by the time of the input, which nothing in the task may hold.
     (window !== undefined && calls.some(isDistinct)) ||
@@ -64,15 +67,20 @@ export function planAggregation(
     input.keys.length !== keys.length ||
     keys.some((key, index) => !input.keys[index]?.some((current) => typed.isSame(current, key)))
   const layout = needsRepartition ? internalKey(keys.map(({ type }) => type)) : input.step.key
-  const isStandard =
-    planning.isStrict || allSteps(input.step).some(({ kind }) => kind === 'updatingJoin')
+  // A plain fold retracts the previous row that its input table supplies, from one value per group.
+  const canFold =
+    !isStandard &&
+    !calls.some((call) => extremeOf(call) || isDistinct(call)) &&
+    !allSteps(input.step).some(({ kind }) => kind === 'updatingJoin' || kind === 'subquery')
   const columns = [...keys, ...calls]
   const positions = new Map(columns.map((column, index) => [typed.identityOf(column), index]))
   const step: AggregateStep = {
     kind: 'aggregate',
     name: planning.names.first('aggregate'),
     input: input.step,
-    keepsRows: input.step.isTable && (isStandard || calls.some(extremeOf)),
+    keepsRows: input.step.isTable && !canFold,
+    keepsNullKeys: isStandard,
+    keepsEmptyGroups: !isStandard,
     ttlMs,
     keys,
     needsRepartition,

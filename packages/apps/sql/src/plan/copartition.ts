@@ -39,20 +39,20 @@ export function copartition(
   left: JoinInput,
   right: JoinInput,
   { type, on }: Join,
-  { name, isStrict }: { name: string; isStrict: boolean },
+  name: string,
 ): { left: Step; right: Step } {
   const stays = (input: JoinInput) => isInPlace(input) && !steps.readsSharedTopic(input.step)
   const preferred = right.step.isTable && !left.step.isTable ? [right, left] : [left, right]
-  // The key of a subquery's table can be NULL, which only the engine's own encoding can hold.
+  // The key of a subquery's table can be NULL, which not every format can hold.
   const needsOwnEncoding = preferred.some(
-    ({ step }) => isStrict && step.isTable && step.key.format === undefined,
+    ({ step }) => step.isTable && steps.isComputedKey(step.key),
   )
   const host = preferred.find(
     (input) => stays(input) && (!needsOwnEncoding || input.step.key.format === undefined),
   )
   const target = host?.step.key ?? steps.internalKey(typesOf(left))
   const align = (input: JoinInput, side: string, isPreserved: boolean): Step => {
-    const step = isStrict && !isPreserved ? withoutNullKeys(input) : input.step
+    const step = isPreserved ? input.step : withoutNullKeys(input)
     if (stays(input) && hashesAlike(step.key, target)) return step
     const key = { ...target, window: step.key.window }
     if (input.positions === undefined && key.window !== undefined)

@@ -1,4 +1,5 @@
 import { identityOf, type Typed, textOf } from '../analyzer/typed.ts'
+import type { Semantics } from '../semantics.ts'
 import { formatName, formatType } from '../types/sql-type.ts'
 import { allSteps, inputsOf, type Step } from './steps.ts'
 import { usedColumnsOf } from './used-columns.ts'
@@ -33,7 +34,7 @@ function lineOf(step: Step): string {
       const foreignKey = step.foreignKey && list(step.foreignKey)
       const condition = step.condition && textOf(step.condition)
       const asOf = step.lookup?.asOf
-      return `${step.type} JOIN${options({ ...step.within, asOf, foreignKey, condition })}`
+      return `${asOf ? 'LOOKUP ' : ''}${step.type} JOIN${options({ ...step.within, asOf, foreignKey, condition })}`
     }
     case 'updatingJoin': {
       const [left, right] = step.sides.map(({ keys }) => list(keys))
@@ -80,6 +81,10 @@ export function explain(step: Step, indent = ''): string {
   const inputs = inputsOf(step).map((input) => explain(input, `${indent}  `))
   return [indent + lineOf(step), ...inputs].join('\n')
 }
+
+/** The plan as `EXPLAIN` shows it. */
+export const explainQuery = (root: Step, semantics: Semantics) =>
+  `SEMANTICS ${semantics}\n${explain(root)}`
 
 /** Whether the step takes a grace period from the watermark, which its line does not show. */
 function closesByLag(step: Step): boolean {

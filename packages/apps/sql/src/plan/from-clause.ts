@@ -15,8 +15,6 @@ import { withWindows } from './window-functions.ts'
 
 export interface FromClause extends Keyed {
   readonly scope: Scope
-  /** Whether it has a join that ksqlDB lacks, so that columns are named as in standard SQL. */
-  readonly hasStandardJoin?: boolean
 }
 
 const maxJoins = 32
@@ -85,14 +83,8 @@ export function planFrom(
     sideOf(query.from, 0),
   )
   const { step, columns } = joined
-  if (!hasStandardJoin || step.isTable)
-    return { ...withNamedKey(joined, query.from.at), hasStandardJoin }
-  return {
-    step: convertKey(step, noKey, []),
-    keys: [],
-    scope: new Scope(columns),
-    hasStandardJoin,
-  }
+  if (!hasStandardJoin || step.isTable) return withNamedKey(joined, query.from.at)
+  return { step: convertKey(step, noKey, []), keys: [], scope: new Scope(columns) }
 }
 
 function derivedSide({ step, columns, keys }: Derived, { alias, at }: Subquery, offset: number) {

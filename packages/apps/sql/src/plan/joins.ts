@@ -3,12 +3,13 @@ import { describe, identityOf, isSame, type Typed, textOf, unwidened } from '../
 import type { KeyWindow } from '../catalog/source.ts'
 import type { Span } from '../errors.ts'
 import type { Join } from '../parser/ast.ts'
+import type { Semantics } from '../semantics.ts'
 import { copartition, type JoinInput, referencedTable } from './copartition.ts'
 import { filter } from './filters.ts'
 import { type Equality, equalitiesOf, invalidJoin, residualOf, shifted } from './join-condition.ts'
 import type { Planning } from './planning.ts'
 import { allSteps, type JoinStep, type Keyed, type Step } from './steps.ts'
-import { lookupOf } from './table-lookup.ts'
+import { isLookedUpByDefault, isTemporal, lookupOf } from './table-lookup.ts'
 import { watermarkLagOf } from './watermarks.ts'
 
 /** One side of a join. Its expressions and columns have their positions in the joined row. */
@@ -42,8 +43,6 @@ export function planJoin(left: Side, right: Side, written: Join, context: JoinCo
     positions: positionsOf(right, rightKeys),
   }
   const name = context.names.numbered('join')
-  const isStrict =
-    context.isStrict || [...leftKeys, ...rightKeys].some((each) => unwidened(each) !== each)
   const common = {
     kind: 'join',
     name,
@@ -52,7 +51,6 @@ export function planJoin(left: Side, right: Side, written: Join, context: JoinCo
     lookup,
     isTable: left.step.isTable,
     condition: join.type === 'INNER' ? undefined : residual,
-    hasNullKeys: isStrict && join.type === 'OUTER',
   } as const
   const rowTypes = [...left.step.types, ...right.step.types]
   const sideOf = (step: JoinStep, keys: Side['keys']): Side => ({
@@ -72,7 +70,7 @@ export function planJoin(left: Side, right: Side, written: Join, context: JoinCo
     }
     return sideOf(step, left.keys)
   }
-  const inputs = copartition(leftInput, rightInput, join, { name, isStrict })
+  const inputs = copartition(leftInput, rightInput, join, name)
   const types = [...rowTypes, ...leftKeys.map(({ type }) => type)]
   const step: JoinStep = {
     ...common,
@@ -81,7 +79,7 @@ export function planJoin(left: Side, right: Side, written: Join, context: JoinCo
     key: inputs.left.key,
     types,
   }
-  return sideOf(step, resultKeys(left, key, join, isStrict))
+  return sideOf(step, resultKeys(left, key, join, context.semantics))
 }
 
 function withDefaultGrace(join: Join, sides: readonly Step[]): Join {
@@ -117,23 +115,22 @@ function primaryKeyOf(left: Side, right: Side, equalities: readonly Equality[]):
   })
 }
 
-/** The columns of a side that can be missing are NULL, so they do not denote the key. */
+/** The columns of a side that can be missing are NULL, so only in ksqlDB do they denote the key. */
 export function resultKeys(
   left: Side,
   key: readonly Equality[],
   { type }: Join,
-  isStrict: boolean,
+  semantics: Semantics,
 ) {
   const taken = new Set<string>()
   return key.map((equality) => {
     const own = left.keys.find((each) => each.some((other) => isSame(other, equality.left)))
-    const isCurrent = own !== undefined && (isStrict || left.keys.length === 1)
     const sides = {
-      LEFT: isCurrent ? own : [equality.left],
+      LEFT: own ?? [equality.left],
       RIGHT: [equality.right],
       OUTER: [],
     }
-    const isOneSided = type === 'OUTER' || (isStrict && type !== 'INNER')
+    const isOneSided = type === 'OUTER' || (semantics === 'standard' && type !== 'INNER')
     const all = isOneSided ? sides[type] : [...sides.LEFT, ...sides.RIGHT]
     // A column that is compared twice can be only one column of the key.
     const candidates = all.filter((candidate) => !taken.has(identityOf(unwidened(candidate))))
@@ -172,7 +169,7 @@ function checkWindows(left: KeyWindow | undefined, right: KeyWindow | undefined,
 }
 
 /** Rejects the joins whose result would differ from that of a batch query. */
-function checkSubqueries(left: Step, right: Step, join: Join, { isStrict }: JoinContext): void {
+function checkSubqueries(left: Step, right: Step, join: Join, { semantics }: JoinContext): void {
   const { type, within, at } = join
   if ([left, right].some((side) => side.kind === 'subquery' && side.key.window)) {
     throw invalidJoin(
@@ -181,7 +178,12 @@ function checkSubqueries(left: Step, right: Step, join: Join, { isStrict }: Join
       'Join first, or aggregate over TUMBLE, HOP or SESSION in FROM.',
     )
   }
-  if (isStrict && type !== 'INNER' && within !== undefined && within.graceMs === undefined) {
+  if (
+    semantics === 'standard' &&
+    type !== 'INNER' &&
+    within !== undefined &&
+    within.graceMs === undefined
+  ) {
     throw invalidJoin(
       'This outer join of streams requires GRACE PERIOD',
       at,
@@ -192,11 +194,18 @@ function checkSubqueries(left: Step, right: Step, join: Join, { isStrict }: Join
   const sourcesOf = (side: Step) =>
     allSteps(side).flatMap((step) => (step.kind === 'source' && !step.isTable ? step.source : []))
   const shared = sourcesOf(right).find((source) => sourcesOf(left).includes(source))
-  if (shared === undefined) return
+  if (shared !== undefined) {
+    throw invalidJoin(
+      `Cannot join the stream ${shared.name} with a table that is computed from it`,
+      at,
+      'Each row would see the table at one moment. For a result that follows it, use standard semantics and set STATE_TTL.',
+    )
+  }
+  if (isTemporal(join) || isLookedUpByDefault(right, semantics)) return
   throw invalidJoin(
-    `Cannot join the stream ${shared.name} with a table that is computed from it`,
+    'A join of a stream with a table that the statement computes requires STATE_TTL or FOR SYSTEM_TIME',
     at,
-    'Each row would see the table at one moment. For a result that follows it, set STATE_TTL.',
+    'For a result that follows the table, set STATE_TTL. To join each row once, add FOR SYSTEM_TIME AS OF its event time.',
   )
 }
 

@@ -2,13 +2,7 @@
 import type { Definitions } from '../analyzer/checker.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Query } from '../parser/ast.ts'
-import {
-  allQueries,
-  conjunctsOf,
-  hasStandardCalls,
-  relationsOf,
-  sourceRelationsOf,
-} from '../parser/queries.ts'
+import { sourceRelationsOf } from '../parser/queries.ts'
 import type { Step } from './steps.ts'
 
 export interface PlannerContext extends Definitions, Pick<Catalog, 'sources'> {
@@ -18,13 +12,7 @@ export interface PlannerContext extends Definitions, Pick<Catalog, 'sources'> {
 
 export interface Planning extends PlannerContext {
   readonly isPersistent: boolean
-  /**
-   * False for a statement within ksqlDB's language, which keeps two of ksqlDB's deviations from
-   * SQL: an emptied group of a table keeps its row, and after a left or right join the compared
-   * columns of both sides stand for the key, even that of the missing side.
-   */
-  readonly isStrict: boolean
-  /** The topics that a strict statement reads more than once. */
+  /** The topics that the statement reads more than once. */
   readonly sharedTopics: ReadonlySet<string>
   readonly names: StepNames
 }
@@ -58,14 +46,7 @@ export class StepNames {
 
 export function planningOf(query: Query, context: PlannerContext, isPersistent: boolean): Planning {
   const names = sourceRelationsOf(query).map(({ name }) => name)
-  const isStrict =
-    allQueries(query).length > 1 ||
-    hasStandardCalls(query) ||
-    relationsOf(query).some(({ windows }) => windows !== undefined) ||
-    query.joins.some(({ isComma }) => isComma) ||
-    new Set(names).size < names.length ||
-    query.joins.some(({ on }) => conjunctsOf(on).length > 1)
-  const topics = isStrict ? names.flatMap((name) => context.sources.get(name)?.topic ?? []) : []
+  const topics = names.flatMap((name) => context.sources.get(name)?.topic ?? [])
   const sharedTopics = new Set(topics.filter((topic, index) => topics.indexOf(topic) < index))
-  return { ...context, isPersistent, isStrict, sharedTopics, names: new StepNames() }
+  return { ...context, isPersistent, sharedTopics, names: new StepNames() }
 }

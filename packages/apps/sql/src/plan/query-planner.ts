@@ -5,8 +5,9 @@ import type { Query } from '../parser/ast.ts'
 import { sourceRelationsOf } from '../parser/queries.ts'
 import { planInsertion } from './insertion.ts'
 import { type PlannerContext, planningOf } from './planning.ts'
+import { splitProjection } from './result-key.ts'
 import { planSelect } from './select.ts'
-import { type Selected, splitProjection } from './select-list.ts'
+import type { Selected } from './select-list.ts'
 import { type ProjectStep, project } from './steps.ts'
 
 export interface QueryPlan {
@@ -34,10 +35,10 @@ export function planQuery(
   const selection = planSelect(query, planningOf(query, context, isPersistent))
   const sources = [...new Set(sourceRelationsOf(query).map((name) => findSource(context, name)))]
   if (target !== undefined) return { ...planInsertion(target, selection, query.at), sources }
-  const { step, keys, selected, columns } = selection
-  const { keyColumns, valueColumns } = isPersistent
-    ? splitProjection(selected, keys, query.at)
-    : { keyColumns: [], valueColumns: selected }
+  const { keys, selected, columns } = selection
+  const { step, keyColumns, valueColumns } = isPersistent
+    ? splitProjection(selection, query, context.semantics)
+    : { step: selection.step, keyColumns: [], valueColumns: selected }
   const lifted = new Map(selected.map((column, index) => [column, columns[index] as Typed]))
   return {
     root: project(

@@ -4,7 +4,7 @@ import { fieldOf } from '../analyzer/operations.ts'
 import { mismatch } from '../analyzer/operators.ts'
 import type { Scope, ScopeColumn } from '../analyzer/scope.ts'
 import { checkUnique } from '../analyzer/type-syntax.ts'
-import { describe, isSame, type Typed, textOf } from '../analyzer/typed.ts'
+import { describe, isSame, type Typed } from '../analyzer/typed.ts'
 import {
   checkColumnCount,
   checkColumnTypes,
@@ -13,7 +13,6 @@ import {
 } from '../catalog/source.ts'
 import { type Span, SqlError } from '../errors.ts'
 import type { Expression, SelectItem } from '../parser/ast.ts'
-import type { Keyed } from './steps.ts'
 
 export interface Selected {
   readonly name: string
@@ -27,7 +26,6 @@ export interface Selected {
 
 export interface SelectContext extends CheckerOptions {
   readonly isJoin: boolean
-  readonly hasStandardJoin?: boolean | undefined
   readonly isSubquery: boolean
   /** Whether the rows go to a topic, whose keys contain the window. */
   readonly isPersistent: boolean
@@ -97,7 +95,7 @@ export function expandSelect(items: readonly SelectItem[], context: SelectContex
     selected.map(({ expression }) => expression.type),
     items[0]?.at,
   )
-  const named = context.hasStandardJoin ? withPlainNames(selected) : selected
+  const named = context.semantics === 'standard' ? withPlainNames(selected) : selected
   checkUnique('column', named, 'Give one of them another name with AS.')
   return named
 }
@@ -174,52 +172,4 @@ export function checkUnreserved(selected: readonly Selected[]): void {
     const hint = 'Give the column another name with AS.'
     throw new SqlError('RESERVED_NAME', message, { at: reserved.at, hint })
   }
-}
-
-/** Divides the columns of a persistent query between the key and the value. */
-export function splitProjection(selected: readonly Selected[], keys: Keyed['keys'], at: Span) {
-  checkUnreserved(selected)
-  const keyColumns = keys.map((candidates) => keyColumnOf(selected, candidates, at))
-  const valueColumns = selected.filter((column) => !keyColumns.includes(column))
-  if (valueColumns.length === 0) {
-    const hint = 'Select another column, or copy a key into the value with AS_VALUE.'
-    throw new SqlError('NO_VALUE_COLUMNS', 'The query selects only key columns', { at, hint })
-  }
-  return { keyColumns, valueColumns }
-}
-
-function keyColumnOf(
-  selected: readonly Selected[],
-  candidates: readonly Typed[],
-  at: Span,
-): Selected {
-  for (const candidate of candidates) {
-    const [first, second] = selected.filter(({ expression }) => isSame(expression, candidate))
-    if (second !== undefined) {
-      const key = textOf(candidate)
-      throw new SqlError('INVALID_KEY', `The key ${key} is selected more than once`, {
-        at: second.at,
-        hint: `To copy the key into the value, select AS_VALUE(${key}).`,
-      })
-    }
-    if (first !== undefined) return first
-  }
-  if (candidates.length === 0) {
-    throw new SqlError(
-      'KEY_NOT_PROJECTED',
-      'The rows of the subquery have no key among its columns',
-      {
-        at,
-        hint: 'Select the key in the subquery. A UNION ALL of tables gets one from GROUP BY.',
-      },
-    )
-  }
-  const choices = [...new Set(candidates.map(textOf))].join(' or ')
-  const origin = /^ROWKEY(_\d+)?$/.test(choices)
-    ? ' A join adds such a column for a key that no side has: the value that it compares, or the number of a row of a stream.'
-    : ''
-  throw new SqlError('KEY_NOT_PROJECTED', `The query must select its key, ${choices}`, {
-    at,
-    hint: `Add ${choices} to the SELECT list.${origin}`,
-  })
 }

@@ -53,7 +53,6 @@ export function planSelect(original: Query, planning: Planning, bounds?: UpperBo
   const context = {
     ...options,
     isJoin,
-    hasStandardJoin: from.hasStandardJoin,
     isSubquery,
     partitionBy,
     rowNumber,

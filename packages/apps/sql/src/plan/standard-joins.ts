@@ -12,6 +12,7 @@ import { type Interval, intervalOf } from './join-bounds.ts'
 import { type Equality, equalitiesOf, invalidJoin, residualOf, shifted } from './join-condition.ts'
 import { denotes, type JoinContext, positionsOf, resultKeys, type Side } from './joins.ts'
 import * as steps from './steps.ts'
+import { isLookedUpByDefault, isTemporal } from './table-lookup.ts'
 import { watermarkLagOf } from './watermarks.ts'
 
 interface Context extends JoinContext {
@@ -92,7 +93,7 @@ export function planStandardJoin(
   context: Context,
 ): Side | undefined {
   const [a, b] = [left.step, right.step]
-  if ((join.within ?? join.asOf ?? join.historyRetentionMs) !== undefined) return undefined
+  if (join.within !== undefined || isTemporal(join)) return undefined
   if (a.key.window || b.key.window) return undefined
   const options = optionsOf(left, right, context)
   const equalities = equalitiesOf(join.on, options, a.types.length)
@@ -140,18 +141,14 @@ function isKeyJoin({
   })
   if (!right.step.isTable || key.length === 0 || key.includes(undefined)) return false
   const keepsOnlyLeft = type === 'INNER' || type === 'LEFT'
-  if (!left.step.isTable) {
-    const streamsOf = ({ step }: Side) =>
-      new Set(
-        steps
-          .allSteps(step)
-          .flatMap((it) => (it.kind === 'source' && !it.isTable ? it.source : [])),
-      )
-    return keepsOnlyLeft && streamsOf(left).isDisjointFrom(streamsOf(right))
-  }
+  if (!left.step.isTable) return keepsOnlyLeft && isLookedUpByDefault(right.step, context.semantics)
   if (positionsOf(left, key as Typed[]) === undefined) {
-    // Within ksqlDB's language, a later one gets the hint that keeps the key of the left table.
-    return keepsOnlyLeft && (context.isFirst || !context.isStrict) && !hasKeyOfJoin(left.step)
+    // ksqlDB rejects a foreign-key join after another join, and so does `planJoin`.
+    return (
+      keepsOnlyLeft &&
+      (context.isFirst || context.semantics === 'ksqldb') &&
+      !hasKeyOfJoin(left.step)
+    )
   }
   return type !== 'OUTER' || (residual === undefined && equalities.length === key.length)
 }
@@ -173,7 +170,7 @@ function joinInterval(operands: Operands, interval: Interval, ttlMs?: number): S
       positions: positionsOf(right, rightKeys),
     },
     join,
-    { name, isStrict: true },
+    name,
   )
   const lagMs = Math.max(watermarkLagOf(left.step) ?? 0, watermarkLagOf(right.step) ?? 0)
   const isInner = join.type === 'INNER'
@@ -185,7 +182,6 @@ function joinInterval(operands: Operands, interval: Interval, ttlMs?: number): S
     within: { beforeMs, afterMs, graceMs: Math.max(lagMs, ttlMs ?? 0) },
     foreignKey: undefined,
     condition: isInner ? undefined : residual,
-    hasNullKeys: join.type === 'OUTER',
     isStandard: true,
     ttlMs,
     isTable: false,
@@ -195,7 +191,7 @@ function joinInterval(operands: Operands, interval: Interval, ttlMs?: number): S
   return {
     step: residual && isInner ? filters.filter(step, residual) : step,
     columns: [...left.columns, ...right.columns],
-    keys: resultKeys(left, equalities, join, true),
+    keys: resultKeys(left, equalities, join, 'standard'),
   }
 }
 
@@ -240,6 +236,6 @@ function joinUpdating(operands: Operands, ttlMs: number | undefined): Side {
     key: steps.scattered(steps.internalKey(keyTypes)),
     types: [...left.step.types, ...right.step.types, ...keyTypes],
   }
-  const keys = [...resultKeys(left, equalities, join, true), ...a.candidates, ...b.candidates]
+  const keys = [...resultKeys(left, equalities, join, 'standard'), ...a.candidates, ...b.candidates]
   return { step, columns: [...left.columns, ...right.columns], keys }
 }

@@ -103,8 +103,6 @@ export interface JoinStep extends Output {
   readonly foreignKey: readonly Typed[] | undefined
   /** In an outer join, what a joined row must satisfy to count as a match. */
   readonly condition: Typed | undefined
-  /** For a full join, whether both sides can have keys that contain a NULL. */
-  readonly hasNullKeys: boolean
   /** Whether `within` comes from the condition or from `ttlMs`, rather than from WITHIN. */
   readonly isStandard?: boolean
   readonly ttlMs?: number | undefined
@@ -225,9 +223,13 @@ export interface AggregateStep extends Output {
   readonly input: Step
   /**
    * Whether it stores the arguments of each row of a table. It can then retract from MIN and MAX,
-   * and deletes a group with its last row.
+   * and knows when a group has lost its last row.
    */
   readonly keepsRows: boolean
+  /** Whether rows with a NULL in their key form groups, or are dropped as in ksqlDB. */
+  readonly keepsNullKeys: boolean
+  /** Whether a group stays in the result after it has lost its last row, as in ksqlDB. */
+  readonly keepsEmptyGroups: boolean
   /** How long a group of a stream, or a row of a windowed table, is kept without a record. */
   readonly ttlMs: number | undefined
   readonly keys: readonly Typed[]
@@ -236,7 +238,7 @@ export interface AggregateStep extends Output {
   readonly window: WindowClause | undefined
   readonly emitsFinal: boolean
   /**
-   * Set for the windows of standard SQL, which keep groups with a NULL: from the start of a window,
+   * Set for the windows of a window function: from the start of a window,
    * or the last row of a session, to the timestamp of its results.
    */
   readonly resultTimeMs?: number | undefined
@@ -324,6 +326,9 @@ export function internalKey(types: readonly SqlType[], window?: KeyWindow): KeyL
   const columns = types.map((type, index) => ({ name: `KEY_${index}`, type }))
   return { columns, format: undefined, isOpaque: false, window }
 }
+
+/** Whether the query has made the key, rather than read it from a topic. */
+export const isComputedKey = ({ format, isOpaque }: KeyLayout) => format === undefined && !isOpaque
 
 export const scattered = (key: KeyLayout): KeyLayout => ({ ...key, isScattered: true })
 

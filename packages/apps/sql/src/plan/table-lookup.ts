@@ -3,12 +3,29 @@ import { type CheckerOptions, check } from '../analyzer/checker.ts'
 import { type Typed, textOf } from '../analyzer/typed.ts'
 import { systemColumns } from '../catalog/source.ts'
 import type { Join } from '../parser/ast.ts'
+import type { Semantics } from '../semantics.ts'
 import { millisPerDay } from '../types/value.ts'
 import { invalidJoin } from './join-condition.ts'
 import type { Planning } from './planning.ts'
-import { inputsOf, type Step, type TableLookup } from './steps.ts'
+import { allSteps, inputsOf, type Step, type TableLookup } from './steps.ts'
 import { eventTimeHint, withEventTime } from './time-attributes.ts'
 import { watermarkLagOf } from './watermarks.ts'
+
+/** Whether a join is written as a lookup. */
+export const isTemporal = ({ asOf, historyRetentionMs }: Join) =>
+  (asOf ?? historyRetentionMs) !== undefined
+
+/**
+ * Whether a stream looks up `table` even if the join is not written as temporal. That holds for a
+ * named table, however it is filtered and projected. A join with a subquery such as the total of
+ * each customer has its batch meaning: a lookup would give each row the total so far.
+ */
+export function isLookedUpByDefault(table: Step, semantics: Semantics): boolean {
+  return (
+    semantics === 'ksqldb' ||
+    allSteps(table).every(({ kind }) => ['source', 'filter', 'project', 'subquery'].includes(kind))
+  )
+}
 
 /** Undefined unless a stream is joined with a table. `stream` has the time of the lookup. */
 export function lookupOf(

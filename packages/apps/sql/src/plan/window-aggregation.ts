@@ -1,5 +1,3 @@
-/** `GROUP BY` with a bound of a window function, whose results are final when the window closes. */
-import { withStandardNulls } from '../analyzer/aggregate-calls.ts'
 import { findAll, isCallOf, isSame, substitute, type Typed } from '../analyzer/typed.ts'
 import type { WindowClause } from '../parser/ast.ts'
 import { type Aggregation, type Clauses, planAggregation } from './aggregation.ts'
@@ -30,7 +28,7 @@ export function planWindowAggregation(
   const { input, keys, resultTimeMs, boundOf, usesWallClock = false } = windows
   const { type, sizeMs, advanceMs, at } = windows.window
   const withBounds = (expression: Typed) =>
-    substitute(withStandardNulls(expression), (node) => {
+    substitute(expression, (node) => {
       const index = boundOf(node)
       return index === undefined ? undefined : { ...node, kind: 'windowBound', index }
     })
@@ -40,7 +38,7 @@ export function planWindowAggregation(
     { step: { ...input, key: { ...input.key, isScattered: true } }, keys: [] },
     {
       keys,
-      results: clauses.results.concat(having ?? []).map(withStandardNulls),
+      results: clauses.results.concat(having ?? []),
       having: undefined,
       window: { type, sizeMs, advanceMs, retentionMs: undefined, graceMs: undefined, at },
       emit: 'FINAL',

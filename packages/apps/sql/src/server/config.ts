@@ -5,7 +5,6 @@ import type { ServiceConfig, ServiceContext, ServiceKeys } from '@naru/service-k
 import { resolveConfig } from '@naru/service-kit/thread'
 import { type Properties, stateTtlKey } from '../catalog/catalog.ts'
 import { didYouMean, SqlError } from '../errors.ts'
-import { standardNotKey } from '../expressions/comparisons.ts'
 import { allSemantics, semanticsKey } from '../semantics.ts'
 import {
   deadLetterTopicKey,
@@ -87,12 +86,6 @@ export const queryKeys = {
     isCaseInsensitive: true,
     documentation:
       "With `ksqldb`, a statement has ksqlDB's deviations from standard SQL, such as dropping NULL groups. A persistent query keeps its value.",
-  },
-  [standardNotKey]: {
-    type: 'boolean',
-    default: 'true',
-    documentation:
-      'If false, `NOT (x > 1)`, `NOT IN` and `NOT BETWEEN` are true for a NULL `x`, as in ksqlDB.',
   },
   'naru.query.idle.timeout.ms': {
     type: 'int',

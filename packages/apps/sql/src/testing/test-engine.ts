@@ -8,6 +8,7 @@ import { changesCatalog, planStatement } from '../engine/plan-statement.ts'
 import { SqlError } from '../errors.ts'
 import { builtInFunctions } from '../functions/built-in.ts'
 import { parseScript } from '../parser/parse.ts'
+import { type Semantics, semanticsKey } from '../semantics.ts'
 import type { ProcessingLogEntry } from '../topology/runtime.ts'
 
 /** A topic, a key and a value as JSON, and a timestamp. */
@@ -35,6 +36,11 @@ export class TestEngine {
     const engine = new TestEngine()
     await engine.execute(script)
     return engine
+  }
+
+  /** Applies to later statements, as `SET` does. */
+  setSemantics(semantics: Semantics): void {
+    Object.assign(this.runtime.properties, { [semanticsKey]: semantics })
   }
 
   /** Returns the plan of the last statement. */

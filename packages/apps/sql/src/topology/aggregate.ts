@@ -81,7 +81,7 @@ export function buildAggregate(
   const evaluateKey = compileRow(step.keys, context)
   const keyOf = (row: Row) => {
     const key = evaluateKey(row)
-    return key.includes(null) && step.resultTimeMs === undefined ? null : key
+    return step.keepsNullKeys || !key.includes(null) ? key : null
   }
   const keySerde: Serde<Key> = bareKeySerde(step.key)
   const grouped = { keySerde, valueSerde: internalSerde(operands.map(({ type }) => type)) }

@@ -85,7 +85,7 @@ export function buildClockWindows(
     input: step.input.input,
     keys,
     values,
-    keepsNullKeys: true,
+    keepsNullKeys: step.input.keepsNullKeys,
     ttlMs: undefined,
   }
   return processWithTimers(groupChanges(grouping, input, context), supplier, {

@@ -16,10 +16,10 @@ export function buildGroupAggregate(
   input: Stream | Table,
   context: BuildContext,
 ): Table {
-  const { name, keys, ttlMs } = step
+  const { name, keys, keepsNullKeys, ttlMs } = step
   const { values, ...operator } = (step.input.isTable ? ofTable : ofExpiringStream)(step, context)
   const isSorted = context.sortedSteps.has(step)
-  const grouping = { name, input: step.input, keys, values, keepsNullKeys: false, ttlMs, isSorted }
+  const grouping = { name, input: step.input, keys, values, keepsNullKeys, ttlMs, isSorted }
   return buildGrouped(step, groupChanges(grouping, input, context), operator) as Table
 }
 
@@ -63,7 +63,10 @@ function ofExpiringStream(step: AggregateStep, context: BuildContext): Aggregati
 }
 
 /** Keeps the arguments of each row, in a store entry of its own. */
-function ofTable({ name, keys, calls }: AggregateStep, context: BuildContext): Aggregation {
+function ofTable(
+  { name, keys, calls, keepsEmptyGroups }: AggregateStep,
+  context: BuildContext,
+): Aggregation {
   const { values, stores, open } = groupStatesOf(name, calls, context)
   const rowsStore = rowStore(`${name}-rows`, typesOf(values))
   const idOf = rowEncoder(typesOf(keys))
@@ -77,7 +80,7 @@ function ofTable({ name, keys, calls }: AggregateStep, context: BuildContext): A
         if (valuesEqual(removed, added)) return
         rows.put(group + id, added)
         states.update(group, removed, added)
-        const results = states.resultsOf(group)
+        const results = states.resultsOf(group, keepsEmptyGroups)
         task.forward({ ...record, value: results && [...record.key, ...results] })
       },
     }

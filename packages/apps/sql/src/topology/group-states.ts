@@ -41,9 +41,10 @@ export function groupStatesOf(
           count(group, removed?.[width + index] ?? null, -1n)
         }
       },
-      /** The result of each call, or null if the group has no rows. */
-      resultsOf(group: string): Row | null {
-        const state = groups.get(group)?.[1] as Row | undefined
+      /** The result of each call, or null if the group has no rows and is not kept. */
+      resultsOf(group: string, keepsEmptyGroups = false): Row | null {
+        const stored = groups.get(group)?.[1] as Row | undefined
+        const state = stored ?? (keepsEmptyGroups ? fold.initial() : undefined)
         if (state === undefined) return null
         const results = [...fold.rowOf(state, []), ...sorters.map(({ first }) => first(group))]
         return order.map((position) => results[position] ?? null)

@@ -33,7 +33,7 @@ export function buildJoin(
   const isVersioned = step.lookup?.asOf === 'eventTime'
   const other = isVersioned ? (withEveryRow(second) ?? unstored(second)) : second
   const sides: Sides = [build(first), build(other)]
-  const [a, b] = step.hasNullKeys ? withoutNullKeys(step, sides, context) : sides
+  const [a, b] = type === 'OUTER' ? withoutNullKeys(step, sides, context) : sides
   if (within !== undefined) {
     const { beforeMs, afterMs, graceMs = Math.max(0, millisPerDay - beforeMs - afterMs) } = within
     const joined = (a as Stream)[methods[type] as 'outerJoin'](b as Stream, joinSides, {
@@ -49,7 +49,7 @@ export function buildJoin(
         : { beforeMs, afterMs, graceMs },
       emitUnmatched: within.graceMs === undefined ? 'immediately' : 'onWindowClose',
     })
-    if (!step.hasNullKeys) return joined
+    if (type !== 'OUTER') return joined
     const [left, right] = (sides as Stream[]).map((side) =>
       side.filter((key, row) => row !== null && hasNull(key)),
     ) as [Stream, Stream]

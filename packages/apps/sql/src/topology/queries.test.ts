@@ -80,7 +80,7 @@ describe('a stream query', () => {
 })
 
 describe('an aggregation', () => {
-  it('drops NULL keys, and retracts a group that no longer satisfies HAVING', async () => {
+  it('groups NULL keys, and retracts a group that no longer satisfies HAVING', async () => {
     const select =
       'SELECT customer, SUM(amount) AS total FROM orders GROUP BY customer HAVING COUNT(*) < 3'
     const inputs = [
@@ -90,7 +90,12 @@ describe('an aggregation', () => {
       order(4, 'ada', 4),
       order(5, 'ada', 8),
     ]
-    expect(await table(select, ...inputs)).toEqual(['ada {TOTAL:1}', 'ada {TOTAL:3}', 'ada null'])
+    expect(await table(select, ...inputs)).toEqual([
+      'ada {TOTAL:1}',
+      'null {TOTAL:9}',
+      'ada {TOTAL:3}',
+      'ada null',
+    ])
   })
 
   it('moves the row of a table between groups', async () => {
@@ -98,9 +103,9 @@ describe('an aggregation', () => {
     const inputs = [customer('ada', 'Oslo'), customer('ada', 'Rome'), customer('ada', null)]
     expect(await table(select, ...inputs)).toEqual([
       'Oslo {N:1}',
-      'Oslo {N:0}',
+      'Oslo null',
       'Rome {N:1}',
-      'Rome {N:0}',
+      'Rome null',
     ])
   })
 
@@ -125,7 +130,7 @@ describe('an aggregation', () => {
   it('is read from its own store, through HAVING and the projection', async () => {
     const statement =
       'CREATE TABLE out AS SELECT id, SUM(amount) * 10 AS n FROM orders GROUP BY id HAVING SUM(amount) > 1'
-    const { driver, materialization, topology } = await engine.start(statement, [
+    const { driver, materialization } = await engine.start(statement, [
       order(1, 'a', 1),
       order(2, 'a', 2),
     ])
@@ -137,7 +142,6 @@ describe('an aggregation', () => {
       )
     expect(await rowOf([1])).toBeNull()
     expect(await rowOf([2])).toEqual([5n, null, null, null, null, 2, 20])
-    expect(topology.plan('app').repartitionTopics.size).toBe(0)
   })
 })
 
@@ -154,7 +158,8 @@ describe('a join', () => {
     ['LEFT JOIN', '', ['1 {AMOUNT:1,PAID:null}', '1 {AMOUNT:1,PAID:5}', '2 {AMOUNT:2,PAID:null}']],
     ['LEFT JOIN', 'GRACE PERIOD 0 SECONDS', ['1 {AMOUNT:1,PAID:5}', '2 {AMOUNT:2,PAID:null}']],
     ['RIGHT JOIN', 'GRACE PERIOD 0 SECONDS', ['1 {AMOUNT:1,PAID:5}', '3 {AMOUNT:null,PAID:6}']],
-  ])('of streams: %s %s', async (join, grace, expected) => {
+  ])("of streams, with ksqlDB's semantics: %s %s", async (join, grace, expected) => {
+    engine.setSemantics('ksqldb')
     const select = `SELECT o.id, amount, paid FROM orders o ${join} payments p
       WITHIN (0 SECONDS, 10 MILLISECONDS) ${grace} ON p.id = o.id`
     expect(await stream(select, ...inputs)).toEqual(expected)

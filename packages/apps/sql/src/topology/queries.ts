@@ -8,6 +8,7 @@ import {
   type Topology,
 } from '@naru/streams'
 import type { Source } from '../catalog/source.ts'
+import { holdsNullKey } from '../formats/capabilities.ts'
 import {
   type Key,
   nullIfBare,
@@ -97,7 +98,7 @@ export function persistentTopology(
     const { ordering, emitsVersions } = output
     const keepsTimestamps = target.timestamp === undefined
     toStream(root, built)
-      .processValues<Row | null>(mapRecords(context, sinkMapper(target, context)), {
+      .processValues<Row | null>(mapRecords(context, sinkMapper(root, target, context)), {
         keepsTimestamps,
       })
       .to(target.topic, {
@@ -116,15 +117,22 @@ export function persistentTopology(
   }
 }
 
-function sinkMapper(sink: Source, { onError }: BuildContext) {
+function sinkMapper(root: ProjectStep, sink: Source, { onError }: BuildContext) {
   const [keyPayload, valuePayload] = payloadsOf(sink)
   const [toKey, toValue] = [nullIfBare(keyPayload), nullIfBare(valuePayload)]
   const timestampOf = sink.timestamp && timestampReader(sink.columns, sink.timestamp)
+  const { format, columns } = keyPayload
+  const isTable = sink.kind === 'TABLE'
+  // A NULL that is written as zero would overwrite the row of that key.
+  const isRecoded = root.key.format?.name !== format.name
+  const notNullable = columns.flatMap(({ type }, index) =>
+    isRecoded && !holdsNullKey(format, type) ? index : [],
+  )
   return (record: KeyedRecord): KeyedRecord | undefined => {
-    const key = record.key && toKey(valuesOf(record.key)) && record.key
-    if (key === null && sink.kind === 'TABLE') {
-      if (record.value !== null)
-        onError('It is NULL, so the row is omitted', `the key of ${sink.name}`)
+    const key = isTable ? record.key : record.key && toKey(valuesOf(record.key)) && record.key
+    if (isTable && (key === null || notNullable.some((index) => valuesOf(key)[index] === null))) {
+      const reason = `The format ${format.name} cannot hold its NULL, so the row is omitted`
+      if (record.value !== null) onError(reason, `the key of ${sink.name}`)
       return undefined
     }
     const timestamp = timestampOf?.(record) ?? record.timestamp

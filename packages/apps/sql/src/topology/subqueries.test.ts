@@ -58,10 +58,9 @@ describe('ROW_NUMBER', () => {
     expect((await engine.run(`CREATE TABLE out AS ${query}`, inputs)).at(-1)).toBe(last)
   })
 
-  it('logs the row of a NULL partition, which a table cannot hold', async () => {
+  it('keeps the row of a NULL partition', async () => {
     const query = `CREATE TABLE out AS ${top('bids', dearest, '= 1')}`
-    expect(await engine.run(query, [bid(1, null, 1)])).toEqual([])
-    expect(engine.log).toMatchObject([{ message: expect.stringContaining('the key of OUT') }])
+    expect(await engine.run(query, [bid(1, null, 1)])).toEqual(['null {ID:1,N:1}'])
   })
 
   it('has lookups ask every partition, since a row stays with its partition', async () => {
@@ -219,8 +218,6 @@ it.each([
   ['a stream with a table', 'SELECT * FROM bids UNION ALL SELECT * FROM offers'],
   ['must have 3 columns', 'SELECT * FROM bids UNION ALL SELECT id FROM bids'],
   ['is INTEGER, got ITEM', 'SELECT price FROM bids UNION ALL SELECT item FROM bids'],
-  ['have no key', doubled('offers')],
-  ['have no key', 'SELECT * FROM (SELECT item FROM offers)'],
   ['Cannot infer the type', 'SELECT * FROM (SELECT id, NULL x FROM bids)'],
   ['ROWTIME is reserved', 'SELECT * FROM (SELECT id, ROWTIME FROM bids)'],
   ['A subquery cannot have LIMIT', 'SELECT * FROM (SELECT * FROM bids LIMIT 1)'],

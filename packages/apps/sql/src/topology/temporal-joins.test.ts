@@ -63,7 +63,7 @@ describe('a stream joins', () => {
 
   it('a group that is deleted, and then created again with an earlier time', async () => {
     const groups = `(SELECT CAST(rate AS STRING) AS currency, MAX(rate) AS rate FROM rates
-      GROUP BY CAST(rate AS STRING)) r`
+      GROUP BY CAST(rate AS STRING)) FOR SYSTEM_TIME AS OF s.ts r`
     const inputs: Input[] = [rate(10, 1), rate(30, 2), ['rates', 'USD', { rate: 1 }, 20]]
     const { rates } = await ratesOf(converted(groups), [...inputs, ['payments', '1', { ts: 40 }]])
     expect(rates).toBe('1')
@@ -132,7 +132,7 @@ describe('a stream joins', () => {
 
   it('the versions of both tables of a subquery', async () => {
     const table = `(SELECT a.currency, rate + COALESCE(fee, 0) AS rate
-      FROM rates a LEFT JOIN fees b ON a.currency = b.currency) r`
+      FROM rates a LEFT JOIN fees b ON a.currency = b.currency) FOR SYSTEM_TIME AS OF s.ts r`
     const inputs: Input[] = [['fees', 'EUR', { fee: 5 }, 20], rate(10, 1), payment(15), payment(25)]
     expect((await ratesOf(converted(table), inputs)).rates).toBe('1,6')
   })
@@ -149,7 +149,10 @@ describe('a table of rows that are out of order', () => {
   const rows = [9, 12, 10, 14].map((ts): Input => ['quotes', 'EUR', { rate: ts, ts }])
   const payments = [9, 11, 13, 15].map(payment)
   const joined = async (engine: TestEngine, table: string, inputs: readonly Input[]) => {
-    const output = await engine.run(converted(`${table} r`), [...inputs, ...payments])
+    const output = await engine.run(converted(`${table} FOR SYSTEM_TIME AS OF s.ts r`), [
+      ...inputs,
+      ...payments,
+    ])
     const late = engine.log.filter(({ message }) => message.includes('no exact version'))
     return [output.map((row) => /RATE:(\w+)/.exec(row)?.[1]).join(), late.length]
   }

@@ -240,7 +240,12 @@ class JoinedRows {
     const [left, right] = [0, 1].map((index) => members.find(({ side }) => side === index))
     const [a, b] = this.#sides
     const rightKey = b.keyOf(right?.id)
-    if (left === undefined && a.isPreserved && rightKey.every((value) => value === null)) {
+    if (
+      left === undefined &&
+      a.isPreserved &&
+      a.input.isTable &&
+      rightKey.every((value) => value === null)
+    ) {
       // An unmatched left row whose key is NULL would have the same key.
       if (isPresent)
         this.#context.onError('Its key is NULL, so it is omitted', 'a right row of a full join')

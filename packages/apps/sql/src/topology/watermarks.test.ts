@@ -82,7 +82,8 @@ describe('WATERMARK FOR', () => {
     const statement = `CREATE STREAM pairs AS SELECT ${key}, a.ts FROM a ${join} WHERE a.ts < 9000`
     const { root, driver } = await engine.start(statement, [])
     using _ = driver
-    expect(explain(root)).toMatch(new RegExp(`${first}.*\\n *SOURCE STREAM A`))
+    const isFilteredFirst = /FILTER.*9000.*\n *SOURCE STREAM A/.test(explain(root))
+    expect(isFilteredFirst ? 'FILTER' : 'JOIN').toBe(first)
   })
 
   it('orders OVER after an interval join', async () => {

@@ -26,6 +26,12 @@ function truncateDouble(value: number): bigint {
   throw new EvaluationError(`${value} is not an integer`)
 }
 
+function toBoolean(value: string): boolean {
+  const parsed = text.parseBoolean(value)
+  if (parsed === undefined) throw text.invalid(value, 'a BOOLEAN')
+  return parsed
+}
+
 /** Narrowing cuts off a fraction, and fails if the integer part does not fit. */
 const conversions: Readonly<Record<string, Conversion>> = {
   'INTEGER BIGINT': (value: number) => BigInt(value),
@@ -37,7 +43,7 @@ const conversions: Readonly<Record<string, Conversion>> = {
   'DECIMAL DOUBLE': (value: Decimal) => value.toNumber(),
   'DOUBLE INTEGER': (value: number) => fitInteger(truncateDouble(value)),
   'DOUBLE BIGINT': (value: number) => fitBigint(truncateDouble(value)),
-  'STRING BOOLEAN': (value: string) => text.parseBoolean(value) ?? false,
+  'STRING BOOLEAN': toBoolean,
   'STRING INTEGER': text.parseInteger,
   'STRING BIGINT': text.parseBigint,
   'STRING DOUBLE': text.parseDouble,

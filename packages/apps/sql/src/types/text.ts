@@ -62,7 +62,7 @@ export const formatDate = (days: number) => formatTimestamp(days * millisPerDay)
 export const formatTime = (millis: number) =>
   formatTimestamp(millis).slice(-12, -4).replace(/:00$/, '')
 
-function invalid(text: string, expected: string): EvaluationError {
+export function invalid(text: string, expected: string): EvaluationError {
   return new EvaluationError(`'${text.slice(0, 100)}' is not ${expected}`)
 }
 

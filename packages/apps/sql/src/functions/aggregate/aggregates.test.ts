@@ -6,12 +6,13 @@ import { builtInFunctions } from '../built-in.ts'
 import type { AggregateFunction } from '../definition.ts'
 
 /** The first overload that takes integers and `constants`. */
-function aggregatorOf(name: string, ...constants: number[]) {
+function aggregatorFor(input: 'stream' | 'table', name: string, ...constants: number[]) {
   const { overloads } = builtInFunctions.get(name) as AggregateFunction
   const overload = overloads.find(
     ({ parameters }) => constants.length === 0 || parameters.at(-1) === INTEGER,
   )!
-  const aggregator = overload.create({
+  const create = (input === 'table' && overload.createForTable) || overload.create
+  const aggregator = create({
     types: [INTEGER, ...constants.map(() => INTEGER)],
     constants: [undefined, ...constants],
     returnType: constants.length > 0 ? arrayOf(INTEGER) : DOUBLE,
@@ -25,6 +26,9 @@ function aggregatorOf(name: string, ...constants: number[]) {
     )
   return { ...aggregator, fold }
 }
+
+const aggregatorOf = (name: string, ...constants: number[]) =>
+  aggregatorFor('stream', name, ...constants)
 
 function expectSame(actual: SqlValue, expected: SqlValue) {
   if (typeof expected === 'number') expect(actual).toBeCloseTo(expected, 4)
@@ -62,7 +66,7 @@ describe('aggregates', () => {
   it.each(['COUNT', 'SUM', 'AVG', 'STDDEV_SAMP', 'COLLECT_LIST', 'HISTOGRAM', 'ATTR'])(
     '%s reverts a row of a table',
     (name) => {
-      const { fold, undo, result } = aggregatorOf(name)
+      const { fold, undo, result } = aggregatorFor('table', name)
       fc.assert(
         fc.property(
           values.filter(({ length }) => length > 0),

@@ -15,8 +15,9 @@ import {
   type Row,
   type SqlValue,
 } from '../../types/value.ts'
-import { aggregate, extremeOf, requireOrder, T } from '../builders.ts'
+import { aggregate, extremeOf, requireOrder, T, withKsqldb } from '../builders.ts'
 import { type AggregateOverload, type Aggregator, ANY, ANY_DECIMAL } from '../definition.ts'
+import { requiringValues } from './empty-groups.ts'
 import { exactAverage, exactCorrelation, exactSum, exactVariance } from './exact-sums.ts'
 
 const counter: Aggregator<bigint> = {
@@ -202,6 +203,22 @@ function variance(finish: (variance: number) => number): AggregateOverload {
   })
 }
 
+/** A function that is NULL with fewer than `minCount` values, or with ksqlDB's semantics 0. */
+function ofValues(
+  name: string,
+  description: string,
+  minCount: 1 | 2,
+  ...overloads: AggregateOverload[]
+) {
+  const condition = minCount === 1 ? 'without values' : 'with fewer than two values'
+  const standard = overloads.map((overload) => requiringValues(minCount, overload))
+  return withKsqldb(
+    aggregate(name, `${description} NULL ${condition}.`, standard),
+    '0 instead.',
+    overloads,
+  )
+}
+
 export const numericAggregates = [
   aggregate(
     'COUNT',
@@ -212,18 +229,20 @@ export const numericAggregates = [
       create: () => counter,
     },
   ),
-  aggregate(
+  ofValues(
     'SUM',
     'The sum, in the type of the argument. It fails while it is out of range; `CAST` the argument to widen it.',
-    sums.map(plainSum),
+    1,
+    ...sums.map(plainSum),
     decimalSum,
   ),
   aggregate('SUM_LIST', 'The sum of the elements of all arrays.', sums.map(listSum)),
   aggregate('MAX', 'The greatest value.', extreme(1)),
   aggregate('MIN', 'The least value.', extreme(-1)),
-  aggregate(
+  ofValues(
     'AVG',
-    'The arithmetic mean, or 0 without values.',
+    'The arithmetic mean.',
+    1,
     statistic(1, {
       fields: ['COUNT', 'SUM'],
       of: (x) => [1, x],
@@ -231,13 +250,17 @@ export const numericAggregates = [
       ofTable: exactAverage,
     }),
   ),
-  aggregate('STDDEV_SAMPLE', 'The sample standard deviation.', variance(Math.sqrt)),
-  aggregate(
-    'STDDEV_SAMP',
-    'The sample variance, as in ksqlDB. A query with other syntax than that of ksqlDB cannot use it.',
+  ofValues('STDDEV_SAMPLE', 'The sample standard deviation.', 2, variance(Math.sqrt)),
+  withKsqldb(
+    aggregate(
+      'STDDEV_SAMP',
+      'Another name for STDDEV_SAMPLE.',
+      requiringValues(2, variance(Math.sqrt)),
+    ),
+    'VAR_SAMP.',
     variance(Number),
   ),
-  { ...aggregate('VAR_SAMP', 'The sample variance.', variance(Number)), isReplaceable: true },
+  { ...ofValues('VAR_SAMP', 'The sample variance.', 2, variance(Number)), isReplaceable: true },
   aggregate(
     'CORRELATION',
     "Pearson's correlation coefficient.",

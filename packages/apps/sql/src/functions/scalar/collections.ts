@@ -22,6 +22,7 @@ import {
   scalar,
   T,
   V,
+  withKsqldb,
 } from '../builders.ts'
 import { arrayLike, type Call, mapLike, type ScalarOverload } from '../definition.ts'
 import { checkArrayLength } from '../limits.ts'
@@ -99,20 +100,30 @@ const entries: ScalarOverload = {
     isSorted ? [...values].sort(([a], [b]) => (String(a) < String(b) ? -1 : 1)) : [...values],
 }
 
+const contains = fixed([array, T], BOOLEAN, (items: Row | null, value: SqlValue) =>
+  (items ?? []).some((item) => valuesEqual(item, value)),
+)
+
+function joining(acceptsNull: boolean): ScalarOverload[] {
+  const create = (call: Call) => {
+    const textOf = (item: SqlValue) =>
+      item === null && !acceptsNull ? null : formatValue(item, itemTypeOf(call))
+    return (items: Row | null, separator: string | null = ',') =>
+      items && join(items.map(textOf), separator ?? '')
+  }
+  return optional(1, { parameters: [array, STRING], returns: STRING, acceptsNull, create })
+}
+
 export const collectionFunctions = [
   scalar(
     'ARRAY_LENGTH',
     'The number of elements.',
     fixed([array], INTEGER, (items: Row) => items.length),
   ),
-  scalar(
-    'ARRAY_CONTAINS',
-    'Whether an array contains a value.',
-    acceptingNull(
-      fixed([array, T], BOOLEAN, (items: Row | null, value: SqlValue) =>
-        (items ?? []).some((item) => valuesEqual(item, value)),
-      ),
-    ),
+  withKsqldb(
+    scalar('ARRAY_CONTAINS', 'Whether an array contains a value.', contains),
+    'false for a NULL array, and NULL equals NULL.',
+    acceptingNull(contains),
   ),
   scalar(
     'ARRAY_REMOVE',
@@ -160,22 +171,14 @@ export const collectionFunctions = [
     "Sorts in the direction 'ASC' (default) or 'DESC', with NULLs last.",
     optional(1, ordered([array, STRING], array, sort)),
   ),
-  scalar(
-    'ARRAY_JOIN',
-    'Joins the text of the elements with a separator, by default a comma.',
-    optional(1, {
-      parameters: [array, STRING],
-      returns: STRING,
-      acceptsNull: true,
-      create:
-        (call) =>
-        (items: Row | null, separator: string | null = ',') =>
-          items &&
-          join(
-            items.map((item) => formatValue(item, itemTypeOf(call))),
-            separator ?? '',
-          ),
-    }),
+  withKsqldb(
+    scalar(
+      'ARRAY_JOIN',
+      'Joins the text of the elements that are not NULL with a separator, by default a comma.',
+      joining(false),
+    ),
+    'a NULL element is `null`.',
+    joining(true),
   ),
   scalar(
     'SLICE',

@@ -11,15 +11,20 @@ import {
   STRING,
 } from '../../types/sql-type.ts'
 import { Decimal, fitBigint, fitDecimal, fitInteger, type SqlValue } from '../../types/value.ts'
-import { acceptingNull, fixed, optional, scalar } from '../builders.ts'
+import { acceptingNull, fixed, optional, scalar, withKsqldb } from '../builders.ts'
 import { ANY_DECIMAL, type Call, type ScalarOverload } from '../definition.ts'
 
-type Rounding = typeof Decimal.ROUND_DOWN | typeof Decimal.ROUND_HALF_CEIL
+type Rounding =
+  | typeof Decimal.ROUND_DOWN
+  | typeof Decimal.ROUND_HALF_CEIL
+  | typeof Decimal.ROUND_HALF_UP
 
 const toBigint = castBetween(DOUBLE, BIGINT) as (value: SqlValue) => SqlValue
 const radians = (degrees: number) => degrees * (Math.PI / 180)
 const typeOfFirst = ({ types }: Call) => types[0] as SqlType
 const integersUnchanged = [INTEGER, BIGINT].map((type) => fixed([type], type, (x: SqlValue) => x))
+
+const integersAsBigint = [INTEGER, BIGINT].map((type) => fixed([type], BIGINT, BigInt))
 
 const ofDouble = (name: string, description: string, apply: (x: number) => number) =>
   scalar(name, description, fixed([DOUBLE], DOUBLE, apply))
@@ -44,7 +49,9 @@ function rounding(mode: Rounding, toInteger: (x: number) => number): ScalarOverl
     x.toNearest(`1e${Math.max(-maxPrecision, Math.min(-places, maxPrecision + 1))}`, mode)
   const integerPart = (call: Call) => {
     const { precision, scale } = typeOfFirst(call) as DecimalType
-    return decimalOf(Math.max(1, precision - scale), 0)
+    // ROUND(9.5) needs one more digit, which ksqlDB's type lacks.
+    const carry = mode === Decimal.ROUND_HALF_UP && scale > 0 ? 1 : 0
+    return decimalOf(Math.max(1, precision - scale + carry), 0)
   }
   return [
     fixed([DOUBLE], BIGINT, (x: number) => toBigint(toInteger(x))),
@@ -102,11 +109,15 @@ export const mathFunctions = [
     fixed([DOUBLE], DOUBLE, Math.floor),
     ofDecimal((x) => x.floor()),
   ),
-  scalar(
-    'ROUND',
-    'Rounds to an integer, or to a number of decimal places. Halves round toward positive infinity.',
-    fixed([INTEGER], BIGINT, (x: number) => BigInt(x)),
-    fixed([BIGINT], BIGINT, (x: bigint) => x),
+  withKsqldb(
+    scalar(
+      'ROUND',
+      'Rounds to an integer, or to a number of decimal places. Halves round away from zero.',
+      integersAsBigint,
+      rounding(Decimal.ROUND_HALF_UP, (x) => Math.sign(x) * Math.round(Math.abs(x))),
+    ),
+    'toward positive infinity.',
+    integersAsBigint,
     rounding(Decimal.ROUND_HALF_CEIL, Math.round),
   ),
   scalar(

@@ -3,7 +3,7 @@ import { type Matcher, RE2JS } from 're2js'
 import { EvaluationError, SqlError } from '../../errors.ts'
 import { arrayOf, INTEGER, STRING } from '../../types/sql-type.ts'
 import type { SqlValue } from '../../types/value.ts'
-import { memoizeLast, optional, scalar } from '../builders.ts'
+import { memoizeLast, optional, scalar, withKsqldb } from '../builders.ts'
 import type { BoundCall, ScalarOverload } from '../definition.ts'
 import { checkArrayLength, checkStringLength } from '../limits.ts'
 
@@ -96,16 +96,34 @@ function split(search: Search, text: string, pattern: string): string[] {
   return parts
 }
 
+function extraction(
+  name: string,
+  description: string,
+  returns: ScalarOverload['returns'],
+  apply: typeof extract | typeof extractAll,
+) {
+  const parameters = [STRING, STRING, INTEGER]
+  const textFirst = (search: Search, text: string, pattern: string, group?: number) =>
+    apply(search, pattern, text, group)
+  return withKsqldb(
+    scalar(name, description, optional(1, searching(parameters, returns, textFirst, 1))),
+    'the pattern precedes the text.',
+    optional(1, searching(parameters, returns, apply)),
+  )
+}
+
 export const regexpFunctions = [
-  scalar(
+  extraction(
     'REGEXP_EXTRACT',
-    'The first match of a pattern in a text, or a group of that match. A literal pattern may also follow the text, as in Flink.',
-    optional(1, searching([STRING, STRING, INTEGER], STRING, extract)),
+    'In a text, the first match of a pattern, or a group of that match.',
+    STRING,
+    extract,
   ),
-  scalar(
+  extraction(
     'REGEXP_EXTRACT_ALL',
-    'All matches of a pattern in a text, or a group of each.',
-    optional(1, searching([STRING, STRING, INTEGER], arrayOf(STRING), extractAll)),
+    'In a text, a group of each match of a pattern. Group 0 is the whole match.',
+    arrayOf(STRING),
+    extractAll,
   ),
   scalar(
     'REGEXP_REPLACE',

@@ -37,7 +37,7 @@ describe('scalar functions', () => {
     table(String.raw`
       ABS(-9007199254740993) → 9007199254740993
       CEIL(-1.25) → -1.00
-      ROUND(-2.5e0) → -2
+      ROUND(-2.5e0) → -3
       ROUND(1.005e0, 2) → 1.01
       ROUND(1250.0, -2) → 1300.0
       TRUNC(-7.89, 1) → -7.80
@@ -50,7 +50,7 @@ describe('scalar functions', () => {
       INITCAP('éCOLE  de ski') → "École  De Ski"
       CONCAT_WS('-', 'a', NULL, '') → "a-"
       SUBSTRING('stream', -4, 2) → "re"
-      SUBSTRING('stream', 2, -1) → ""
+      SUBSTRING('stream', 2, 0) → ""
       FROM_BYTES(LPAD(TO_BYTES('ff', 'hex'), 3, TO_BYTES('00', 'hex')), 'hex') → "0000FF"
       SPLIT('a,,b', ',') → ["a","","b"]
       SPLIT_TO_MAP('a=1&b&a=2', '&', '=') → {"a":"2"}
@@ -65,10 +65,10 @@ describe('scalar functions', () => {
       ENCODE('0x1a4', 'hex', 'base64') → "AaQ="
       INT_FROM_BYTES(TO_BYTES('01000000', 'hex'), 'little_endian') → 1
       REGEXP_REPLACE('ab cd', '(\w)(\w)', '$2$1') → "ba dc"
-      REGEXP_EXTRACT_ALL('(?<=#)\d', '#1 2 #3') → ["1","3"]
+      REGEXP_EXTRACT_ALL('#1 2 #3', '(?<=#)\d', 0) → ["1","3"]
       REGEXP_SPLIT_TO_ARRAY('a1b2', '\d') → ["a","b",""]
       REGEXP_SPLIT_TO_ARRAY('ab', '') → ["a","b"]
-      REGEXP_EXTRACT('(a+)+b', LPAD('', 5000, 'a')) → null
+      REGEXP_EXTRACT(LPAD('', 5000, 'a'), '(a+)+b') → null
       URL_EXTRACT_PORT('https://u:p@[::1]:443/x') → 443
       URL_EXTRACT_PATH('http://host/a%20b?c') → "/a b"
       URL_EXTRACT_PARAMETER('/?q=a%26b&q=c', 'q') → "a&b"

@@ -33,7 +33,7 @@ function lengthOf(text: string): number {
   return length
 }
 
-function substr(text: string, position: number, length = Infinity): string {
+export function substr(text: string, position: number, length = Infinity): string {
   if (length < 0) throw new EvaluationError(`The length must be >= 0, got ${length}`)
   const start = position < 0 ? lengthOf(text) + position : position - 1
   return slice(text, Math.max(0, start), Math.max(0, start + length))

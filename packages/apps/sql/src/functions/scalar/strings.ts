@@ -2,9 +2,10 @@ import { hash, randomUUID } from 'node:crypto'
 import { EvaluationError } from '../../errors.ts'
 import { arrayOf, BYTES, INTEGER, mapOf, STRING } from '../../types/sql-type.ts'
 import type { SqlValue } from '../../types/value.ts'
-import { acceptingNull, fixed, optional, scalar, variadic } from '../builders.ts'
+import { acceptingNull, fixed, optional, scalar, variadic, withKsqldb } from '../builders.ts'
 import type { ScalarOverload } from '../definition.ts'
 import { checkArrayLength, checkSearch, checkStringLength, maxArrayLength } from '../limits.ts'
+import { substr } from './standard.ts'
 
 /** Adds the overload for BYTES, which runs the implementation on one character per byte. */
 function alsoForBytes(overload: ScalarOverload): ScalarOverload[] {
@@ -130,6 +131,26 @@ function partialMask(
   )
 }
 
+function trimSpaces(text: string): string {
+  let [start, end] = [0, text.length]
+  while (text[start] === ' ') start++
+  while (end > start && text[end - 1] === ' ') end--
+  return text.slice(start, end)
+}
+
+const concat = (...parts: string[]) => join(parts, '')
+const concatPresent = alsoForBytes(variadic(fixed([STRING], STRING, concat)))
+const instrOverload = fixed([STRING, STRING, INTEGER, INTEGER], INTEGER, instr)
+const slicing = (apply: typeof substring) =>
+  optional(1, fixed([STRING, INTEGER, INTEGER], STRING, apply)).flatMap(alsoForBytes)
+
+/** The operator `||`. */
+export const concatenation = withKsqldb(
+  scalar('||', 'Concatenates two values.', alsoForBytes(fixed([STRING, STRING], STRING, concat))),
+  'ignores NULL.',
+  concatPresent,
+)
+
 export const stringFunctions = [
   scalar(
     'LEN',
@@ -141,13 +162,13 @@ export const stringFunctions = [
   ofString('INITCAP', 'Capitalizes each word, and converts the rest to lower case.', (text) =>
     text.toLowerCase().replace(/(?<!\S)\S/gu, (first) => first.toUpperCase()),
   ),
-  ofString('TRIM', 'Removes leading and trailing whitespace.', (text) => text.trim()),
-  ofString('MD5', 'The MD5 digest, in hexadecimal.', (text) => hash('md5', text)),
-  scalar(
-    'CONCAT',
-    'Concatenates the arguments that are not NULL.',
-    alsoForBytes(variadic(fixed([STRING], STRING, (...parts: string[]) => join(parts, '')))),
+  withKsqldb(
+    ofString('TRIM', 'Removes leading and trailing spaces.', trimSpaces),
+    'any whitespace.',
+    fixed([STRING], STRING, (text: string) => text.trim()),
   ),
+  ofString('MD5', 'The MD5 digest, in hexadecimal.', (text) => hash('md5', text)),
+  scalar('CONCAT', 'Concatenates the arguments that are not NULL.', concatPresent),
   scalar(
     'CONCAT_WS',
     'Like CONCAT, with the first argument as a separator.',
@@ -159,10 +180,14 @@ export const stringFunctions = [
       ),
     ),
   ),
-  scalar(
-    'SUBSTRING',
-    'The part from a position, optionally of a length. The first position is 1, and the last -1.',
-    optional(1, fixed([STRING, INTEGER, INTEGER], STRING, substring)).flatMap(alsoForBytes),
+  withKsqldb(
+    scalar(
+      'SUBSTRING',
+      'The part from a position, optionally of a length. The first position is 1, and the last -1.',
+      slicing(substr),
+    ),
+    'counts UTF-16 code units, and a position before the start is 1.',
+    slicing(substring),
   ),
   scalar(
     'LPAD',
@@ -189,10 +214,14 @@ export const stringFunctions = [
     'Replaces each occurrence of the second argument with the third.',
     fixed([STRING, STRING, STRING], STRING, replace),
   ),
-  scalar(
-    'INSTR',
-    'The position of a substring, or 0. Optional: where to start (backward if negative), and which occurrence.',
-    optional(2, acceptingNull(fixed([STRING, STRING, INTEGER, INTEGER], INTEGER, instr))),
+  withKsqldb(
+    scalar(
+      'INSTR',
+      'The position of a substring, or 0. Optional: where to start (backward if negative), and which occurrence.',
+      optional(2, instrOverload),
+    ),
+    '0 for NULL.',
+    optional(2, acceptingNull(instrOverload)),
   ),
   scalar(
     'CHR',

@@ -1,5 +1,6 @@
 import type { Caller } from '@naru/service-kit'
 import type { Properties } from '../../catalog/catalog.ts'
+import { semanticsOf } from '../../semantics.ts'
 import type { Backend } from '../backend.ts'
 import { parseProperty } from '../config.ts'
 import type { ResultFormatName } from './result.ts'
@@ -10,7 +11,7 @@ import type { ResultFormatName } from './result.ts'
  * then retries or reports.
  */
 export async function tryLookup(
-  { log, tables, transient }: Backend,
+  { defaults, log, tables, transient }: Backend,
   caller: Caller,
   { sql, properties }: { readonly sql: string; readonly properties?: Properties },
   format: ResultFormatName,
@@ -22,6 +23,7 @@ export async function tryLookup(
   const job = { id: transient.newPullId(), sql, format, applicationId }
   try {
     for (const [name, value] of Object.entries(properties ?? {})) parseProperty(name, value)
+    if (semanticsOf({ ...defaults, ...properties }) !== semanticsOf(defaults)) return undefined
     await caller.requireTopics('READ', [table.topic])
     return await transient.pull(caller, () => thread.run('lookUp', job, { catalog }))
   } catch {

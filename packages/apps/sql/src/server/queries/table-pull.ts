@@ -2,6 +2,7 @@
 import type { Catalog } from '../../catalog/catalog.ts'
 import { isWindowBound, keyColumns } from '../../catalog/source.ts'
 import { compileRowQuery, type RowQuery } from '../../engine/row-query.ts'
+import { semanticsOf } from '../../semantics.ts'
 import { defaultProperties } from '../config.ts'
 import { formatResult, writeResult } from '../http/result-writer.ts'
 import type { Call } from '../threads/channel.ts'
@@ -59,7 +60,8 @@ export async function pullTable(
   const { source } = query
   checkPull(statement.query, source, properties)
   const path = accessPathOf(statement.query, query, properties, runtime.now)
-  if (applicationId !== undefined) {
+  // The cache is keyed by the text, so it holds only plans with the server's semantics.
+  if (applicationId !== undefined && semanticsOf(properties) === semanticsOf(context.config)) {
     lookups.add(sql, catalog, { statement, query }, () =>
       compileRowQuery({ ...statement.query, where: undefined }, catalog, runtime),
     )

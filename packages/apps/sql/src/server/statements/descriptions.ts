@@ -5,7 +5,8 @@ import { compilePersistentQuery } from '../../engine/compile-query.ts'
 import { lateTopicOf } from '../../engine/side-topics.ts'
 import { SqlError } from '../../errors.ts'
 import type { StatementOf } from '../../parser/ast.ts'
-import { explain } from '../../plan/explain.ts'
+import { explainQuery } from '../../plan/explain.ts'
+import { semanticsOf } from '../../semantics.ts'
 import { deadLetterTopicOf } from '../../topology/failure-policy.ts'
 import type { Field, SqlType } from '../../types/sql-type.ts'
 import type { Backend } from '../backend.ts'
@@ -131,7 +132,7 @@ export function describeQuery(backend: Backend, query: PersistentQuery) {
     fields: (sink ?? sources[0])?.columns.map(fieldOf),
     sources: sources.map(({ name }) => name),
     sinks: sink ? [sink.name] : [],
-    executionPlan: compiled ? explain(compiled.root) : '',
+    executionPlan: compiled ? explainQuery(compiled.root, semanticsOf(properties)) : '',
     topology: compiled?.topology.describe() ?? '',
     overriddenProperties: Object.fromEntries(
       Object.entries(properties).filter(([name, value]) => defaults[name] !== value),

@@ -5,7 +5,8 @@ import { insertedRecords } from '../../engine/insert-values.ts'
 import { type CatalogStatement, planStatement } from '../../engine/plan-statement.ts'
 import type { Statement, StatementOf } from '../../parser/ast.ts'
 import { parseStatement } from '../../parser/parse.ts'
-import { explain } from '../../plan/explain.ts'
+import { explainQuery } from '../../plan/explain.ts'
+import { semanticsOf } from '../../semantics.ts'
 import type { Call } from '../threads/channel.ts'
 import type { CallerHeaders, Executor } from '../threads/executor.ts'
 import { callerEnvironment } from './environment.ts'
@@ -52,7 +53,7 @@ export function explainSelect(
     queryType: isPush ? 'PUSH' : 'PULL',
     columns: compiled.columns,
     sources: compiled.sources.map(({ name }) => name),
-    executionPlan: explain(compiled.root),
+    executionPlan: explainQuery(compiled.root, semanticsOf(job.properties)),
     topology: isPush ? compiled.topology.describe() : '',
   }
 }
