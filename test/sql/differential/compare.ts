@@ -51,7 +51,11 @@ export async function* compareQueries(firstSeed: number, count: number): AsyncGe
       const expected = await batch.run(query, events.filter(canBeRead))
       // An empty result shows little.
       if (expected.length === 0 && random.chance(0.9)) continue
-      yield await compare(batch, { seed, query, workload: { ...generated, events } }, expected)
+      yield await compareVariants(
+        batch,
+        { seed, query, workload: { ...generated, events } },
+        expected,
+      )
       break
     }
   }
@@ -66,6 +70,31 @@ const canBeRead = ({ anomaly }: Event) => anomaly !== 'unfit value' && anomaly !
 function withUnknownValue(event: Event): Event {
   if (event.anomaly !== 'unfit value') return event
   return { ...event, anomaly: undefined, values: event.values?.with(0, 77) ?? null }
+}
+
+/**
+ * Also runs the variants of the query. Each is held to DuckDB's result for the original text, rather
+ * than to the original's output, because the schedule decides which stragglers are late.
+ */
+async function compareVariants(
+  batch: BatchEngine,
+  original: Case,
+  expected: unknown[][],
+): Promise<Outcome> {
+  const outcome = await compare(batch, original, expected)
+  if (outcome.problem !== undefined) return outcome
+  const conditions = [...outcome.conditions]
+  for (const [variation, statements] of original.query.variants ?? []) {
+    const variant = await compare(
+      batch,
+      { ...original, query: { ...original.query, statements } },
+      expected,
+    )
+    if (variant.problem !== undefined)
+      return { ...variant, conditions: [...variant.conditions, variation] }
+    conditions.push(variation)
+  }
+  return { ...outcome, conditions }
 }
 
 /**

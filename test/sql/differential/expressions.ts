@@ -69,6 +69,7 @@ export class Expressions {
     const forms = [
       sql`COALESCE(${column}, ${other})`,
       sql`CASE WHEN ${this.condition()} THEN ${column} ELSE ${other} END`,
+      sql`CASE WHEN ${this.condition()} IS NULL THEN ${column} ELSE ${other} END`,
       ...this.#functionsOf(column, other),
     ]
     return { ...random.pick(forms), kind }
@@ -91,6 +92,14 @@ export class Expressions {
     return sql`(${column} ${operator} ${random.pick(operands)})`
   }
 
+  /** A condition that few rows satisfy, like that of an alert. */
+  rareCondition(): Sql {
+    const column = this.#random.pick(this.#scope)
+    const isNull = sql`(${column} IS NULL)`
+    if (column.kind === 'timestamp' || column.kind === 'double') return isNull
+    return this.#random.pick([isNull, sql`(${column} = ${literals[column.kind]})`])
+  }
+
   /** @param canRetract Whether the call must be able to aggregate a table. */
   aggregate(canRetract: boolean): Expression {
     const random = this.#random
@@ -102,11 +111,8 @@ export class Expressions {
       { ...sql`COUNT(${operand})`, kind: 'integer' },
       { ...sql`${random.pick(['MIN', 'MAX'])}(${operand})`, kind },
     ]
-    // As in ksqlDB, the sum of no values is 0.
-    const orZero = (call: Sql) => differently(call, sql`COALESCE(${call}, 0)`)
-    if (kind === 'integer' || kind === 'decimal')
-      forms.push({ ...orZero(sql`SUM(${operand})`), kind })
-    if (kind === 'integer') forms.push({ ...orZero(sql`AVG(${operand})`), kind: 'double' })
+    if (kind === 'integer' || kind === 'decimal') forms.push({ ...sql`SUM(${operand})`, kind })
+    if (kind === 'integer') forms.push({ ...sql`AVG(${operand})`, kind: 'double' })
     if (!canRetract && kind === 'string') {
       const call = differently(sql`COUNT_DISTINCT(${operand})`, sql`COUNT(DISTINCT ${operand})`)
       forms.push({ ...call, kind: 'integer' })
@@ -114,7 +120,7 @@ export class Expressions {
     return random.pick(forms)
   }
 
-  /** A call whose result for no values is NULL. With `DISTINCT` or `FILTER`, that is always so. */
+  /** A call that may have `DISTINCT` or `FILTER`. */
   standardAggregate(needsClause = false): Expression {
     const random = this.#random
     const operand = this.any()
@@ -137,9 +143,16 @@ export class Expressions {
       case 'integer':
         return [sql`(${a} + ${b})`, sql`(${a} % 3)`, sql`ABS(${a} - 2)`]
       case 'string':
-        return [sql`UPPER(${a})`, sql`LOWER(${a})`, sql`TRIM(${a})`]
+        return [
+          sql`UPPER(${a})`,
+          sql`LOWER(${a})`,
+          sql`TRIM(${a})`,
+          sql`(${a} || ${b})`,
+          sql`CONCAT(${a}, ${b})`,
+          sql`SUBSTRING(${a}, 0, 2)`,
+        ]
       case 'decimal':
-        return [sql`(${a} - ${b})`]
+        return [sql`(${a} - ${b})`, sql`ROUND(${a}, 1)`]
       case 'timestamp':
         return [
           sql`CAST(DATE_TRUNC('${this.#random.pick(['hour', 'day'])}', ${a}) AS TIMESTAMP)`,

@@ -4,6 +4,7 @@ import {
   asValue,
   durationOf,
   type Generation,
+  isNamed,
   type Operand,
   originOf,
   type Relation,
@@ -86,8 +87,8 @@ export function joinUnbounded(
   b: Relation,
 ): Relation | undefined {
   const [left, right] = [generation.operandOf(a), generation.operandOf(b)]
-  // A join on the key of a table is a lookup.
-  const candidates = right.columns.slice(b.isTable ? right.key.length : 0)
+  // A join on the key of a named table is a lookup.
+  const candidates = right.columns.slice(b.isTable && isNamed(b) ? right.key.length : 0)
   const pairs = anyPairs(generation, left, candidates)
   if (pairs === undefined) return undefined
   const type = generation.random.pick(joinTypes)
@@ -114,6 +115,7 @@ export function joinStreamWithTable(
   if (pairs === undefined) return undefined
   const { record, attribute } = left.times!
   const syntax = random.pick(['', '', 'AS OF', 'AS OF', 'PROCTIME'] as const)
+  if (syntax === '' && !isNamed(b)) return undefined
   const time = syntax !== 'AS OF' ? record : attribute?.isShifted ? undefined : attribute
   // The oracle has the versions of a source. Of other tables, it knows only the final rows.
   const hasVersions = b.source !== undefined && b.source.timeType === undefined

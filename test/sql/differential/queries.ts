@@ -1,5 +1,5 @@
 /** Generates a query whose final result does not depend on the order of processing. */
-import type { SeededRandom } from '@naru/fakes'
+import { SeededRandom } from '@naru/fakes'
 import type { Column, Source, Workload } from './data.ts'
 import { differently, type Expression, joined, sql } from './expressions.ts'
 import {
@@ -10,7 +10,16 @@ import {
   joinUnbounded,
 } from './joins.ts'
 import { analyze, distinct } from './over.ts'
-import { asValue, Generation, originOf, type Relation, selectList } from './relations.ts'
+import {
+  asValue,
+  Generation,
+  isNamed,
+  originOf,
+  type Relation,
+  selectList,
+  type Variation,
+  variations,
+} from './relations.ts'
 import { aggregateWindowFunction, joinWindows, rankWindows, windowRows } from './windows.ts'
 
 export interface Query {
@@ -30,10 +39,23 @@ export interface Query {
   readonly needsRecentRows: boolean
   readonly joinsChangingTable?: boolean
   readonly features: ReadonlySet<string>
+  /** Other statements that must have the same result. */
+  readonly variants?: ReadonlyMap<Variation, readonly string[]>
 }
 
 export function generateQuery(random: SeededRandom, workload: Workload): Query {
-  const generation = new Generation(random, workload)
+  const seed = random.below(2 ** 30)
+  const generate = (variation?: Variation) =>
+    queryOf(new Generation(new SeededRandom(seed), workload, variation))
+  const query = generate()
+  const variants = variations
+    .map((variation) => [variation, generate(variation).statements] as const)
+    .filter(([, statements]) => `${statements}` !== `${query.statements}`)
+  return { ...query, variants: new Map(variants) }
+}
+
+function queryOf(generation: Generation): Query {
+  const { random } = generation
   generation.maxChainLength = random.pick([0, 0, 1, 2])
   const depth = random.pick(generation.maxChainLength > 0 ? [1, 1, 2] : [0, 0, 1, 1, 2])
   const root = generation.oneOf(
@@ -134,7 +156,14 @@ function project(generation: Generation, input: Relation): Relation {
   const values = generation.some(4, () => generation.over(columns).any())
   const { list, shape } = selectList(key, values, times)
   const query = sql`SELECT ${list} FROM ${text}${generation.filter(columns)}`
-  return { text: query, ...shape, ...originOf(input), isTable, hasUniqueTimes }
+  return {
+    text: query,
+    ...shape,
+    ...originOf(input),
+    isTable,
+    hasUniqueTimes,
+    isCopy: isNamed(input),
+  }
 }
 
 function repartition(generation: Generation, input: Relation): Relation | undefined {
@@ -200,14 +229,8 @@ function grouping(generation: Generation, input: Relation) {
     .filter((key) => key !== undefined)
   const key = [...new Map(keys.map((each) => [each.naru, each])).values()]
   const calls = generation.some(3, () => generation.noted(expressions.aggregate(input.isTable)))
-  const filter = generation.random.chance(0.3) ? expressions.condition() : sql`true`
-  // As in ksqlDB, rows with NULL in their key are dropped.
-  const conditions = [filter, ...key.map((each) => sql`${each} IS NOT NULL`)]
-  const where = differently(sql`WHERE ${filter}`, sql`WHERE ${joined(conditions, ' AND ')}`)
-  // As in ksqlDB, a query without subqueries keeps a group of a table that has lost all its rows.
-  const keepsEmptyGroups = input.isTable && (input.source ?? input.link) !== undefined
-  const minCount = generation.random.chance(0.25) ? 2 : Number(keepsEmptyGroups)
-  const having = minCount > 0 ? sql` HAVING COUNT(*) >= ${minCount}` : sql``
+  const where = generation.filter(operand.columns)
+  const having = generation.random.chance(0.25) ? ' HAVING COUNT(*) >= 2' : ''
   return key.length === 0 ? undefined : { operand, key, calls, where, having }
 }
 
@@ -289,15 +312,15 @@ function rank(generation: Generation, input: Relation): Relation | undefined {
     kind: 'integer',
   }
   const { list, shape } = selectList([key, number], values)
+  // The limit must be directly around ROW_NUMBER, so this is not a table that can be wrapped.
   const numbered = generation.operandOf({
     text: sql`SELECT ${list} FROM ${text}`,
     ...shape,
     ...originOf(input),
-    isTable: true,
+    isTable: false,
   })
   const kept = selectList(numbered.key.slice(0, limit === 1 ? 1 : 2), numbered.columns.slice(2))
-  // The key of a topic cannot be NULL.
-  const where = sql`${numbered.key[1]!} <= ${limit} AND ${numbered.key[0]!} IS NOT NULL`
+  const where = sql`${numbered.key[1]!} <= ${limit}`
   const query = sql`SELECT ${kept.list} FROM ${numbered.text} WHERE ${where}`
   return { text: query, ...kept.shape, ...originOf(input), isTable: true }
 }

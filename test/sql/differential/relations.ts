@@ -6,6 +6,7 @@ import {
   differently,
   type Expression,
   Expressions,
+  joined,
   type Sql,
   sql,
 } from './expressions.ts'
@@ -33,7 +34,11 @@ export interface Relation {
   readonly source?: Source
   /** The name of the stream or table that another query writes with its rows. */
   readonly link?: string
+  /** Whether it only filters and projects a named relation. */
+  readonly isCopy?: boolean
 }
+
+export const isNamed = ({ source, link, isCopy }: Relation) => Boolean(source || link || isCopy)
 
 export interface TimeAttribute extends Sql {
   readonly type: TimeType
@@ -73,6 +78,10 @@ type Need =
   /** A row joins a table that can change afterwards. */
   | 'versions'
 
+/** Edits of a query that must not change its result. */
+export const variations = ['tables in subqueries', 'always-true filters'] as const
+export type Variation = (typeof variations)[number]
+
 /** The state of the generation of one query. */
 export class Generation {
   readonly random: SeededRandom
@@ -87,9 +96,12 @@ export class Generation {
   /** A source for each time that the query reads it. */
   readonly reads: Source[] = []
   readonly needs: Need[] = []
+  /** Must not affect the use of `random`, so that a seed yields the same query otherwise. */
+  readonly #variation: Variation | undefined
   #names = 0
 
-  constructor(random: SeededRandom, workload: Workload) {
+  constructor(random: SeededRandom, workload: Workload, variation?: Variation) {
+    this.#variation = variation
     this.random = random
     this.workload = workload
   }
@@ -129,6 +141,8 @@ export class Generation {
       this.definitions.push(sql`Q${alias} AS ${reference}`)
       reference = sql`Q${alias}`
     }
+    if (isTable && this.#variation === 'tables in subqueries')
+      reference = sql`(SELECT * FROM ${reference})`
     const expressions = columnsOf(alias, columns)
     const times = { record: sql`${alias}.TS`, attribute: this.#attributeOf(relation, alias) }
     return {
@@ -187,7 +201,16 @@ export class Generation {
 
   /** A WHERE clause, or nothing. */
   filter(scope: readonly Expression[]): Sql {
-    return this.random.chance(0.3) ? sql` WHERE ${this.over(scope).condition()}` : sql``
+    const conditions: Sql[] = []
+    if (this.random.chance(0.25)) conditions.push(this.over(scope).condition())
+    else if (this.random.chance(0.15)) {
+      this.uses('rare filter')
+      conditions.push(this.over(scope).rareCondition())
+    }
+    const column = this.random.pick(scope)
+    if (this.#variation === 'always-true filters')
+      conditions.push(sql`(${column} IS NULL OR ${column} IS NOT NULL)`)
+    return conditions.length === 0 ? sql`` : sql` WHERE ${joined(conditions, ' AND ')}`
   }
 
   /** A ksqlDB grace period that covers the disorder. A watermark makes it optional. */
