@@ -72,14 +72,15 @@ export function simulate(
     .flatMap((topology, index) => topology.plan(`test${index || ''}`).subtopologies)
     .flatMap(({ stores }) => stores)
     .map((store) => [store.topic, `${store.kind} ${store.windowSizeMs}`])
-  const isTable = catalog.sources.get('R')?.kind === 'TABLE'
+  const { kind, topic = 'R' } = [...catalog.queries.values()].at(-1)?.sink ?? {}
+  const isTable = kind === 'TABLE'
   const isUpdated = isTable && !commands.at(-1)!.includes('EMIT FINAL')
 
-  /** Closes the last windows, and returns the rows of the topic `R`. */
+  /** Closes the last windows, and returns the rows of the last sink. */
   async function finish(): Promise<string[]> {
     await simulator.run()
     for (const _ of topologies) await simulator.advanceWallClockTime(dayMs)
-    const rows = simulator.records('R').map(({ partition, key, value, timestamp }) => {
+    const rows = simulator.records(topic).map(({ partition, key, value, timestamp }) => {
       const id = `${partition} ${key?.toString('hex')}`
       return [id, value && `${id} ${value}${isTable ? '' : ` ${timestamp}`}`] as const
     })

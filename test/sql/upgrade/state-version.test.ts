@@ -28,35 +28,50 @@ it('a query of another state version fails alone, keeps its state, and can be cr
   })
   const execute = (script: string) => executeSql(server, script, fromEarliest)
   const rowsOf = (table: string) => queryRows(server, `SELECT * FROM ${table}`)
-  const insert = "INSERT INTO a VALUES ('x', 1);"
-  const [, , { commandSequenceNumber }] = await execute(
-    declaration + counts('stale') + counts('other') + insert,
-  )
-  await expect.poll(() => rowsOf('stale'), poll).toEqual([['x', 1]])
+  const insert = (v: number) => `INSERT INTO a VALUES ('x', ${v});`
+  const script = `${declaration} ${counts('stale')}
+    CREATE STREAM copy AS SELECT * FROM a;
+    CREATE SOURCE TABLE latest (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC = 'a', FORMAT = 'JSON');`
+  const { commandSequenceNumber } = (await execute(script + counts('other'))).at(-1)
+  await execute(insert(1))
+  for (const name of ['stale', 'copy'])
+    await expect.poll(() => rowsOf(name), poll).toEqual([['x', 1]])
 
-  const { catalog } = await TestEngine.of(declaration + counts('stale'))
-  const id = 'CTAS_STALE_0'
-  const command = { queries: [[id, { ...catalog.queries.get(id), stateVersion: 2 }]] }
+  const { catalog } = await TestEngine.of(script)
+  const queries = [...catalog.queries].map(([id, query]) => [id, { ...query, stateVersion: 3 }])
   await using producer = client.producer()
   await producer.send({
     topic: commandTopic,
     key: String(commandSequenceNumber + 1),
-    value: JSON.stringify({ formatVersion: 3, id, message: '', command, applications: [] }),
+    value: JSON.stringify({
+      formatVersion: 4,
+      id: '',
+      message: '',
+      command: { queries },
+      applications: [],
+    }),
   })
-  const error = `${id} has state version 2, but this server supports only version 3. Drop STALE`
+
+  const error = 'CTAS_STALE_0 has state version 3, but this server supports only version 4'
   const describe = async () => (await execute('SHOW QUERIES EXTENDED;'))[0].queryDescriptions
-  await expect.poll(describe, poll).toMatchObject([{ state: 'ERROR' }, { state: 'RUNNING' }])
-  const [{ queryErrors, consumerGroupId }] = await describe()
-  expect(queryErrors[0].errorMessage).toContain(error)
+  await expect
+    .poll(describe, poll)
+    .toMatchObject(['ERROR', 'ERROR', 'RUNNING', 'RUNNING'].map((state) => ({ state })))
+  const [stale, copy] = await describe()
   await expect(rowsOf('stale')).rejects.toThrow(error)
   await expect(execute(counts('stale'))).rejects.toThrow(error)
 
-  await execute(insert)
-  await expect.poll(() => rowsOf('other'), poll).toEqual([['x', 2]])
-  expect(await client.admin.groups.offsets(consumerGroupId)).toMatchObject([{ offset: 1n }])
+  await execute(insert(2))
+  for (const name of ['other', 'latest'])
+    await expect.poll(() => rowsOf(name), poll).toEqual([['x', 2]])
+  const offsets = await client.admin.groups.offsets(stale.consumerGroupId)
+  expect(offsets.filter(({ topic }) => topic === 'a')).toMatchObject([{ offset: 1n }])
   const topics = (await client.admin.listTopics()).map(({ name }) => name)
-  expect(topics).toContain(`${consumerGroupId}-aggregate-changelog`)
+  expect(topics).toContain(`${stale.consumerGroupId}-aggregate-changelog`)
 
-  await execute(`DROP TABLE stale DELETE TOPIC; ${counts('stale')}`)
-  await expect.poll(() => rowsOf('stale'), poll).toEqual([['x', 2]])
+  for (const { queryErrors } of [stale, copy])
+    await executeSql(server, queryErrors[0].errorMessage.replace(/.*\n/, ''))
+  await execute(insert(3))
+  await expect.poll(() => rowsOf('stale_v4'), poll).toEqual([['x', 3]])
+  await expect.poll(() => rowsOf('copy'), poll).toEqual([1, 2, 3].map((v) => ['x', v]))
 })

@@ -16,10 +16,11 @@ export const defaultStateTtlMs = (properties: Properties) =>
  * Identifies how a statement is translated to internal topics, stores and results. A stored query
  * is planned again at each start, so one of another version would misread its own state.
  */
-export const currentStateVersion = 3
+export const currentStateVersion = 4
 
-export const hasSupportedState = (query: PersistentQuery) =>
-  query.stateVersion === currentStateVersion
+/** The query of a source table only stores the rows of its topic, as it did in version 3. */
+export const hasSupportedState = ({ stateVersion, sink }: PersistentQuery) =>
+  stateVersion === currentStateVersion || (stateVersion === 3 && sink === undefined)
 
 /** Has all that is needed to build the query's topology, whatever happens to the catalog later. */
 export interface PersistentQuery {
@@ -31,8 +32,8 @@ export interface PersistentQuery {
   readonly types: readonly (readonly [string, SqlType])[]
   /** `STATE_TTL`, in milliseconds of event time. */
   readonly stateTtlMs?: number | undefined
-  /** The `currentStateVersion` of the server that created the query. Default: 1. */
-  readonly stateVersion?: number | undefined
+  /** The `currentStateVersion` of the server that created the query. */
+  readonly stateVersion: number
   /** `START_FROM`. A replacement that repeats it continues from the query's offsets. */
   readonly startFrom?: string | undefined
   /** The query of a source table has no sink. It only makes the table queryable. */

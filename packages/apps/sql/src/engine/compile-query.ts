@@ -1,17 +1,14 @@
 /** Prepares queries for running. Nothing here has side effects. */
 import {
   type Catalog,
-  currentStateVersion,
   defaultStateTtlMs,
   hasSupportedState,
   type PersistentQuery,
   withWriters,
 } from '../catalog/catalog.ts'
 import type { Column, Source } from '../catalog/source.ts'
-import { SqlError } from '../errors.ts'
 import type { FunctionRegistry } from '../functions/definition.ts'
-import type { Query, StatementOf } from '../parser/ast.ts'
-import { parseStatement } from '../parser/parse.ts'
+import type { Query } from '../parser/ast.ts'
 import { planQuery } from '../plan/query-planner.ts'
 import { sourceTablePlan } from '../plan/source-table.ts'
 import { allSteps, type ProjectStep } from '../plan/steps.ts'
@@ -24,6 +21,7 @@ import {
 } from '../topology/queries.ts'
 import type { Runtime } from '../topology/runtime.ts'
 import { withImplicitGroup } from './implicit-group.ts'
+import { planStored, unsupportedVersion } from './stored-query.ts'
 
 export interface QueryRuntime extends Runtime {
   readonly functions: FunctionRegistry
@@ -34,32 +32,11 @@ export interface CompiledQuery extends QueryTopology {
   readonly root: ProjectStep
 }
 
-function checkStateVersion(query: PersistentQuery): void {
-  if (hasSupportedState(query)) return
-  const { id, stateVersion = 1, isDefining, sink, sources } = query
-  const remedy = isDefining ? `Drop ${(sink ?? sources[0])?.name}` : 'Terminate the query'
-  throw new SqlError(
-    'INCOMPATIBLE_UPGRADE',
-    `Query ${id} has state version ${stateVersion}, but this server supports only version ${currentStateVersion}. ${remedy} and create it again, or use the version of Naru that created it`,
-  )
-}
-
 /** The logical plan depends only on what the query has stored, so every server gets the same. */
 export function replan(query: PersistentQuery, functions: FunctionRegistry): ProjectStep {
-  checkStateVersion(query)
+  if (!hasSupportedState(query)) throw unsupportedVersion(query, functions)
   if (query.sink === undefined) return sourceTablePlan(query.sources[0] as Source)
-  const statement = parseStatement(query.statement) as StatementOf<
-    'createAsSelect' | 'insertSelect'
-  >
-  const sources = new Map(query.sources.map((source) => [source.name, source]))
-  const context = {
-    functions,
-    sources,
-    types: new Map(query.types),
-    stateTtlMs: query.stateTtlMs,
-    semantics: semanticsOf(query.properties),
-  }
-  return planQuery(statement.query, context, true, query.isDefining ? undefined : query.sink).root
+  return planStored(query, functions, semanticsOf(query.properties)).root
 }
 
 export function compilePersistentQuery(

@@ -8,7 +8,7 @@ import {
 import type { Column, Source } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
 import type { Query } from '../parser/ast.ts'
-import { planQuery, type QueryPlan } from '../plan/query-planner.ts'
+import { planQuery, type QueryPlan, resultColumnsOf } from '../plan/query-planner.ts'
 import { allSteps, inputsOf, isExchange, type Step } from '../plan/steps.ts'
 import { semanticsOf } from '../semantics.ts'
 import { persistentTopology } from '../topology/queries.ts'
@@ -62,10 +62,7 @@ export function analyze(
       'Windows and bounded joins expire by themselves, and tables lose state with their rows.',
     )
   }
-  const columnsOf = (selected: QueryPlan['keyColumns'], role: Column['role']) =>
-    selected.map(({ name, expression }) => ({ name, type: expression.type, role }))
-  const columns = [...columnsOf(plan.keyColumns, 'key'), ...columnsOf(plan.valueColumns, 'value')]
-  return { ...plan, columns, types: [...used], stateTtlMs }
+  return { ...plan, columns: resultColumnsOf(plan), types: [...used], stateTtlMs }
 }
 
 /**

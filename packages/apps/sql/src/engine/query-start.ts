@@ -1,27 +1,15 @@
 /** `START_FROM`: where a new query starts in its streams. It always reads its tables in full. */
-import type { Catalog } from '../catalog/catalog.ts'
+import { type Catalog, hasSupportedState } from '../catalog/catalog.ts'
 import type { Source } from '../catalog/source.ts'
-import { allSteps, type Step } from '../plan/steps.ts'
+import { hasStreamState } from '../plan/stream-state.ts'
 import { parseTimestamp } from '../types/text.ts'
 import { replan } from './compile-query.ts'
 import type { AnalyzedQuery } from './persistent-query.ts'
 import type { Environment, QueryStart } from './plan.ts'
+import { planSuccessor } from './stored-query.ts'
 import type { WithClause } from './with-clause.ts'
 
 export const startProperty = 'START_FROM'
-
-/** The steps whose result for a row does not depend on earlier rows of a stream. */
-const rowSteps = new Set<Step['kind']>([
-  'source',
-  'filter',
-  'project',
-  'explode',
-  'subquery',
-  'union',
-  'rekey',
-  'convertKey',
-  'repartition',
-])
 
 export function planStart(
   clause: WithClause,
@@ -43,7 +31,7 @@ export function planStart(
       startProperty,
       `cannot skip rows of ${shared}, which is also a table's topic`,
     )
-  const warnings = allSteps(root).some(remembersStream)
+  const warnings = hasStreamState(root)
     ? [
         'The query starts without state. Its aggregates, windows and joins of streams cover only the rows from START_FROM on.',
       ]
@@ -59,7 +47,10 @@ export function planStart(
     const message = `names ${id}, which would write the same rows to ${sink.topic}`
     throw clause.error(startProperty, message, `First run PAUSE ${id}.`)
   }
-  const isStateless = !allSteps(replan(predecessor, functions)).some(remembersStream)
+  const previous = hasSupportedState(predecessor)
+    ? replan(predecessor, functions)
+    : planSuccessor(predecessor, functions)?.root
+  const isStateless = previous !== undefined && !hasStreamState(previous)
   if (!isPaused)
     warnings.push(`${id} is not paused, so both queries process the rows from its last commit on.`)
   else if (!isStateless)
@@ -67,11 +58,6 @@ export function planStart(
       `Rows that ${id} has read but not yet written, as in open windows, are not taken over.`,
     )
   return { start: { topics, queryId: id, isStateless }, warnings }
-}
-
-function remembersStream(step: Step): boolean {
-  if (step.kind === 'join') return !step.left.isTable && !step.right.isTable
-  return !rowSteps.has(step.kind) && allSteps(step).some(({ isTable }) => !isTable)
 }
 
 function timeOf(text: string, clause: WithClause): number {

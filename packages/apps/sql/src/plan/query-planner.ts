@@ -1,6 +1,6 @@
 import { isSame, type Typed } from '../analyzer/typed.ts'
 import { findSource } from '../catalog/catalog.ts'
-import type { Source } from '../catalog/source.ts'
+import type { Column, Source } from '../catalog/source.ts'
 import type { Query } from '../parser/ast.ts'
 import { sourceRelationsOf } from '../parser/queries.ts'
 import { planInsertion } from './insertion.ts'
@@ -52,4 +52,11 @@ export function planQuery(
       keys.findIndex((candidates) => candidates.some((key) => isSame(key, expression))),
     ),
   }
+}
+
+/** The columns that a persistent query writes, keys first. */
+export function resultColumnsOf({ keyColumns, valueColumns }: QueryPlan): Column[] {
+  const columnsOf = (selected: readonly Selected[], role: Column['role']) =>
+    selected.map(({ name, expression }) => ({ name, type: expression.type, role }))
+  return [...columnsOf(keyColumns, 'key'), ...columnsOf(valueColumns, 'value')]
 }

@@ -135,7 +135,9 @@ export function describeQuery(backend: Backend, query: PersistentQuery) {
     executionPlan: compiled ? explainQuery(compiled.root, semanticsOf(properties)) : '',
     topology: compiled?.topology.describe() ?? '',
     overriddenProperties: Object.fromEntries(
-      Object.entries(properties).filter(([name, value]) => defaults[name] !== value),
+      Object.entries(properties).filter(
+        ([name, value]) => name in defaults && defaults[name] !== value,
+      ),
     ),
     state: runner?.state ?? null,
     consumerGroupId: runner?.applicationId,

@@ -1,0 +1,127 @@
+/** Plans a stored query, and tells how to replace one of another state version. */
+import { currentStateVersion, type PersistentQuery } from '../catalog/catalog.ts'
+import { formatColumns, type Source } from '../catalog/source.ts'
+import { SqlError } from '../errors.ts'
+import type { FunctionRegistry } from '../functions/definition.ts'
+import type { StatementOf } from '../parser/ast.ts'
+import { parseStatement } from '../parser/parse.ts'
+import { tokenize } from '../parser/tokens.ts'
+import { planQuery, type QueryPlan, resultColumnsOf } from '../plan/query-planner.ts'
+import { hasStreamState } from '../plan/stream-state.ts'
+import { allSemantics, type Semantics, semanticsKey } from '../semantics.ts'
+import { formatName } from '../types/sql-type.ts'
+
+const statementOf = ({ statement }: PersistentQuery) =>
+  parseStatement(statement) as StatementOf<'createAsSelect' | 'insertSelect'>
+
+/** @param query Any but that of a source table. */
+export function planStored(
+  query: PersistentQuery,
+  functions: FunctionRegistry,
+  semantics: Semantics,
+): QueryPlan {
+  const context = {
+    functions,
+    semantics,
+    sources: new Map(query.sources.map((source) => [source.name, source])),
+    types: new Map(query.types),
+    stateTtlMs: query.stateTtlMs,
+  }
+  return planQuery(
+    statementOf(query).query,
+    context,
+    true,
+    query.isDefining ? undefined : query.sink,
+  )
+}
+
+/**
+ * Plans the text of a query of another state version, with the first semantics that yield the
+ * columns of its sink. Undefined if neither does.
+ */
+export function planSuccessor(query: PersistentQuery, functions: FunctionRegistry) {
+  const { sink, isDefining } = query
+  if (sink === undefined) return undefined
+  for (const semantics of allSemantics) {
+    try {
+      const plan = planStored(query, functions, semantics)
+      if (!isDefining || yields(plan, sink)) return { root: plan.root, semantics }
+    } catch (error) {
+      if (!(error instanceof SqlError)) throw error
+    }
+  }
+  return undefined
+}
+
+function yields(plan: QueryPlan, { kind, columns }: Source): boolean {
+  return (
+    plan.root.isTable === (kind === 'TABLE') &&
+    formatColumns(resultColumnsOf(plan)) === formatColumns(columns)
+  )
+}
+
+/** The error of a query whose state this server would misread. Statements follow its first line. */
+export function unsupportedVersion(query: PersistentQuery, functions: FunctionRegistry): SqlError {
+  const problem = `Query ${query.id} has state version ${query.stateVersion}, but this server supports only version ${currentStateVersion}. Its state is kept for the version of Naru that created it.`
+  return new SqlError('INCOMPATIBLE_UPGRADE', `${problem} ${remedyOf(query, functions).join('\n')}`)
+}
+
+/**
+ * A query without state hands its offsets to its successor. Any other must read its input again.
+ * That takes a new topic: in the old one, it would repeat the rows of a stream, and would leave
+ * the rows of a table that have been deleted since.
+ */
+function remedyOf(query: PersistentQuery, functions: FunctionRegistry): string[] {
+  const { id, sink, sources, isDefining } = query
+  if (sink === undefined) return [`Drop ${sources[0]?.name}, and create it again.`]
+  const { root, semantics } = planSuccessor(query, functions) ?? {}
+  const reference = 'see "Semantics" in docs/reference/SQL.md'
+  if (root === undefined)
+    return [
+      `Its statement no longer yields the columns of ${sink.name} (${reference}). Adapt it, and run it from the earliest offsets into a new topic.`,
+    ]
+  const run = `Results can differ for NULL and some functions (${reference}). Set the overridden properties that EXPLAIN ${id} lists, and run:`
+  const setting = `SET '${semanticsKey}' = '${semantics}';`
+  if (!root.isTable && !hasStreamState(root)) {
+    const verb = isDefining ? 'CREATE OR REPLACE STREAM' : 'INSERT INTO'
+    return [
+      `A new query can continue at its offsets. ${run}`,
+      setting,
+      `PAUSE ${formatName(id)};`,
+      rewritten(query, `${verb} ${formatName(sink.name)}`, 'START_FROM', id),
+      ...(isDefining ? [] : [`TERMINATE ${formatName(id)};`]),
+    ]
+  }
+  const name = `${sink.name}_V${currentStateVersion}`
+  const preparation = isDefining ? '' : ` Declare ${name} like ${sink.name}, on a new topic.`
+  return [
+    `A new query can compute ${name} from the input that is still retained. Afterwards, move the readers of ${sink.name} there, and terminate ${id}.${preparation} ${run}`,
+    setting,
+    "SET 'auto.offset.reset' = 'earliest';",
+    isDefining
+      ? rewritten(
+          query,
+          `CREATE ${sink.kind} ${formatName(name)}`,
+          'KAFKA_TOPIC',
+          `${sink.topic}_V${currentStateVersion}`,
+        )
+      : rewritten(query, `INSERT INTO ${formatName(name)}`),
+  ]
+}
+
+/** The statement of `query` with another beginning and one more property, without its own start. */
+function rewritten(query: PersistentQuery, head: string, name?: string, value?: string): string {
+  const statement = statementOf(query)
+  const text = query.statement
+  const properties = statement.properties
+    .filter((property) => ![name, 'START_FROM', 'QUERY_ID'].includes(property.name.toUpperCase()))
+    .map((property) => text.slice(property.at.start, property.value.at.end))
+    .concat(name === undefined ? [] : `${name} = '${value}'`)
+  const last = statement.properties.at(-1)?.value
+  const { end } = (
+    last ?? (statement.kind === 'insertSelect' ? statement.target : statement.source)
+  ).at
+  // After the last property, the first token closes the WITH clause.
+  const rest = tokenize(text.slice(end), end)[last ? 1 : 0]?.startOffset
+  return `${head} ${properties.length > 0 ? `WITH (${properties.join(', ')}) ` : ''}${text.slice(rest)}`
+}
