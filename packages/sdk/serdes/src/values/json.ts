@@ -11,6 +11,9 @@ const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
  * unrolled because V8 then skips ahead, and scans several times faster than with `{16}`.
  */
 const mayLosePrecision = new RegExp(String.raw`${'[0-9.]'.repeat(16)}|\d[eE][+-]?\d\d\d`)
+const longNumbers = new RegExp(mayLosePrecision, 'g')
+const numberCodes = new Set(Buffer.from('0123456789.eE+-'))
+const isInNumber = (code: number) => numberCodes.has(code)
 
 /**
  * Parses JSON without rounding: an unsafe integer becomes a bigint, and any other number that a
@@ -19,10 +22,29 @@ const mayLosePrecision = new RegExp(String.raw`${'[0-9.]'.repeat(16)}|\d[eE][+-]
  * @throws SyntaxError for malformed JSON, or TypeError for a number of more than 1,000 digits.
  */
 export function parseJson(text: string): Value {
-  if (!mayLosePrecision.test(text)) return JSON.parse(text)
+  if (!needsSource(text)) return JSON.parse(text)
   return JSON.parse(text, (_, value, { source = '' }: { source?: string } = {}) =>
     typeof value === 'number' && mayLosePrecision.test(source) ? exactNumber(value, source) : value,
   )
+}
+
+/**
+ * Whether `JSON.parse` could round a number of `text`. Most long numbers are doubles in their
+ * shortest form, such as 0.30000000000000004, and a reviver makes parsing seven times as slow.
+ * Digits within a string can only cause a needless `true`.
+ */
+function needsSource(text: string): boolean {
+  longNumbers.lastIndex = 0
+  while (longNumbers.test(text)) {
+    let [start, end] = [longNumbers.lastIndex, longNumbers.lastIndex]
+    while (isInNumber(text.charCodeAt(start - 1))) start--
+    while (isInNumber(text.charCodeAt(end))) end++
+    const source = text.slice(start, end)
+    const number = Number(source)
+    if (Math.abs(number) > Number.MAX_SAFE_INTEGER || String(number) !== source) return true
+    longNumbers.lastIndex = end
+  }
+  return false
 }
 
 function exactNumber(number: number, source: string): Value {
