@@ -1,4 +1,4 @@
-import { serviceFlags } from '@naru/runtime/v8-flags'
+import { serviceFlagsOf } from '@naru/runtime/v8-flags'
 import { executable } from './naru.ts'
 import { ServerProcess } from './server-process.ts'
 
@@ -17,7 +17,7 @@ export class ServiceProcess extends ServerProcess implements AsyncDisposable {
     const flags = settings.flatMap((setting) => ['--set', setting])
     const service = new ServiceProcess(['-b', bootstrap, '--port', String(port), ...flags], {
       program: [executable, name, 'start'],
-      execArgv: serviceFlags,
+      execArgv: serviceFlagsOf(process.versions.node, name),
       env,
     })
     service.url = (await service.ready).url as string

@@ -4,7 +4,7 @@ import { exitUnlessBrokerPlatform } from '@naru/platform/broker-platform'
 import {
   brokerVariables,
   relaunchWithFlags,
-  serviceFlags,
+  serviceFlagsOf,
   throughputFlags,
 } from '@naru/runtime/v8-flags'
 
@@ -12,7 +12,8 @@ const { positionals } = parseArgs({ options: { color: { type: 'string' } }, stri
 if (['start', 'dev', 'demo'].includes(positionals[0] ?? '')) exitUnlessBrokerPlatform()
 if (positionals[0] === 'start') relaunchWithFlags(throughputFlags, brokerVariables)
 const isService = services.some(({ name }) => name === positionals[0])
-if (isService && positionals[1] === 'start') relaunchWithFlags(serviceFlags)
+if (isService && positionals[1] === 'start')
+  relaunchWithFlags(serviceFlagsOf(process.versions.node, positionals[0]))
 
 // Imported late, so that a relaunch does not load them twice.
 if (process.argv[2] === 'kafka-tool') {

@@ -31,12 +31,27 @@ export const brokerVariables: Readonly<Record<string, string>> = {
   MALLOC_ARENA_MAX: '2',
 }
 
-/** Flags that keep the resident size of a service low. */
-export function serviceFlagsOf(version = process.versions.node): readonly string[] {
+/**
+ * Queries allocate kilobytes per row, and a row lives until a broker has acknowledged its result.
+ * These are flags of the process, because a flag overrides the `resourceLimits` of a thread.
+ */
+const sqlHeapFlags = [
+  // With less, the rows in flight survive two young GCs, and only a full one frees them.
+  '--max-semi-space-size=32',
+  // As in `throughputFlagsOf`, these keep fetched buffers from starting full GCs.
+  '--external-memory-accounted-in-global-limit',
+  '--initial-old-space-size=96',
+]
+
+/** Flags that keep the resident size of a service low. `service` is its name in the CLI. */
+export function serviceFlagsOf(
+  version = process.versions.node,
+  service?: string,
+): readonly string[] {
   if (!version.startsWith('24.')) return []
   return [
-    // Loading modules grows the young generation, and an idle process does not shrink it.
-    '--max-semi-space-size=4',
+    // Loading modules grows the young generation, and an idle process is slow to shrink it.
+    ...(service === 'sql' ? sqlHeapFlags : ['--max-semi-space-size=4']),
     // Left to V8, the heap of a busy process grows to four times its live size between full GCs.
     '--heap-growing-percent=50',
     // Node's type stripper is WebAssembly. Optimizing it leaves over 10 MB in the allocator.

@@ -14,7 +14,11 @@ export class LocalService extends ForkedServer<{ readonly url: string }> {
   ) {
     const args = [name, 'start', ...flags]
     super(
-      { args, execArgv: serviceFlagsOf(options.node?.version), output: new RotatingLog(logFile) },
+      {
+        args,
+        execArgv: serviceFlagsOf(options.node?.version, name),
+        output: new RotatingLog(logFile),
+      },
       {},
       options,
     )
