@@ -12,6 +12,8 @@ export interface Installation {
   readonly executable: string
   /** The flags for Node with which that commit starts a broker. */
   readonly brokerFlags: readonly string[]
+  /** The same for a SQL server. */
+  readonly sqlFlags: readonly string[]
 }
 
 export const repositoryRoot = join(import.meta.dirname, '../../../..')
@@ -69,7 +71,11 @@ export async function installCommit(
   }
   const flagsModule = find(directory, 'packages/*/*/src/v8-flags.ts')
   const flags = flagsModule === undefined ? {} : await import(pathToFileURL(flagsModule).href)
-  return { executable: executableIn(directory), brokerFlags: flags.throughputFlags ?? [] }
+  return {
+    executable: executableIn(directory),
+    brokerFlags: flags.throughputFlags ?? [],
+    sqlFlags: flags.serviceFlagsOf?.(process.versions.node, 'sql') ?? [],
+  }
 }
 
 async function install(hash: string, cwd: string, signal: AbortSignal | undefined): Promise<void> {

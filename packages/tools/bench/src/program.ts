@@ -17,6 +17,7 @@ export function program(): Program {
     queue: () => import('./commands/queue.ts'),
     bullmq: () => import('./commands/bullmq.ts'),
     'sql-latency': () => import('./commands/sql-latency.ts'),
+    'sql-cpu': () => import('./commands/sql-cpu.ts'),
     streams: () => import('./commands/streams.ts'),
     sql: () => import('./commands/sql.ts'),
     cdc: () => import('./commands/cdc.ts'),

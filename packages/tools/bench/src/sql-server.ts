@@ -1,14 +1,19 @@
 import { join } from 'node:path'
 import { Failure } from '@naru/cli-kit'
-import { serviceFlags } from '@naru/runtime/v8-flags'
+import { serviceFlagsOf } from '@naru/runtime/v8-flags'
 import { executable } from './executable.ts'
 import { startServer } from './server-process.ts'
 
+export const workingTree = { executable, sqlFlags: serviceFlagsOf(process.versions.node, 'sql') }
+
 /** Starts a SQL server whose queries read their sources from the beginning. */
-export function startSqlServer(cluster: {
-  readonly bootstrap: string
-  readonly directory: string
-}) {
+export function startSqlServer(
+  cluster: {
+    readonly bootstrap: string
+    readonly directory: string
+  },
+  version = workingTree,
+) {
   const settings = [
     `state.dir=${join(cluster.directory, 'sql')}`,
     'auto.offset.reset=earliest',
@@ -16,7 +21,7 @@ export function startSqlServer(cluster: {
   ]
   const args = ['sql', 'start', '--port=0', `--bootstrap=${cluster.bootstrap}`]
   args.push(...settings.map((setting) => `--set=${setting}`))
-  return startServer('sql', executable, args, serviceFlags)
+  return startServer('sql', version.executable, args, version.sqlFlags)
 }
 
 /** Returns the parsed response to the statements. */
