@@ -291,7 +291,7 @@ describe('hygiene', () => {
 
   it('starts brokers and services only through the launcher', () => {
     const spawns = /^import \{[^}]*\b(spawn|fork)\b[^}]*\} from 'node:child_process'/m
-    const awaitsServer = /(broker|service)-ready|\bserviceFlags\b/
+    const awaitsServer = /(broker|service)-ready|\bserviceFlags(Of)?\b/
     const violations = files
       .filter(({ path }) => !path.endsWith('.test.ts'))
       .filter(({ text }) => spawns.test(text) && awaitsServer.test(text))

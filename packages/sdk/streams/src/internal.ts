@@ -1,6 +1,7 @@
 /** For Naru's own packages. Not part of the public API: any release may change it. */
 
 export { checkedOrder } from './dsl/checked-order.ts'
+export { combinedInPanes } from './dsl/panes.ts'
 export {
   inTimeOrder,
   type OrderedSupplier,
@@ -11,4 +12,6 @@ export {
   type TimerProcessor,
   type TimerSupplier,
 } from './dsl/timers.ts'
+export { PartialAggregate } from './dsl/window-aggregators.ts'
 export { fence, findUndrained } from './runtime/handover.ts'
+export { type TextFormat, textSerde } from './state/codec.ts'

@@ -3,6 +3,7 @@
  * every type, canonical except for maps, and needs no schema registry.
  */
 import type { Serde } from '@naru/client'
+import { type TextFormat, textSerde } from '@naru/streams/internal'
 import { EvaluationError } from '../errors.ts'
 import { type SqlType, structOf } from '../types/sql-type.ts'
 import { Decimal, exactDouble, type Row, type SqlMap, type SqlValue } from '../types/value.ts'
@@ -75,10 +76,13 @@ function mappingOf(type: SqlType): Mapping {
   }
 }
 
-export function internalSerde(types: readonly SqlType[]): Serde<Row> {
+export const internalSerde = (types: readonly SqlType[]): Serde<Row> =>
+  textSerde(internalText(types))
+
+export function internalText(types: readonly SqlType[]): TextFormat<Row> {
   const row = mappingOf(structOf(types.map((type) => ({ name: '', type }))))
   return {
-    serialize: (values) => Buffer.from(JSON.stringify(encode(row, values))),
-    deserialize: (data) => decode(row, JSON.parse(data.toString())) as Row,
+    format: (values) => JSON.stringify(encode(row, values)),
+    parse: (text) => decode(row, JSON.parse(text)) as Row,
   }
 }

@@ -136,7 +136,10 @@ interface Definition<Kind, Overload> {
 export type ScalarFunction = Definition<'scalar', ScalarOverload>
 export type TableFunction = Definition<'table', TableOverload>
 /** `COUNT(*)` and `COUNT()` are calls with the argument `ROWTIME`. */
-export type AggregateFunction = Definition<'aggregate', AggregateOverload>
+export type AggregateFunction = Definition<'aggregate', AggregateOverload> & {
+  /** Set if rows can be added and states merged in any order, apart from rounding. */
+  readonly isCommutative?: true
+}
 export type FunctionDefinition = ScalarFunction | TableFunction | AggregateFunction
 
 /** Functions by name. */

@@ -12,6 +12,7 @@ import { watermarkLagOf } from '../plan/watermarks.ts'
 import { millisPerDay, type Row, type SqlValue } from '../types/value.ts'
 import { distinctFold } from './distinct-fold.ts'
 import { type DistinctSets, distinctSetsOf } from './distinct-sets.ts'
+import { combinedRows, contributionSerde } from './panes.ts'
 import { type BuildContext, bareKeySerde, inTime, type Stream, type Table } from './runtime.ts'
 
 /**
@@ -84,7 +85,7 @@ export function buildAggregate(
     return step.keepsNullKeys || !key.includes(null) ? key : null
   }
   const keySerde: Serde<Key> = bareKeySerde(step.key)
-  const grouped = { keySerde, valueSerde: internalSerde(operands.map(({ type }) => type)) }
+  const grouped = { keySerde, valueSerde: contributionSerde(operands, fold.stateTypes) }
   const stored = {
     store: step.name,
     keySerde,
@@ -104,7 +105,7 @@ export function buildAggregate(
   const windows = windowsOf(step, context)
   const options = { ...stored, merger: fold.merge }
   const hasSets = step.calls.some(isDistinct)
-  const local = localRows(step, keyed, grouped, context)
+  const local = localRows(step, combinedRows(step, keyed, fold, windows, context), grouped, context)
   const groups = (hasSets ? withSets(step, local, windows) : local).groupByKey(grouped)
   const addWithSets = (key: Key, value: Row | null, state: Row) => {
     const [values, sets] = value as unknown as [Row, DistinctSets]

@@ -91,6 +91,7 @@ export function persistentTopology(
   const context = {
     ...contextOf(root, runtime, output?.ordering !== undefined),
     queriedStore: materialization?.store,
+    maySkipUpdates: output?.ordering === undefined && !output?.emitsVersions,
   }
   const store = materialization?.store === resultStore ? resultStore : undefined
   const built = buildStep(root, context, store)

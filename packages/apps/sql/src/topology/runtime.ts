@@ -56,6 +56,8 @@ export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry
   readonly usedColumns: ReadonlyMap<string, Positions>
   /** The store that pull queries read. */
   readonly queriedStore?: string | undefined
+  /** Whether the output may omit the updates of `queriedStore` between two commits. */
+  readonly maySkipUpdates?: boolean
   warn(message: string): void
 }
 
@@ -134,12 +136,13 @@ const keptReasons = {
 }
 
 export function lateRecordHandler({ log }: Runtime): (record: LateRecord) => void {
-  return ({ timestamp, topic, partition, offset, reason }) => {
+  return ({ timestamp, topic, partition, offset, reason, count }) => {
     const outcome =
       reason === 'alreadyJoined' || reason === 'versionSkipped'
         ? `is kept, but ${keptReasons[reason]}`
         : `is late: ${lateReasons[reason ?? 'windowClosed']}`
-    const message = `The row of ROWTIME ${timestamp} ${outcome}`
+    const subject = count === undefined ? 'The row of' : `A group of ${count} rows up to`
+    const message = `${subject} ROWTIME ${timestamp} ${outcome}`
     log({ stage: 'late', message, position: { topic, partition, offset } })
   }
 }

@@ -5,6 +5,7 @@ import type { Jobs } from '../processor/pending-work.ts'
 import type { Step } from '../processor/step-runner.ts'
 import { type Binary, int64 } from '../state/binary.ts'
 import { decodeNullable, encodeNullable } from '../state/codec.ts'
+import type { Entry } from '../state/entry.ts'
 import {
   keyOfId,
   keyValueId,
@@ -13,7 +14,6 @@ import {
   type TimedKey,
 } from '../state/key-layout.ts'
 import { packHeaders, unpackHeaders } from '../state/schema-headers.ts'
-import type { Entry } from '../state/state-store.ts'
 import { stores } from '../state/store-definition.ts'
 import type { TypedStore } from '../state/typed-store.ts'
 import type { Processor, StreamRecord } from '../topology/processor-api.ts'

@@ -1,7 +1,7 @@
 /** Adds a record to the windows that contain it, for each kind of window. */
 import { checkInteger, TopologyError } from '../errors.ts'
 import type { Binary } from '../state/binary.ts'
-import type { Entry } from '../state/state-store.ts'
+import type { Entry } from '../state/entry.ts'
 import type { StreamRecord } from '../topology/processor-api.ts'
 import { type Window, windowOf } from '../windowed.ts'
 import type { Windows } from './options.ts'
@@ -10,10 +10,21 @@ import type { TableWriter } from './table-writer.ts'
 export interface Fold {
   initial(): unknown
   add(key: unknown, value: unknown, aggregate: unknown): unknown
-  /** Combines the aggregates of two sessions. */
+  /** Combines the aggregates of two sessions, or adds a `PartialAggregate`. */
   merge?(key: unknown, earlier: unknown, later: unknown): unknown
   /** Removes a table's old row from an aggregate. */
   subtract?(key: unknown, value: unknown, aggregate: unknown): unknown
+}
+
+/** A value that stands for `count` records of one key, which all belong to the same windows. */
+export class PartialAggregate<A = unknown> {
+  readonly aggregate: A
+  readonly count: number
+
+  constructor(aggregate: A, count: number) {
+    this.aggregate = aggregate
+    this.count = count
+  }
 }
 
 /** @param closeTime Stream time minus the grace period. */
@@ -39,7 +50,12 @@ export function accumulate(
   window?: Window,
 ): void {
   const row = writer.store.get(id, window)
-  const aggregate = fold.add(record.key, record.value, row === null ? fold.initial() : row.value)
+  const { key, value } = record
+  const previous = row === null ? fold.initial() : row.value
+  const aggregate =
+    value instanceof PartialAggregate
+      ? fold.merge?.(key, previous, value.aggregate)
+      : fold.add(key, value, previous)
   writer.put(id, record, aggregate, writer.aggregateTime(record, row?.timestamp, window), window)
 }
 
@@ -50,9 +66,10 @@ function* starts(first: number, last: number, advanceMs: number): Iterable<numbe
 function hopping(sizeMs: number, advanceMs: number, origin = 0): WindowStrategy {
   const create: WindowStrategy['create'] = (writer, fold) => (record, key, closeTime) => {
     const first = Math.max(0, Math.floor((record.timestamp - sizeMs) / advanceMs) + 1)
+    const count = record.value instanceof PartialAggregate ? record.value.count : 1
     const addTo = (start: number) => {
       const window = windowOf(start, sizeMs)
-      if (window.end <= closeTime) writer.context.countLate(record.timestamp)
+      if (window.end <= closeTime) writer.context.countLate(record.timestamp, count)
       else accumulate(writer, fold, writer.store.windowId(key, window), record, window)
     }
     const start = origin + first * advanceMs

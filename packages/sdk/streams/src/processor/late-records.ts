@@ -13,17 +13,23 @@ export class LateRecords {
   }
 
   /** Like any effect of the current step, the report is void if the step fails. */
-  add(operator: string, timestamp: number, reason?: LateRecord['reason']): void {
+  add(operator: string, timestamp: number, reason?: LateRecord['reason'], count = 1): void {
     const runner = this.#runner
     const { lateRecordTopic: topic, onLateRecord } = this.#options
     const step = runner.current
-    runner.count('lateRecords')
+    runner.count('lateRecords', count)
     if (step?.position === undefined || step === this.#reported) return
     this.#reported = step
     runner.onRollback(() => {
       this.#reported = undefined
     })
-    const late: LateRecord = { ...step.position, operator, timestamp, ...(reason && { reason }) }
+    const late: LateRecord = {
+      ...step.position,
+      operator,
+      timestamp,
+      ...(reason && { reason }),
+      ...(count > 1 && { count }),
+    }
     if (onLateRecord !== undefined) {
       runner.defer([{ position: undefined, timestamp, run: () => onLateRecord(late) }])
     }

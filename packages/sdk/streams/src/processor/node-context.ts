@@ -161,8 +161,8 @@ export class NodeContext implements ProcessorContext {
     return codecOf(serde, context, this.task.runner)
   }
 
-  countLate(timestamp: number): void {
-    this.task.lateRecords.add(this.name, timestamp)
+  countLate(timestamp: number, count = 1): void {
+    this.task.lateRecords.add(this.name, timestamp, undefined, count)
   }
 
   countDropped(): void {

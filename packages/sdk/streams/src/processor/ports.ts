@@ -143,6 +143,13 @@ export interface LateRecord extends RecordPosition {
    * by event time has the update, but its versions just after that time may be wrong.
    */
   readonly reason?: 'historyExpired' | 'versionUnknown' | 'alreadyJoined' | 'versionSkipped'
+  /**
+   * Set if several records had been combined. The position is that of the first, and the timestamp
+   * the highest.
+   *
+   * @internal
+   */
+  readonly count?: number
 }
 
 /** How long watermarks wait for inputs without records. */

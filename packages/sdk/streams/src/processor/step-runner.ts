@@ -127,9 +127,11 @@ export class StepRunner implements Journal {
     target.push(steps[Symbol.iterator]())
   }
 
-  count(metric: 'lateRecords' | 'droppedRecords'): void {
-    this.metrics[metric]++
-    this.onRollback(() => this.metrics[metric]--)
+  count(metric: 'lateRecords' | 'droppedRecords', count = 1): void {
+    this.metrics[metric] += count
+    this.onRollback(() => {
+      this.metrics[metric] -= count
+    })
   }
 
   /** Whether `fanOut` would defer all of its items. */

@@ -37,18 +37,32 @@ function encodeString(value: string): Binary {
   return nonAscii.test(value) ? toBinary(Buffer.from(value)) : value
 }
 
+const decodeString = (data: Binary) => (nonAscii.test(data) ? toBuffer(data).toString() : data)
+
 /** Equivalents of common serdes that need no intermediate `Buffer`. */
-const directCodecs = new Map<unknown, Codec<unknown>>([
+const directCodecs = new WeakMap<object, Codec<unknown>>([
   [binarySerde, { encode: (value: Binary) => value, decode: (data) => data }],
   [countSerde, { encode: int64, decode: (data) => readInt64(data, 0) }],
-  [
-    serdes.string,
-    {
-      encode: encodeString,
-      decode: (data) => (nonAscii.test(data) ? toBuffer(data).toString() : data),
-    },
-  ],
+  [serdes.string, { encode: encodeString, decode: decodeString }],
 ])
+
+export interface TextFormat<T> {
+  format(value: T): string
+  parse(text: string): T
+}
+
+/** A serde of UTF-8 text, which stores apply without an intermediate `Buffer`. */
+export function textSerde<T>({ format, parse }: TextFormat<T>): Serde<T> {
+  const serde: Serde<T> = {
+    serialize: (value) => Buffer.from(format(value)),
+    deserialize: (data) => parse(data.toString()),
+  }
+  directCodecs.set(serde, {
+    encode: (value: T) => encodeString(format(value)),
+    decode: (data) => parse(decodeString(data)),
+  })
+  return serde
+}
 
 export function codecOf<T>(serde: Serde<T>, context: SerdeContext, journal: Journal): Codec<T> {
   const settled = <R>(result: R | Promise<R>): R =>

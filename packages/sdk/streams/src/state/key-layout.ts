@@ -32,6 +32,9 @@ export const keyOfId = (id: Binary): Binary => id.slice(1)
 export const segmentPrefix = (segment: number): Binary => `s${int64(segment)}`
 export const segmentOfId = (id: Binary): number => readInt64(id, 1)
 export const timedChangelogKey = (id: Binary): Binary => id.slice(keyOffset)
+export const timeOfId = (id: Binary): number =>
+  readInt64(id, keyOffset + readInt32(id, keyOffset - 4))
+export const timeIndexKey = ({ key, time, suffix }: TimedKey): Binary => int64(time) + suffix + key
 
 export function timedId(prefix: Binary, key: Binary, time: number, suffix: Binary): Binary {
   // Unlike `+`, `join` yields a flat string, which is faster to hash and to compare.

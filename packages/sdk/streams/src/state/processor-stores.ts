@@ -1,8 +1,8 @@
 /** The synchronous stores of the Processor API. Bounds are inclusive; keys sort by their bytes. */
 import { type Windowed, windowOf } from '../windowed.ts'
 import { type Binary, prefixEnd, successor } from './binary.ts'
+import type { Entry } from './entry.ts'
 import { keyOfId, keyValueEnd, keyValueId } from './key-layout.ts'
-import type { Entry } from './state-store.ts'
 import type { StoreEntry, Timestamped, TypedStore } from './typed-store.ts'
 
 /** A lazy scan. The store may be written while it is open. */

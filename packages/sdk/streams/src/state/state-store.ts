@@ -13,6 +13,7 @@ import {
 } from './binary.ts'
 import type { ByteStore } from './byte-store.ts'
 import type { Journal } from './codec.ts'
+import { Entry } from './entry.ts'
 import {
   checkpointKey,
   keyOfId,
@@ -25,10 +26,12 @@ import {
   type TimedKey,
   timedChangelogKey,
   timedId,
+  timeIndexKey,
+  timeOfId,
 } from './key-layout.ts'
 import { OrderedIndex } from './ordered-index.ts'
 import { checkNoSchemaHeader } from './schema-headers.ts'
-import { CacheItem, type StateCache, WriteBehindCache } from './state-cache.ts'
+import { type StateCache, WriteBehindCache } from './state-cache.ts'
 import type { PlannedStore } from './store-definition.ts'
 
 const minSegmentMs = 60_000
@@ -38,32 +41,6 @@ const noHeaders = Object.freeze([])
 
 const headersOf = (heldTime: number | undefined) =>
   heldTime === undefined ? noHeaders : [{ key: heldTimeHeader, value: Buffer.from(`${heldTime}`) }]
-
-const timeIndexKey = ({ key, time, suffix }: TimedKey) => int64(time) + suffix + key
-
-export class Entry extends CacheItem {
-  /** Null if the key is absent. */
-  data: Binary | null
-  timestamp: number
-  /** The deserialized `data`, if it is safe to share. */
-  value: unknown
-  needsLogging = false
-
-  constructor(id: Binary, stored: Binary | null) {
-    super(id)
-    this.data = stored === null ? null : stored.slice(8)
-    this.timestamp = stored === null ? -1 : readInt64(stored, 0)
-  }
-
-  /** Includes an allowance for `value`. */
-  get sizeBytes(): number {
-    return 2 * (this.data?.length ?? 0)
-  }
-
-  encode(): Binary | null {
-    return this.data === null ? null : int64(this.timestamp) + this.data
-  }
-}
 
 export interface ChangelogRecord {
   readonly offset?: bigint
@@ -129,6 +106,8 @@ export class StateStore {
   /** The `time` of the last commit. */
   #loggedTime: number
   #hasNewWork = false
+  /** The disk has no entry with a later time, so a new window costs no read. */
+  #maxStoredTime: number
   /** No later record precedes this changelog offset. */
   #position: bigint
   readonly #bytes: ByteStore
@@ -163,6 +142,7 @@ export class StateStore {
         `Store ${name} has layout ${this.#state.layout}, expected ${layout}`,
       )
     }
+    this.#maxStoredTime = this.#state.maxTime
     this.#cache = new WriteBehindCache(bytes, cache)
     this.pendingWork = this.#state.pendingWork ?? ''
     this.#loggedTime = this.time
@@ -302,6 +282,7 @@ export class StateStore {
     for (const segment of expired) delete state.firstOffsets?.[segment]
     state.offsets = offsets.map(String)
     this.#position = offsets[0] ?? 0n
+    this.#maxStoredTime = state.maxTime
     const value = Buffer.from(JSON.stringify(state))
     await this.#cache.persist({ key: toBuffer(checkpointKey), value })
     if (expired.length === 0) return
@@ -347,7 +328,8 @@ export class StateStore {
   /** The entry with this ID, present or not. It may be written until the next store access. */
   entry(id: Binary, skipRead = false): Entry {
     this.#cache.budget.trim()
-    return this.#cache.load(id, Entry, skipRead)
+    const isNew = this.#isTimed && timeOfId(id) > this.#maxStoredTime
+    return this.#cache.load(id, Entry, skipRead || isNew)
   }
 
   write(entry: Entry, data: Binary | null, timestamp: number, journal: Journal): void {

@@ -1,7 +1,8 @@
 import type { Windowed } from '../windowed.ts'
 import { type Binary, successor, toBinary, toBuffer } from './binary.ts'
+import type { Entry } from './entry.ts'
 import { keyOfId, keyValueEnd, keyValueId, parseTimedId, segmentPrefix } from './key-layout.ts'
-import type { Entry, StateStore } from './state-store.ts'
+import type { StateStore } from './state-store.ts'
 import type { StoreDefinition, StoreOptions } from './store-definition.ts'
 import { type StoreEntry, windowOfId } from './typed-store.ts'
 

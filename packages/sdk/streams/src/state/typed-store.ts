@@ -1,8 +1,9 @@
 import { type Window, type Windowed, windowOf } from '../windowed.ts'
 import { type Binary, int32, int64, readInt64 } from './binary.ts'
 import { type Codec, codecOf, encodeNullable, type Journal } from './codec.ts'
+import type { Entry } from './entry.ts'
 import { keyValueId, parseTimedId } from './key-layout.ts'
-import type { Entry, StateStore } from './state-store.ts'
+import type { StateStore } from './state-store.ts'
 import type { StoreDefinition } from './store-definition.ts'
 
 /** A value of a store, with the timestamp of its write in epoch milliseconds. */

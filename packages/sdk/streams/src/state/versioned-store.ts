@@ -10,8 +10,9 @@
  */
 import { type Binary, int64, prefixEnd, readInt64, sized } from './binary.ts'
 import type { Journal } from './codec.ts'
+import type { Entry } from './entry.ts'
 import { keyOfId, keyValueId } from './key-layout.ts'
-import type { Entry, StateStore } from './state-store.ts'
+import type { StateStore } from './state-store.ts'
 import type { Timestamped, TypedStore } from './typed-store.ts'
 
 const maxTime = Number.MAX_SAFE_INTEGER

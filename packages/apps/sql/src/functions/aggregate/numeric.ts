@@ -272,4 +272,4 @@ export const numericAggregates = [
       ofTable: exactCorrelation,
     }),
   ),
-]
+].map((definition) => ({ ...definition, isCommutative: true as const }))

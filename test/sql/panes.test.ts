@@ -1,0 +1,36 @@
+import { expect, it } from 'vitest'
+import { TestEngine } from '../../packages/apps/sql/src/testing/test-engine.ts'
+import { TaskSimulator } from '../../packages/sdk/streams/src/testing/task-simulator.ts'
+
+const rowCount = 600
+const tumbling = (aggregate: string) => `CREATE STREAM out AS SELECT ${aggregate} AS n
+  FROM TUMBLE(TABLE s, DESCRIPTOR(ts), INTERVAL '1' SECOND) GROUP BY g, window_start, window_end`
+const updating = (aggregate: string, properties = '') =>
+  `CREATE TABLE out ${properties} AS SELECT g, ${aggregate} AS n FROM s GROUP BY g`
+
+it.each([
+  [tumbling('SUM(v)'), true, true, 600],
+  [tumbling('AVG(v) FILTER (WHERE v > 0)'), false, true, 1.5],
+  [tumbling('COUNT(DISTINCT v)'), true, false, 3],
+  [tumbling('MAX(CAST(v AS STRING))'), true, false, '2'],
+  [updating('SUM(v)'), true, true, 600],
+  [updating('SUM(v)'), false, false, 600],
+  [updating('SUM(v)', 'WITH (ORDERED = TRUE)'), true, false, 600],
+  [updating('LATEST_BY_OFFSET(v)'), true, false, 0],
+])('%s, with caching %s, combines its rows: %s', async (statement, caching, isCombined, result) => {
+  const engine = await TestEngine.of(`CREATE STREAM s (g INT, v INT, ts TIMESTAMP,
+    WATERMARK FOR ts AS ts) WITH (KAFKA_TOPIC = 's')`)
+  const { topology, driver } = await engine.start(statement, [])
+  using _ = driver
+  using simulator = new TaskSimulator(topology, { seed: 1, partitions: 1, caching })
+  simulator.produce(
+    Array.from({ length: rowCount + 1 }, (_, index) => {
+      const ts = index < rowCount ? index : 60_000
+      const value = Buffer.from(JSON.stringify({ g: 1, v: index % 3, ts }))
+      return { topic: 's', key: null, value, timestamp: ts }
+    }),
+  )
+  await simulator.run()
+  expect(JSON.parse(`${simulator.records('OUT').at(-1)?.value}`)).toEqual({ N: result })
+  expect(simulator.metrics.processedRecords < 1.5 * rowCount).toBe(isCombined)
+})
