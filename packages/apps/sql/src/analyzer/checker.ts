@@ -2,7 +2,7 @@ import { didYouMean, locate, SqlError } from '../errors.ts'
 import { type FunctionRegistry, findFunction, type Signature } from '../functions/definition.ts'
 import { concatenation } from '../functions/scalar/strings.ts'
 import type { ColumnReference, Expression, FunctionCall, LambdaExpression } from '../parser/ast.ts'
-import { timeUnitMs } from '../parser/literals.ts'
+import { unitLengthOf } from '../parser/literals.ts'
 import type { Semantics } from '../semantics.ts'
 import * as types from '../types/sql-type.ts'
 import { standardCall } from './aggregate-calls.ts'
@@ -89,7 +89,7 @@ class Checker {
       return { kind: 'windowBound', index, type: types.BIGINT, operands: [], syntax }
     }
     const { source, name, at } = syntax
-    const isClock = name === 'CURRENT_TIMESTAMP' || name === 'CURRENT_DATE'
+    const isClock = ['CURRENT_TIMESTAMP', 'LOCALTIMESTAMP', 'CURRENT_DATE'].includes(name)
     if (isClock && source === undefined && scope.named(name).length === 0)
       return this.#call({ kind: 'call', name, operands: [], at })
     return { ...scope.read(scope.find(syntax), syntax.at), syntax }
@@ -121,9 +121,9 @@ class Checker {
       signatures.some((each) => spread(each, syntax.operands.length)?.[index]?.kind === 'TIME_UNIT')
     const args = syntax.operands.map((operand, index): Argument => {
       if (operand.kind === 'lambda') return this.#lambda(operand)
-      const unitMs = operand.kind === 'column' ? timeUnitMs(operand.name) : undefined
-      if (unitMs === undefined || !takesUnit(index)) return this.check(operand)
-      return { kind: 'timeUnit', value: constant(types.INTEGER, unitMs, operand) }
+      if (operand.kind !== 'column' || !unitLengthOf(operand.name) || !takesUnit(index))
+        return this.check(operand)
+      return { kind: 'timeUnit', value: constant(types.STRING, operand.name, operand) }
     })
     if (syntax.name === 'COUNT' && args.length === 0 && !syntax.isDistinct)
       args.push(constant(types.BIGINT, 1n, syntax))

@@ -1,6 +1,7 @@
 /** The calls that mean one thing in ksqlDB, and another in Flink or in standard SQL. */
-import { SqlError } from '../errors.ts'
+import { EvaluationError, SqlError } from '../errors.ts'
 import { fixed, scalar } from '../functions/builders.ts'
+import { compileTimePattern } from '../functions/time-patterns.ts'
 import type { Expression, FunctionCall } from '../parser/ast.ts'
 import type { Semantics } from '../semantics.ts'
 import { BOOLEAN, STRING } from '../types/sql-type.ts'
@@ -10,7 +11,8 @@ import type { Typed } from './typed.ts'
 const replacements: ReadonlyMap<string, string> = new Map([
   ['STDDEV', 'STDDEV_SAMPLE(x)'],
   ['VARIANCE', 'VAR_SAMP(x)'],
-  ['TIMESTAMPDIFF', 'UNIX_TIMESTAMP(b) - UNIX_TIMESTAMP(a), which is in milliseconds'],
+  ['DATEDIFF', 'TIMESTAMPDIFF(DAY, earlier, later)'],
+  ['AGE', 'TIMESTAMPDIFF(unit, earlier, later)'],
   ['FIRST_VALUE', 'EARLIEST_BY_OFFSET(x)'],
   ['LAST_VALUE', 'LATEST_BY_OFFSET(x)'],
   ['LISTAGG', "ARRAY_JOIN(COLLECT_LIST(x), ',')"],
@@ -91,9 +93,23 @@ export function checkDialect(node: Typed, semantics: Semantics): void {
     reject(syntax, 'UNIX_TIMESTAMP of a text is seconds in Flink, but milliseconds here', hint)
   }
   const pattern = second?.kind === 'constant' ? String(second.value) : ''
-  if (syntax.name === 'DATE_FORMAT' && node.definition.isReplaceable && /%[a-z]/i.test(pattern)) {
-    const hint = "For example: 'yyyy-MM-dd HH:mm:ss'."
-    reject(syntax, `DATE_FORMAT takes a pattern of Java, not of MySQL, got '${pattern}'`, hint)
-  }
+  if (syntax.name === 'DATE_FORMAT' && node.definition.isReplaceable)
+    checkJavaPattern(syntax, pattern)
   if (/^REGEXP_EXTRACT(_ALL)?$/.test(syntax.name)) checkExtraction(syntax, semantics)
+}
+
+function checkJavaPattern(call: Expression, pattern: string): void {
+  const hint = "For example: 'yyyy-MM-dd HH:mm:ss'. TO_CHAR takes a template of PostgreSQL."
+  // Both are valid in Java, where %m is a minute after a percent sign, and DD the day of the year.
+  const dialect = /%[a-z]/i.test(pattern)
+    ? 'MySQL'
+    : /MM\W?DD|DD\W?MM|HH24/.test(pattern) && 'PostgreSQL'
+  if (dialect)
+    reject(call, `DATE_FORMAT takes a pattern of Java, not of ${dialect}, got '${pattern}'`, hint)
+  try {
+    compileTimePattern(pattern)
+  } catch (error) {
+    if (!(error instanceof EvaluationError)) throw error
+    reject(call, error.message, hint)
+  }
 }

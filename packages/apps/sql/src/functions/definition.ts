@@ -15,7 +15,7 @@ export type ParameterType =
   | { readonly kind: 'GENERIC'; readonly name: string }
   | { readonly kind: 'ARRAY'; readonly item: ParameterType }
   | { readonly kind: 'MAP'; readonly key: ParameterType; readonly value: ParameterType }
-  /** A keyword from MILLISECONDS to DAYS. The argument is the unit's length in milliseconds. */
+  /** A keyword from MILLISECONDS to YEARS, or its singular. The argument is the keyword. */
   | { readonly kind: 'TIME_UNIT' }
   | LambdaType
 
@@ -71,6 +71,8 @@ export interface Signature {
   /** The index of the parameter that takes zero or more arguments. */
   readonly variadic?: number
   readonly returns: ParameterType | ((call: Call) => SqlType)
+  /** How the reference describes a type that depends on the call. */
+  readonly returnsText?: string
 }
 
 /**

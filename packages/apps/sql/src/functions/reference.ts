@@ -22,9 +22,9 @@ export function formatParameter(type: ParameterType): string {
 }
 
 /** The kind of type only, if the rest depends on the arguments. */
-export function formatReturnType({ parameters, returns }: Signature): string {
+export function formatReturnType({ parameters, returns, returnsText }: Signature): string {
   if (typeof returns !== 'function') return formatParameter(returns)
-  return parameters[0]?.kind === 'ANY_DECIMAL' ? 'DECIMAL' : 'ARRAY'
+  return returnsText ?? (parameters[0]?.kind === 'ANY_DECIMAL' ? 'DECIMAL' : 'ARRAY')
 }
 
 function rowOf({ name, description, overloads }: FunctionDefinition): string {
@@ -49,7 +49,8 @@ returns NULL and writes to the processing log.
 - Numeric arguments widen from INTEGER to BIGINT, DECIMAL and DOUBLE. Single letters stand for any
   type, and \`...\` for zero or more arguments.
 - A user-defined function can replace one of those from PostgreSQL and Flink.
-- A \`TIME_UNIT\` is one of \`MILLISECONDS\`, \`SECONDS\`, \`MINUTES\`, \`HOURS\` and \`DAYS\`.
+- A \`TIME_UNIT\` is one of \`MILLISECONDS\`, \`SECONDS\`, \`MINUTES\`, \`HOURS\`, \`DAYS\`, \`WEEKS\`, \`MONTHS\`, \`QUARTERS\` and
+  \`YEARS\`, or the singular.
 - Time patterns are those of Java's \`DateTimeFormatter\`, in English, such as
   \`yyyy-MM-dd''T''HH:mm:ss[.SSS]X\`. Time zones are regions (\`Europe/Oslo\`) or offsets (\`+0200\`).
   As in Java 17, \`z\` parses a name as a region: \`EST\` is New York, also in summer. Abbreviations are

@@ -14,7 +14,10 @@ const hints: readonly (readonly [RegExp, string])[] = [
   [/\bSUBSTRING \( [^()]*@ FROM\b/, 'Write SUBSTRING(text, position, length).'],
   [/\bPOSITION \( [^()]*@ /, 'Write STRPOS(text, substring).'],
   [/\bTRIM \( (BOTH|LEADING|TRAILING) @/, 'Write BTRIM, LTRIM or RTRIM(text, characters).'],
-  [/\bFLOOR \( [^()]*@ TO\b/, "Write DATE_TRUNC('hour', time)."],
+  [
+    /SIMILAR @ TO\b|@ (NOT )?SIMILAR TO\b/,
+    'SIMILAR TO is not supported. Use LIKE or REGEXP_EXTRACT.',
+  ],
   [/\bTRY_CAST \( .*@ AS\b/, 'Use CAST. By default, a failed CAST is NULL and is logged.'],
   [
     /\b(TUMBLE|HOP|SESSION) \( [^()]*@ /,

@@ -23,6 +23,12 @@ const rejectedOver = new Map<string, readonly [string, string]>([
   ['DENSE_RANK', unranked],
 ])
 
+const timeRoundings = new Map([
+  ['FLOOR', 'DATE_TRUNC'],
+  ['CEIL', 'DATE_CEIL'],
+  ['CEILING', 'DATE_CEIL'],
+])
+
 type Unplaced<T = Expression> = T extends unknown ? Omit<T, 'at'> : never
 type Suffix = (left: Expression) => Unplaced
 
@@ -319,8 +325,12 @@ export class ExpressionGrammar extends Grammar {
       const hasStar = this.option(7, { GATE: () => !isDistinct, DEF: () => this.words('*') })
       const parse = () => this.list(4, () => this.SUBRULE(this.argument))
       const operands = this.option(8, { GATE: () => !hasStar, DEF: parse }) ?? []
+      const rounding = this.option(17, {
+        GATE: () => timeRoundings.has(name) && operands.length === 1,
+        DEF: () => this.#timeRounding(name, operands),
+      })
       this.words(')')
-      const plain: Unplaced = { kind: 'call', name: name.toUpperCase(), operands }
+      const plain: Unplaced = { kind: 'call', name: name.toUpperCase(), operands, ...rounding }
       const filtered = this.#filtered(start, isDistinct ? { ...plain, isDistinct } : plain)
       const over = () => this.#over(name, this.#node(start, filtered))
       return this.option(13, { GATE: () => this.sees('OVER', '('), DEF: over }) ?? filtered
@@ -331,6 +341,18 @@ export class ExpressionGrammar extends Grammar {
     })
     const source = column === undefined ? undefined : name
     return call ?? { kind: 'column', source, name: column ?? name, operands: [] }
+  }
+
+  /** `FLOOR(time TO HOUR)` is `DATE_TRUNC('HOUR', time)`. */
+  #timeRounding(written: string, operands: readonly Expression[]) {
+    const { name: unit, at } = this.words('TO') && this.name()
+    return this.ACTION(() => {
+      const name = timeRoundings.get(written) as string
+      if (!/^WEEKS?$/i.test(unit))
+        return { name, operands: [literal(STRING, unit, at), ...operands] }
+      const hint = `For weeks that start on Monday, write ${name}('week', time).`
+      throw new SqlError('SYNTAX', `${written} does not support the unit WEEK`, { at, hint })
+    })
   }
 
   #filtered(start: number, call: Unplaced): Unplaced {

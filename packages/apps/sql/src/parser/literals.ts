@@ -34,8 +34,10 @@ const timeUnits: ReadonlyMap<string, number> = new Map([
   ['DAY', millisPerDay],
 ])
 
+const singularOf = (unit: string) => unit.toUpperCase().replace(/S$/, '')
+
 /** The length in milliseconds of a unit such as `DAY` or `SECONDS`. */
-export const timeUnitMs = (name: string) => timeUnits.get(name.toUpperCase().replace(/S$/, ''))
+const timeUnitMs = (name: string) => timeUnits.get(singularOf(name))
 
 export function durationMs(count: number, unit: string, at: Span): number {
   const unitMs = timeUnitMs(unit)
@@ -57,6 +59,16 @@ const monthUnits: ReadonlyMap<string, number> = new Map([
   ['YEAR', 12],
 ])
 
+export type UnitLength = Pick<Interval, 'months' | 'millis'>
+
+/** The length of a unit from `MILLISECOND` to `YEAR`, or of its plural. */
+export function unitLengthOf(name: string): UnitLength | undefined {
+  const unit = singularOf(name)
+  const months = monthUnits.get(unit) ?? 0
+  const millis = unit === 'WEEK' ? 7 * millisPerDay : (timeUnits.get(unit) ?? 0)
+  return months + millis > 0 ? { months, millis } : undefined
+}
+
 /** Parses integers with units, such as `1 day -2 hours`, or seconds with a fraction. */
 export function intervalOf(text: string, at: Span): Interval {
   const invalid = (expectation: string) =>
@@ -70,11 +82,10 @@ export function intervalOf(text: string, at: Span): Interval {
     throw invalid('consist of integers with units')
   let [months, millis] = [0, 0]
   for (const [, count, name = ''] of text.matchAll(/([+-]?\d+)\s*([a-z]+)/gi)) {
-    const unit = name.toUpperCase().replace(/S$/, '')
-    const unitMs = unit === 'WEEK' ? 7 * millisPerDay : timeUnits.get(unit)
-    if (unitMs === undefined && !monthUnits.has(unit)) throw invalid('have known units')
-    months += Number(count) * (monthUnits.get(unit) ?? 0)
-    millis += Number(count) * (unitMs ?? 0)
+    const unit = unitLengthOf(name)
+    if (unit === undefined) throw invalid('have known units')
+    months += Number(count) * unit.months
+    millis += Number(count) * unit.millis
     if (Math.abs(months) > 12 * maxIntervalYears || Math.abs(millis) > maxIntervalMs)
       throw invalid(`be at most ${maxIntervalYears} years`)
   }

@@ -1,4 +1,5 @@
 /** The functions that users of PostgreSQL and Flink expect, and ksqlDB lacks or names otherwise. */
+
 import { EvaluationError } from '../../errors.ts'
 import { commonType } from '../../types/coercion.ts'
 import * as types from '../../types/sql-type.ts'
@@ -7,6 +8,7 @@ import { acceptingNull, fixed, optional, scalar, T } from '../builders.ts'
 import { ANY_DECIMAL, type Call, type ScalarFunction } from '../definition.ts'
 import { checkSearch, checkStringLength } from '../limits.ts'
 import { calendarFunctions } from './calendar.ts'
+import { timeConversions } from './time-conversions.ts'
 
 const { BIGINT, BOOLEAN, BYTES, DOUBLE, INTEGER, STRING } = types
 
@@ -166,7 +168,7 @@ export function standardFunctions(originals: readonly ScalarFunction[]): ScalarF
     name,
     description: `Another name for ${original}.`,
   }))
-  return [...renamed, ...functions, ...calendarFunctions].map((definition) => ({
+  return [...renamed, ...functions, ...calendarFunctions, ...timeConversions].map((definition) => ({
     ...definition,
     isReplaceable: true,
   }))

@@ -1,4 +1,4 @@
-import { EvaluationError } from '../../errors.ts'
+import { EvaluationError, SqlError } from '../../errors.ts'
 import {
   BIGINT,
   DATE,
@@ -12,6 +12,7 @@ import { millisPerDay, type SqlValue } from '../../types/value.ts'
 import { fixed, memoizeLast, optional, scalar } from '../builders.ts'
 import { type ScalarOverload, TIME_UNIT } from '../definition.ts'
 import { compileTimePattern, timeZoneOf } from '../time-patterns.ts'
+import { shiftTime, unitArgumentOf } from './calendar.ts'
 
 /** How the values of a type relate to epoch milliseconds. */
 interface Scale {
@@ -61,17 +62,27 @@ function withPattern(direction: 'format' | 'parse', { type, only, toMillis, from
 }
 
 function arithmetic(scale: Scale) {
-  const shift = (sign: number) =>
-    fixed(
-      [TIME_UNIT, INTEGER, scale.type],
-      scale.type,
-      (unit: number, count: number, value: never) =>
-        scale.fromMillis(scale.toMillis(value) + sign * unit * count),
-    )
+  const shift = (sign: number, from: Scale): ScalarOverload => ({
+    parameters: [TIME_UNIT, BIGINT, from.type],
+    returns: scale.type,
+    create(call) {
+      const { months, millis } = unitArgumentOf(call)
+      if (months > 0 && scale === times) {
+        const message = `The unit of a TIME must have a fixed length, got ${call.constants[0]}`
+        throw new SqlError('INVALID_ARGUMENT', message)
+      }
+      return (_unit: string, count: bigint, value: never) => {
+        const units = sign * Number(count)
+        return scale.fromMillis(shiftTime(from.toMillis(value), units * months, units * millis))
+      }
+    },
+  })
   const { kind } = scale.type
+  const inputs = scale === timestamps ? [scale, dates] : [scale]
+  const shifts = (sign: number) => inputs.map((from) => shift(sign, from))
   return [
-    scalar(`${kind}ADD`, `Adds a number of units to a ${kind}.`, shift(1)),
-    scalar(`${kind}SUB`, `Subtracts a number of units from a ${kind}.`, shift(-1)),
+    scalar(`${kind}ADD`, `Adds a number of units to a ${kind}.`, shifts(1)),
+    scalar(`${kind}SUB`, `Subtracts a number of units from a ${kind}.`, shifts(-1)),
   ]
 }
 
