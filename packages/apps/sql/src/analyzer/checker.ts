@@ -63,6 +63,8 @@ class Checker {
       const checkAggregate = (call: Expression) => this.#standardCall(call)
       return overCall(syntax, (operand) => this.check(operand), checkAggregate)
     }
+    if (syntax.kind === 'namedOver')
+      throw new SqlError('MISPLACED_FUNCTION', 'A named window can only be used in a SELECT list')
     if (syntax.kind === 'lambda') throw new Error('The grammar allows lambdas only as arguments')
     if (syntax.kind === 'interval') throw misplacedInterval(syntax)
     const shifted = intervalArithmetic(syntax, (operand) => this.check(operand))

@@ -13,7 +13,18 @@ type Syntax<Kind> = Extract<Expression, { kind: Kind }>
 export function operation(
   syntax: Exclude<
     Expression,
-    { kind: 'literal' | 'interval' | 'column' | 'call' | 'filtered' | 'over' | 'lambda' | 'cast' }
+    {
+      kind:
+        | 'literal'
+        | 'interval'
+        | 'column'
+        | 'call'
+        | 'filtered'
+        | 'over'
+        | 'namedOver'
+        | 'lambda'
+        | 'cast'
+    }
   >,
   operands: readonly Typed[],
 ): Typed {

@@ -102,6 +102,21 @@ export interface Over
   extends Node<'over', [call: Expression, time: Expression, ...partitionBy: Expression[]]>,
     Frame {}
 
+/** What follows `OVER` or `WINDOW name AS`. */
+export interface WindowSpecification {
+  /** The named window that it extends. */
+  readonly base?: Name | undefined
+  readonly partitionBy?: readonly Expression[] | undefined
+  readonly orderBy?: readonly SortKey[] | undefined
+  readonly frame?: Frame | undefined
+  readonly at: Span
+}
+
+/** A call over a named window. In a SELECT list, the parser replaces it with an `Over`. */
+interface NamedOver extends Node<'namedOver', [call: Expression]> {
+  readonly window: WindowSpecification
+}
+
 /** Negated predicates such as `NOT IN` and `IS NOT NULL` are wrapped in `not`. */
 export type Expression =
   | Literal
@@ -118,6 +133,7 @@ export type Expression =
   | Cast
   | StructConstructor
   | Over
+  | NamedOver
   /** `call FILTER (WHERE condition)`. */
   | Node<'filtered', [call: Expression, condition: Expression]>
   | Node<'not', [Expression]>

@@ -28,7 +28,6 @@ const hints: readonly (readonly [RegExp, string])[] = [
     'WINDOW comes after the joins, and before WHERE and GROUP BY.',
   ],
   [/\b(IN|EXISTS) \( @ SELECT\b|@ EXISTS \( SELECT\b/, 'A subquery can only be in FROM or JOIN.'],
-  [/\) OVER @ \w/, 'Windows have no names. Write OVER (PARTITION BY ... ORDER BY ...).'],
   [/\bUNNEST @ \(/, 'In place of UNNEST, select EXPLODE(array).'],
   [
     /^CREATE (OR REPLACE )?@ (MATERIALIZED |TEMPORARY )?VIEW\b/,

@@ -1,8 +1,10 @@
 import { type Span, SqlError } from '../errors.ts'
 import { STRING } from '../types/sql-type.ts'
-import type { ArithmeticOperator, ComparisonOperator, Expression, Frame } from './ast.ts'
-import { Grammar, type Rule } from './grammar.ts'
+import type { ArithmeticOperator, ComparisonOperator, Expression } from './ast.ts'
+import type { Rule } from './grammar.ts'
 import { literal } from './literals.ts'
+import { overOf } from './named-windows.ts'
+import { OverGrammar } from './over-grammar.ts'
 import { weightOf } from './queries.ts'
 import { ComparisonSymbol, ProductSymbol, SignSymbol, Text } from './tokens.ts'
 
@@ -33,8 +35,8 @@ type Unplaced<T = Expression> = T extends unknown ? Omit<T, 'at'> : never
 type Suffix = (left: Expression) => Unplaced
 
 /** Rules from the lowest precedence to the highest. */
-export class ExpressionGrammar extends Grammar {
-  /** The nodes that `CASE x WHEN ...` has repeated in the current statement. */
+export class ExpressionGrammar extends OverGrammar {
+  /** The nodes that `CASE x WHEN ...` and named windows have repeated in the current statement. */
   repeatedNodes = 0
   readonly #extents = new WeakMap<Expression, { depth: number; size: number }>()
 
@@ -55,6 +57,11 @@ export class ExpressionGrammar extends Grammar {
 
   #sizeOf(node: Expression): number {
     return this.#extents.get(node)?.size ?? weightOf(node)
+  }
+
+  protected countRepeated(expressions: readonly Expression[], at: Span): void {
+    for (const expression of expressions) this.repeatedNodes += this.#sizeOf(expression)
+    if (this.repeatedNodes > maxSize) throw tooLarge(at)
   }
 
   /** A left-associative chain. */
@@ -304,9 +311,7 @@ export class ExpressionGrammar extends Grammar {
     this.atLeastOne(0, () => {
       const test = this.enclosed('WHEN', () => this.inner(), 'THEN')
       this.ACTION(() => {
-        if (subject === undefined || operands.length === 0) return
-        this.repeatedNodes += this.#sizeOf(subject)
-        if (this.repeatedNodes > maxSize) throw tooLarge(subject.at)
+        if (subject !== undefined && operands.length > 0) this.countRepeated([subject], subject.at)
       })
       const condition =
         subject &&
@@ -333,7 +338,8 @@ export class ExpressionGrammar extends Grammar {
       const plain: Unplaced = { kind: 'call', name: name.toUpperCase(), operands, ...rounding }
       const filtered = this.#filtered(start, isDistinct ? { ...plain, isDistinct } : plain)
       const over = () => this.#over(name, this.#node(start, filtered))
-      return this.option(13, { GATE: () => this.sees('OVER', '('), DEF: over }) ?? filtered
+      const isOver = () => this.sees('OVER', '(') || (this.sees('OVER') && this.seesName(2))
+      return this.option(13, { GATE: isOver, DEF: over }) ?? filtered
     })
     const column = this.option(9, {
       GATE: () => call === undefined,
@@ -370,48 +376,10 @@ export class ExpressionGrammar extends Grammar {
   #over(name: string, call: Expression): Unplaced {
     const rejection = rejectedOver.get(name)
     if (rejection !== undefined) this.unsupported(['OVER'], ...rejection)
-    this.words('OVER', '(')
-    const partitionBy = this.clause(14, 'PARTITION BY', () => this.list(14, () => this.inner()))
-    const requireTimeOrder = (...words: string[]) => {
-      const hint = 'Order by the event time. To aggregate whole groups, use GROUP BY.'
-      for (const word of words)
-        this.unsupported([word], 'OVER requires ORDER BY one ascending time', hint)
-    }
-    requireTimeOrder(')', 'ROWS', 'RANGE')
-    const time = this.words('ORDER', 'BY') && this.inner()
-    this.flag(15, 'ASC')
-    requireTimeOrder(',', 'DESC')
-    const frame = this.option(16, () => this.SUBRULE(this.frame))
-    this.words(')')
-    return this.ACTION(() => ({
-      kind: 'over',
-      operands: [call, time, ...(partitionBy ?? [])],
-      ...(frame ?? { unit: 'RANGE', preceding: Infinity }),
-    }))
-  }
-
-  readonly frame: Rule<Frame> = this.RULE('frame', () => {
-    const unit = this.oneOf(0, 'ROWS', 'RANGE')
-    const hasEnd = this.flag(0, 'BETWEEN')
-    const preceding = this.firstOf<number>(1, [
-      { ALT: () => this.words('UNBOUNDED', 'PRECEDING') && Infinity },
-      { ALT: () => this.words('CURRENT', 'ROW') && 0 },
-      { GATE: () => unit === 'ROWS', ALT: () => this.#preceding(this.integer()) },
-      { GATE: () => unit === 'RANGE', ALT: () => this.#preceding(this.duration()) },
-    ])
-    if (hasEnd) {
-      this.words('AND')
-      const hint = 'Write BETWEEN ... PRECEDING AND CURRENT ROW.'
-      for (const word of ['UNBOUNDED', 'INTERVAL', 'Integer'])
-        this.unsupported([word], 'A frame must end at the current row', hint)
-      this.words('CURRENT', 'ROW')
-    }
-    return { unit, preceding }
-  })
-
-  #preceding(distance: number): number {
-    this.words('PRECEDING')
-    return distance
+    const window = this.SUBRULE(this.overClause)
+    return this.ACTION(() =>
+      window.base ? { kind: 'namedOver', operands: [call], window } : overOf(call, window),
+    )
   }
 
   readonly argument: Rule<Expression> = this.RULE('argument', () => {

@@ -75,6 +75,8 @@ export function formatExpression(node: Expression): string {
       return `${node.name}(${node.isDistinct ? 'DISTINCT ' : ''}${all.join(', ')})`
     case 'filtered':
       return `${a} FILTER (WHERE ${b})`
+    case 'namedOver':
+      return `${a} OVER ${node.window.base?.name}`
     case 'over': {
       const partition = c === undefined ? '' : `PARTITION BY ${all.slice(2).join(', ')} `
       const bound = node.unit === 'ROWS' ? node.preceding : `${node.preceding} MILLISECONDS`

@@ -1,18 +1,10 @@
 import { type Span, SqlError } from '../errors.ts'
 import { BOOLEAN } from '../types/sql-type.ts'
-import type {
-  Expression,
-  Join,
-  JoinWindow,
-  Query,
-  Relation,
-  SelectItem,
-  SortKey,
-  WindowClause,
-} from './ast.ts'
+import type { Expression, Join, JoinWindow, Query, Relation, WindowClause } from './ast.ts'
 import { ExpressionGrammar } from './expression-grammar.ts'
 import type { Rule } from './grammar.ts'
 import { literal } from './literals.ts'
+import { resolveWindows, type WindowDefinition, type WrittenItem } from './named-windows.ts'
 import { checkExpansion } from './queries.ts'
 import { isWindowFunction, windowFunctionOf } from './window-functions.ts'
 
@@ -107,7 +99,7 @@ export class QueryGrammar extends ExpressionGrammar {
     this.spanned(() => {
       this.words('SELECT')
       const isDistinct = this.flag(19, 'DISTINCT')
-      const select = this.list(0, () => this.SUBRULE(this.selectItem))
+      const items = this.list(0, () => this.SUBRULE(this.selectItem))
       this.words('FROM')
       const from = this.SUBRULE(this.relation)
       this.unsupported(
@@ -123,12 +115,15 @@ export class QueryGrammar extends ExpressionGrammar {
       const joins: Join[] = []
       const join = [this.join, this.commaJoin].map((rule) => ({ ALT: () => this.SUBRULE(rule) }))
       this.many(1, () => joins.push(this.firstOf(0, join)))
-      return {
-        select,
+      const isNamedWindow = () => this.LA(3).tokenType.name === 'AS'
+      const clauses = {
         isDistinct,
         from,
         joins,
-        window: this.option(0, () => this.SUBRULE(this.window)),
+        window: this.option(0, {
+          GATE: () => !isNamedWindow(),
+          DEF: () => this.SUBRULE(this.window),
+        }),
         where: this.clause(1, 'WHERE', () => this.inner()),
         groupBy: this.clause(2, 'GROUP BY', () => this.SUBRULE(this.keys)) ?? [],
         partitionBy: this.clause(3, 'PARTITION BY', () => this.SUBRULE(this.keys)) ?? [],
@@ -136,12 +131,28 @@ export class QueryGrammar extends ExpressionGrammar {
         emit: undefined,
         limit: undefined,
       }
+      const windows = this.option(5, {
+        GATE: isNamedWindow,
+        DEF: () => this.SUBRULE(this.namedWindows),
+      })
+      const select = this.ACTION(() =>
+        resolveWindows(items, windows ?? [], this.countRepeated.bind(this)),
+      )
+      return { select, ...clauses }
     }),
   )
 
-  readonly selectItem: Rule<SelectItem> = this.RULE('selectItem', () => {
+  readonly namedWindows: Rule<WindowDefinition[]> = this.RULE('namedWindows', () => {
+    this.words('WINDOW')
+    return this.list(0, () => ({
+      ...this.name(),
+      window: this.words('AS') && this.SUBRULE(this.windowSpecification),
+    }))
+  })
+
+  readonly selectItem: Rule<WrittenItem> = this.RULE('selectItem', () => {
     const start = this.position()
-    const all = (): SelectItem => {
+    const all = (): WrittenItem => {
       const source = this.option(0, () => {
         const { name } = this.name()
         this.words('.')
@@ -150,7 +161,7 @@ export class QueryGrammar extends ExpressionGrammar {
       this.words('*')
       return { kind: 'all', source, at: this.since(start) }
     }
-    const single = (): SelectItem => {
+    const single = (): WrittenItem => {
       const expression = this.inner()
       if (this.flag(1, '-> *') && !this.RECORDING_PHASE) {
         return { kind: 'allFields', struct: expression, at: this.since(start) }
@@ -158,27 +169,18 @@ export class QueryGrammar extends ExpressionGrammar {
       return { kind: 'single', expression, alias: this.SUBRULE(this.alias), at: this.since(start) }
     }
     const isAll = () => this.sees('*') || (this.LA(2).image === '.' && this.LA(3).image === '*')
-    const rowNumber = (): SelectItem => {
-      this.words('ROW_NUMBER', '(', ')', 'OVER', '(')
-      const partitionBy = this.clause(2, 'PARTITION BY', () => this.SUBRULE(this.keys)) ?? []
-      const sortKeys = () => this.list(0, () => this.SUBRULE(this.sortKey))
-      const orderBy = this.clause(3, 'ORDER BY', sortKeys) ?? []
-      this.words(')')
+    const rowNumber = (): WrittenItem => {
+      this.words('ROW_NUMBER', '(', ')')
+      const window = this.SUBRULE(this.overClause)
       const alias = this.SUBRULE(this.alias)
-      return { kind: 'rowNumber', partitionBy, orderBy, alias, at: this.since(start) }
+      return { kind: 'rowNumber', window, alias, at: this.since(start) }
     }
     return this.firstOf(0, [
       { GATE: isAll, ALT: all },
-      { GATE: () => this.sees('ROW_NUMBER', '(', ')', 'OVER', '('), ALT: rowNumber },
+      { GATE: () => this.sees('ROW_NUMBER', '(', ')', 'OVER'), ALT: rowNumber },
       { ALT: single },
     ])
   })
-
-  readonly sortKey: Rule<SortKey> = this.RULE('sortKey', () => ({
-    expression: this.inner(),
-    isDescending: this.option(0, () => this.oneOf(0, 'ASC', 'DESC')) === 'DESC',
-    nullsFirst: this.clause(1, 'NULLS', () => this.oneOf(1, 'FIRST', 'LAST')) === 'FIRST',
-  }))
 
   readonly alias: Rule<string | undefined> = this.RULE('alias', () =>
     this.option(0, {
@@ -327,27 +329,6 @@ export class QueryGrammar extends ExpressionGrammar {
       return { ...shape, retentionMs, graceMs }
     }),
   )
-
-  /** The expressions of GROUP BY or PARTITION BY, optionally in parentheses. */
-  readonly keys: Rule<Expression[]> = this.RULE('keys', () =>
-    this.either(
-      0,
-      () => this.#seesTuple(),
-      () => this.enclosed('(', () => this.list(0, () => this.inner()), ')'),
-      () => this.list(1, () => this.inner()),
-    ),
-  )
-
-  #seesTuple(): boolean {
-    for (let distance = 1, depth = 0; distance === 1 || depth > 0; distance++) {
-      const { name } = this.LA(distance).tokenType
-      if (name === 'EOF') break
-      if (name === ',' && depth === 1) return true
-      if (name === '(' || name === '[') depth++
-      if (name === ')' || name === ']') depth--
-    }
-    return false
-  }
 }
 
 function queryOf(branches: Branches, tail: Tail, at: Span): Query {
