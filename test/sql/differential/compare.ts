@@ -1,7 +1,7 @@
 /** Compares the final results of generated streaming queries with DuckDB's. */
 import { SeededRandom } from '@naru/fakes'
 import { BatchEngine } from './batch-engine.ts'
-import { type Anomaly, type Event, generateWorkload, type Workload } from './data.ts'
+import { type Anomaly, type Event, generateWorkload, type Workload, withPauses } from './data.ts'
 import { generateQuery, type Query } from './queries.ts'
 import { type Report, runStreaming, scriptOf } from './streaming-engine.ts'
 
@@ -9,8 +9,6 @@ export interface Case {
   readonly seed: number
   readonly query: Query
   readonly workload: Workload
-  /** Whether event time must follow the wall clock from the start. Default: the seed decides. */
-  readonly followsClock?: boolean
 }
 
 export interface Outcome extends Case {
@@ -18,12 +16,6 @@ export interface Outcome extends Case {
   readonly rows: number
   /** How many events were reported as late or failed. */
   readonly reported: number
-  /**
-   * Set if, without an idle watermark lag, an idle input has kept its results until they were
-   * reported as late by the next operator (docs/reference/STREAMS-DSL.md#watermarks). The outcome
-   * is then that of a second run, with the lag.
-   */
-  readonly needsIdleLag?: boolean
   /** What the input had, and what has happened to the tasks. */
   readonly conditions: readonly string[]
   /** Undefined if the results agree. */
@@ -47,7 +39,9 @@ export async function* compareQueries(firstSeed: number, count: number): AsyncGe
     const generated = generateWorkload(random)
     for (;;) {
       const query = generateQuery(random, generated)
-      const events = generated.events.filter((event) => isDecidable(event, query, generated))
+      const decidable = generated.events.filter((event) => isDecidable(event, query, generated))
+      // The lag of a table is measured on the wall clock, so its producer cannot pause for long.
+      const events = query.joinsChangingTable ? decidable : withPauses(random, decidable, generated)
       const expected = await batch.run(query, events.filter(canBeRead))
       // An empty result shows little.
       if (expected.length === 0 && random.chance(0.9)) continue
@@ -126,15 +120,13 @@ function isDecidable(
 /** @param complete DuckDB's result for all events that can be read, if it is known. */
 export async function compare(
   batch: BatchEngine,
-  { seed, query, workload, followsClock }: Case,
+  { seed, query, workload }: Case,
   complete?: unknown[][],
 ): Promise<Outcome> {
   const { events } = workload
   const conditions = conditionsOf(query, workload)
   const outcome = { seed, query, workload, conditions, rows: complete?.length ?? 0, reported: 0 }
-  const result = await runStreaming(query, workload, seed, followsClock).catch(
-    (error: Error) => error,
-  )
+  const result = await runStreaming(query, workload, seed).catch((error: Error) => error)
   if (result instanceof Error) return { ...outcome, problem: `${result}` }
   const reported = new Set(result.reports.map(({ event }) => event))
   const accepted = events.filter((event) => !reported.has(event)).map(withUnknownValue)
@@ -144,12 +136,6 @@ export async function compare(
     ({ kind, event }) => !event?.anomaly || allowedReports[event.anomaly] !== kind,
   )
   conditions.push(...result.conditions)
-  const mayHold = query.waitsForWindows && query.deadlines > 1 && !result.followsClock
-  if (wrong?.kind === 'late' && mayHold) {
-    const kept = { ...workload, events: events.filter(({ anomaly }) => anomaly !== 'deleted') }
-    const second = await compare(batch, { seed, query, workload: kept, followsClock: true })
-    return { ...second, workload, needsIdleLag: true }
-  }
   const problems = [
     wrong && `a row within the bounds is ${wrong.kind}: ${wrong.text}`,
     accepted.every(canBeRead) ? undefined : 'a record that cannot be read is not reported',
@@ -170,7 +156,12 @@ function conditionsOf({ reads }: Query, { phases, disorderMs, events }: Workload
     evolves && 'schema changes',
     growth && `added partitions${isMixed ? ', declared MIXED' : ''}`,
   ])
-  const all = [...ofSources, phases > 1 && 'idle between phases', ...events.map((it) => it.anomaly)]
+  const all = [
+    ...ofSources,
+    events.some(({ wasPaused }) => wasPaused) && 'pausing producers',
+    phases > 1 && 'idle between phases',
+    ...events.map((it) => it.anomaly),
+  ]
   return [...new Set(all.filter((each) => typeof each === 'string'))]
 }
 

@@ -68,6 +68,8 @@ export interface Event {
   readonly values: readonly (number | string | null)[] | null
   /** The queries catch up, and all partitions become idle, between two phases. */
   readonly phase: number
+  /** Whether its producer has held it back for a phase or more. It must not be late for that. */
+  readonly wasPaused?: boolean
   readonly anomaly?: Anomaly | undefined
 }
 
@@ -91,7 +93,7 @@ const hourMs = 3_600_000
 
 export function generateWorkload(random: SeededRandom): Workload {
   const hasSnapshots = random.chance(0.5)
-  const phases = random.pick([1, 1, 2, 3])
+  const phases = random.pick([1, 2, 2, 3, 3])
   const timeType = random.pick<TimeType>(['BIGINT', 'TIMESTAMP'])
   const [evolves, grows] = [random.chance(0.2), phases > 1 && random.chance(0.4)]
   const sources = [...streamNames, ...tableNames].map((name): Source => {
@@ -132,6 +134,25 @@ export function generateWorkload(random: SeededRandom): Workload {
   const partitions = random.pick([1, 1, 2, 2, 2, 2, 3, 3, 3, 3, 4, 4, 5, 7])
   const hasWatermarks = random.chance(0.85)
   return { partitions, phases, disorderMs, hasWatermarks, sources, events }
+}
+
+/** Makes the producers of some streams pause for 20 s or more, while the others continue. */
+export function withPauses(
+  random: SeededRandom,
+  events: readonly Event[],
+  { sources, phases }: Workload,
+): Event[] {
+  const pauses = new Map<Source, { from: number; to: number }>()
+  for (const source of sources) {
+    if (phases === 1 || source.isTable || source.isSnapshot || random.chance(0.5)) continue
+    const from = random.below(phases - 1)
+    pauses.set(source, { from, to: from + 1 + random.below(phases - 1 - from) })
+  }
+  return events.map((event) => {
+    const { from = 0, to = 0 } = pauses.get(event.source) ?? {}
+    const wasPaused = event.phase >= from && event.phase < to
+    return wasPaused ? { ...event, phase: to, wasPaused } : event
+  })
 }
 
 interface Shape extends Pick<Workload, 'phases' | 'disorderMs'> {

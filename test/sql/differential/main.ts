@@ -20,12 +20,11 @@ if (![count, firstSeed].every((value) => Number.isSafeInteger(value) && value >=
 class Coverage {
   readonly #rows = new Map<string, Record<string, number>>()
 
-  add(labels: Iterable<string>, { rows, reported, needsIdleLag = false, problem }: Outcome): void {
+  add(labels: Iterable<string>, { rows, reported, problem }: Outcome): void {
     const facts = {
       queries: true,
       empty: rows === 0,
       'with reports': reported > 0,
-      'needed idle lag': needsIdleLag,
       failed: problem !== undefined,
     }
     for (const label of labels) {

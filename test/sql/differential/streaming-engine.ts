@@ -30,8 +30,6 @@ export interface Report {
 export interface StreamingResult {
   readonly rows: unknown[][]
   readonly reports: readonly Report[]
-  /** Whether event time has followed the wall clock from the start. */
-  readonly followsClock: boolean
   /** What has happened to the tasks and the topics, for the coverage. */
   readonly conditions: readonly string[]
 }
@@ -48,7 +46,6 @@ export async function runStreaming(
   query: Query,
   workload: Workload,
   seed: number,
-  mustFollowClock = false,
 ): Promise<StreamingResult> {
   const { partitions, phases, events } = workload
   const random = new SeededRandom(~seed)
@@ -82,12 +79,7 @@ export async function runStreaming(
   for (const { name } of evolving) await register(registry, name)
   const queries = [...catalog.queries.values()]
   const compiled = queries.map((each) => naru.compilePersistentQuery(each, environment))
-  // Closes the last windows, once the wall clock has moved on by a day.
-  const closing = query.waitsForWindows ? { idleWatermarkLagMs: dayMs / 2 } : undefined
   const deleted = events.filter(({ anomaly }) => anomaly === 'deleted')
-  // Tasks that wait for the clock can have a backlog between phases, which must not be deleted.
-  const followsClock =
-    closing !== undefined && deleted.length === 0 && (random.chance(0.7) || mustFollowClock)
   const phaseMs = spanMs / phases
   using simulator = new TaskSimulator(
     compiled.map(({ topology }) => topology),
@@ -101,7 +93,6 @@ export async function runStreaming(
       maxFutureMs: 3_600_000,
       caching: random.chance(0.5),
       initialWallClockTime: startTime,
-      ...(followsClock && closing),
     },
   )
   for (let phase = 0; phase < phases; phase++) {
@@ -117,13 +108,12 @@ export async function runStreaming(
     produce(false)
     await simulator.advanceWallClockTime(phaseMs, true)
   }
-  // A fast clock's record that is read once its time has come is a gap in the data, not an anomaly.
-  // So a backlog that waits for the wall clock must be read before that has moved far.
-  if (closing && (!followsClock || events.some(({ anomaly }) => anomaly === 'fast clock'))) {
+  if (query.waitsForWindows) {
+    // All input has arrived under the default settings. Only the clock can close the last windows.
     simulator.reconfigure({ idleWatermarkLagMs: spanMs })
     await simulator.run()
+    await closeWindows(simulator, queries.length)
   }
-  if (closing) await closeWindows(simulator, queries.length)
   if (problems.length > 0) throw new Error(problems[0])
   const sink = queries.at(-1)!.sink!
   const records = simulator.records(sink.topic)
@@ -134,11 +124,10 @@ export async function runStreaming(
     new Set(simulator.records(name).map(({ partition }) => partition)).size < partitions
   const conditions = [
     sources.some(hasEmptyPartition) ? 'partitions without records' : [],
-    followsClock ? 'idle watermark lag' : [],
     simulator.kills.total > 0 ? 'kills' : [],
     simulator.kills.betweenSlices > 0 ? 'kills between slices' : [],
   ].flat()
-  return { rows, reports: reportsOf(simulator, events), followsClock, conditions }
+  return { rows, reports: reportsOf(simulator, events), conditions }
 }
 
 async function closeWindows(simulator: TaskSimulator, queryCount: number): Promise<void> {

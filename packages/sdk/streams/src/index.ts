@@ -51,6 +51,7 @@ export {
 export { KafkaStreams, type StreamsEvents, type StreamsState } from './kafka-streams.ts'
 export type {
   IdleOptions,
+  InputStatus,
   LateRecord,
   ProcessingOptions,
   TaskMetrics,

@@ -5,7 +5,6 @@ import { isFold, type SourceStep, type Step } from '../plan/steps.ts'
 import type { Row } from '../types/value.ts'
 import { buildAggregate } from './aggregate.ts'
 import { buildClockWindows } from './clock-windows.ts'
-import { filteredEarly } from './early-filters.ts'
 import { failurePolicyOf } from './failure-policy.ts'
 import { buildGroupAggregate } from './group-aggregates.ts'
 import { buildJoin } from './join.ts'
@@ -59,8 +58,6 @@ export function buildStep(step: Step, context: BuildContext, store?: string): St
     case 'over':
       return buildOver(step, build(step.input) as Stream, context)
     case 'filter': {
-      const early = step.isTable ? undefined : filteredEarly(step)
-      if (early !== undefined) return build(early)
       const matches = predicateOf(step, context)
       return (build(step.input) as Stream).filter((_key, row) => matches(row))
     }
@@ -101,7 +98,7 @@ function buildSource(step: SourceStep, context: BuildContext): Stream | Table {
       hasCustomPartitioner: source.partitioner === 'CUSTOM',
       hasMixedPartitioners: source.partitioner === 'MIXED',
     })
-    .processValues<Row | null>(toRow, { isPure: true })
+    .processValues<Row | null>(toRow, { keepsTimestamps: true })
   if (!isTable) return rows
   const store = step.isStored ? name : undefined
   const serdes = stateSerdes(step)

@@ -43,7 +43,6 @@ export function buildJoin(
       immutableValues: true,
       condition:
         matches && ((own, other, key) => matches(joinSides(own, other, key) as Row) === true),
-      dropsLateRecords: step.isStandard === true,
       window: isFlipped
         ? { beforeMs: afterMs, afterMs: beforeMs, graceMs }
         : { beforeMs, afterMs, graceMs },

@@ -24,7 +24,7 @@ export function buildRekey(step: RekeyStep, input: Stream, context: BuildContext
     ...record,
     key: keyOf(record.key, record.value),
   }))
-  return input.processValues<Row | null>(rekey, { isPure: true })
+  return input.processValues<Row | null>(rekey, { keepsTimestamps: true })
 }
 
 /** For a record without a value, only the expressions over its old key can be computed. */
@@ -63,7 +63,7 @@ export function buildConvertKey(
   }
   return input.processValues<Row | null>(
     mapRecords(context, (record) => ({ ...record, key: keyOf(record.key) })),
-    { isPure: true },
+    { keepsTimestamps: true },
   )
 }
 

@@ -131,6 +131,8 @@ const lateReasons = {
 const keptReasons = {
   alreadyJoined:
     'a row of the stream with that time or a later one was already joined without it. Unless this row was delayed, that one has a fast clock',
+  partnersExpired:
+    'it is behind the watermark, so some of the rows that it would match may have expired',
   versionSkipped:
     'a later row has overtaken it, so a table that is computed from both may have wrong versions between their times. Join the stream with each source table, or FOR SYSTEM_TIME AS OF PROCTIME()',
 }
@@ -138,7 +140,7 @@ const keptReasons = {
 export function lateRecordHandler({ log }: Runtime): (record: LateRecord) => void {
   return ({ timestamp, topic, partition, offset, reason, count }) => {
     const outcome =
-      reason === 'alreadyJoined' || reason === 'versionSkipped'
+      reason === 'alreadyJoined' || reason === 'versionSkipped' || reason === 'partnersExpired'
         ? `is kept, but ${keptReasons[reason]}`
         : `is late: ${lateReasons[reason ?? 'windowClosed']}`
     const subject = count === undefined ? 'The row of' : `A group of ${count} rows up to`

@@ -129,10 +129,11 @@ describe('window functions', () => {
 })
 
 describe('interval joins', () => {
-  it('report a row behind the watermark as late, and do not join it', async () => {
+  it('join a row behind the watermark with what is stored, and report it', async () => {
     const inputs = [a(1000, 1), b(5000, 2), b(3999, 3), b(4000, 4)]
     expect(await run(`SELECT a.v AS l, b.v AS r FROM a JOIN b ON ${near}`, inputs)).toEqual([
       '{L:1,R:2}',
+      '{L:1,R:3}',
       '{L:1,R:4}',
     ])
     expect(lateCount()).toBe(1)
@@ -171,7 +172,7 @@ describe('joins without a bound', () => {
   const pairs = 'SELECT a.v AS l, b.v AS r FROM a JOIN b ON a.k = b.k'
 
   it('match the rows of streams that are less than the TTL apart', async () => {
-    const inputs = [a(20_000, 1), b(29_999, 2), b(30_000, 3), a(20_000, 4), a(19_999, 5)]
+    const inputs = [a(20_000, 1), b(29_999, 2), b(30_000, 3), a(20_000, 4), a(10_000, 5)]
     expect(await run(pairs, inputs, ttl)).toEqual(['{L:1,R:2}', '{L:4,R:2}'])
     expect(lateCount()).toBe(1)
   })

@@ -193,7 +193,6 @@ function aggregateWindows(
   stream.graph.add(name, [stream.node], operator, [store], {
     order: 'events',
     delayMs: emitsOnClose ? openMs - (resultTimeMs ?? 0) : 0,
-    leadMs: resultTimeMs,
     // Kafka's retention is 1 ms too short for a record that just reaches an earlier one.
     extraRetentionMs: strategy.scansByKey ? 1 : 0,
   })

@@ -125,6 +125,7 @@ it.each(['{"n":2}', null])(
 
 it.each([
   ['its matches have expired', 'join', 12, []],
+  ['some matches may have expired, and gets the others', 'join', 13, ['13 15']],
   ['it would be emitted as unmatched', 'leftJoin', 0, []],
   ['its match was emitted as unmatched', 'outerJoin', 24, ['null 15']],
 ] as const)('a record is late for a join of streams if %s', async (_, method, time, results) => {
@@ -143,8 +144,9 @@ it.each([
     onLateRecord: ({ timestamp }) => late.push(timestamp),
   })
   for (const [topic, key, timestamp] of [
-    ['b', 'k', time === 24 ? 15 : 5],
+    ['b', 'k', time > 12 ? 15 : 5],
     ['b', 'other', 30],
+    ['a', 'another', 30],
     ['a', 'k', time],
   ] as const) {
     simulator.produce([

@@ -123,15 +123,7 @@ export interface Connected extends Named {
 }
 
 /** The options of `KStream.process` and `KStream.processValues`. */
-export interface Processed extends Connected, Pick<ProcessorOptions, 'keepsTimestamps'> {
-  /**
-   * Promises that the processor only forwards, like `map`, and implies `keepsTimestamps`. A record
-   * that a filter after it removes then does not advance time.
-   *
-   * @internal
-   */
-  readonly isPure?: boolean | undefined
-}
+export interface Processed extends Connected, Pick<ProcessorOptions, 'keepsTimestamps'> {}
 
 /** The options of `KStream.mapAsync`. */
 export interface AsyncOptions extends Named {
@@ -162,12 +154,6 @@ export interface StreamJoined<K, V, Other> extends Grouped<K, V>, StorageOptions
    * @internal
    */
   readonly condition?: Joiner<K, NonNullable<V>, NonNullable<Other>, boolean> | undefined
-  /**
-   * Reports a record beyond the grace period as late, rather than join it with what is left.
-   *
-   * @internal
-   */
-  readonly dropsLateRecords?: boolean
 }
 
 /** The options of a join of a stream with a table. */

@@ -26,9 +26,6 @@ export interface Transform<K, V> {
   readonly timing?: Partial<ProcessorTiming>
 }
 
-const filters = { effect: 'filter' } as const
-const maps = { effect: 'map' } as const
-
 export function apply<K, V>(
   stream: StreamFlow,
   { kind, changes, operator, timing }: Transform<K, V>,
@@ -51,7 +48,7 @@ export function filter<K, V>(predicate: Predicate<K, V>): Transform<K, V> {
       if (checkSynchronous(predicate(record.key, record.value))) context.emit(record)
     },
   })
-  return { kind: 'filter', changes: 'nothing', operator, timing: filters }
+  return { kind: 'filter', changes: 'nothing', operator }
 }
 
 export function not<K, V>(predicate: Predicate<K, V>): Predicate<K, V> {
@@ -65,7 +62,7 @@ export function peek<K, V>(action: KeyValueMapper<K, V, void>): Transform<K, V> 
       context.emit(record)
     },
   })
-  return { kind: 'peek', changes: 'nothing', operator, timing: maps }
+  return { kind: 'peek', changes: 'nothing', operator }
 }
 
 export function print<K, V>(write: (line: string) => void, label: string): Transform<K, V> {
@@ -78,14 +75,14 @@ export function selectKey<K, V>(mapper: KeyValueMapper<K, V, unknown>): Transfor
     process: (record) =>
       context.emit(derive(record, mapper(record.key, record.value), record.value)),
   })
-  return { kind: 'select-key', changes: 'key', operator, timing: maps }
+  return { kind: 'select-key', changes: 'key', operator }
 }
 
 export function mapValues<K, V>(mapper: ValueMapper<K, V, unknown>): Transform<K, V> {
   const operator: Operator<K, V> = (context) => ({
     process: (record) => context.emit(derive(record, record.key, mapper(record.value, record.key))),
   })
-  return { kind: 'map-values', changes: 'value', operator, timing: maps }
+  return { kind: 'map-values', changes: 'value', operator }
 }
 
 export function map<K, V>(mapper: KeyValueMapper<K, V, Pair<unknown, unknown>>): Transform<K, V> {
@@ -95,7 +92,7 @@ export function map<K, V>(mapper: KeyValueMapper<K, V, Pair<unknown, unknown>>):
       context.emit(derive(record, key, value))
     },
   })
-  return { kind: 'map', changes: 'both', operator, timing: maps }
+  return { kind: 'map', changes: 'both', operator }
 }
 
 export function flatMap<K, V>(
@@ -126,10 +123,10 @@ export function flatMapValues<K, V>(mapper: ValueMapper<K, V, Iterable<unknown>>
 export function custom<K, V>(
   changes: 'value' | 'both',
   operator: Operator<K, V>,
-  { keepsTimestamps = false, isPure = false }: Processed = {},
+  { keepsTimestamps = false }: Processed = {},
 ): Transform<K, V> {
   const kind = changes === 'value' ? 'process-values' : 'process'
-  return { kind, changes, operator, timing: isPure ? maps : { keepsTimestamps, order: 'state' } }
+  return { kind, changes, operator, timing: { keepsTimestamps, order: 'state' } }
 }
 
 /** Nodes are identified by name, so one of another builder could be mistaken for a local one. */
@@ -142,7 +139,7 @@ export function merge(a: StreamFlow, b: StreamFlow, options?: Named): StreamFlow
   const { graph } = a
   return {
     graph,
-    node: graph.add(graph.name('merge', options), [a.node, b.node], passThrough, [], maps),
+    node: graph.add(graph.name('merge', options), [a.node, b.node], passThrough),
     keySerde: a.keySerde === b.keySerde ? a.keySerde : undefined,
     valueSerde: a.valueSerde === b.valueSerde ? a.valueSerde : undefined,
     needsRepartition: a.needsRepartition || b.needsRepartition,
@@ -170,10 +167,10 @@ export function split<K, V>(
       context.forward(record, branch?.node)
     },
   })
-  graph.add(name, [stream.node], operator, [], filters)
+  graph.add(name, [stream.node], operator)
   return branches.map(({ label, node }) => [
     label,
-    { ...stream, node: graph.add(node, [name], passThrough, [], filters) },
+    { ...stream, node: graph.add(node, [name], passThrough) },
   ])
 }
 

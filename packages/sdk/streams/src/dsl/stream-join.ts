@@ -48,7 +48,6 @@ interface JoinDefinition {
   readonly name: string
   readonly graceMs: number
   readonly unmatchedStore: string | undefined
-  readonly dropsLateRecords: boolean
 }
 
 /** A record that waits for its turn, or has matches left. Without one, the job only releases. */
@@ -74,7 +73,6 @@ class JoinProcessor implements Processor {
   /** Right before left, which is their order among equal timestamps. */
   readonly #outerSides: Side[]
   readonly #graceMs: number
-  readonly #dropsLateRecords: boolean
   readonly #time
   /** Without watermarks, the join reproduces the results of Kafka Streams. */
   readonly #hasWatermarks: boolean
@@ -95,7 +93,6 @@ class JoinProcessor implements Processor {
     const sides = own.tag === 'r' ? [this.#own, this.#other] : [this.#other, this.#own]
     this.#outerSides = sides.filter(({ isOuter }) => isOuter)
     this.#graceMs = join.graceMs
-    this.#dropsLateRecords = join.dropsLateRecords
     this.#hasWatermarks = context.task.options.subtopology.time !== undefined
     this.#time = context.operatorTime(join.name)
     this.#time.retain(this.#own.store.raw)
@@ -196,7 +193,8 @@ class JoinProcessor implements Processor {
 
   /** Returns the last candidate that was visited, if the step has no room for the others. */
   #join(record: StreamRecord, now: number): Scan | undefined {
-    if (record.timestamp < now - this.#graceMs && this.#isLate(record, now)) {
+    const isLate = record.timestamp < now - this.#graceMs && this.#isLate(record, now)
+    if (isLate && this.#hasWatermarks && this.#outerSides.length > 0) {
       this.#context.countLate(record.timestamp)
       return undefined
     }
@@ -204,12 +202,14 @@ class JoinProcessor implements Processor {
       this.#emit(record, null, record.timestamp)
       return undefined
     }
-    const { runner } = this.#context.task
+    const { runner, lateRecords } = this.#context.task
     const own = this.#own
     const { timestamp } = record
     const key = own.store.keys.encode(record.key)
     const id = own.store.append(key, timestamp, record.value, timestamp)
-    if (id === undefined) this.#context.countLate(timestamp)
+    // No match of an inner join contradicts an earlier result, so even a late record gets its own.
+    if (isLate) lateRecords.add(this.#context.name, timestamp, 'partnersExpired')
+    else if (id === undefined) this.#context.countLate(timestamp)
     let isUnmatched = own.isOuter
     let lastId: Binary | undefined
     for (const match of this.#matches(key, timestamp)) {
@@ -225,12 +225,11 @@ class JoinProcessor implements Processor {
   }
 
   /**
-   * Whether a record beyond the grace period would get a wrong result: its matches may have
-   * expired, or have been emitted as unmatched. Kafka Streams joins it with what is left.
+   * Whether a record beyond the grace period could get a wrong result: its matches may have
+   * expired, or have been emitted as unmatched. Kafka Streams does not report that.
    */
   #isLate({ key, timestamp }: StreamRecord, now: number): boolean {
-    if (this.#dropsLateRecords) return true
-    if (!this.#hasWatermarks || key === null) return false
+    if (key === null) return false
     const [own, other] = [this.#own, this.#other]
     const closeTime = now - this.#graceMs
     if (timestamp + own.reachMs < closeTime) return true
@@ -316,7 +315,6 @@ export function joinStreams<K, L, R>(
   options: Partial<StreamJoined<unknown, unknown, unknown>>,
 ): StreamFlow {
   const { graph } = left
-  const { dropsLateRecords = false } = options
   const condition = options.condition as SideDefinition['condition']
   const name = graph.name('join', options)
   const { beforeMs, afterMs, graceMs } = boundsOf(options.window)
@@ -366,7 +364,7 @@ export function joinStreams<K, L, R>(
   }
   const holdsUnmatched = type !== 'inner' && options.emitUnmatched !== 'immediately'
   const unmatched = holdsUnmatched ? [binaryStore(`${name}-unmatched`, options)] : []
-  const join = { name, graceMs, unmatchedStore: unmatched[0]?.name, dropsLateRecords }
+  const join = { name, graceMs, unmatchedStore: unmatched[0]?.name }
   const outerReachMs = Math.max(0, afterMs, type === 'outer' ? beforeMs : 0)
   const timing = {
     order: 'events',

@@ -167,7 +167,7 @@ export function suppress(table: TableFlow, options: Suppressed): TableFlow {
       process(record) {
         const now = time.observe(record.timestamp)
         // A record from the future would hold back the later updates of its key.
-        const since = Math.min(record.timestamp, context.time?.time ?? now)
+        const since = Math.min(record.timestamp, context.time?.mergeTime ?? now)
         buffer.add(
           isFinal ? (record.key as Windowed<unknown>).window.end : Math.max(0, since),
           record,

@@ -79,7 +79,7 @@ export class TaskHistory {
   get #horizon(): number {
     const { time = Infinity, delayMs = 0 } = this.#node ?? {}
     // After a later record, an unordered stream can still deliver any that its writers have.
-    const reached = Math.min(this.#joinedBefore.time - 1, time, this.#task.writersTime())
+    const reached = Math.min(this.#joinedBefore.time - 1, time)
     return reached - delayMs - this.#retentionMs
   }
 

@@ -61,8 +61,8 @@ export interface TimerOptions<K, V> {
   readonly name: string
   readonly stores: readonly StoreDefinition[]
   readonly graceMs: number
-  /** Whether timers fire without waiting for the records that operators upstream delay. */
-  readonly ignoresDelay?: boolean
+  /** Whether no record is ever late, so that timers need not wait for those that are delayed. */
+  readonly onlySorts?: boolean
   /** How much later than its timer the timestamp of a result is. Undefined without timers. */
   readonly resultTimeMs: number | undefined
   /**
@@ -98,7 +98,7 @@ export function processWithTimers<K, V, K2, V2, Cursor>(
   const delayMs = resultTimeMs === undefined ? 0 : graceMs + 1 - resultTimeMs
   const timing = options.usesWallClock
     ? { keepsTimestamps: false }
-    : ({ order: 'events', delayMs, leadMs: resultTimeMs } as const)
+    : ({ order: 'events', delayMs, onlySorts: options.onlySorts } as const)
   const result = apply(
     stream[flow],
     { kind: name, changes: 'value', operator, timing },
@@ -115,7 +115,7 @@ function withTimers<K, V, K2, V2, Cursor>(
   input: Record<keyof Serdes, Serde<unknown>>,
 ): Processor<K, V> {
   const { name } = options
-  const graceMs = options.graceMs - (options.ignoresDelay ? (context.time?.delayMs ?? 0) : 0)
+  const graceMs = options.graceMs - (options.onlySorts ? (context.time?.delayMs ?? 0) : 0)
   const { runner } = context.task
   const store = context.typedStore<Binary, Binary>(`${name}-timers`)
   const timers = new TimerQueue(store, context)
@@ -258,7 +258,7 @@ export function sortedByTime<K, V>(
       onPostponed,
     }
   }
-  const timing = { graceMs: -1, resultTimeMs: 0, ignoresDelay: true }
+  const timing = { graceMs: -1, resultTimeMs: 0, onlySorts: true }
   return processWithTimers(stream, supplier, { ...options, ...timing, stores: [], input: options })
 }
 

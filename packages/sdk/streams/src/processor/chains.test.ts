@@ -92,7 +92,9 @@ describe('an ordered output', () => {
     using simulator = new TaskSimulator([first, second], options)
     simulator.produce(history(200))
     await simulator.run()
-    for (let round = 0; round < 2; round++) await simulator.advanceWallClockTime(7_200_000)
+    // A task that has restarted waits for the whole lag again before it follows the clock.
+    simulator.stopKills()
+    for (let round = 0; round < 3; round++) await simulator.advanceWallClockTime(7_200_000)
     const total = simulator.records('out').reduce((sum, { value }) => sum + Number(`${value}`), 0)
     expect([total, simulator.metrics.lateRecords]).toEqual([200, 0])
   })
@@ -166,8 +168,10 @@ it('a failure or a late record names its input record after repartitionings', as
   const options = { seed: 1, partitions: 3, deadLetterTopic: 'dead', lateRecordTopic: 'late' }
   using simulator = new TaskSimulator(topology, options)
   const records = history(30).map((record) => ({ ...record, partition: 2 }))
-  simulator.produce([...records, records[0]!])
-  await simulator.run()
+  for (const batch of [records, [records[0]!]]) {
+    simulator.produce(batch)
+    await simulator.run()
+  }
   const headersOf = (topic: string) =>
     simulator.records(topic).flatMap(({ headers }) => headers.map((it) => `${it.key}=${it.value}`))
   const position = (prefix: string, offset: number) =>

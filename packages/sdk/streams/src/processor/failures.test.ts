@@ -167,21 +167,21 @@ describe('event time', () => {
     return new TaskHarness(topology, { ...options, subtopology: subtopology! })
   }
 
-  it('does not advance with a record that is skipped', async () => {
+  it('advances with a record that an operator skips', async () => {
     const harness = counting({}, skipping)
     harness.add('in', ['a', '1', 1], ['a', '13', 5000], ['a', '2', 2])
     const [offset] = await harness.commit()
-    expect(harness.task.metrics).toMatchObject({ failedRecords: 1, lateRecords: 0 })
-    expect(offset?.metadata).toMatch(/^naru1 2 \S+=2$/)
+    expect(harness.task.metrics).toMatchObject({ failedRecords: 1, lateRecords: 1 })
+    expect(offset?.metadata).toMatch(/^naru1 5000 \S+=5000$/)
   })
 
-  it('does not advance with a record that stops the task, which commits those before', async () => {
+  it('advances with a record that stops the task, which commits those before', async () => {
     const harness = counting({})
     harness.add('in', ['a', '1', 1], ['a', '13', 5000], ['a', '2', 2])
     expect(() => harness.task.process()).toThrow('in-3 at offset 1')
     expect(harness.task.hasStoppedAtRecord).toBe(true)
     expect(await harness.task.flush()).toMatchObject([
-      { offset: 1n, metadata: expect.stringMatching(/^naru1 1 \S+=1$/) },
+      { offset: 1n, metadata: expect.stringMatching(/^naru1 5000 \S+=5000$/) },
     ])
   })
 

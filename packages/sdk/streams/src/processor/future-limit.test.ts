@@ -139,54 +139,19 @@ describe('a record from the future', () => {
   })
 })
 
-it.each([
-  ['passes an active input that is level', 500, 2],
-  ['waits for an active input that is behind', minute, 1],
-])('a live record for an ordered sink %s', async (_, lagMs, written) => {
-  const { harness, task, pipe, state } = start((input, builder) =>
-    input.merge(builder.stream('other')).to('out', { ordering: 'inPlace' }),
-  )
-  harness.add('other', ['k', '0', now - lagMs])
-  await pipe(now)
-  state.now += 100
-  task.setEndOffsets({ requestedAt: state.now, wallClockTime: state.now, endOf: () => 1n })
-  await pipe()
-  expect(harness.values()).toHaveLength(written)
-})
+describe('a record that a filter removes', () => {
+  const countFiltered = (input: Stream) => count(input.filter((_, time) => time < 1000))
 
-describe('a record that a leading filter removes', () => {
-  const isValid = (_: string, time: number) => time < 1000
-  it.each<[string, (input: Stream) => Stream]>([
-    ['a mapper', (input) => input.mapValues(Number).filter(isValid)],
-    ['a split', (input) => input.split({ valid: isValid }).valid],
-    [
-      'a branch to a sink',
-      (input) => {
-        input.to('copy')
-        return input.filter(isValid)
-      },
-    ],
-  ])('after %s neither advances time nor fails', async (_, define) => {
-    const { harness, task, pipe } = start((input) => count(define(input)))
-    await pipe(1, 50 * minute, 1e13, 2)
-    expect([harness.values(), task.streamTime]).toEqual([['1', '2'], 2])
+  it('advances time', async () => {
+    const { task, pipe } = start(countFiltered)
+    await pipe(1, 50 * minute)
+    expect(task.inputs).toMatchObject([{ time: 50 * minute }])
   })
 
-  it('is evaluated once, and does not hold its partition back', async () => {
-    const evaluated: number[] = []
-    const { harness, pipe } = start((input, builder) =>
-      input
-        .peek((_, time) => void evaluated.push(time))
-        .filter(isValid)
-        .merge(builder.stream('other'))
-        .to('out', { ordering: 'inPlace' }),
-    )
-    harness.add('other', ['k', '3', 3], ['k', '9', 9])
-    await pipe(1, 50 * minute, 2, 4)
-    expect([harness.values(), evaluated]).toEqual([
-      ['1', '2', '3', '4'],
-      [1, 50 * minute, 2, 4],
-    ])
+  it('fails beyond the limit, and then advances no time', async () => {
+    const { task, pipe } = start(countFiltered, { onError: () => 'continue' })
+    await pipe(1, 1e13, 2)
+    expect([task.inputs, task.metrics]).toMatchObject([[{ time: 2 }], { failedRecords: 1 }])
   })
 })
 

@@ -38,7 +38,7 @@ export class FutureLimit {
   errorFor(timestamp: number): RangeError {
     const aheadMs = timestamp - this.#now
     return new RangeError(
-      `timestamp must be at most ${this.maxMs} ms ahead of the clock, got ${timestamp}, which is ${aheadMs} ms ahead. Filter out such records, or skip them by the failure policy`,
+      `timestamp must be at most ${this.maxMs} ms ahead of the clock, got ${timestamp}, which is ${aheadMs} ms ahead. Skip such records by the failure policy, or raise the limit`,
     )
   }
 

@@ -154,30 +154,18 @@ describe('an upstream task', () => {
       await pipeline.write(1, 3_000_000 + round)
       await pipeline.waitAndRead(500)
     }
-    expect(pipeline.downstream.values()).toEqual(['1'])
+    expect(pipeline.seen).toEqual(expect.arrayContaining([1, 20]))
   })
 
-  it.each([
-    ['a live record for 100 ms', 60_000, 100],
-    ['a history for 1 s', 50_000, 1000],
-  ])('that has been quiet holds back %s', async (_, time, waitMs) => {
+  it('that is idle lets the records of the others pass, but not their time', async () => {
     const pipeline = new Pipeline()
-    pipeline.downstream.now = 60_000
-    await pipeline.write(0, time)
+    await pipeline.write(0, 1, 50)
     await pipeline.read()
-    await pipeline.waitAndRead(waitMs - 1)
-    expect(pipeline.seen).toEqual([])
-    await pipeline.waitAndRead(1)
-    expect(pipeline.seen).toEqual([time])
-  })
-
-  it('that was just active holds back a live record for 1 s before a window', async () => {
-    const pipeline = new Pipeline()
-    await pipeline.write(0, 1)
-    await pipeline.write(1, 2)
+    await pipeline.waitAndRead(60_000)
+    expect([pipeline.seen, pipeline.downstream.values()]).toEqual([[1, 50], []])
+    await pipeline.write(1, 2, 50)
     await pipeline.read()
-    await pipeline.waitAndRead(999)
-    expect(pipeline.seen).toEqual([1])
+    expect(pipeline.downstream.values()).toEqual(['2'])
   })
 
   it('whose processor changes timestamps reports the time of its output', async () => {
@@ -234,8 +222,8 @@ describe('a repartition topic', () => {
 
   it('is rejected if the offsets of its upstream tasks cannot be committed', () => {
     const create = (count: number) => new Pipeline({ partitionCountOf: () => count })
-    expect(() => create(490)).not.toThrow()
-    expect(() => create(491)).toThrow('at most 490 upstream tasks, got 491')
+    expect(() => create(496)).not.toThrow()
+    expect(() => create(497)).toThrow('at most 496 upstream tasks, got 497')
   })
 })
 

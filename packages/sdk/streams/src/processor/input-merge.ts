@@ -1,120 +1,81 @@
-import type { TimePlan } from '../topology/time-plan.ts'
-import type { AwaitedResults } from './awaited-results.ts'
+import { assert } from '@naru/base'
 import type { ChannelRecord } from './channel.ts'
-import { type Head, Idleness, type Input } from './input.ts'
+import { Idleness } from './idleness.ts'
+import { type Head, type Input, mustWaitFor } from './input.ts'
 import { InputQueue, type Source } from './input-queue.ts'
 import { KeyPlacement } from './key-placement.ts'
 import { Origins } from './origins.ts'
-import type { EndOffsets, TaskOptions } from './ports.ts'
-import type { Prefilter } from './prefilter.ts'
+import type { EndOffsets, InputStatus } from './ports.ts'
 import { ChannelLayout } from './progress.ts'
 import { RepartitionInput } from './repartition-input.ts'
 import { SourceInput } from './source-input.ts'
 import type { Step } from './step-runner.ts'
 import { TableGate } from './table-gate.ts'
 import type { TaskScope } from './task-scope.ts'
-import { WriterHold } from './writer-hold.ts'
 
 const defaultIdleTimeoutMs = 1000
-/** Enough for the batches that a producer sends together to reach all their partitions. */
-const defaultLiveTimeoutMs = 100
 /** Divided among the channels of a partition, each of which gets at least a sixteenth. */
 const defaultReadAheadBytes = 16 << 20
 
+/**
+ * The roles of inputs, in their order among equal times. A `detached` table is only looked up, so
+ * it is loaded ahead of the streams. Any other `table` is merged with them.
+ */
+const roles = ['detached', 'table', 'stream'] as const
+
 interface Entry {
   readonly input: Input
-  readonly hasPriority: boolean
-  /** Whether it fills a table that runs ahead of the streams. */
-  readonly isDetached: boolean
+  readonly role: (typeof roles)[number]
   /** One for each detached table that its records look up. */
   readonly gates: TableGate[]
   /** The entries whose earlier records go first. Includes this one, for its own channels. */
   waitsFor: readonly Entry[]
   head: Head | undefined
-  /** For each of `waitsFor`, whether `head` passes it because it is ahead, rather than idle. */
-  readonly passed: boolean[]
-  /** The time of the input before the last record that waited for it. */
-  timeBefore: number
+  /** The topic that `head` was last found to wait for. */
+  awaitedTopic: string | undefined
 }
 
 /** Stands for an advance of time without a record. */
 export const progressStep: Step = { position: undefined, timestamp: -1, run() {} }
 
-/** Merges the input partitions of a task by event time (docs/internals/WATERMARKS.md). */
+/**
+ * Chooses the order in which a task processes the records of its input partitions: the earliest
+ * goes first, once every other input is `ahead` or `idle` (see `InputState`).
+ *
+ * The order keeps state small, and makes results independent of the speed of each input. Lateness
+ * does not depend on it. A record that passes an idle input leaves the time of that input as it is,
+ * so the operators that combine both still wait for it (docs/internals/WATERMARKS.md).
+ */
 export class InputMerge {
   /** In their order among equal times. */
   readonly inputs: readonly Input[]
   readonly layout: ChannelLayout
-  /** Set if the task feeds windows, and its inputs may have applications upstream. */
-  readonly writerHold: WriterHold | undefined
-  /** Whether a record also advances the time of the idle inputs that it passes. */
-  advancesIdleInputs = false
   readonly #entries: readonly Entry[]
   readonly #idleness: Idleness
-  readonly #options: TaskOptions
-  /** `writerHold`, or one that holds only the histories of joins, so that no record waits. */
-  readonly #hold: WriterHold | undefined
-  readonly #results: AwaitedResults | undefined
+  readonly #scope: TaskScope
   /** Since when no input has had a record, on the monotonic clock. */
   #emptySince: number | undefined
   /** The entry of the last record. */
   #taken: Entry | undefined
 
-  constructor(
-    scope: TaskScope,
-    allSources: readonly Source[],
-    prefilter: Prefilter,
-    results: AwaitedResults | undefined,
-  ) {
-    const { options, runner: journal, wake, futureLimit: limit } = scope
-    const { subtopology, partition, topics = subtopology.sourceTopics, maxTaskIdleMs = 0 } = options
-    const { idleTimeoutMs = defaultIdleTimeoutMs, readAheadBytes = defaultReadAheadBytes } = options
+  constructor(scope: TaskScope, allSources: readonly Source[]) {
+    const { options } = scope
+    const { subtopology, topics = subtopology.sourceTopics } = options
+    const { idleTimeoutMs = defaultIdleTimeoutMs, maxTaskIdleMs = 0 } = options
     const { time: plan } = subtopology
     const timeoutMs = plan ? Math.max(idleTimeoutMs, maxTaskIdleMs) : maxTaskIdleMs
-    const isDefault = plan !== undefined && options.idleTimeoutMs === undefined
-    const liveTimeoutMs = isDefault ? Math.max(defaultLiveTimeoutMs, maxTaskIdleMs) : undefined
-    const closesWindows = plan?.closesWindows === true
-    const idleness = new Idleness({ timeoutMs, liveTimeoutMs, closesWindows }, options.clock)
     const placements = KeyPlacement.byTopic(options)
+    this.#scope = scope
+    this.#idleness = new Idleness(timeoutMs, options.clock)
     this.layout = new ChannelLayout(plan, options.partitionCountOf)
     const entries = topics.map((topic): Entry => {
       const sources = allSources.filter(({ node }) => node.topics.includes(topic))
-      const placement = placements.get(topic)
-      const isRepartition = subtopology.repartitionTopics.includes(topic)
-      const origins = isRepartition ? new Origins(subtopology.originTopics) : undefined
-      const hasUpstream = () => plan !== undefined && (options.upstream?.(topic).length ?? 0) > 0
-      const isFiltered = !isRepartition && sources.some(({ node }) => prefilter.follows(node))
-      // Another application may join the versions of a table that is written in order.
-      const { versionedNodes, hasOrderedOutput } = options.subtopology
-      const isVersioned = sources.some(
-        ({ node }) => versionedNodes.has(node.name) || (hasOrderedOutput && node.hasPriority),
-      )
-      const createQueue = () =>
-        new InputQueue<ChannelRecord>({
-          topic,
-          partition,
-          sources,
-          placement,
-          origins,
-          journal,
-          wake,
-          limit,
-          rejectsFuture: subtopology.rejectsFuture && !isRepartition,
-          isVersioned,
-          prefilter: isFiltered ? prefilter : undefined,
-        })
-      const channelCount = this.layout.countOf(topic)
-      const windowBytes = readAheadBytes / Math.min(16, Math.max(1, channelCount))
-      const input = isRepartition
-        ? new RepartitionInput({ topic, channelCount, windowBytes, idleness, limit, createQueue })
-        : new SourceInput(createQueue(), idleness, hasUpstream)
-      const hasPriority =
-        plan?.tableTopics.has(topic) === true || sources.some(({ node }) => node.hasPriority)
-      const isDetached = plan?.detachedTopics.has(topic) === true
-      const role = { hasPriority, isDetached, gates: [], waitsFor: [] }
-      return { input, ...role, head: undefined, passed: [], timeBefore: -1 }
+      const input = this.#createInput(topic, sources, placements.get(topic))
+      const isTable = plan?.tableTopics.has(topic) || sources.some(({ node }) => node.hasPriority)
+      const role = plan?.detachedTopics.has(topic) ? 'detached' : isTable ? 'table' : 'stream'
+      return { input, role, gates: [], waitsFor: [], head: undefined, awaitedTopic: undefined }
     })
-    entries.sort((a, b) => +b.isDetached - +a.isDetached || +b.hasPriority - +a.hasPriority)
+    entries.sort((a, b) => roles.indexOf(a.role) - roles.indexOf(b.role))
     for (const entry of entries) {
       const awaited = plan?.waitsFor.get(entry.input.topic) ?? topics
       entry.waitsFor = entries.filter(
@@ -122,26 +83,16 @@ export class InputMerge {
       )
       for (const table of plan?.awaitedTables.get(entry.input.topic) ?? []) {
         const other = entries.find(({ input }) => input.topic === table.topic)
-        const isHeld = this.#isHeld(entry.input.topic, plan)
-        if (other !== undefined) entry.gates.push(new TableGate(other, table, scope, isHeld))
+        if (other) entry.gates.push(new TableGate(other, table, this.#idleness, scope.futureLimit))
       }
     }
     this.inputs = entries.map(({ input }) => input)
-    const needsHold = plan?.usesWatermarks || entries.some(({ gates }) => gates.length > 0)
-    if (needsHold && options.upstream) {
-      this.#hold = new WriterHold(this.inputs, this.layout, idleness, options)
-      scope.writersTime = this.#hold.limit
-    }
-    this.writerHold = plan?.usesWatermarks ? this.#hold : undefined
     this.#entries = entries
-    this.#idleness = idleness
-    this.#options = options
-    this.#results = results
   }
 
-  /** Until an idle timeout ends that the last `next` waited for. */
+  /** Until a timeout ends that the last `next` waited for. */
   get wakeUpDelayMs(): number {
-    return Math.max(0, this.#idleness.wakeAt - this.#options.clock.monotonic())
+    return Math.max(0, this.#idleness.wakeAt - this.#idleness.clock.monotonic())
   }
 
   get needsEndOffsets(): boolean {
@@ -150,96 +101,92 @@ export class InputMerge {
 
   /** Whether the last record was that of a table that runs ahead of the streams. */
   get hasTakenDetached(): boolean {
-    return this.#taken?.isDetached === true
+    return this.#taken?.role === 'detached'
+  }
+
+  /** Empty if the task does not follow event time. */
+  status(): InputStatus[] {
+    if (this.#scope.options.subtopology.time === undefined) return []
+    return this.#entries.map(({ input, head, awaitedTopic }) => ({
+      topic: input.topic,
+      time: input.time < 0 ? undefined : input.time,
+      isCatchingUp: input instanceof SourceInput && input.isInRound,
+      awaitedTopics: head && awaitedTopic ? this.layout.inputsBefore(awaitedTopic) : [],
+    }))
   }
 
   setEndOffsets(ends: EndOffsets): void {
     const lookupsOf = (topic: string) =>
       this.layout.inputsBefore(topic).map((input) => ends.lookups?.get(input) ?? ends)
-    this.#idleness.ends = {
-      ...ends,
-      positionsOf: this.layout.finalPositions(ends.endOf),
-      lookupsOf,
-    }
+    const positionsOf = this.layout.finalPositions(ends.endOf)
+    this.#idleness.ends = { ...ends, positionsOf, lookupsOf }
     this.#idleness.needsEndOffsets = false
   }
 
   /** Takes the earliest record, unless an earlier one may still arrive. */
   next(): Step | undefined {
     this.#idleness.wakeAt = Infinity
-    if (this.#hold?.update()) return progressStep
-    let isEmpty = true
+    let progress: Step | undefined
+    let hasTableAdvanced = false
     for (const entry of this.#entries) {
+      if (entry.input.advance()) {
+        progress = progressStep
+        hasTableAdvanced ||= entry.role === 'detached'
+      }
       const head = entry.input.peek()
-      if (head === null) return undefined
+      if (head === null) return progress
       entry.head = head
-      isEmpty &&= head === undefined || head.isUntimed === true
     }
-    const hasWatermarks = this.#options.subtopology.time !== undefined
-    if (hasWatermarks) this.#detectLull(isEmpty)
+    if (this.#scope.options.subtopology.time !== undefined) this.#detectLull()
+    const chosen = this.#choose()
+    // The time of a table may release updates, which the task applies before the next lookup.
+    if (chosen === undefined || (hasTableAdvanced && chosen.role !== 'detached')) return progress
+    this.#taken = chosen
+    return chosen.input.take()
+  }
+
+  /** Excludes the last record, which has failed, from the offsets. `next` may not follow. */
+  putBack(): void {
+    assert(this.#taken !== undefined, 'A record must be taken before it is put back')
+    this.#taken.input.putBack()
+  }
+
+  #choose(): Entry | undefined {
     let chosen: Entry | undefined
     for (const entry of this.#entries) {
-      if (chosen?.isDetached && !entry.isDetached) break
-      if (entry.head === undefined || entry.head.time >= (chosen?.head?.time ?? Infinity)) continue
-      if (this.#mayTake(entry, entry.head)) chosen = entry
+      const { head } = entry
+      if (chosen?.role === 'detached' && entry.role !== 'detached') break
+      if (head === undefined || head.mergeTime >= (chosen?.head?.mergeTime ?? Infinity)) continue
+      if (this.#mayTake(entry, head)) chosen = entry
     }
-    if (chosen === undefined) return hasWatermarks && this.#advance() ? progressStep : undefined
-    const { time, timestamp = -1, isUntimed } = chosen.head as Head
-    if (timestamp > time && !isUntimed && !chosen.isDetached) this.#results?.add(timestamp)
-    for (let index = 0; hasWatermarks && index < chosen.waitsFor.length; index++) {
-      const entry = chosen.waitsFor[index] as Entry
-      const { input } = entry
-      entry.timeBefore = input.time
-      if ((chosen.passed[index] || this.advancesIdleInputs) && time > input.time) input.time = time
-    }
-    this.#taken = chosen
-    return chosen.input.take() ?? progressStep
-  }
-
-  /**
-   * Undoes the advance of time by the last record, which has failed. The time of a channel stays,
-   * because it is that of the upstream task.
-   * @param isSkipped If false, the offsets exclude the record, and `next` may not be called again.
-   */
-  revert(isSkipped: boolean): void {
-    const { input, waitsFor } = this.#taken as Entry
-    if (!isSkipped) input.putBack()
-    if (!(input instanceof SourceInput)) return
-    input.revertTime()
-    for (const entry of waitsFor) entry.input.time = entry.timeBefore
-  }
-
-  /** Whether the channels of a topic have the time of a `WriterHold`. */
-  #isHeld(topic: string, plan: TimePlan | undefined): boolean {
-    const inputs = plan?.usesWatermarks ? this.layout.inputsBefore(topic) : []
-    return inputs.some((input) => input !== topic && plan?.unorderedTopics.has(input))
+    return chosen
   }
 
   #mayTake(entry: Entry, head: Head): boolean {
-    if (head.isUntimed) return true
+    entry.awaitedTopic = undefined
+    if (head.timestamp < 0) return true
     let winsTies = true
     for (const other of entry.waitsFor) {
       if (other === entry) winsTies = false
-      const time = other.head?.time ?? Infinity
-      if (winsTies ? time <= head.time : time < head.time) return false
+      const time = other.head?.mergeTime ?? Infinity
+      if (winsTies ? time <= head.mergeTime : time < head.mergeTime) return false
     }
-    let isBlocked = false
-    for (let index = 0; index < entry.waitsFor.length; index++) {
-      const { input, hasPriority } = entry.waitsFor[index] as Entry
-      const standing = input.standing(head, hasPriority && !entry.hasPriority && !head.isProgress)
-      entry.passed[index] = standing === 'ahead'
-      isBlocked ||= standing === 'behind'
+    // All inputs are checked, so that their timeouts run together.
+    for (const { input, role } of entry.waitsFor) {
+      const state = input.stateFor(head, role !== 'stream' && entry.role === 'stream')
+      if (mustWaitFor(state)) entry.awaitedTopic = input.topic
     }
-    for (const gate of entry.gates) if (!head.isProgress && !gate.admits(head)) isBlocked = true
-    return !isBlocked
+    for (const gate of entry.gates) if (!gate.admits(head)) entry.awaitedTopic = gate.topic
+    return entry.awaitedTopic === undefined
   }
 
   /**
    * After a lull, every input is idle. The first to get a record must still wait for the others,
    * because a load of history reaches them all at about the same time.
    */
-  #detectLull(isEmpty: boolean): void {
+  #detectLull(): void {
     const { clock, timeoutMs } = this.#idleness
+    const isEmpty = this.#entries.every(({ head }) => head === undefined)
     if (isEmpty) this.#emptySince ??= clock.monotonic()
     if (isEmpty || this.#emptySince === undefined) return
     if (clock.monotonic() - this.#emptySince >= timeoutMs) {
@@ -248,20 +195,37 @@ export class InputMerge {
     this.#emptySince = undefined
   }
 
-  /** Advances each input to the minimum of the frontiers. Returns whether any has moved. */
-  #advance(): boolean {
-    const { idleWatermarkLagMs } = this.#options
-    for (const input of this.inputs) {
-      if (idleWatermarkLagMs !== undefined && input instanceof SourceInput)
-        input.followClock(idleWatermarkLagMs)
+  #createInput(topic: string, sources: readonly Source[], placement?: KeyPlacement): Input {
+    const { options, runner: journal, wake, futureLimit: limit } = this.#scope
+    const { subtopology, partition, readAheadBytes = defaultReadAheadBytes } = options
+    const { versionedNodes, hasOrderedOutput } = subtopology
+    const isRepartition = subtopology.repartitionTopics.includes(topic)
+    const queueOptions = {
+      topic,
+      partition,
+      sources,
+      placement,
+      origins: isRepartition ? new Origins(subtopology.originTopics) : undefined,
+      journal,
+      wake,
+      limit,
+      rejectsFuture: subtopology.rejectsFuture && !isRepartition,
+      // Another application may join the versions of a table that is written in order.
+      isVersioned: sources.some(
+        ({ node }) => versionedNodes.has(node.name) || (hasOrderedOutput && node.hasPriority),
+      ),
     }
-    let hasAdvanced = false
-    for (const { input, waitsFor } of this.#entries) {
-      const time = Math.min(...waitsFor.map((other) => other.input.frontier))
-      if (time <= input.time) continue
-      input.time = time
-      hasAdvanced = true
-    }
-    return hasAdvanced
+    const createQueue = () => new InputQueue<ChannelRecord>(queueOptions)
+    if (!isRepartition) return new SourceInput(createQueue(), this.#idleness, options)
+    const channelCount = this.layout.countOf(topic)
+    return new RepartitionInput({
+      topic,
+      channelCount,
+      timedChannels: this.layout.timedChannelsOf(topic),
+      windowBytes: readAheadBytes / Math.min(16, Math.max(1, channelCount)),
+      idleness: this.#idleness,
+      limit,
+      createQueue,
+    })
   }
 }

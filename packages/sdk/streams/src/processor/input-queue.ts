@@ -7,7 +7,6 @@ import { type FutureLimit, TimeGate } from './future-limit.ts'
 import type { KeyPlacement } from './key-placement.ts'
 import { type Origins, withoutOrigin } from './origins.ts'
 import type { FetchProgress, InputRecord } from './ports.ts'
-import type { Delivery, Prefilter } from './prefilter.ts'
 import { SerdeFailure, type Step } from './step-runner.ts'
 
 export interface Source {
@@ -17,27 +16,19 @@ export interface Source {
 
 type Decoded = StreamRecord | SerdeFailure
 
-const nothingDecoded = Object.freeze([])
-
 const failureOf = (cause: unknown) => new SerdeFailure('deserialize', cause)
 
 /** Passes one input record to the sources of its topic. */
 export class InputStep implements Step {
   readonly timestamp: number
   time = -1
-  /** Whether the record is going to fail, or has been removed by the leading filters. */
-  isUntimed = true
   readonly #queue: InputQueue
   readonly #input: InputRecord
-  /** For the first sources. */
-  #decoded: readonly Decoded[]
-  /** What has passed the leading filters, if they have run. */
-  #deliveries: readonly Delivery[] | undefined
-  #failure: { readonly cause: unknown } | undefined
+  /** For the first source. */
+  #decoded: Decoded | undefined
 
-  constructor(queue: InputQueue, input: InputRecord, decoded: readonly Decoded[]) {
-    const first = decoded[0] as Decoded
-    this.timestamp = first instanceof SerdeFailure ? -1 : first.timestamp
+  constructor(queue: InputQueue, input: InputRecord, decoded: Decoded) {
+    this.timestamp = decoded instanceof SerdeFailure ? -1 : decoded.timestamp
     this.#queue = queue
     this.#input = input
     this.#decoded = decoded
@@ -56,35 +47,11 @@ export class InputStep implements Step {
     return { ...this.#input, headers: this.#queue.headersOf(this.#input) }
   }
 
-  /** Returns whether the record reaches a node that depends on time. */
-  passes(prefilter: Prefilter): boolean {
-    try {
-      this.#deliveries = prefilter.run(this)
-      return this.#deliveries.some(({ isTimed }) => isTimed)
-    } catch (cause) {
-      this.fail(cause)
-      return false
-    }
-  }
-
-  fail(cause: unknown): void {
-    this.#failure = { cause }
-  }
-
   run(): void {
-    if (this.#failure !== undefined) throw this.#failure.cause
-    const decoded = this.#decoded
-    const deliveries = this.#deliveries
-    // Operators may mutate the value, so another source or attempt decodes its own.
-    this.#decoded = nothingDecoded
-    this.#deliveries = undefined
-    if (deliveries !== undefined) {
-      for (const { receive, record } of deliveries) receive(record)
-      return
-    }
-    let index = 0
     for (const { node, forward } of this.#queue.sources) {
-      const record = decoded[index++] ?? this.#queue.decodeInStep(node, this.#input)
+      const record = this.#decoded ?? this.#queue.decodeInStep(node, this.#input)
+      // Operators may mutate the value, so another source or attempt decodes its own.
+      this.#decoded = undefined
       if (record instanceof SerdeFailure) throw record
       forward(record)
     }
@@ -105,12 +72,10 @@ interface QueueOptions {
   readonly rejectsFuture: boolean
   /** Whether the records become versions of a table, so that the time of a deletion matters. */
   readonly isVersioned: boolean
-  /** Set if filters directly follow the sources. */
-  readonly prefilter: Prefilter | undefined
 }
 
-/** In a channel, a record has the time of the task that wrote it. */
-type QueuedRecord = InputRecord & { readonly time?: number }
+/** In a channel, a record has the merge time of the task that wrote it. */
+type QueuedRecord = InputRecord & { readonly mergeTime?: number }
 
 export interface BatchInfo {
   /** On the monotonic clock. */
@@ -135,12 +100,12 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
   readonly #gate: TimeGate
   #head: InputStep | undefined
   /** The first record, once its serdes have resolved. */
-  #awaited: readonly Decoded[] | undefined
+  #awaited: Decoded | undefined
   #isDecoding = false
   /** Timestamps that never change are not those of a clock, and would stop time for good. */
   #firstWrittenAt: number | undefined
-  /** The offset of the last record that was taken, and the partition time before it. */
-  readonly #taken = { offset: 0n, partitionTime: -1, isPutBack: false }
+  /** The offset of the last record that was taken. */
+  readonly #taken = { offset: 0n, isPutBack: false }
 
   constructor(options: QueueOptions) {
     this.topic = options.topic
@@ -189,15 +154,9 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
     const head = this.#head as InputStep
     this.#checkPlacement(head)
     this.#taken.offset = (this.first as R).offset
-    this.#taken.partitionTime = this.partitionTime
     this.partitionTime = Math.max(this.partitionTime, head.time)
     this.skip()
     return head
-  }
-
-  /** Undoes what the last record that was taken did to the partition time. */
-  revertTime(): void {
-    this.partitionTime = this.#taken.partitionTime
   }
 
   /** Excludes the last record that was taken from `nextOffset`. No other may be taken. */
@@ -206,7 +165,7 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
   }
 
   /** Removes the first record. */
-  skip(): undefined {
+  skip(): void {
     this.#head = undefined
     this.size--
     if (++this.#index < (this.#batches[0]?.records.length ?? 0)) return
@@ -234,23 +193,20 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
     if (key !== null) placement.check(key, { topic: this.topic, partition: this.partition, offset })
   }
 
-  #stepOf(input: R, decoded: readonly Decoded[]): InputStep {
-    const { prefilter, limit, rejectsFuture } = this.#options
+  #stepOf(input: R, decoded: Decoded): InputStep {
+    const { limit, rejectsFuture } = this.#options
     const step = new InputStep(this, input, decoded)
     const { timestamp } = step
-    if (timestamp < 0 || (prefilter !== undefined && !step.passes(prefilter))) return step
-    if (rejectsFuture && limit.isExceededBy(timestamp)) {
-      step.fail(failureOf(limit.errorFor(timestamp)))
-      return step
-    }
-    step.isUntimed = false
-    step.time = this.#timeOf(input, timestamp)
+    if (rejectsFuture && limit.isExceededBy(timestamp))
+      return new InputStep(this, input, failureOf(limit.errorFor(timestamp)))
+    if (timestamp >= 0) step.time = this.#timeOf(input, timestamp)
     return step
   }
 
   #timeOf(input: R, timestamp: number): number {
     const writtenAt = Number(input.timestamp)
-    if (input.time !== undefined && timestamp === writtenAt) return Math.min(timestamp, input.time)
+    if (input.mergeTime !== undefined && timestamp === writtenAt)
+      return Math.min(timestamp, input.mergeTime)
     const { partitionTime } = this
     const { limit, isVersioned } = this.#options
     const isExtracted = this.sources[0]?.node.timestampExtractor !== undefined
@@ -265,20 +221,17 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
     return this.#gate.admit(timestamp, wasEarly ? writtenAt : undefined)
   }
 
-  /** The leading filters need the record of every source. Undefined while a serde is waiting. */
-  #decodeHead(input: InputRecord): readonly Decoded[] | undefined {
-    const decoded =
-      this.#options.prefilter === undefined
-        ? [this.#decode((this.sources[0] as Source).node, input)]
-        : this.sources.map(({ node }) => this.#decode(node, input))
-    if (!decoded.some((each) => each instanceof Promise)) return decoded as Decoded[]
+  /** Undefined while a serde is waiting. */
+  #decodeHead(input: InputRecord): Decoded | undefined {
+    const decoded = this.#decode((this.sources[0] as Source).node, input)
+    if (!(decoded instanceof Promise)) return decoded
     void this.#awaitHead(decoded)
     return undefined
   }
 
-  async #awaitHead(decoded: readonly (Decoded | Promise<StreamRecord>)[]): Promise<void> {
+  async #awaitHead(decoded: Promise<StreamRecord>): Promise<void> {
     this.#isDecoding = true
-    this.#awaited = await Promise.all(decoded.map((each) => Promise.resolve(each).catch(failureOf)))
+    this.#awaited = await decoded.catch(failureOf)
     this.#isDecoding = false
     this.#options.wake()
   }

@@ -9,9 +9,10 @@ import type { ProcessorContext, Schedule, StreamRecord } from '../topology/proce
 import { checkTimestamp } from './input-queue.ts'
 import { type NodeTime, OperatorTime } from './node-time.ts'
 import type { Jobs, Resumable } from './pending-work.ts'
-import type { Receiver } from './prefilter.ts'
 import type { Step } from './step-runner.ts'
 import type { TaskScope } from './task-scope.ts'
+
+export type Receiver = (record: StreamRecord) => void
 
 /** A node's view of its task. What it adds to `ProcessorContext` is for the DSL's operators. */
 export class NodeContext implements ProcessorContext {

@@ -14,13 +14,10 @@ export interface Hold {
   resumeAt?(time: number): void
 }
 
-/** The event time that has reached a node: that of its inputs, unless an operator holds it back. */
+/** The event time that has reached a node: that of its slowest input, or of a hold before it. */
 export class NodeTime {
   readonly inputs: readonly Input[]
   readonly delayMs: number
-  readonly leadMs: number
-  /** Whether records can reach the node without passing all operators that hold its time. */
-  readonly bypassesHold: boolean
   /** The holds upstream of the node. */
   readonly #holds: readonly Hold[]
   /** The holds that apply to the node's children. */
@@ -28,32 +25,30 @@ export class NodeTime {
   /** The holds of jobs, here and upstream. No input bypasses them, because none is taken. */
   readonly #jobHolds: Hold[]
 
-  constructor(
-    inputs: readonly Input[],
-    parents: readonly NodeTime[],
-    { delayMs, leadMs }: Pick<NodeTime, 'delayMs' | 'leadMs'>,
-  ) {
+  constructor(inputs: readonly Input[], parents: readonly NodeTime[], delayMs: number) {
     this.inputs = inputs
     this.delayMs = delayMs
-    this.leadMs = leadMs
     this.#holds = [...new Set(parents.flatMap((parent) => parent.#outputHolds))]
     this.#outputHolds = [...this.#holds]
     this.#jobHolds = [...new Set(parents.flatMap((parent) => parent.#jobHolds))]
-    this.bypassesHold = parents.some((parent) => parent.#outputHolds.length < this.#holds.length)
   }
 
-  /** The merge keeps the inputs level, so one that is behind the others is idle. */
   get time(): number {
     return this.timeWithout(undefined)
   }
 
   /** The time at which a record arrives that queues up behind the jobs of `own`. */
   timeWithout(own: Hold | undefined): number {
-    let time = -1
-    for (const input of this.inputs) time = Math.max(time, input.time)
-    for (const hold of this.#holds) time = Math.min(time, hold())
-    for (const hold of this.#jobHolds) if (hold !== own) time = Math.min(time, hold())
-    return time
+    let time = this.inputs.length === 0 ? -1 : Infinity
+    for (const input of this.inputs) time = Math.min(time, input.time)
+    return this.#held(time, own)
+  }
+
+  /** The place of the node's records in the next merge. Ahead of `time` while an input is idle. */
+  get mergeTime(): number {
+    let time = this.time
+    for (const input of this.inputs) time = Math.max(time, input.mergeTime)
+    return this.#held(time, undefined)
   }
 
   /** No record that is in order has an earlier timestamp. */
@@ -75,6 +70,13 @@ export class NodeTime {
   resumeAt(time: number): void {
     for (const input of this.inputs) input.time = Math.max(input.time, time)
     for (const hold of this.#holds) hold.resumeAt?.(time)
+  }
+
+  #held(reached: number, own: Hold | undefined): number {
+    let time = reached
+    for (const hold of this.#holds) time = Math.min(time, hold())
+    for (const hold of this.#jobHolds) if (hold !== own) time = Math.min(time, hold())
+    return time
   }
 }
 

@@ -71,7 +71,7 @@ const scenarios: Record<string, Scenario> = {
   },
   'the release of an outer join': {
     define: (builder) => a(builder).outerJoin(b(builder), pair, { window }),
-    input: keys,
+    input: [...keys, ['b', 'other', 0, 1e7]],
     expected: range(300).map((id) => pair(id, null)),
     isOneTask: true,
   },
@@ -138,8 +138,11 @@ describe.each(Object.entries(scenarios))('%s', (_, scenario) => {
       partition,
       key: Buffer.alloc(0),
     }))
-    const isTable = input.at(-1)?.[0] === 'b'
-    simulator.produce(isTable ? records.filter(isLast) : clocks)
+    const isTable = input.at(-1)?.[0] === 'b' && !scenario.isOneTask
+    simulator.produce([
+      ...records.filter((it) => isLast(it) && it.topic === 'b'),
+      ...(isTable ? [] : clocks),
+    ])
     await simulator.run()
     const results = simulator.records('out').map(({ value }) => JSON.parse(String(value)))
     expect(results.sort()).toEqual(expected.toSorted())
@@ -163,7 +166,7 @@ describe.each(Object.entries(scenarios))('%s', (_, scenario) => {
         changelog.push(...harness.sent)
         results.push(harness.values().map((value) => JSON.parse(String(value))))
         harness = new TaskHarness(topology, { ...options, changelog, committed })
-      } while (heldTimeOf(committed[0]?.metadata ?? '') < Infinity)
+      } while (heldTimeOf(committed[0]?.metadata ?? '') === -1)
       expect(results.flat().sort()).toEqual(expected.toSorted())
       expect(Math.max(...results.map(({ length }) => length))).toBeLessThanOrEqual(50)
     },

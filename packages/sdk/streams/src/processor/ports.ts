@@ -64,10 +64,10 @@ export interface Lookup {
   readonly requestedAt: number
   /** The same moment, in epoch milliseconds. */
   readonly wallClockTime: number
-  /** The event time at which an upstream application holds results for the wall clock. */
+  /** The event time up to which upstream applications have released the results that they delay. */
   readonly heldTime?: number
-  /** The same for the results of records that were ahead of the clock, for which none waits. */
-  readonly clockLimit?: number
+  /** The time of the slowest stream that an upstream application combines with another. */
+  readonly slowestSourceTime?: number
   readonly writerInputs?: readonly WriterInput[]
   /** The event time before which an upstream application may have skipped versions of a table. */
   readonly versionsSince?: number
@@ -130,6 +130,21 @@ export interface TaskMetrics {
   failedRecords: number
 }
 
+/** The event time of one input partition of a task. */
+export interface InputStatus {
+  /** An input topic or a repartition topic. */
+  readonly topic: string
+  /**
+   * The time that the partition has reached, in epoch milliseconds, before any grace period. An
+   * operator has the lowest time of the partitions that feed it. Undefined until there is one.
+   */
+  readonly time: number | undefined
+  /** Whether its source has a later time, which it takes once it is known to have no backlog. */
+  readonly isCatchingUp: boolean
+  /** The input topics that its next record waits for. */
+  readonly awaitedTopics: readonly string[]
+}
+
 /** A record that arrived too late for an operator, by the position of its input. */
 export interface LateRecord extends RecordPosition {
   /** The name of the operator that dropped it. */
@@ -140,9 +155,16 @@ export interface LateRecord extends RecordPosition {
    * Absent if a window had closed. A join with a table drops a record of the stream for
    * `historyExpired` and `versionUnknown`. For `alreadyJoined`, it keeps an update of the table,
    * but earlier results may have missed it. For `versionSkipped`, a computed table that is joined
-   * by event time has the update, but its versions just after that time may be wrong.
+   * by event time has the update, but its versions just after that time may be wrong. For
+   * `partnersExpired`, an inner join of streams has matched the record with those that it still
+   * stores, but older ones may be gone.
    */
-  readonly reason?: 'historyExpired' | 'versionUnknown' | 'alreadyJoined' | 'versionSkipped'
+  readonly reason?:
+    | 'historyExpired'
+    | 'versionUnknown'
+    | 'alreadyJoined'
+    | 'versionSkipped'
+    | 'partnersExpired'
   /**
    * Set if several records had been combined. The position is that of the first, and the timestamp
    * the highest.
@@ -156,7 +178,8 @@ export interface LateRecord extends RecordPosition {
 export interface IdleOptions {
   /**
    * How long a window, join or stateful processor waits for an input partition that has no backlog,
-   * before it continues with the others. Default: 1 s, or 100 ms for a record of the last second.
+   * before it continues with the others. The partition then takes the time of its own source. No
+   * watermark ever passes a silent stream because of this timeout. Default: 1 s.
    */
   readonly idleTimeoutMs?: number | undefined
   /**
@@ -207,6 +230,8 @@ export interface TaskOptions extends ProcessingOptions, IdleOptions {
   /** How far a timestamp may be ahead of `clock`. Default: event time is unrelated to the clock. */
   readonly maxFutureMs?: number | undefined
   readonly upstream?: ((topic: string) => readonly UpstreamApplication[]) | undefined
+  /** The highest time that the tasks of all instances have committed in an input topic, or -1. */
+  readonly sourceTimes?: { of(topic: string): number } | undefined
   readonly tracing?: Tracing | undefined
   readonly logger?: Pick<Logger, 'warn'> | undefined
   /** Ends `process` early, and suspends `flush`, when the task has had its time slice. */

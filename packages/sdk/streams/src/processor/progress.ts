@@ -9,16 +9,19 @@ import type { TimePlan } from '../topology/time-plan.ts'
 import type { InputRecord, OutputRecord } from './ports.ts'
 
 const headerKey = 'naru.time'
-/** In a progress record, the highest timestamp that the task's leading filters have removed. */
-const removedKey = 'naru.removed'
-/** The header's value is a channel, then a time unless it is the timestamp, then a position. */
-const sizes = { channel: 4, time: 12, position: 20 }
+/**
+ * The header's value has four fields, and ends where the rest have their defaults: the channel, the
+ * merge time (the timestamp), the position (none) and the time (the merge time).
+ */
+const sizes = { channel: 4, mergeTime: 12, position: 20, time: 28 }
+const noPosition = -1n
 
 /** A record of a repartition topic, without the header. */
 export interface StampedRecord extends InputRecord {
   readonly channel: number
-  /** The upstream task's event time when it wrote the record. */
+  /** The `Input.time` and `Input.mergeTime` that had reached the sink. */
   readonly time: number
+  readonly mergeTime: number
   /**
    * Only in a progress record: the sum of the offsets that the upstream task, and the tasks before
    * it, have processed in the application's input topics.
@@ -26,15 +29,17 @@ export interface StampedRecord extends InputRecord {
   readonly position: bigint | undefined
 }
 
-function headerOf(channel: number, time?: number, position?: bigint): RecordHeader {
-  const size = time === undefined ? 'channel' : position === undefined ? 'time' : 'position'
-  const value = Buffer.allocUnsafe(sizes[size])
+function headerOf(channel: number, mergeTime: number, time: number, position = noPosition) {
+  const last = time !== mergeTime ? 'time' : position === noPosition ? 'mergeTime' : 'position'
+  const value = Buffer.allocUnsafe(sizes[last])
   value.writeUInt32BE(channel)
-  if (time !== undefined) value.writeDoubleBE(time, sizes.channel)
-  if (position !== undefined) value.writeBigUInt64BE(position, sizes.time)
+  value.writeDoubleBE(mergeTime, sizes.channel)
+  if (last !== 'mergeTime') value.writeBigInt64BE(position, sizes.mergeTime)
+  if (last === 'time') value.writeDoubleBE(time, sizes.position)
   return { key: headerKey, value }
 }
 
+const validSizes = new Set(Object.values(sizes))
 const noHeaders = Object.freeze([])
 
 /** Returns undefined for a record that was written without watermarks. */
@@ -43,9 +48,11 @@ export function readStamp(record: InputRecord): StampedRecord | undefined {
   let at = headers.length - 1
   while (at >= 0 && headers[at]?.key !== headerKey) at--
   const data = at < 0 ? undefined : headers[at]?.value
-  if (!data) return undefined
-  const isProgress = data.length === sizes.position && key === null && value === null
-  if (!isProgress && data.length !== sizes.channel && data.length !== sizes.time) return undefined
+  if (!data || !validSizes.has(data.length)) return undefined
+  const { length } = data
+  const position = length < sizes.position ? noPosition : data.readBigInt64BE(sizes.mergeTime)
+  if (position !== noPosition && (key !== null || value !== null)) return undefined
+  const mergeTime = length < sizes.mergeTime ? Number(timestamp) : data.readDoubleBE(sizes.channel)
   return {
     offset,
     key,
@@ -53,23 +60,20 @@ export function readStamp(record: InputRecord): StampedRecord | undefined {
     timestamp,
     headers: headers.length === 1 ? noHeaders : headers.toSpliced(at, 1),
     channel: data.readUInt32BE(0),
-    time: data.length === sizes.channel ? Number(timestamp) : data.readDoubleBE(sizes.channel),
-    position: isProgress ? data.readBigUInt64BE(sizes.time) : undefined,
+    time: length < sizes.time ? mergeTime : data.readDoubleBE(sizes.position),
+    mergeTime,
+    position: position === noPosition ? undefined : position,
   }
-}
-
-/** Takes a progress record. Returns -1 if nothing was removed. */
-export function removedTimeOf({ headers }: InputRecord): number {
-  return Number(headers.find(({ key }) => key === removedKey)?.value?.toString() ?? -1)
 }
 
 /** Where a sink reads its progress. */
 export interface SinkProgress {
   /** @param timestamp That of the record that is being written, or -1. */
-  time(timestamp: number): number
+  mergeTime(timestamp: number): number
+  /** Undefined if no watermark reaches the sink. */
+  time(): number | undefined
   /** Undefined while results of the processed input are still to come. */
   position(): bigint | undefined
-  removedTime(): number
 }
 
 /** The upstream end of a channel. */
@@ -80,7 +84,7 @@ export class ProgressWriter {
   readonly #progress: SinkProgress
   /** Shared by the records whose time is their timestamp. */
   readonly #headers: readonly RecordHeader[]
-  #published = { time: -1, position: 0n }
+  #published = { time: -1, mergeTime: -1, position: 0n }
   #mustRepeat = true
 
   constructor(topic: string, partitionCount: number, channel: number, progress: SinkProgress) {
@@ -88,13 +92,17 @@ export class ProgressWriter {
     this.#partitionCount = partitionCount
     this.#channel = channel
     this.#progress = progress
-    this.#headers = [headerOf(channel)]
+    const value = Buffer.alloc(sizes.channel)
+    value.writeUInt32BE(channel)
+    this.#headers = [{ key: headerKey, value }]
   }
 
   /** The header to add to a record that is written now. */
   stamp(timestamp: number): readonly RecordHeader[] {
-    const time = this.#progress.time(timestamp)
-    return time === timestamp ? this.#headers : [headerOf(this.#channel, time)]
+    const mergeTime = this.#progress.mergeTime(timestamp)
+    const time = this.#progress.time() ?? mergeTime
+    if (time === timestamp && mergeTime === timestamp) return this.#headers
+    return [headerOf(this.#channel, mergeTime, time)]
   }
 
   /** Makes the next `publish` write records even without progress. */
@@ -104,14 +112,15 @@ export class ProgressWriter {
 
   publish(now: number): OutputRecord[] {
     const previous = this.#published
-    const time = Math.max(previous.time, this.#progress.time(-1))
+    const mergeTime = Math.max(previous.mergeTime, this.#progress.mergeTime(-1))
+    const time = Math.max(previous.time, this.#progress.time() ?? mergeTime)
     const position = this.#progress.position() ?? previous.position
-    if (!this.#mustRepeat && time === previous.time && position === previous.position) return []
-    this.#published = { time, position }
+    const hasAdvanced =
+      time > previous.time || mergeTime > previous.mergeTime || position !== previous.position
+    if (!this.#mustRepeat && !hasAdvanced) return []
+    this.#published = { time, mergeTime, position }
     this.#mustRepeat = false
-    const headers = [headerOf(this.#channel, time, position)]
-    const removedTime = this.#progress.removedTime()
-    if (removedTime > time) headers.push({ key: removedKey, value: Buffer.from(`${removedTime}`) })
+    const headers = [headerOf(this.#channel, mergeTime, time, position)]
     return Array.from({ length: this.#partitionCount }, (_, partition) => ({
       topic: this.#topic,
       partition,
@@ -138,6 +147,20 @@ export class ChannelLayout {
     const writers = this.#writers.get(topic) ?? []
     const inputs = writers.flatMap(({ topics }) => topics)
     return writers.length * Math.max(0, ...inputs.map((input) => this.#partitionCountOf(input)))
+  }
+
+  /**
+   * The channels that report the time of their sources. That excludes a task whose partition those
+   * sources lack. Empty if a processor before the topic sets timestamps of its own.
+   */
+  timedChannelsOf(topic: string): number[] {
+    const writers = this.#writers.get(topic) ?? []
+    if (!writers.every(({ hasWatermark }) => hasWatermark)) return []
+    return Array.from({ length: this.countOf(topic) }, (_, channel) => channel).filter((channel) =>
+      writers[channel % writers.length]?.topics.some(
+        (input) => Math.floor(channel / writers.length) < this.#partitionCountOf(input),
+      ),
+    )
   }
 
   /** The input topics whose records reach `topic`, which may be one itself. */

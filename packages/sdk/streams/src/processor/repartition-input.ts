@@ -1,7 +1,8 @@
 import { max, min } from '@naru/base'
 import { Channel, type ChannelRecord } from './channel.ts'
 import type { FutureLimit } from './future-limit.ts'
-import { type Head, type Idleness, type Input, maxBufferedRecords, type Standing } from './input.ts'
+import type { Idleness } from './idleness.ts'
+import { type Head, type Input, type InputState, maxBufferedRecords, mustWaitFor } from './input.ts'
 import type { InputQueue } from './input-queue.ts'
 import type { FetchProgress, InputRecord } from './ports.ts'
 import { readStamp } from './progress.ts'
@@ -14,6 +15,8 @@ export interface RepartitionOptions {
   readonly topic: string
   /** Zero if the topic carries no watermarks. */
   readonly channelCount: number
+  /** The channels whose lowest time is that of the partition. Empty if its records set that. */
+  readonly timedChannels: readonly number[]
   /** How much of the log the buffered records of one channel may span. */
   readonly windowBytes: number
   readonly idleness: Idleness
@@ -29,8 +32,7 @@ export class RepartitionInput implements Input {
   readonly topic: string
   time = -1
   partitionTime = -1
-  readonly removedTime = -1
-  idleSince: number | undefined
+  mergeTime = -1
   readonly #options: RepartitionOptions
   /** Holds the records without a stamp, and those of unknown channels. */
   readonly #plain: Channel
@@ -42,7 +44,7 @@ export class RepartitionInput implements Input {
   #bytesRead = 0
   /** After a seek, reading continues for a whole window, so that seeks are rare. */
   #readUntilBytes = 0
-  /** The channel of the last `peek`. */
+  /** The channel of the next record. */
   #next: Channel | undefined
   #isInLogOrder = false
   /** Whether the merge waits for a channel that only further reading can fill. */
@@ -54,11 +56,6 @@ export class RepartitionInput implements Input {
     this.#plain = new Channel(-1, options.createQueue(), options.idleness)
     this.#channels.push(this.#plain)
     this.#addChannels(options.channelCount)
-  }
-
-  get frontier(): number {
-    if (this.#plain.queue.size > 0) return this.time
-    return Math.max(this.time, Math.min(...this.#stamped.map(({ frontier }) => frontier)))
   }
 
   get size(): number {
@@ -104,7 +101,7 @@ export class RepartitionInput implements Input {
     this.#progress = progress
     if (progress.isCaughtUp) this.#readUntilBytes = 0
     if (progress.nextOffset === from) return
-    if (records.length > 0) this.idleSince = undefined
+    if (records.length > 0) this.#plain.idleDetector.reset()
     const batch = { fetchedAt: now, bytesBefore: this.#bytesRead }
     const shares = this.#divide(records)
     for (const [index, channel] of this.#channels.entries()) {
@@ -133,46 +130,49 @@ export class RepartitionInput implements Input {
     return needed
   }
 
-  peek(): Head | undefined | null {
+  advance(): boolean {
+    const before = this.time
+    let hasProgress = false
+    for (const channel of this.#stamped) hasProgress = channel.advance() || hasProgress
     this.#isStarved = false
-    const channel = this.#choose()
-    this.#next = channel
-    const record = channel?.queue.first
-    if (channel === undefined || record === undefined) return undefined
-    const { queue } = channel
-    if (record.position !== undefined) {
-      const isUntimed = !this.#isInLogOrder && channel.frontier === channel.time
-      const time = this.#isInLogOrder || isUntimed ? -1 : channel.frontier
-      return { time, queue, isProgress: true, isUntimed }
-    }
-    const step = queue.peek()
-    if (step === undefined) return null
-    const time = this.#isInLogOrder ? step.time : channel.frontier
-    return { time, timestamp: step.timestamp, queue, isProgress: false }
+    this.#next = this.#choose()
+    if (!this.#isInLogOrder) this.time = Math.max(before, this.#slowestTime())
+    return hasProgress || this.time > before
   }
 
-  standing(head: Head, winsTies: boolean): Standing {
-    if (this.#isInLogOrder) return this.#standingOfLog()
-    let standing: Standing = 'idle'
-    let isBehind = false
+  peek(): Head | undefined | null {
+    const channel = this.#next
+    if (channel === undefined || channel.queue.size === 0) return undefined
+    const { queue } = channel
+    const step = queue.peek()
+    if (step === undefined) return null
+    const mergeTime = this.#isInLogOrder ? step.time : channel.frontier
+    return { mergeTime, timestamp: step.timestamp, queue }
+  }
+
+  stateFor(head: Head, winsTies: boolean): InputState {
+    if (this.#isInLogOrder) return this.#stateOfLog()
+    let state: InputState = 'ahead'
     // All channels are checked, so that their timeouts run together.
     for (const channel of this.#stamped) {
-      const own = channel.queue.size > 0 ? 'ahead' : channel.standing(head, winsTies)
-      if (own === 'ahead') standing = own
-      if (own !== 'behind') continue
-      isBehind = true
-      this.#isStarved ||= !channel.wasIdle
+      const own = channel.stateFor(head, winsTies)
+      if (own !== 'ahead' && !mustWaitFor(state)) state = own
+      if (mustWaitFor(own)) this.#isStarved ||= !channel.idleDetector.wasIdle(channel.position)
     }
-    return isBehind ? 'behind' : standing
+    return state
   }
 
   isLoaded(head: Head): boolean {
-    return this.#stamped.every((channel) => channel.isLoaded(head))
+    return this.#stamped.every((channel) => channel.idleDetector.isLoaded(head, channel.position))
   }
 
-  take(): Step | undefined {
+  take(): Step {
+    const { mergeTime } = this.peek() as Head
     const step = (this.#next as Channel).take()
-    this.partitionTime = Math.max(this.partitionTime, step?.time ?? -1)
+    this.mergeTime = Math.max(this.mergeTime, mergeTime)
+    this.partitionTime = Math.max(this.partitionTime, step.time ?? -1)
+    if (this.#isInLogOrder || this.#options.timedChannels.length === 0)
+      this.time = Math.max(this.time, mergeTime)
     return step
   }
 
@@ -181,7 +181,15 @@ export class RepartitionInput implements Input {
   }
 
   resetIdleness(): void {
-    for (const timer of [this, ...this.#stamped]) timer.idleSince = undefined
+    for (const channel of this.#channels) channel.idleDetector.reset()
+  }
+
+  #slowestTime(): number {
+    const { timedChannels } = this.#options
+    if (timedChannels.length === 0) return Math.min(...this.#stamped.map(({ time }) => time))
+    let time = Infinity
+    for (const index of timedChannels) time = Math.min(time, (this.#stamped[index] as Channel).time)
+    return time
   }
 
   /** The channel with the earliest record. Records without a stamp keep their place in the log. */
@@ -197,7 +205,7 @@ export class RepartitionInput implements Input {
     this.#isInLogOrder =
       this.#options.channelCount === 0 ||
       plain.queue.size > 0 ||
-      (earliest !== undefined && plain.cursor < offsetOf(earliest))
+      plain.cursor < (earliest === undefined ? this.#highestCursor() : offsetOf(earliest))
     if (!this.#isInLogOrder) return earliest
     let first = plain
     for (const channel of this.#stamped) {
@@ -208,13 +216,18 @@ export class RepartitionInput implements Input {
     return first
   }
 
+  #highestCursor(): bigint {
+    return this.#stamped.reduce((highest, { cursor }) => max(highest, cursor), 0n)
+  }
+
   /** Without watermarks, the task waits only for what the partition already has (KIP-695). */
-  #standingOfLog(): Standing {
+  #stateOfLog(): InputState {
     const { idleness } = this.#options
     if (!this.#isStarved) return 'ahead'
     if (idleness.timeoutMs < 0) return 'idle'
     const isCaughtUp = this.#progress?.isCaughtUp && this.nextOffset === this.#progress.nextOffset
-    return isCaughtUp && idleness.hasTimedOut(this) ? 'idle' : 'behind'
+    if (!isCaughtUp) return 'backlog'
+    return this.#plain.idleDetector.hasTimedOut() ? 'idle' : 'silent'
   }
 
   /** The records of each of `#channels`. */
@@ -223,8 +236,8 @@ export class RepartitionInput implements Input {
     for (const record of records) {
       let stamped = readStamp(record)
       // A version without the limit has passed on the time of a record from the future.
-      if (stamped !== undefined && this.#options.limit.isExceededBy(stamped.time))
-        stamped = { ...stamped, time: -1 }
+      if (stamped !== undefined && this.#options.limit.isExceededBy(stamped.mergeTime))
+        stamped = { ...stamped, time: -1, mergeTime: -1 }
       this.#bytesRead +=
         recordOverheadBytes + (record.key?.length ?? 0) + (record.value?.length ?? 0)
       const share = stamped && shares[stamped.channel + 1]

@@ -1,38 +1,28 @@
-import {
-  Backlog,
-  clockStepMs,
-  type Head,
-  type Idleness,
-  type Input,
-  maxBufferedRecords,
-  type Standing,
-} from './input.ts'
+import { IdleDetector, type Idleness } from './idleness.ts'
+import { type Head, type Input, type InputState, maxBufferedRecords } from './input.ts'
 import type { InputQueue } from './input-queue.ts'
-import type { FetchProgress, InputRecord } from './ports.ts'
+import { PartitionClock } from './partition-clock.ts'
+import type { FetchProgress, InputRecord, TaskOptions } from './ports.ts'
 import type { Step } from './step-runner.ts'
 
-/** A partition of a topic that other applications write. Its time is that of its records. */
+/** A partition of a topic that other applications write. */
 export class SourceInput implements Input {
   time = -1
-  idleSince: number | undefined
-  activeAt = -Infinity
-  removedTime = -1
   readonly #queue: InputQueue
   readonly #idleness: Idleness
-  readonly #backlog: Backlog
-  readonly #hasUpstream: () => boolean
-  readonly #startedAt: number
-  #clockTime = -1
+  readonly #idleDetector: IdleDetector
+  /** Undefined if the task does not follow event time. */
+  readonly #clock: PartitionClock | undefined
+  readonly #upstream: TaskOptions['upstream']
 
-  /** @param hasUpstream Whether other applications may have a backlog for the partition. */
-  constructor(queue: InputQueue, idleness: Idleness, hasUpstream: () => boolean) {
+  constructor(queue: InputQueue, idleness: Idleness, options: TaskOptions) {
+    const { topic, partition } = queue
+    const timing = options.subtopology.time?.sources.get(topic)
     this.#queue = queue
     this.#idleness = idleness
-    this.#backlog = new Backlog(idleness, queue.topic, (ends) =>
-      ends.endOf(queue.topic, queue.partition),
-    )
-    this.#hasUpstream = hasUpstream
-    this.#startedAt = idleness.clock.monotonic()
+    this.#idleDetector = new IdleDetector(idleness, topic, (ends) => ends.endOf(topic, partition))
+    this.#clock = timing && new PartitionClock(queue, timing, idleness, options)
+    this.#upstream = timing && options.upstream
   }
 
   get topic(): string {
@@ -43,8 +33,12 @@ export class SourceInput implements Input {
     return this.#queue.partitionTime
   }
 
-  get frontier(): number {
-    return Math.max(this.time, this.#clockTime, this.peek()?.time ?? -1)
+  get mergeTime(): number {
+    return this.#queue.partitionTime
+  }
+
+  get isInRound(): boolean {
+    return this.#clock?.isInRound ?? false
   }
 
   get size(): number {
@@ -67,10 +61,11 @@ export class SourceInput implements Input {
     this.#queue.progress = { nextOffset: offset, isCaughtUp: false }
     this.#queue.placement?.restore(metadata)
     this.#queue.partitionTime = partitionTime
-    this.time = partitionTime
+    this.advance()
   }
 
   add(records: readonly InputRecord[], progress: FetchProgress, now: number): void {
+    if (records.length > 0) this.#clock?.checkWriters(now)
     this.#queue.add(records, progress, { fetchedAt: now, bytesBefore: 0 })
   }
 
@@ -78,26 +73,35 @@ export class SourceInput implements Input {
     return this.size < maxBufferedRecords ? this.#queue.progress?.nextOffset : undefined
   }
 
+  advance(): boolean {
+    if (this.#clock === undefined) return false
+    const before = this.time
+    const next = this.size > 0 ? this.#queue.peek() : undefined
+    this.time = this.#clock.advance(before, next?.time ?? -1)
+    return this.time > before
+  }
+
   peek(): Head | undefined | null {
     const queue = this.#queue
     if (queue.size === 0) return undefined
     const step = queue.peek()
     if (step === undefined) return null
-    const { time, timestamp, isUntimed } = step
+    const { time, timestamp } = step
+    if (timestamp < 0) return { mergeTime: -1, timestamp, queue }
     // A record from the future keeps its place in the partition.
-    const place = time < 0 && !isUntimed ? Math.max(0, queue.partitionTime) : time
-    return { time: place, timestamp, queue, isProgress: false, isUntimed }
+    return { mergeTime: time < 0 ? Math.max(0, queue.partitionTime) : time, timestamp, queue }
   }
 
-  standing(head: Head): Standing {
+  stateFor(head: Head): InputState {
     if (this.size > 0) return 'ahead'
     if (this.#idleness.timeoutMs < 0) return 'idle'
-    if (!this.#queue.progress?.isCaughtUp) return 'behind'
-    return this.#idleness.isIdle(this, this.#backlog, head, this.#hasUpstream()) ? 'idle' : 'behind'
+    if (!this.#queue.progress?.isCaughtUp) return 'backlog'
+    if (this.#upstream?.(this.topic).length) return this.#idleDetector.stateFor(head, this.position)
+    return this.#idleDetector.hasTimedOut() ? 'idle' : 'silent'
   }
 
   isLoaded(head: Head): boolean {
-    return this.#backlog.isCleared(this.position, head, 0)
+    return this.#idleDetector.isLoaded(head, this.position)
   }
 
   take(): Step {
@@ -105,10 +109,8 @@ export class SourceInput implements Input {
     const step = this.#queue.take()
     // A partition whose records do not advance time must become idle, or it would stop the others.
     if (step.time >= 0) {
-      this.idleSince = undefined
-      this.activeAt = fetchedAt
-    } else if (step.isUntimed && step.timestamp > this.removedTime) {
-      if (step.timestamp <= this.#idleness.clock.now()) this.removedTime = step.timestamp
+      this.#idleDetector.reset()
+      this.#clock?.onTimedRecord(fetchedAt)
     }
     return step
   }
@@ -117,32 +119,7 @@ export class SourceInput implements Input {
     this.#queue.putBack()
   }
 
-  /** Undoes what the last `take` did to the partition time. */
-  revertTime(): void {
-    this.#queue.revertTime()
-  }
-
   resetIdleness(): void {
-    this.idleSince = undefined
-  }
-
-  /**
-   * Moves the frontier to `lagMs` before the last moment at which the partition was known to have
-   * no backlog. The consumer's own lag would not do, because an outage freezes it.
-   */
-  followClock(lagMs: number): void {
-    const idleness = this.#idleness
-    const { ends, clock } = idleness
-    const now = clock.monotonic()
-    const idleAt = Math.max(this.#startedAt, this.activeAt) + lagMs
-    if (this.size > 0 || now < idleAt) return
-    const requestedAt = ends?.requestedAt ?? -Infinity
-    if (now >= requestedAt + Math.min(lagMs, clockStepMs)) idleness.needsEndOffsets = true
-    const lookup = ends?.lookups?.get(this.topic) ?? ends
-    if (ends === undefined || lookup === undefined || lookup.requestedAt < idleAt) return
-    if (this.position < ends.endOf(this.topic, this.#queue.partition)) return
-    const { wallClockTime, heldTime = Infinity, clockLimit = Infinity } = lookup
-    const time = Math.min(wallClockTime - lagMs, heldTime, clockLimit)
-    this.#clockTime = Math.max(this.#clockTime, time)
+    this.#idleDetector.reset()
   }
 }

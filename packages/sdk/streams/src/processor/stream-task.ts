@@ -8,6 +8,7 @@ import type {
   EndOffsets,
   FetchProgress,
   InputRecord,
+  InputStatus,
   TaskMetrics,
   TaskOffset,
   TaskOptions,
@@ -15,13 +16,7 @@ import type {
 import { checkSynchronous, type Step } from './step-runner.ts'
 import { TaskGraph } from './task-graph.ts'
 import { type AsyncStage, TaskScope } from './task-scope.ts'
-import {
-  encodeClockLimit,
-  encodeHeldTime,
-  encodeVersionsSince,
-  versionsSinceOf,
-  watermarksIn,
-} from './watermarks.ts'
+import { encodeHeldTime, encodeVersionsSince, versionsSinceOf, watermarksIn } from './watermarks.ts'
 
 /**
  * Runs one partition of a sub-topology, without I/O. The caller repeats:
@@ -42,9 +37,8 @@ export class StreamTask {
   #state: 'running' | 'committing' | 'closed' = 'running'
   #hasUncommittedWork = false
   #resumeFlush: (() => void) | undefined
-  /** The step of the last input record, and the stream time before it. */
+  /** The step of the last input record. */
   #lastInput: Step | undefined
-  #streamTimeBefore = -1
   #hasStoppedAtRecord = false
 
   constructor(options: TaskOptions) {
@@ -136,9 +130,9 @@ export class StreamTask {
     return Math.min(punctuation, this.#graph.merge.wakeUpDelayMs)
   }
 
-  /** Whether event time is held back until the writers of an unordered input have caught up. */
-  get awaitsWriters(): boolean {
-    return this.#graph.merge.writerHold?.isHolding ?? false
+  /** The event time of each input partition. Empty if the task does not follow event time. */
+  get inputs(): InputStatus[] {
+    return this.#graph.merge.status()
   }
 
   /** Whether the task cannot tell if an input is idle until `setEndOffsets` is called. */
@@ -233,8 +227,7 @@ export class StreamTask {
     this.#assertFlushed()
     this.#hasUncommittedWork = false
     this.#scope.isCommitRequested = false
-    const { heldTime, clockLimit } = this.#graph
-    const fields = this.#constantFields + encodeHeldTime(heldTime) + encodeClockLimit(clockLimit)
+    const fields = this.#constantFields + encodeHeldTime(this.#graph.heldTime)
     return this.#graph.merge.inputs.flatMap((input) => {
       const { topic, nextOffset: offset } = input
       const metadata = watermarks.encode(input.partitionTime) + input.metadata + fields
@@ -377,21 +370,11 @@ export class StreamTask {
     const tick = this.#graph.hasTimedTable ? this.#nextTick() : undefined
     if (tick !== undefined) return tick
     const step = this.#graph.merge.next()
-    if (step === undefined || step === progressStep) return step
-    if (!this.#graph.hasBypass) return this.#begin(step)
-    scope.runner.defer(this.#afterTicks(step))
-    return progressStep
-  }
-
-  /** A record that bypasses an operator would otherwise get the time of that one's last record. */
-  *#afterTicks(step: Step): Iterable<Step> {
-    for (let tick = this.#nextTick(); tick !== undefined; tick = this.#nextTick()) yield tick
-    yield this.#begin(step)
+    return step === undefined || step === progressStep ? step : this.#begin(step)
   }
 
   #begin(step: Step): Step {
     const scope = this.#scope
-    this.#streamTimeBefore = scope.streamTime
     if (!this.#graph.merge.hasTakenDetached)
       scope.streamTime = Math.max(scope.streamTime, step.time ?? step.timestamp)
     scope.runner.metrics.processedRecords++
@@ -399,11 +382,9 @@ export class StreamTask {
     return this.#lastInput
   }
 
-  /** A record that fails does not advance time. Its own may be the reason for the failure. */
   #onFailure(step: Step, isSkipped: boolean): void {
     if (step !== this.#lastInput) return
-    this.#graph.merge.revert(isSkipped)
-    this.#scope.streamTime = this.#streamTimeBefore
+    if (!isSkipped) this.#graph.merge.putBack()
     this.#hasStoppedAtRecord = !isSkipped && this.#state === 'running'
     this.#hasUncommittedWork = true
   }

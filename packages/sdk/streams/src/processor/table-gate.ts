@@ -1,7 +1,10 @@
 import type { AwaitedTable } from '../topology/lookup-plan.ts'
 import type { FutureLimit } from './future-limit.ts'
-import type { Head, Input } from './input.ts'
-import type { TaskScope } from './task-scope.ts'
+import type { Idleness } from './idleness.ts'
+import { type Head, type Input, mustWaitFor } from './input.ts'
+
+/** The records that are due within this time share one lookup of end offsets. */
+const dueStepMs = 100
 
 /** An input, with the result of its last `peek`. */
 interface Peeked {
@@ -9,46 +12,56 @@ interface Peeked {
   readonly head: Head | undefined
 }
 
-/** Holds back the records of a stream until a table has the versions that they may join. */
+/**
+ * Holds back the records of a stream until a table has the versions that they may join.
+ *
+ * Say that an order of 12:00:00 looks up a table of prices, which has a lag of 5 s. The order first
+ * waits for the table's backlog, in whatever order that is. A price of 11:59:59 could still follow,
+ * so it also waits until the table has passed 12:00:05. A silent table never does. For that one, the
+ * wall clock must pass 12:00:05, and a lookup must then find no backlog.
+ */
 export class TableGate {
   readonly #table: Peeked
-  readonly #lagMs: number | undefined
-  readonly #awaitsBacklog: boolean
-  readonly #isHeld: boolean
+  readonly #plan: AwaitedTable
+  readonly #idleness: Idleness
   readonly #limit: FutureLimit
 
-  /** @param isHeld Whether the time of the stream can be far behind its records. */
-  constructor(
-    table: Peeked,
-    { lagMs, isDelayed }: AwaitedTable,
-    scope: TaskScope,
-    isHeld: boolean,
-  ) {
-    const followsClock = scope.options.idleWatermarkLagMs !== undefined
+  constructor(table: Peeked, plan: AwaitedTable, idleness: Idleness, limit: FutureLimit) {
     this.#table = table
-    this.#isHeld = isHeld
-    this.#limit = scope.futureLimit
-    // A busy task that holds results for the wall clock never reports a position.
-    this.#awaitsBacklog = !(isDelayed && followsClock)
-    this.#lagMs = this.#awaitsBacklog ? lagMs : (lagMs ?? 0)
+    this.#plan = plan
+    this.#idleness = idleness
+    this.#limit = limit
   }
 
-  admits(next: Head): boolean {
-    const { time, timestamp = time } = next
-    const isAhead = this.#isHeld && timestamp > time && !this.#limit.isEarly(timestamp)
-    const head = isAhead ? { ...next, time: timestamp } : next
+  get topic(): string {
+    return this.#plan.topic
+  }
+
+  admits(head: Head): boolean {
     // Both are checked, so that the lookup of end offsets and the idle timeout run together.
-    const isLoaded = !this.#awaitsBacklog || this.#table.input.isLoaded(head)
+    const isLoaded = this.#table.input.isLoaded(head)
     return this.#hasPassed(head) && isLoaded
   }
 
-  /** Whether the table's time is beyond that of `head`, or the table is idle. */
   #hasPassed(head: Head): boolean {
-    if (this.#lagMs === undefined) return true
+    const { graceMs, delayMs } = this.#plan
+    if (graceMs === undefined) return true
     const { input, head: next } = this.#table
-    const time = head.time + this.#lagMs
-    if (input.time > time) return true
-    if ((next?.time ?? Infinity) <= time) return false
-    return input.standing({ ...head, time, isLookup: true }, true) !== 'behind'
+    const time = this.#limit.isEarly(head.timestamp) ? head.mergeTime : head.timestamp
+    const mergeTime = time + graceMs + delayMs
+    if (input.time > mergeTime) return true
+    // A window before the table may have the version already, and only time releases it.
+    if (delayMs > 0 || (next?.mergeTime ?? Infinity) <= mergeTime) return false
+    if (mustWaitFor(input.stateFor({ ...head, mergeTime }, true))) return false
+    return this.#hasLagElapsed(head, time, graceMs)
+  }
+
+  #hasLagElapsed(head: Head, time: number, graceMs: number): boolean {
+    const { clock } = this.#idleness
+    const { fetchedAt } = head.queue.batch
+    const ageAtFetchMs = Math.max(0, clock.now() - (clock.monotonic() - fetchedAt) - time)
+    if (ageAtFetchMs >= graceMs) return true
+    const dueAt = Math.ceil((fetchedAt + graceMs - ageAtFetchMs) / dueStepMs) * dueStepMs
+    return this.#idleness.hasReached(dueAt) && this.#table.input.isLoaded({ ...head, dueAt })
   }
 }

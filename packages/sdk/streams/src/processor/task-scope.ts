@@ -44,8 +44,6 @@ export class TaskScope {
   streamTime = -1
   /** The highest `Lookup.versionsSince` of the inputs. */
   versionsSince = -1
-  /** The time up to which the writers of unordered inputs have caught up. */
-  writersTime = () => Infinity
   isCommitRequested = false
 
   constructor(options: TaskOptions, wake: () => void) {

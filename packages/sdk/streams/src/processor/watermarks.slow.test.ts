@@ -236,7 +236,37 @@ describe('input that is ordered within the grace period gives the batch result',
       const [a, b] = [generate(random, scenario.disorderMs), generate(random, scenario.disorderMs)]
       simulator.produce([...recordsOf('a', a), ...recordsOf('b', b)])
       await simulator.run()
+      simulator.stopKills()
       await simulator.advanceWallClockTime(3_600_000)
+      const output = simulator.records('out').map(({ value }) => `${value}`)
+      expect(output.sort(), `seed ${seed}`).toEqual(scenario.expected(a, b).sort())
+      expect(simulator.metrics.lateRecords, `seed ${seed}`).toBe(0)
+    }
+  })
+})
+
+describe('streams whose producers pause give the batch result at default settings', () => {
+  // The lag of a table is measured on the wall clock, so its producer cannot pause for long.
+  const ofStreams = Object.entries(scenarios).filter(([, { disorderMs }]) => disorderMs > 0)
+
+  it.each(ofStreams)('of %s', { timeout: 600_000 }, async (_, scenario) => {
+    for (let seed = 0; seed < seedCount; seed++) {
+      const random = new SeededRandom(seed)
+      const builder = new StreamsBuilder()
+      const streamOf = (topic: string) =>
+        builder.stream<string, Row>(topic, { valueSerde }).filter((_, { id }) => id >= 0)
+      const results = scenario.define(streamOf('a'), streamOf('b')) as KStream<string, string>
+      results.to('out', { keySerde: serdes.json(), valueSerde: serdes.string })
+      const partitions = 1 + random.below(6)
+      using simulator = new TaskSimulator(builder.build(), { seed, partitions })
+      const [a, b] = [generate(random, graceMs), generate(random, graceMs)]
+      // One record, which the filter removes, closes the windows of all partitions.
+      const last = { key: 'k0', id: -1, group: '', time: 1e6 }
+      const producers = [recordsOf('a', [...a, last]), recordsOf('b', [...b, last])]
+      while (producers.some(({ length }) => length > 0)) {
+        simulator.produce(random.pick(producers).splice(0, random.below(40)))
+        await simulator.advanceWallClockTime(random.pick([0, 15_000, 3_600_000]))
+      }
       const output = simulator.records('out').map(({ value }) => `${value}`)
       expect(output.sort(), `seed ${seed}`).toEqual(scenario.expected(a, b).sort())
       expect(simulator.metrics.lateRecords, `seed ${seed}`).toBe(0)
@@ -246,9 +276,8 @@ describe('input that is ordered within the grace period gives the batch result',
 
 describe('a wrong clock affects only its own record', () => {
   const [now, maxFutureMs] = [10_000_000, 3_600_000]
-  /** What a filter removes, what exceeds the limit, and what is within it. */
+  /** What exceeds the limit, whether or not a filter would remove it, and what is within it. */
   const wrong = [
-    { id: -3, time: 3_000_000 },
     { id: -3, time: 1e13 },
     { id: -9, time: 1e13 },
     { id: -1, time: now + 3_000_000 },
@@ -274,15 +303,18 @@ describe('a wrong clock affects only its own record', () => {
       const spoil = (rows: Row[], kinds: typeof wrong) =>
         rows.flatMap((row) => (random.chance(0.2) ? [{ ...row, ...random.pick(kinds) }, row] : row))
       // The records of `b` that are within the limit would count in the expected results.
-      const [dirtyA, dirtyB] = [spoil(a, wrong), spoil(b, wrong.slice(0, 2))]
+      const [dirtyA, dirtyB] = [spoil(a, wrong), spoil(b, wrong.slice(0, 1))]
       simulator.produce([...recordsOf('a', dirtyA), ...recordsOf('b', dirtyB)])
       await simulator.run()
+      simulator.stopKills()
       await simulator.advanceWallClockTime(3_600_000)
       const output = simulator.records('out').map(({ value }) => `${value}`)
       const others = output.filter((result) => !/^-1 | 13000000 /.test(result))
       expect(others.sort(), `seed ${seed}`).toEqual(scenario.expected(a, b).sort())
       expect(simulator.metrics.lateRecords, `seed ${seed}`).toBe(0)
-      const failed = dirtyA.filter((row) => row.id === -9)
+      const failed = [...dirtyA, ...(scenario.define.length > 1 ? dirtyB : [])].filter(
+        (row) => row.time === 1e13,
+      )
       expect(simulator.records('dead'), `seed ${seed}`).toHaveLength(failed.length)
     }
   })

@@ -102,12 +102,6 @@ export const encodeHeldTime = (time: number) => (time === Infinity ? '' : ` held
 export const heldTimeOf = (metadata: string) =>
   Number(/ held=(-?\d+)/.exec(metadata)?.[1] ?? Infinity)
 
-/** Another such field. See `Lookup.clockLimit`. */
-export const encodeClockLimit = (time: number) => (time === Infinity ? '' : ` clock=${time}`)
-
-export const clockLimitOf = (metadata: string) =>
-  Number(/ clock=(-?\d+)/.exec(metadata)?.[1] ?? Infinity)
-
 /** A field of the tasks that write every update in order. See `Lookup.versionsSince`. */
 export const encodeVersionsSince = (time: number) => ` since=${time}`
 

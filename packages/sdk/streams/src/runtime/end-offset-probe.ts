@@ -83,11 +83,10 @@ export class EndOffsetProbe {
     input.lookup = { ...previous, isPending: true }
     try {
       const startOf = await this.#endsOf(this.#topics)
-      const heldTime = await input.upstream.drain(signal)
+      const progress = await input.upstream.drain(signal)
       if (signal.aborted) return
-      const { versionsSince, clockLimit, writerInputs } = input.upstream
-      const found = { heldTime, clockLimit, versionsSince, writerInputs }
-      input.lookup = { requestedAt, wallClockTime, startOf, ...found }
+      const { versionsSince } = input.upstream
+      input.lookup = { ...progress, requestedAt, wallClockTime, startOf, versionsSince }
     } catch (error) {
       await this.#backOff(error)
       input.lookup = previous

@@ -1,5 +1,5 @@
 import { sleep } from '@naru/base'
-import type { Client, ConsumerGroupMetadata } from '@naru/client'
+import { type Client, type ConsumerGroupMetadata, NaruError } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
 import { MisplacedKeyError, ProcessingError } from '../errors.ts'
 import { checkNoReroutes, checkUnchanged, type Deployment, guardedTopicsOf } from './deployment.ts'
@@ -21,6 +21,7 @@ const pollLimits = { maxRecords: 1000, maxBytes: 1 << 20 }
 const minProbeIntervalMs = 1000
 /** Another application may start from the offsets of a paused one. */
 const pausedCommitDelayMs = 100
+const sourceTimeIntervalMs = 1000
 const leaveTimeoutMs = 5000
 
 export interface SessionOptions extends GroupOptions {
@@ -133,6 +134,7 @@ export class Session {
       await this.tasks.openGlobalStores()
       this.group.run().catch(this.#fail)
       this.#maintenance.run(config, directory, this.#ended.signal).catch(this.#fail)
+      this.#followOtherInstances().catch(this.#fail)
       // The last commit may have to wait for the end of a rebalance.
       while (!stop.aborted || (this.#member === undefined && this.tasks.hasUncommittedWork)) {
         await this.#runOnce()
@@ -208,6 +210,23 @@ export class Session {
     const ends = await this.#probe.request(this.tasks.needsEndOffsets)
     if (ends !== undefined) this.tasks.setEndOffsets(ends)
     this.wake()
+  }
+
+  /** A silent partition takes the time of its source, whose other partitions may be elsewhere. */
+  async #followOtherInstances(): Promise<void> {
+    const { applicationId, clock, logger } = this.#options.config
+    const { groups } = this.#client.admin
+    const { signal } = this.#ended
+    for (; !signal.aborted; await sleep(clock, sourceTimeIntervalMs, signal)) {
+      if (!this.tasks.sharesSources) continue
+      try {
+        this.tasks.sourceTimes.update(await groups.offsets(applicationId, { requireStable: false }))
+        this.wake()
+      } catch (err) {
+        if (!NaruError.is(err)) throw err
+        if (!signal.aborted) logger.warn('streams-source-times-failed', { err })
+      }
+    }
   }
 
   /** Claims the warm-up tasks as soon as all of them have caught up. */

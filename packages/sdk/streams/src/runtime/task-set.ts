@@ -8,8 +8,10 @@ import {
   type TopicPartition,
 } from '@naru/client'
 import { clientTracing } from '@naru/client/internal'
+import { FutureLimit } from '../processor/future-limit.ts'
 import type { InputGap } from '../processor/missing-input.ts'
-import type { EndOffsets, TaskMetrics, TaskOffset } from '../processor/ports.ts'
+import type { EndOffsets, InputStatus, TaskMetrics, TaskOffset } from '../processor/ports.ts'
+import { SourceTimes } from '../processor/source-times.ts'
 import { StreamTask } from '../processor/stream-task.ts'
 import { formerInputsOf } from '../topology/plan.ts'
 import { Alignment } from './alignment.ts'
@@ -37,6 +39,8 @@ export interface TaskStatus {
   readonly lag: number | undefined
   /** Since the task started running on this instance. */
   readonly metrics: Readonly<TaskMetrics> | undefined
+  /** The event time of each input. Empty unless the task is running and follows event time. */
+  readonly inputs: readonly InputStatus[]
 }
 
 interface RestoringPhase {
@@ -72,6 +76,7 @@ export class TaskSet {
   readonly advancedTasks = new Set<string>()
   /** The tasks that had uncommitted records or steps when the set was closed. */
   readonly discardedTasks = new Set<string>()
+  readonly sourceTimes: SourceTimes
   /** The `completedWork` of each task at its last commit. */
   readonly #committedWork = new WeakMap<StreamTask, number>()
   #gaps: InputGap[] = []
@@ -86,6 +91,15 @@ export class TaskSet {
   constructor(options: TaskSetOptions) {
     this.#options = options
     this.#slicer = new TimeSlicer(options.config.clock)
+    const { clock, maxFutureMs } = options.config
+    this.sourceTimes = new SourceTimes(new FutureLimit(clock, maxFutureMs))
+  }
+
+  /** Whether the tasks that follow event time are divided between this instance and others. */
+  get sharesSources(): boolean {
+    const isTimed = ({ subtopology }: TaskSpec) => subtopology.time !== undefined
+    const own = this.#running().filter(({ spec }) => isTimed(spec)).length
+    return own > 0 && own < this.#options.deployment.tasks.filter(isTimed).length
   }
 
   get isRestoring(): boolean {
@@ -135,7 +149,13 @@ export class TaskSet {
           Number(lags.get(formatPartition(source))) + (task?.bufferedRecords(source.topic) ?? 0)
       }
       const metrics = task && { ...task.metrics }
-      return { id: spec.id, state: phase.state, lag: Number.isNaN(lag) ? undefined : lag, metrics }
+      return {
+        id: spec.id,
+        state: phase.state,
+        lag: Number.isNaN(lag) ? undefined : lag,
+        metrics,
+        inputs: task?.inputs ?? [],
+      }
     })
   }
 
@@ -268,6 +288,7 @@ export class TaskSet {
       if (this.#hasAdvanced(task)) this.advancedTasks.add(spec.id)
       this.#committedWork.set(task, task.completedWork)
     }
+    for (const { offsets } of commits) this.sourceTimes.update(offsets)
     const checkpoints = changed.map(({ spec: { partition }, task }) =>
       task.checkpoint((topic) => endOffsetOf?.({ topic, partition })),
     )
@@ -392,8 +413,10 @@ export class TaskSet {
       offsetOf(topic) ?? (isWhole(topic) ? 'earliest' : initialOf(topic))
     await consumer.assign(inputs.map((input) => ({ ...input, offset: startOf(input.topic) })))
     const replicas = [...local.replicas, ...this.#globals]
+    this.sourceTimes.update(committed)
     const task = new StreamTask({
       ...config,
+      sourceTimes: this.sourceTimes,
       subtopology,
       partition,
       committed,

@@ -24,13 +24,13 @@ class Pipeline {
   )
 
   /** Calls `act` each second until the application counts as drained. */
-  drain(act: () => void): Promise<number> {
+  async drain(act: () => void): Promise<number | undefined> {
     const repeat = () => {
       act()
       this.clock.setTimer(1000, repeat)
     }
     this.clock.setTimer(1000, repeat)
-    return this.clock.drive(this.#upstream.drain(new AbortController().signal))
+    return (await this.clock.drive(this.#upstream.drain(new AbortController().signal))).heldTime
   }
 }
 

@@ -2,9 +2,9 @@
 import { sleep } from '@naru/base'
 import { type Client, type CommittedOffset, formatPartition } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import type { UpstreamApplication, WriterInput } from '../processor/ports.ts'
-import { clockLimitOf, heldTimeOf, versionsSinceOf } from '../processor/watermarks.ts'
-import { WriterInputs } from '../processor/writer-inputs.ts'
+import type { UpstreamApplication } from '../processor/ports.ts'
+import { versionsSinceOf } from '../processor/watermarks.ts'
+import { WriterInputs, type WriterProgress } from '../processor/writer-inputs.ts'
 import type { StreamsConfig } from './config.ts'
 import { ignoring } from './failures.ts'
 import { readManifest, repartitionContent } from './manifest.ts'
@@ -44,9 +44,6 @@ export function applicationProbeOf(client: Client): ApplicationProbe {
 export class Upstream {
   /** The `versionsSince` of a `Lookup`, as of the last `drain`. */
   versionsSince = -1
-  /** Likewise its `clockLimit` and `writerInputs`. */
-  clockLimit = Infinity
-  writerInputs: readonly WriterInput[] = []
   readonly #inputs = new WriterInputs()
   readonly #probe: ApplicationProbe
   readonly #applications: () => readonly UpstreamApplication[]
@@ -68,19 +65,12 @@ export class Upstream {
    * Waits until the applications have written all that follows from their present input. A busy
    * application is never without lag, so each round waits only for the end offsets at its start.
    * That takes the input through at least one more topic.
-   * @returns The `heldTime` of a `Lookup`.
    */
-  async drain(signal: AbortSignal): Promise<number> {
+  async drain(signal: AbortSignal): Promise<WriterProgress> {
     const { clock, logger } = this.#config
-    let heldTime = Infinity
-    this.clockLimit = Infinity
     let warnAt = clock.monotonic() + warningIntervalMs
     const readCommits = async () => {
       const commits = await this.#commits()
-      for (const { metadata } of [...commits.values()].flat()) {
-        heldTime = Math.min(heldTime, heldTimeOf(metadata ?? ''))
-        this.clockLimit = Math.min(this.clockLimit, clockLimitOf(metadata ?? ''))
-      }
       for (const { applicationId } of this.#applications().filter((it) => it.writesVersions)) {
         for (const { metadata } of commits.get(applicationId) ?? [])
           this.versionsSince = Math.max(this.versionsSince, versionsSinceOf(metadata ?? ''))
@@ -96,7 +86,7 @@ export class Upstream {
       if (behind.length === 0 || round >= depth) break
       while (behind.length > 0) {
         await sleep(clock, pollIntervalMs, signal)
-        if (signal.aborted) return heldTime
+        if (signal.aborted) return {}
         commits = await readCommits()
         behind = laggards(commits, ends)
         if (clock.monotonic() < warnAt) continue
@@ -104,12 +94,7 @@ export class Upstream {
         logger.warn('streams-waiting-for-upstream', { applicationIds: behind })
       }
     }
-    this.writerInputs = this.#inputs.update(
-      this.#applications(),
-      [first, commits],
-      clock.monotonic(),
-    )
-    return heldTime
+    return this.#inputs.update(this.#applications(), [first, commits], clock.monotonic())
   }
 
   async #commits(): Promise<Map<string, readonly CommittedOffset[]>> {

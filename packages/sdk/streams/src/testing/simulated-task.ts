@@ -5,8 +5,9 @@ import {
   sampleSize,
 } from '../processor/key-placement.ts'
 import type { Lookup, TaskMetrics, TaskOffset, TaskOptions } from '../processor/ports.ts'
+import type { SourceTimes } from '../processor/source-times.ts'
 import { StreamTask } from '../processor/stream-task.ts'
-import { clockLimitOf, heldTimeOf, versionsSinceOf } from '../processor/watermarks.ts'
+import { versionsSinceOf } from '../processor/watermarks.ts'
 import { WriterInputs } from '../processor/writer-inputs.ts'
 import { MemoryByteStore } from '../state/byte-store.ts'
 import { StateCache } from '../state/state-cache.ts'
@@ -17,6 +18,7 @@ import { type SimulatedTopics, Transaction } from './simulated-topics.ts'
 export interface SimulatedTaskOptions extends Omit<TaskOptions, 'collector' | 'committed'> {
   readonly topics: readonly string[]
   readonly cacheBytes: number
+  readonly sourceTimes: SourceTimes
   /** For each input topic that has applications upstream, their tasks. */
   readonly feeders: ReadonlyMap<string, readonly SimulatedTask[]>
 }
@@ -77,17 +79,13 @@ export class SimulatedTask {
       }
       if (!task.needsEndOffsets && !lookup.isPending) continue
       if (feeders.every(({ isDrained }) => isDrained)) {
-        const commits = feeders.flatMap((feeder) => feeder.#committed)
-        const heldTime = Math.min(...commits.map(({ metadata }) => heldTimeOf(metadata)))
         const versions = feeders
           .filter((_, index) => options.upstream?.(topic)[index]?.writesVersions)
           .flatMap((feeder) => feeder.#committed.map(({ metadata }) => versionsSinceOf(metadata)))
         const startOf = this.#topics.highWatermarks()
         this.#lookups.set(topic, {
           ...now,
-          heldTime,
-          clockLimit: Math.min(...commits.map(({ metadata }) => clockLimitOf(metadata))),
-          writerInputs: this.#writerInputsOf(topic, feeders),
+          ...this.#writerInputsOf(topic, feeders),
           versionsSince: Math.max(-1, ...versions),
           startOf,
         })
@@ -107,6 +105,7 @@ export class SimulatedTask {
     const { task } = this
     if (!task.hasUncommittedWork) return false
     this.#committed = await task.flush(isOverdue)
+    this.options.sourceTimes.update(this.#committed)
     this.hasSavedJobs = task.pendingJobs > 0
     this.#transaction.end('committed')
     this.#transaction = new Transaction()
@@ -126,6 +125,7 @@ export class SimulatedTask {
     this.#committed = offsets.filter(
       (at) => at.partition === partition && topics.includes(at.topic),
     )
+    this.options.sourceTimes.update(this.#committed)
   }
 
   /** Looks at all partitions of the inputs whose keys are checked, as a deployment does. */

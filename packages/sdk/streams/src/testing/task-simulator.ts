@@ -2,6 +2,7 @@ import { setImmediate as tick } from 'node:timers/promises'
 import { SeededRandom } from '@naru/fakes'
 import { systemClock } from '@naru/platform'
 import { ScatteredOutputError, TopologyError } from '../errors.ts'
+import { FutureLimit } from '../processor/future-limit.ts'
 import type {
   IdleOptions,
   ProcessingOptions,
@@ -10,11 +11,13 @@ import type {
   TaskOptions,
   UpstreamApplication,
 } from '../processor/ports.ts'
+import { SourceTimes } from '../processor/source-times.ts'
 import { rerouted } from '../runtime/choose-reroutes.ts'
 import { MemoryByteStore } from '../state/byte-store.ts'
 import { StateCache } from '../state/state-cache.ts'
 import { StateStore } from '../state/state-store.ts'
 import { StoreView } from '../state/store-view.ts'
+import { closure } from '../topology/graph.ts'
 import { orderedOutputsOf, resolvePartitions, type TopologyPlan } from '../topology/plan.ts'
 import type { StreamRecord } from '../topology/processor-api.ts'
 import { isGatheredTopic } from '../topology/reroutes.ts'
@@ -59,8 +62,10 @@ export interface ClusterState {
 const speeds = [1, 1, 4, 30]
 /** How often the event loop may turn without progress, while serdes or calls are pending. */
 const maxStalls = 1000
-/** After this many stalls in a row, no timer is going to end them. One without any counts more. */
-const maxRepeats = 32
+/** How far the clock moves in a stall without a timer. */
+const stallMs = 100
+/** The rounds of a `PartitionClock` in which time reaches all tasks, plus one per application. */
+const roundsToSettle = 4
 
 /** A task that has not committed yet still has the offsets of an input that another now reads. */
 function latestOf(offsets: readonly TaskOffset[]): TaskOffset[] {
@@ -161,8 +166,8 @@ export class TaskSimulator implements Disposable {
   /**
    * Runs until all input is processed and committed. Rejects if a task fails, or the tasks are
    * deadlocked.
-   * @param maySuspend Whether to return when tasks wait for `idleWatermarkLagMs` to pass, so that
-   * more input can come first.
+   * @param maySuspend Whether to return while records wait for a silent stream, so that more
+   * input can come first.
    */
   async run(maySuspend = false): Promise<void> {
     try {
@@ -187,27 +192,32 @@ export class TaskSimulator implements Disposable {
     }
     this.#isStarted = true
     this.#now++
-    for (let stalls = 0, holds = 0, repeats = 0, lastWork = 0; ; ) {
-      if (await this.#runRandomly()) continue
-      if (await this.#runFairly()) continue
-      const waiting = this.#tasks.filter(({ bufferedRecords }) => bufferedRecords > 0)
-      // Time that follows the wall clock is always held a little.
-      const { idleWatermarkLagMs: lagMs } = this.#options
-      if (waiting.length > 0 || lagMs === undefined || holds++ < 4 * this.#plans.length)
-        waiting.push(...this.#tasks.filter(({ task }) => task.awaitsWriters))
-      if (waiting.length === 0) return
+    await this.#settle(maySuspend)
+  }
+
+  /** Moves the clock from timer to timer, until the tasks have nothing left to wait for. */
+  async #settle(maySuspend: boolean): Promise<void> {
+    const { idleWatermarkLagMs: lagMs, idleTimeoutMs = 1000 } = this.#options
+    // A partition that a silent stream holds back never stops trying to catch up.
+    const settleMs = (roundsToSettle + this.#plans.length) * Math.max(idleTimeoutMs, 100)
+    let last = { work: -1, at: this.#now }
+    for (let stalls = 0; ; ) {
+      if ((await this.#runRandomly()) || (await this.#runFairly())) continue
+      const tasks = this.#tasks.map(({ task }) => task)
+      const work = tasks.reduce((sum, task) => sum + task.completedWork, 0)
+      if (work !== last.work) last = { work, at: this.#now }
+      const blocked = this.#tasks.filter(({ bufferedRecords }) => bufferedRecords > 0)
+      const isCatchingUp = tasks.some(({ inputs }) => inputs.some((it) => it.isCatchingUp))
+      const isSettled = this.#now > last.at + settleMs
+      if (blocked.length === 0 && (isSettled || !isCatchingUp)) return
       if (++stalls > maxStalls) {
-        throw new Error(`Tasks ${waiting.map(({ task }) => task.id).join(', ')} are deadlocked`)
+        throw new Error(`Tasks ${blocked.map(({ task }) => task.id).join(', ')} are deadlocked`)
       }
-      const delayMs = Math.min(...waiting.map(({ task }) => task.wakeUpDelayMs))
-      const work = this.#tasks.reduce((sum, { task }) => sum + task.completedWork, 0)
-      repeats = work === lastWork ? repeats + (delayMs < Infinity ? 1 : 4) : 0
-      lastWork = work
-      const isStuck = repeats > maxRepeats
-      if (maySuspend && isStuck && lagMs !== undefined) return
+      if (isSettled && maySuspend) return
       await tick()
-      const awaitsClock = !maySuspend && (isStuck || delayMs === Infinity)
-      this.#now += (awaitsClock ? lagMs : undefined) ?? (delayMs < Infinity ? delayMs : 0)
+      const delayMs = Math.min(...tasks.map((task) => task.wakeUpDelayMs))
+      if (isSettled && lagMs !== undefined) this.#now += lagMs
+      else this.#now += delayMs < Infinity ? delayMs : stallMs
     }
   }
 
@@ -297,13 +307,14 @@ export class TaskSimulator implements Disposable {
       const feeders = new Map(written.filter(([, tasks]) => tasks.length > 0))
       const applications = new Map(feeders.keys().map((topic) => [topic, this.#upstreamOf(topic)]))
       const upstream = (topic: string) => applications.get(topic) ?? []
+      const sourceTimes = new SourceTimes(new FutureLimit(shared.clock, shared.maxFutureMs))
       for (const subtopology of plan.subtopologies) {
         const taskCount = taskCounts[subtopology.id] as number
         for (const { topic } of subtopology.stores) counts.set(topic, taskCount)
         for (let partition = 0; partition < taskCount; partition++) {
           const topics = subtopology.sourceTopics.filter((name) => partition < this.#countOf(name))
           const cacheBytes = random.pick([1 << 13, 1 << 20])
-          const own = { subtopology, partition, topics, cacheBytes, feeders, upstream }
+          const own = { subtopology, partition, topics, cacheBytes, feeders, upstream, sourceTimes }
           const task = new SimulatedTask(this.#topics, { ...shared, ...own })
           task.load(offsets)
           this.#tasks.push(task)
@@ -318,14 +329,22 @@ export class TaskSimulator implements Disposable {
   #upstreamOf(topic: string): UpstreamApplication[] {
     const all = this.#feedersOf(topic).map(({ options }) => options.subtopology)
     const isUnordered = this.#isUnordered(topic)
+    const streamsOf = (id: string) =>
+      all
+        .filter(({ applicationId }) => applicationId === id)
+        .flatMap(({ nodes, originTopics }) =>
+          nodes
+            .flatMap((it) => (it.kind === 'source' && !it.hasPriority ? it.topics : []))
+            .filter((name) => originTopics.includes(name)),
+        )
+    const writersOf = (name: string) =>
+      all.filter(({ sinkTopics }) => sinkTopics.includes(name)).map((it) => it.applicationId)
+    const timed = closure(writersOf(topic), (id) => streamsOf(id).flatMap(writersOf))
     return all.map(({ applicationId, originTopics: inputTopics }) => {
       const own = all.filter((it) => it.applicationId === applicationId)
       const writesVersions =
         own.some((it) => it.sinkTopics.includes(topic)) && own.some((it) => it.stores.length > 0)
-      const streamTopics = own
-        .flatMap(({ nodes }) => nodes)
-        .flatMap((it) => (it.kind === 'source' && !it.hasPriority ? it.topics : []))
-        .filter((name) => inputTopics.includes(name))
+      const streamTopics = timed.has(applicationId) ? [...new Set(streamsOf(applicationId))] : []
       return { applicationId, inputTopics, streamTopics, isUnordered, writesVersions }
     })
   }

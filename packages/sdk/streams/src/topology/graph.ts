@@ -93,13 +93,11 @@ export interface ProcessorTiming {
    * or the records that change its `state`, if it has any.
    */
   readonly order?: 'events' | 'lookup' | 'state'
-  /** Set if all that it does is to forward records at once. A `filter` leaves them unchanged. */
-  readonly effect?: 'filter' | 'map' | undefined
+  /** Whether it uses time only to sort its `events`, so that none is ever late for it. */
+  readonly onlySorts?: boolean | undefined
   readonly lookup?: LookupTiming | undefined
   /** How much event time can pass until it emits a record. */
   readonly delayMs?: number
-  /** How much later than the record that causes it a result's timestamp can be. */
-  readonly leadMs?: number | undefined
   /** How much longer than their retention it needs the entries of its stores to be exact. */
   readonly extraRetentionMs?: number
   /** The nodes whose progress it follows. Default: its parents. */

@@ -14,9 +14,9 @@ type Nodes = readonly TopologyNode[]
 export interface AwaitedTable {
   readonly topic: string
   /** How far its time must pass that of a record. Undefined if only its backlog matters. */
-  readonly lagMs: number | undefined
-  /** Whether an operator or a source can delay its records before they reach the topic. */
-  readonly isDelayed: boolean
+  readonly graceMs: number | undefined
+  /** How far operators or sources can delay its records before they become versions. */
+  readonly delayMs: number
 }
 
 /** A join, and the nodes that compute one of its tables and have nothing to do with a stream. */

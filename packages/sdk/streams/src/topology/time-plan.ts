@@ -3,11 +3,13 @@ import {
   closure,
   isMixed,
   type ProcessorTiming,
+  type SourceNode,
   storesOf,
   type TopologyNode,
   topicsOf,
 } from './graph.ts'
 import { type AwaitedTable, type DetachedTable, detachedTablesOf } from './lookup-plan.ts'
+import { planSources, type SourceTiming } from './source-plan.ts'
 
 /** What the time of a task's inputs says about the records that reach a node. */
 export interface NodeTiming {
@@ -21,8 +23,6 @@ export interface NodeTiming {
   readonly followsInputs: boolean
   /** How far operators upstream, in any task, can delay a record. */
   readonly delayMs: number
-  /** How far operators upstream, in this task, can move a timestamp forward. */
-  readonly leadMs: number
   /** Whether a cache here would make the result downstream depend on when commits happen. */
   readonly emitsEagerly: boolean
 }
@@ -32,6 +32,8 @@ export interface TopicWriter {
   readonly sink: string
   /** The source topics that feed the sink. */
   readonly topics: readonly string[]
+  /** Whether the sink has a watermark, and so has each one before it. */
+  readonly hasWatermark: boolean
 }
 
 export interface TimePlan {
@@ -46,14 +48,8 @@ export interface TimePlan {
   readonly awaitedTables: ReadonlyMap<string, readonly AwaitedTable[]>
   /** The writers of each repartition topic that carries watermarks. */
   readonly writers: ReadonlyMap<string, readonly TopicWriter[]>
-  /** Whether a watermark reaches all those writers, so that time can advance without records. */
-  readonly reachesAllWriters: boolean
-  /** Whether the application has an operator for which a small disorder can make a record late. */
-  readonly closesWindows: boolean
-  /** Whether the application has an operator that acts on its watermark, or a delayed source. */
-  readonly usesWatermarks: boolean
-  /** The topics whose sources declare that they are unordered. */
-  readonly unorderedTopics: ReadonlySet<string>
+  /** By input topic. */
+  readonly sources: ReadonlyMap<string, SourceTiming>
 }
 
 type Nodes = readonly TopologyNode[]
@@ -115,6 +111,12 @@ class Dataflow {
 
   topicsBefore(nodes: Nodes): string[] {
     return [...new Set([...closure(nodes, this.parentsOf)].flatMap(topicsOf))]
+  }
+
+  /** The sources of input topics that feed a node, in any task. */
+  sourcesOf(node: TopologyNode): SourceNode[] {
+    const sources = [...closure([node], this.inputsOf)].filter((it) => it.kind === 'source')
+    return sources.filter((source) => this.inputsOf(source).length === 0)
   }
 
   delayOf(node: TopologyNode): number {
@@ -196,15 +198,11 @@ function lookupWaitsOf(
   for (const { join, timing, nodes } of tables) {
     const writers = nodes.filter(({ name }) => timing.versionedBy.includes(name))
     const delayMs = Math.max(0, ...writers.map((writer) => flow.delayOf(writer)))
-    const lagMs = timing.graceMs === undefined ? undefined : timing.graceMs + delayMs
     for (const stream of flow.topicsBefore([join])) {
       const awaited = flow
         .topicsBefore(nodes)
         .filter((topic) => waits.get(stream)?.includes(topic))
-        .map((topic) => {
-          const isDelayed = flow.sinksOf(topic).some((sink) => flow.delayOf(sink) > 0)
-          return { topic, lagMs, isDelayed }
-        })
+        .map((topic) => ({ topic, graceMs: timing.graceMs, delayMs }))
       awaitedTables.set(stream, [...(awaitedTables.get(stream) ?? []), ...awaited])
     }
   }
@@ -214,17 +212,6 @@ function lookupWaitsOf(
       .map(([topic, others]) => [topic, others.filter((it) => peers.has(topic) || !peers.has(it))]),
   )
   return { waitsFor, awaitedTables, detachedTopics: new Set(peers.keys()) }
-}
-
-function needsOf(nodes: Nodes) {
-  const unordered = nodes.filter((node) => node.kind === 'source' && node.isUnordered)
-  return {
-    closesWindows: nodes.some(
-      (node) => node.kind === 'processor' && needsOrder(node) && node.timing.order !== 'lookup',
-    ),
-    usesWatermarks: nodes.some((node) => timingOf(node).order === 'events' || ownDelayOf(node) > 0),
-    unorderedTopics: new Set(unordered.flatMap(topicsOf)),
-  }
 }
 
 /** Returns a plan for each sub-topology that has an order-sensitive operator, or that feeds one. */
@@ -252,8 +239,6 @@ export function planTime(
   const waits = lookupWaitsOf(flow, groups, subtopologies.flatMap(detachedTablesOf))
   const { waitsFor } = waits
   const carriers = groups.flat().filter((topic) => flow.sinksOf(topic).length > 0)
-  const writerOf = (sink: TopologyNode) => ({ sink: sink.name, topics: flow.topicsBefore([sink]) })
-  const writers = new Map(carriers.map((topic) => [topic, flow.sinksOf(topic).map(writerOf)]))
   const eager = closure(
     [
       ...flow.nodes.filter(seesEveryUpdate),
@@ -275,20 +260,20 @@ export function planTime(
       hasWatermark: isMerged && !isRetimed,
       followsInputs: !isRetimed && upstream.every((other) => !timingOf(other).delayMs),
       delayMs: flow.delayOf(node),
-      leadMs: upstream.reduce((sum, other) => sum + (timingOf(other).leadMs ?? 0), 0),
       emitsEagerly: eager.has(node),
     }
   }
-  const reachesAllWriters = carriers.every((topic) =>
-    flow
-      .sinksOf(topic)
-      .map(timingAt)
-      .every((sink) => sink.hasWatermark || sink.followsInputs),
-  )
-  const needs = needsOf(flow.nodes)
+  const writerOf = (sink: TopologyNode): TopicWriter => {
+    const sinks = [...closure([sink], flow.inputsOf)].filter(({ kind }) => kind === 'sink')
+    const hasWatermark = sinks.every((each) => timingAt(each).hasWatermark)
+    return { sink: sink.name, topics: flow.topicsBefore([sink]), hasWatermark }
+  }
+  const writers = new Map(carriers.map((topic) => [topic, flow.sinksOf(topic).map(writerOf)]))
+  const sourcesByNode = new Map([...ordered].flat().map((node) => [node, flow.sourcesOf(node)]))
+  const sources = planSources(sourcesByNode, tableTopics)
   return subtopologies.map((group) => {
     if (!ordered.has(group)) return undefined
     const nodes = new Map(group.map((node) => [node.name, timingAt(node)]))
-    return { ...waits, ...needs, nodes, tableTopics, writers, reachesAllWriters }
+    return { ...waits, nodes, tableTopics, writers, sources }
   })
 }

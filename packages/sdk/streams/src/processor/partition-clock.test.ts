@@ -1,0 +1,156 @@
+import { describe, expect, it } from 'vitest'
+import { type Consumed, StreamsBuilder } from '../index.ts'
+import { TaskHarness } from '../testing/task-harness.ts'
+import type { Lookup, TaskOptions } from './ports.ts'
+import { WriterInputs } from './writer-inputs.ts'
+
+/** One task, with the times that the other tasks have committed, and the ends of its partitions. */
+function start(define: (builder: StreamsBuilder) => void, options: Partial<TaskOptions> = {}) {
+  const builder = new StreamsBuilder()
+  define(builder)
+  const topology = builder.build()
+  const times: Record<string, number> = {}
+  const ends: Record<string, bigint> = {}
+  const subtopology = topology.plan('app', { watermarks: true }).subtopologies[0]!
+  const sourceTimes = { of: (topic: string) => times[topic] ?? -1 }
+  const harness = new TaskHarness(topology, { subtopology, sourceTimes, ...options })
+  const { task } = harness
+  for (const topic of subtopology.sourceTopics) harness.add(topic)
+  /** Returns the time of each input after `durationMs` and a lookup. */
+  async function wait(durationMs: number, found: (now: number) => Partial<Lookup> = () => ({})) {
+    task.process()
+    harness.now += durationMs
+    const { now } = harness
+    const endOf = (topic: string) => ends[topic] ?? 0n
+    task.setEndOffsets({ ...found(now), requestedAt: now, wallClockTime: now, endOf })
+    await harness.commit()
+    return Object.fromEntries(task.inputs.map(({ topic, time }) => [topic, time]))
+  }
+  return { harness, times, ends, wait }
+}
+
+const counting = (consumed?: Consumed<string, unknown>) => (builder: StreamsBuilder) =>
+  builder.stream('a', consumed).groupByKey().windowedBy({ type: 'tumbling', sizeMs: 10 }).count()
+
+const leftJoining = (builder: StreamsBuilder) =>
+  builder
+    .stream('a')
+    .leftJoin(builder.stream('b'), (_, b) => b ?? 0, { window: { withinMs: 5, graceMs: 0 } })
+    .to('out')
+
+describe('a silent partition', () => {
+  it('takes the time of its source after the idle timeout', async () => {
+    const { times, wait } = start(counting())
+    times['a'] = 500
+    expect([await wait(999), await wait(1)]).toEqual([{ a: undefined }, { a: 500 }])
+  })
+
+  it('keeps its own time if the lookup finds a backlog', async () => {
+    const { harness, times, ends, wait } = start(counting())
+    times['a'] = 500
+    ends['a'] = 1n
+    expect(await wait(60_000)).toEqual({ a: undefined })
+    harness.add('a', ['k', '1', 7])
+    expect(await wait(0)).toEqual({ a: 7 })
+  })
+
+  it('asks for nothing while its source is silent too', async () => {
+    const { harness, wait } = start(counting())
+    harness.add('a', ['k', '1', 7])
+    await wait(60_000)
+    expect([harness.task.needsEndOffsets, harness.task.wakeUpDelayMs]).toEqual([false, Infinity])
+  })
+
+  it('of a stream never takes the time of another stream', async () => {
+    const { harness, times, wait } = start(leftJoining)
+    harness.add('a', ['k', '1', 10], ['k', '2', 90_000])
+    times['a'] = 90_000
+    expect(await wait(86_400_000)).toEqual({ a: 90_000, b: undefined })
+    harness.add('b', ['k', '3', 10])
+    await wait(1000)
+    expect([harness.values(), harness.task.metrics.lateRecords]).toEqual([['3'], 0])
+  })
+
+  it('of a stream follows the wall clock with an idle watermark lag', async () => {
+    const { harness, wait } = start(leftJoining, { idleWatermarkLagMs: 5000 })
+    harness.add('a', ['k', '1', 10])
+    expect([await wait(6000), harness.values()]).toEqual([{ a: 1000, b: 1000 }, ['0']])
+  })
+
+  it('of a table takes the time of the table that it is joined with', async () => {
+    const { times, wait } = start((builder) =>
+      builder
+        .table('a')
+        .join(builder.table('b'), () => 0)
+        .suppress({ until: 'timeLimit', timeLimitMs: 10 }),
+    )
+    times['a'] = 500
+    expect(await wait(1000)).toEqual({ a: 500, b: 500 })
+  })
+})
+
+describe('a record that looks up a silent table with a lag of 5 s', () => {
+  function lookUp(timestamp: number) {
+    const test = start((builder) =>
+      builder
+        .stream('a')
+        .leftJoin(builder.table('b'), (_, b) => b ?? 0, { graceMs: 5000 })
+        .to('out'),
+    )
+    test.harness.now = 60_000
+    test.harness.add('a', ['k', '1', timestamp])
+    return test
+  }
+
+  it('gets a version that arrives within that lag', async () => {
+    const { harness, wait } = lookUp(60_000)
+    await wait(4900)
+    expect(harness.task.inputs[1]).toMatchObject({ topic: 'a', awaitedTopics: ['b'] })
+    harness.add('b', ['k', '7', 59_999])
+    await wait(1000)
+    expect(harness.values()).toEqual(['7'])
+  })
+
+  it('waits only for the idle timeout in a replay', async () => {
+    const { harness, wait } = lookUp(1000)
+    await wait(1000)
+    expect(harness.values()).toEqual(['0'])
+  })
+})
+
+describe('an unordered partition', () => {
+  /** Returns a function that ends a round in which the writer has committed these offsets. */
+  function readerOf(streamTopics: string[]) {
+    const { harness, wait } = start(counting({ isUnordered: true }))
+    const writers = [{ applicationId: 'writer', inputTopics: streamTopics, streamTopics }]
+    const inputs = new WriterInputs()
+    harness.add('a', ['k', '1', 900])
+    return async (...offsets: [topic: string, metadata: number | string][]) => {
+      const committed = offsets.map(([topic, metadata], partition) => ({
+        topic,
+        partition,
+        metadata: `naru1 ${metadata}`,
+      }))
+      const commits = new Map([['writer', committed]])
+      return (await wait(1000, (now) => inputs.update(writers, [commits, commits], now)))['a']
+    }
+  }
+
+  it('waits for an input partition of its writer until that stops advancing', async () => {
+    const timeAfter = readerOf(['x'])
+    expect(await timeAfter(['x', 900], ['x', 100], ['x', -1])).toBe(100)
+    expect(await timeAfter(['x', 900], ['x', 500], ['x', -1])).toBe(500)
+    expect(await timeAfter(['x', 900], ['x', 500], ['x', -1])).toBe(900)
+  })
+
+  it('never passes a silent stream of its writer', async () => {
+    const timeAfter = readerOf(['x', 'y'])
+    for (let round = 0; round < 3; round++)
+      expect(await timeAfter(['x', 900], ['y', 100], ['y', -1])).toBe(100)
+  })
+
+  it('never passes the results that its writer has yet to release', async () => {
+    const timeAfter = readerOf(['x'])
+    for (let round = 0; round < 3; round++) expect(await timeAfter(['x', '900 held=42'])).toBe(42)
+  })
+})

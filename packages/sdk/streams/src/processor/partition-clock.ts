@@ -1,0 +1,182 @@
+import { assert } from '@naru/base'
+import type { SourceTiming } from '../topology/source-plan.ts'
+import type { Idleness } from './idleness.ts'
+import type { InputQueue } from './input-queue.ts'
+import type { Lookup, TaskOptions } from './ports.ts'
+
+/** The shortest round, and how often the writers of the topic are checked for changes. */
+const minIntervalMs = 100
+/** How often a partition that follows the wall clock advances. */
+const clockStepMs = 1000
+
+/** The times that a round is to confirm. */
+interface Sample {
+  /** On the monotonic clock. */
+  readonly takenAt: number
+  readonly partitionTime: number
+  readonly sourceTime: number
+  /** The value of `#timedRecords`. */
+  readonly timedRecords: number
+}
+
+type Round =
+  | { readonly state: 'level' }
+  | { readonly state: 'waiting'; readonly sample: Sample }
+  | {
+      readonly state: 'reading'
+      readonly sample: Sample
+      readonly endOffset: bigint
+      /** The time beyond which upstream applications have not finished writing. */
+      readonly limit: number
+    }
+
+/**
+ * The event time of one partition of an input topic. This is the only place where time advances
+ * without a record. Everything downstream takes minimums (decision 0019).
+ *
+ * Invariant: the partition reaches a time only when its source has had a record of that time, and
+ * the partition has delivered everything that was written to it before that record. A record that
+ * is within its source's lag is therefore also within that lag of its partition.
+ *
+ * Usually, the partition's next record proves both. Otherwise a round does, in three states:
+ *
+ * - `level`: the source has no later time than the partition.
+ * - `waiting`: a later time has been sampled. Producers get the idle timeout to deliver what
+ *   precedes it, and then the end offset is looked up, after any upstream application has caught up.
+ * - `reading`: the task reads up to that offset, and then takes the sampled time.
+ *
+ * Say that partition 0 has reached 12:05, and partition 1 has been silent since 12:00. A round
+ * moves partition 1 to 12:05, so that its windows close. If it was silent only because its leader
+ * was down, the lookup finds a backlog, and those records set its time instead.
+ *
+ * In an unordered topic, a record proves nothing. It may come from a writer that has reached 12:05,
+ * while another is still at 12:00. There, even the partition's own time needs a round.
+ */
+export class PartitionClock {
+  readonly #queue: InputQueue
+  readonly #timing: SourceTiming
+  readonly #idleness: Idleness
+  readonly #options: TaskOptions
+  #round: Round = { state: 'level' }
+  /** The number of records that were neither unreadable nor ahead of the clock. */
+  #timedRecords = 0
+  /** When the last of them was fetched, on the monotonic clock. */
+  #activeAt: number
+  #isUnordered = false
+  #checkedAt = -Infinity
+
+  constructor(queue: InputQueue, timing: SourceTiming, idleness: Idleness, options: TaskOptions) {
+    this.#queue = queue
+    this.#timing = timing
+    this.#idleness = idleness
+    this.#options = options
+    this.#activeAt = options.clock.monotonic()
+    this.checkWriters(this.#activeAt)
+  }
+
+  /** Whether the partition is behind a time that it has yet to confirm. */
+  get isInRound(): boolean {
+    return this.#round.state !== 'level'
+  }
+
+  /** Applications come and go, so this precedes each batch of records. */
+  checkWriters(now: number): void {
+    if (now < this.#checkedAt + minIntervalMs) return
+    const { order } = this.#timing
+    const writers = order === 'byWriters' ? (this.#options.upstream?.(this.#queue.topic) ?? []) : []
+    this.#checkedAt = now
+    // The records of a writer with several streams pass one of them that is silent.
+    this.#isUnordered =
+      order === 'unordered' ||
+      writers.some(({ isUnordered, streamTopics = [] }) => isUnordered || streamTopics.length > 1)
+  }
+
+  onTimedRecord(fetchedAt: number): void {
+    this.#timedRecords++
+    this.#activeAt = fetchedAt
+  }
+
+  /**
+   * Returns the new time of the partition.
+   * @param nextTime The time that its next record proves to have passed, or -1.
+   */
+  advance(time: number, nextTime: number): number {
+    const own = this.#isUnordered ? time : Math.max(time, this.#queue.partitionTime, nextTime)
+    if (nextTime < 0 || this.#isUnordered) return Math.max(this.#confirm(own), this.#wallTime())
+    if (this.isInRound) this.#round = { state: 'level' }
+    return own
+  }
+
+  #confirm(time: number): number {
+    if (this.#round.state === 'level') this.#sample(time)
+    if (this.#round.state === 'waiting') this.#lookUp(this.#round.sample)
+    if (this.#round.state !== 'reading' || this.#position < this.#round.endOffset) return time
+    const { sample, limit } = this.#round
+    const wasSilent = sample.timedRecords === this.#timedRecords
+    const confirmed = Math.min(wasSilent ? sample.sourceTime : sample.partitionTime, limit)
+    assert(
+      confirmed <= this.#sourceTime,
+      `A partition of ${this.#queue.topic} must not pass its source's time, got ${confirmed}`,
+    )
+    this.#round = { state: 'level' }
+    return this.#confirm(Math.max(time, confirmed))
+  }
+
+  #sample(time: number): void {
+    const sourceTime = this.#sourceTime
+    if (sourceTime <= time) return
+    const sample = {
+      takenAt: this.#options.clock.monotonic(),
+      partitionTime: this.#queue.partitionTime,
+      sourceTime,
+      timedRecords: this.#timedRecords,
+    }
+    this.#round = { state: 'waiting', sample }
+  }
+
+  #lookUp(sample: Sample): void {
+    const dueAt = sample.takenAt + Math.max(this.#idleness.timeoutMs, minIntervalMs)
+    const found = this.#idleness.hasReached(dueAt) ? this.#lookupSince(dueAt) : undefined
+    if (found === undefined) return
+    const { heldTime = Infinity, slowestSourceTime = Infinity, writerInputs = [] } = found.lookup
+    let limit = this.#timing.feedsDeadline ? Math.min(heldTime, slowestSourceTime) : Infinity
+    // Unordered writers do not merge their inputs, so one that is still advancing can be far behind.
+    for (const { time, advancedAt } of this.#isUnordered ? writerInputs : [])
+      if (advancedAt > sample.takenAt) limit = Math.min(limit, time)
+    this.#round = { state: 'reading', sample, endOffset: found.endOffset, limit }
+  }
+
+  /**
+   * The time that `idleWatermarkLagMs` gives a silent partition, or -1. That is measured from a
+   * lookup that found no backlog, because the clock also runs during an outage of the cluster.
+   */
+  #wallTime(): number {
+    const { idleWatermarkLagMs: lagMs, clock } = this.#options
+    if (lagMs === undefined || this.#queue.size > 0) return -1
+    const [now, idleAt] = [clock.monotonic(), this.#activeAt + lagMs]
+    if (now < idleAt) return -1
+    const requestedAt = this.#idleness.ends?.requestedAt ?? -Infinity
+    this.#idleness.needsEndOffsets ||= now >= requestedAt + Math.min(lagMs, clockStepMs)
+    const found = this.#lookupSince(idleAt)
+    if (found === undefined || this.#position < found.endOffset) return -1
+    return Math.min(found.lookup.wallClockTime - lagMs, found.lookup.heldTime ?? Infinity)
+  }
+
+  #lookupSince(moment: number): { lookup: Lookup; endOffset: bigint } | undefined {
+    const { topic, partition } = this.#queue
+    const ends = this.#idleness.endsFor(topic, ({ requestedAt }) => requestedAt >= moment)
+    if (ends === undefined) return undefined
+    return { lookup: ends.lookups?.get(topic) ?? ends, endOffset: ends.endOf(topic, partition) }
+  }
+
+  get #sourceTime(): number {
+    let time = this.#queue.partitionTime
+    for (const topic of this.#timing.followedTopics)
+      time = Math.max(time, this.#options.sourceTimes?.of(topic) ?? -1)
+    return time
+  }
+
+  get #position(): bigint {
+    return this.#queue.nextOffset ?? 0n
+  }
+}

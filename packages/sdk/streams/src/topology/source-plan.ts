@@ -1,0 +1,45 @@
+/** Decides what may advance the time of each input topic (docs/internals/WATERMARKS.md). */
+import { type SourceNode, type TopologyNode, topicsOf } from './graph.ts'
+
+export interface SourceTiming {
+  /**
+   * The topics whose time a silent partition takes. For a stream, those are the topics of its own
+   * source. A table may never change again, so it also follows the sources that it is combined with.
+   */
+  readonly followedTopics: readonly string[]
+  /** Whether a record shows that time has passed. `byWriters` leaves that to `upstream`. */
+  readonly order: 'ordered' | 'unordered' | 'byWriters'
+  /** Whether its time reaches an operator for which a record can be late. */
+  readonly feedsDeadline: boolean
+}
+
+const hasDeadline = (node: TopologyNode) =>
+  node.kind === 'processor' && node.timing.order === 'events' && !node.timing.onlySorts
+
+/**
+ * @param sourcesOf For each node of the application, the sources of input topics that feed it.
+ * @param lookedUp The topics that fill a table that a stream looks up.
+ */
+export function planSources(
+  sourcesOf: ReadonlyMap<TopologyNode, readonly SourceNode[]>,
+  lookedUp: ReadonlySet<string>,
+): Map<string, SourceTiming> {
+  const all = [...new Set([...sourcesOf.values()].flat())]
+  const timingOf = (topic: string): SourceTiming => {
+    const own = all.filter(({ topics }) => topics.includes(topic))
+    const fed = [...sourcesOf].filter(([, sources]) => sources.some((it) => own.includes(it)))
+    const isTable = own.every(({ hasPriority }) => hasPriority)
+    const followed = isTable ? fed.flatMap(([, sources]) => sources) : own
+    // Each task of a writer releases its delayed results when its own time gets there.
+    const isUnordered = own.some((source) => source.isUnordered || source.delayMs)
+    const feedsDeadline = fed.some(([node]) => hasDeadline(node))
+    const order = isUnordered ? 'unordered' : 'byWriters'
+    return {
+      followedTopics: [...new Set(followed.flatMap(topicsOf))],
+      // The order of a table does not matter to a lookup, which waits for its whole backlog.
+      order: lookedUp.has(topic) && !feedsDeadline ? 'ordered' : order,
+      feedsDeadline,
+    }
+  }
+  return new Map(all.flatMap(topicsOf).map((topic) => [topic, timingOf(topic)]))
+}
