@@ -259,7 +259,10 @@ describeOnNaruAndKafka((broker) => {
     ).toBeGreaterThan(0n)
     const renamed: Definition = (input) => input.groupByKey().count({ store: 'totals' })
     const windowed: Definition = (input) =>
-      input.groupByKey().windowedBy({ type: 'tumbling', sizeMs: 5 }).count({ store: 'counts' })
+      input
+        .groupByKey()
+        .windowedBy({ type: 'tumbling', sizeMs: 5, graceMs: 0 })
+        .count({ store: 'counts' })
     await expect(app.start(windowed)).rejects.toThrow(
       'holds a keyValue store, expected windows of 5 ms',
     )
@@ -347,7 +350,7 @@ describeOnNaruAndKafka((broker) => {
     const define: Definition = (input) =>
       input
         .groupBy(() => 'all', { name: 'moved' })
-        .windowedBy({ type: 'tumbling', sizeMs: 100, emit: 'onWindowClose' })
+        .windowedBy({ type: 'tumbling', sizeMs: 100, graceMs: 0, emit: 'onWindowClose' })
         .count({ store: 'counts' })
         .toStream()
         .foreach((_, count) => {
@@ -633,7 +636,7 @@ describeOnNaruAndKafka((broker) => {
     const define: Definition = (input) =>
       input
         .groupByKey()
-        .windowedBy({ type: 'tumbling', sizeMs: 1000 })
+        .windowedBy({ type: 'tumbling', sizeMs: 1000, graceMs: 0 })
         .count({ store: 'counts' })
         .toStream()
         .foreach((_, count) => void counts.push(count))

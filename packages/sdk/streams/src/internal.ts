@@ -1,6 +1,7 @@
 /** For Naru's own packages. Not part of the public API: any release may change it. */
 
 export { checkedOrder } from './dsl/checked-order.ts'
+export { defaultGraceMs } from './dsl/options.ts'
 export { combinedInPanes } from './dsl/panes.ts'
 export {
   inTimeOrder,

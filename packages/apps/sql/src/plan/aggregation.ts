@@ -18,6 +18,8 @@ import {
 
 type Typed = typed.Typed
 
+import { checkGrace, withDefaultLag } from './watermarks.ts'
+
 /** Bounds the work per record. */
 const maxOverlappingWindows = 100_000
 
@@ -53,6 +55,7 @@ export function planAggregation(
   }
   for (const call of calls) checkConstants(call)
   if (window !== undefined) checkWindow(window, input.step.isTable)
+  if (window !== undefined) checkGrace(window, [input.step])
   const ttlMs = window === undefined ? ttlOver(input.step, planning) : undefined
   const isStandard = planning.semantics === 'standard'
   const needsRepartition =
@@ -85,7 +88,8 @@ export function planAggregation(
     keys,
     needsRepartition,
     calls,
-    window,
+    // A window that emits every update loses nothing by staying open for long, as ksqlDB's does.
+    window: window && isStandard && emit === 'FINAL' ? withDefaultLag(window, input.step) : window,
     emitsFinal: emit === 'FINAL',
     resultTimeMs,
     isTable: true,

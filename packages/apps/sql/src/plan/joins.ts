@@ -10,7 +10,7 @@ import { type Equality, equalitiesOf, invalidJoin, residualOf, shifted } from '.
 import type { Planning } from './planning.ts'
 import { allSteps, type JoinStep, type Keyed, type Step } from './steps.ts'
 import { isLookedUpByDefault, isTemporal, lookupOf } from './table-lookup.ts'
-import { watermarkLagOf } from './watermarks.ts'
+import { checkGrace, graceOf, watermarkLagOf } from './watermarks.ts'
 
 /** One side of a join. Its expressions and columns have their positions in the joined row. */
 export interface Side extends Keyed {
@@ -23,7 +23,7 @@ export interface JoinContext extends Planning {
 }
 
 export function planJoin(left: Side, right: Side, written: Join, context: JoinContext): Side {
-  const join = withDefaultGrace(written, [left.step, right.step])
+  const join = withDefaultGrace(written, [left.step, right.step], context)
   const columns = [...left.columns, ...right.columns]
   const width = left.step.types.length
   const options = { ...context, scope: new Scope(columns) }
@@ -82,11 +82,17 @@ export function planJoin(left: Side, right: Side, written: Join, context: JoinCo
   return sideOf(step, resultKeys(left, key, join, context.semantics))
 }
 
-function withDefaultGrace(join: Join, sides: readonly Step[]): Join {
-  const { within } = join
-  const lags = sides.flatMap((side) => watermarkLagOf(side) ?? [])
-  if (within === undefined || within.graceMs !== undefined || lags.length === 0) return join
-  return { ...join, within: { ...within, graceMs: Math.max(...lags) } }
+/**
+ * Without any lag, a join keeps ksqlDB's grace of about a day. An outer join would then emit a row
+ * as unmatched even if a match follows, which only ksqlDB's semantics allow.
+ */
+function withDefaultGrace(join: Join, sides: readonly Step[], { semantics }: JoinContext): Join {
+  const { within, type, at } = join
+  if (within === undefined) return join
+  checkGrace({ graceMs: within.graceMs, at }, sides)
+  const hasLag = sides.some((side) => watermarkLagOf(side) !== undefined)
+  if (!hasLag && (type === 'INNER' || semantics === 'ksqldb')) return join
+  return { ...join, within: { ...within, graceMs: within.graceMs ?? graceOf(...sides) } }
 }
 
 export const denotes = (candidates: readonly Typed[], key: Typed) =>
@@ -170,24 +176,12 @@ function checkWindows(left: KeyWindow | undefined, right: KeyWindow | undefined,
 
 /** Rejects the joins whose result would differ from that of a batch query. */
 function checkSubqueries(left: Step, right: Step, join: Join, { semantics }: JoinContext): void {
-  const { type, within, at } = join
+  const { at } = join
   if ([left, right].some((side) => side.kind === 'subquery' && side.key.window)) {
     throw invalidJoin(
       'A windowed subquery cannot be joined',
       at,
       'Join first, or aggregate over TUMBLE, HOP or SESSION in FROM.',
-    )
-  }
-  if (
-    semantics === 'standard' &&
-    type !== 'INNER' &&
-    within !== undefined &&
-    within.graceMs === undefined
-  ) {
-    throw invalidJoin(
-      'This outer join of streams requires GRACE PERIOD',
-      at,
-      'Without it, a row would be emitted as unmatched even if a match follows.',
     )
   }
   if (left.isTable || !right.isTable) return

@@ -13,7 +13,7 @@ import { type Equality, equalitiesOf, invalidJoin, residualOf, shifted } from '.
 import { denotes, type JoinContext, positionsOf, resultKeys, type Side } from './joins.ts'
 import * as steps from './steps.ts'
 import { isLookedUpByDefault, isTemporal } from './table-lookup.ts'
-import { watermarkLagOf } from './watermarks.ts'
+import { graceOf } from './watermarks.ts'
 
 interface Context extends JoinContext {
   readonly where: Expression | undefined
@@ -172,7 +172,7 @@ function joinInterval(operands: Operands, interval: Interval, ttlMs?: number): S
     join,
     name,
   )
-  const lagMs = Math.max(watermarkLagOf(left.step) ?? 0, watermarkLagOf(right.step) ?? 0)
+  const lagMs = graceOf(left.step, right.step)
   const isInner = join.type === 'INNER'
   const step: steps.JoinStep = {
     ...inputs,

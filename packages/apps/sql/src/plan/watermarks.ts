@@ -1,3 +1,6 @@
+import { defaultGraceMs } from '@naru/streams/internal'
+import { SqlError } from '../errors.ts'
+import type { WindowClause } from '../parser/ast.ts'
 import { inputsOf, type Step } from './steps.ts'
 
 /** Whether the step emits its rows as their windows close, and so in order. */
@@ -6,15 +9,39 @@ function emitsOnClose(step: Step): boolean {
   return step.kind === 'windowResults' || (step.kind === 'rank' && step.resultTimeMs !== undefined)
 }
 
-/**
- * How far the rows of a step may be out of order: the longest lag that its sources declare with
- * `WATERMARK FOR`, if any does. It is the default grace period of the windows and joins after it.
- */
-export function watermarkLagOf(step: Step): number | undefined {
-  if (step.kind === 'source') return step.source.watermarkLagMs
+function longestLagOf(step: Step, undeclaredMs: number | undefined): number | undefined {
+  if (step.kind === 'source') return step.source.watermarkLagMs ?? undeclaredMs
   if (emitsOnClose(step)) return 0
   // A lookup keeps the time of the stream's row.
   const isLookup = step.kind === 'join' && !step.isTable && step.right.isTable
-  const lags = (isLookup ? [step.left] : inputsOf(step)).flatMap((it) => watermarkLagOf(it) ?? [])
+  const inputs = isLookup ? [step.left] : inputsOf(step)
+  const lags = inputs.flatMap((input) => longestLagOf(input, undeclaredMs) ?? [])
   return lags.length === 0 ? undefined : Math.max(...lags)
+}
+
+/** The longest lag that the sources of a step declare with `WATERMARK FOR`, if any does. */
+export const watermarkLagOf = (step: Step) => longestLagOf(step, undefined)
+
+/**
+ * How far the rows of the steps may be out of order, and so the grace period of a window or a join
+ * after them. A source that declares no lag has the default one.
+ */
+export const graceOf = (...steps: Step[]) =>
+  Math.max(...steps.map((step) => longestLagOf(step, defaultGraceMs) ?? defaultGraceMs))
+
+/** Gives a window the default lag, if neither it nor its sources declare one. */
+export const withDefaultLag = (window: WindowClause, input: Step): WindowClause =>
+  watermarkLagOf(input) === undefined
+    ? { ...window, graceMs: window.graceMs ?? defaultGraceMs }
+    : window
+
+/** @throws SqlError if `GRACE PERIOD` would make rows late that their source declares on time. */
+export function checkGrace(
+  { graceMs = Infinity, at }: Pick<WindowClause, 'graceMs' | 'at'>,
+  inputs: readonly Step[],
+): void {
+  const lagMs = Math.max(...inputs.map((input) => watermarkLagOf(input) ?? 0))
+  if (graceMs >= lagMs) return
+  const message = `GRACE PERIOD must be at least the lag of the watermark, ${lagMs} ms, got ${graceMs} ms`
+  throw new SqlError('INVALID_WINDOW', message, { at, hint: 'Omit it to use that lag.' })
 }

@@ -8,7 +8,7 @@ import { internalSerde } from '../formats/internal.ts'
 import { type Key, valuesOf, windowOf } from '../formats/row-serde.ts'
 import type { AggregateOverload } from '../functions/definition.ts'
 import { type AggregateStep, isDistinct } from '../plan/steps.ts'
-import { watermarkLagOf } from '../plan/watermarks.ts'
+import { graceOf, watermarkLagOf } from '../plan/watermarks.ts'
 import { millisPerDay, type Row, type SqlValue } from '../types/value.ts'
 import { distinctFold } from './distinct-fold.ts'
 import { type DistinctSets, distinctSetsOf } from './distinct-sets.ts'
@@ -176,7 +176,7 @@ function windowsOf(step: AggregateStep, context: BuildContext): WindowOptions | 
   const defaultGraceMs = emitsFinal
     ? 0
     : Math.max(0, Math.min(millisPerDay, retentionMs ?? Infinity) - sizeMs)
-  const { graceMs = watermarkLagOf(input) ?? defaultGraceMs } = window
+  const { graceMs = watermarkLagOf(input) === undefined ? defaultGraceMs : graceOf(input) } = window
   // Pull queries see only final results, which must therefore outlast their windows.
   const hidesOpenWindows = emitsFinal && context.queriedStore === step.name
   const defaultRetentionMs = hidesOpenWindows ? sizeMs + graceMs + millisPerDay : 0

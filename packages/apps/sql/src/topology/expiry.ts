@@ -3,6 +3,8 @@
  */
 import type { StoreDefinition } from '@naru/streams'
 import { encodeTime } from '../formats/sort-key.ts'
+import type { Step } from '../plan/steps.ts'
+import { graceOf } from '../plan/watermarks.ts'
 import { DOUBLE, STRING } from '../types/sql-type.ts'
 import { rowStore } from './row-stores.ts'
 import type { OperatorTask } from './runtime.ts'
@@ -31,8 +33,9 @@ export interface Expiry {
  * A record finds its key's state expired by its own timestamp, so results do not depend on when a
  * sweep runs. A key is queued once, and again only if it turns out to be active when it is due.
  */
-export function expiryOf(name: string, ttlMs: number | undefined): Expiry {
+export function expiryOf(name: string, ttlMs: number | undefined, input: Step): Expiry {
   if (ttlMs === undefined) return { stores: [], open: () => () => {} }
+  const lagMs = graceOf(input)
   const timesStore = rowStore(`${name}-times`, [DOUBLE])
   const queueStore = rowStore(`${name}-queue`, [STRING], { isOrdered: true })
   const open: Expiry['open'] = (task, forget) => {
@@ -40,12 +43,14 @@ export function expiryOf(name: string, ttlMs: number | undefined): Expiry {
     const timeOf = (id: string) => times.get(id)?.[0] as number | undefined
     const enqueue = (id: string, time: number) => queue.put(encodeTime(time) + id, [id])
     const sweep = (now: number, maxRows: number) => {
+      // A row that is within its source's lag must still find the state of its key.
+      const settled = Math.min(now, task.watermark ?? now) - lagMs
       let rows = 0
-      for (const { key, value } of queue.range(undefined, encodeTime(now - ttlMs + 1))) {
+      for (const { key, value } of queue.range(undefined, encodeTime(settled - ttlMs + 1))) {
         const id = value[0] as string
         const latest = timeOf(id) as number
         queue.delete(key)
-        if (now - latest < ttlMs) enqueue(id, latest)
+        if (settled - latest < ttlMs) enqueue(id, latest)
         else {
           times.delete(id)
           rows += forget(id, now)

@@ -33,7 +33,7 @@ function ofExpiringStream(step: AggregateStep, context: BuildContext): Aggregati
   const fold = foldOf(step, context)
   const definition = rowStore(`${name}-groups`, fold.stateTypes)
   const [idOf, keyOf] = [rowEncoder(typesOf(keys)), rowDecoder(typesOf(keys))]
-  const expiry = expiryOf(name, ttlMs)
+  const expiry = expiryOf(name, ttlMs, step.input)
   const distinct = calls.some(isDistinct) ? distinctSetsOf(name, Infinity) : undefined
   const supplier: GroupOperator['supplier'] = (task) => {
     const groups = task.getStore(definition)

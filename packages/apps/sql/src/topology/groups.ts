@@ -87,7 +87,7 @@ function tableChanges(
 ): KStream<Row, Change> {
   const definition = rowStore(`${name}-membership`, typesOf(keys))
   const idOf = keyEncoder(input.key)
-  const expiry = expiryOf(name, ttlMs)
+  const expiry = expiryOf(name, ttlMs, input)
   const regroup: ProcessorSupplier<Key, Row | null, Row, Change> = (task) => {
     const groups = task.getStore(definition)
     const touch = expiry.open(task, (id, timestamp) => {

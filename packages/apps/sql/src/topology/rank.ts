@@ -17,7 +17,7 @@ import { internalSerde } from '../formats/internal.ts'
 import type { Key } from '../formats/row-serde.ts'
 import { sortKeyEncoder } from '../formats/sort-key.ts'
 import type { RankStep } from '../plan/steps.ts'
-import { watermarkLagOf } from '../plan/watermarks.ts'
+import { graceOf } from '../plan/watermarks.ts'
 import { valuesEqual } from '../types/compare.ts'
 import { INTEGER, STRING } from '../types/sql-type.ts'
 import type { Row } from '../types/value.ts'
@@ -92,15 +92,15 @@ function rankWindows(step: RankStep, changes: KStream<Row, Change>, resultTimeMs
       },
     }
   }
-  const graceMs = watermarkLagOf(step.input) ?? 0
+  const graceMs = graceOf(step.input)
   const options = { ...stateSerdes(step), name, stores: [rows, positions], graceMs, resultTimeMs }
   return processWithTimers(changes, supplier, options)
 }
 
-function firstArrivals({ name, partitionBy, limit, ttlMs }: RankStep) {
+function firstArrivals({ name, partitionBy, limit, ttlMs, input }: RankStep) {
   const definition = rowStore(`${name}-counts`, [INTEGER])
   const idOf = rowEncoder(typesOf(partitionBy))
-  const expiry = expiryOf(name, ttlMs)
+  const expiry = expiryOf(name, ttlMs, input)
   const supplier = (task: OperatorTask & Pick<ProcessorContext<Row | null, Row>, 'forward'>) => {
     const counts = task.getStore(definition)
     const touch = expiry.open(task, (id) => {
@@ -140,7 +140,7 @@ function sortedRows(step: RankStep): GroupOperator {
   const isNumbered = step.key.columns.length > partitionBy.length
   const [idOf, keyOf] = [rowEncoder(typesOf(partitionBy)), rowDecoder(typesOf(partitionBy))]
   // The rows of a table expire one by one, before they get here.
-  const expiry = expiryOf(name, step.input.isTable ? undefined : step.ttlMs)
+  const expiry = expiryOf(name, step.input.isTable ? undefined : step.ttlMs, step.input)
   const supplier: GroupOperator['supplier'] = (task) => {
     const partitions = new SortedPartitions(step, task.getStore(rows), task.getStore(positions))
     const emit = (cause: Omit<StreamRecord<Row>, 'value'>, updates: readonly Update[]) => {

@@ -4,7 +4,7 @@ import { SqlError } from '../errors.ts'
 import type { Key } from '../formats/row-serde.ts'
 import { encodeTime } from '../formats/sort-key.ts'
 import type { WindowStep } from '../plan/steps.ts'
-import { watermarkLagOf } from '../plan/watermarks.ts'
+import { graceOf } from '../plan/watermarks.ts'
 import { DOUBLE } from '../types/sql-type.ts'
 import type { Row } from '../types/value.ts'
 import { type Change, groupChanges } from './groups.ts'
@@ -78,7 +78,7 @@ export function buildSessions(step: WindowStep, input: Stream, context: BuildCon
     ...stateSerdes(step),
     name,
     stores: [sessionsStore, rowsStore],
-    graceMs: watermarkLagOf(step.input) ?? 0,
+    graceMs: graceOf(step.input),
     resultTimeMs: -1,
   })
 }

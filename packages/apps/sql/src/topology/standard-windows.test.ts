@@ -185,7 +185,7 @@ describe('joins without a bound', () => {
   it('delete the results of a row that expires, and its state', async () => {
     const query = (name: string) =>
       `CREATE TABLE ${name} ${ttl} AS SELECT t.k, t.id, ROWKEY, a.v FROM t LEFT JOIN a ON t.k = a.k AND a.v > 0`
-    const inputs: Input[] = [['t', 7, { k: 1 }], a(1000, 5), a(12_000, 0, 2), a(1000, 6)]
+    const inputs: Input[] = [['t', 7, { k: 1 }], a(1000, 5), a(13_000, 0, 2), a(1000, 6)]
     expect(await engine.run(query('out'), inputs)).toEqual([
       '{K:1,ID:7,ROWKEY:null} {V:null}',
       '{K:1,ID:7,ROWKEY:null} null',

@@ -80,9 +80,22 @@ describe('STATE_TTL', () => {
 
   it('deletes an idle group, and starts it again', async () => {
     const query = `${create} SELECT item, COUNT(*) n FROM bids GROUP BY item`
-    const inputs = [at(0, 'a'), at(9, 'a'), at(18, 'b'), at(19, 'b'), at(20, 'a'), at(11, 'a')]
+    const inputs = [
+      at(0, 'a'),
+      at(9, 'a'),
+      at(2018, 'b'),
+      at(2019, 'b'),
+      at(2020, 'a'),
+      at(11, 'a'),
+    ]
     const updates = 'a {N:1}, a {N:2}, b {N:1}, a null, b {N:2}, a {N:1}, a {N:2}'
     expect((await engine.run(query, inputs)).join(', ')).toBe(updates)
+  })
+
+  it('keeps a group for a row that is within the lag of its source', async () => {
+    const query = `${create} SELECT item, COUNT(*) n FROM bids GROUP BY item`
+    const output = await engine.run(query, [at(0, 'a'), at(2009, 'b'), at(9, 'a')])
+    expect(output).toEqual(['a {N:1}', 'b {N:1}', 'a {N:2}'])
   })
 
   it('deletes all rows of an idle partition', async () => {
@@ -102,7 +115,10 @@ describe('STATE_TTL', () => {
        (SELECT item, COUNT(*) n FROM bids WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY item) GROUP BY item`,
   ])('leaves no state of expired keys, even if the input pauses: %s', async (query) => {
     const inputs = Array.from({ length: 50 }, (_, index) => at(0, `item${index}`))
-    const { driver, topology } = await engine.start(`${create} ${query}`, [...inputs, at(10, 'z')])
+    const { driver, topology } = await engine.start(`${create} ${query}`, [
+      ...inputs,
+      at(2010, 'z'),
+    ])
     using _ = driver
     await driver.advanceWallClockTime(5000)
     const stores = topology.plan('q').subtopologies.flatMap((each) => each.stores)
@@ -236,7 +252,6 @@ it.each([
   ['whole primary key', 'SELECT * FROM bids b JOIN ids i ON b.id = i.v'],
   ['computed from it', `SELECT * FROM bids b JOIN ${counts} c ON b.id = c.id`],
   ['windowed subquery', `SELECT * FROM ${hourly} a JOIN ${hourly} b ON a.id = b.id`],
-  ['requires GRACE PERIOD', 'SELECT * FROM bids a LEFT JOIN bids b WITHIN 1 HOUR ON a.id = b.id'],
   [
     'only compare keys',
     'SELECT * FROM bids a FULL JOIN bids b WITHIN 1 HOUR GRACE PERIOD 1 HOUR ON a.id = b.id AND a.price > 1',

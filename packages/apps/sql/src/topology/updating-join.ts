@@ -11,7 +11,7 @@ import { compile } from '../expressions/compile.ts'
 import { internalSerde } from '../formats/internal.ts'
 import type { Key } from '../formats/row-serde.ts'
 import type { Step, UpdatingJoinStep } from '../plan/steps.ts'
-import { watermarkLagOf } from '../plan/watermarks.ts'
+import { graceOf } from '../plan/watermarks.ts'
 import { valuesEqual } from '../types/compare.ts'
 import { BIGINT, INTEGER, STRING } from '../types/sql-type.ts'
 import type { Row } from '../types/value.ts'
@@ -133,7 +133,7 @@ export function buildUpdatingJoin(
     name,
     stores: [sides[0].rows, sides[1].rows, counts, pairs],
     input: { keySerde, valueSerde },
-    graceMs: watermarkLagOf(step) ?? 0,
+    graceMs: graceOf(step),
     resultTimeMs: ttlMs === undefined ? undefined : 0,
   }).toTable({ ...serdes, name: `${name}-result`, immutableValues: true }) as Table
 }

@@ -29,10 +29,25 @@ describe('WATERMARK FOR', () => {
     },
   )
 
-  it('yields to GRACE PERIOD', async () => {
+  it('can be extended by GRACE PERIOD, but not shortened', async () => {
     const engine = await TestEngine.of(timed('a'))
-    const statement = counts('a', ', GRACE PERIOD 0 SECONDS')
-    expect(await engine.run(statement, rows('a', ...times))).toEqual(['x@0 {N:1}'])
+    const { message } = await engine.rejection(counts('a', ', GRACE PERIOD 0 SECONDS'))
+    expect(message).toContain('at least the lag of the watermark, 4000 ms, got 0 ms')
+    const statement = counts('a', ', GRACE PERIOD 5 SECONDS')
+    expect(await engine.run(statement, rows('a', ...times, 15_000))).toEqual(['x@0 {N:3}'])
+  })
+
+  it.each([
+    [counts('a'), 'x@0 {N:2}'],
+    [
+      `CREATE STREAM counts AS SELECT COUNT(*) AS n
+       FROM TUMBLE(TABLE a, DESCRIPTOR(ts), INTERVAL '10' SECOND) GROUP BY window_start, window_end`,
+      'null {N:2}',
+    ],
+  ])('has a lag of 2 s if it is absent: %s', async (statement, result) => {
+    const engine = await TestEngine.of(declare('a', 'ts TIMESTAMP', ", TIMESTAMP = 'ts'"))
+    const inputs = rows('a', 1000, 11_999, 9999, 12_000, 9999)
+    expect(await engine.run(statement, inputs)).toEqual([result])
   })
 
   it('passes through a query, unless that has another TIMESTAMP', async () => {

@@ -4,7 +4,14 @@ import type { StoreDefinition } from '../state/store-definition.ts'
 import { windowedSerdes } from '../windowed.ts'
 import { finalResults } from './final-results.ts'
 import type { Flow, Operator, StreamFlow, TableFlow } from './graph-builder.ts'
-import type { Aggregator, Grouped, Materialized, Reducer, WindowOptions } from './options.ts'
+import {
+  type Aggregator,
+  defaultGraceMs,
+  type Grouped,
+  type Materialized,
+  type Reducer,
+  type WindowOptions,
+} from './options.ts'
 import { apply, flatMapValues, merge, partitionedByKey } from './stateless.ts'
 import { TableWriter } from './table-writer.ts'
 import { emissionOf, keyValueStoreOf, storedTable } from './tables.ts'
@@ -116,7 +123,7 @@ function windowStoreOf(
   windows: WindowOptions,
   strategy: WindowStrategy,
 ): StoreDefinition {
-  const { graceMs = 0, retentionMs, emit } = windows
+  const { graceMs = defaultGraceMs, retentionMs, emit } = windows
   // Kafka's retention of a session ends 1 ms before it closes, which would lose its final result.
   const neededMs = Math.max(
     strategy.minRetentionMs,
@@ -141,7 +148,7 @@ function aggregateWindows(
   options: Materialized,
 ): TableFlow {
   const strategy = strategyOf(windows)
-  const graceMs = checkInteger('graceMs', windows.graceMs ?? 0, 0)
+  const graceMs = checkInteger('graceMs', windows.graceMs ?? defaultGraceMs, 0)
   const emitsOnClose = windows.emit === 'onWindowClose'
   if (windows.type === 'session' && aggregation.merge === undefined) {
     throw new TopologyError(`${name} aggregates sessions, so it requires a merger`)
@@ -183,7 +190,7 @@ function aggregateWindows(
         const before = time.now
         const now = time.observe(record.timestamp)
         if (dropsLateRecords && record.timestamp < now - graceMs)
-          context.countLate(record.timestamp)
+          context.countLate(record.timestamp, now - graceMs)
         else add(record, writer.store.keys.encode(record.key), now - graceMs)
         if (emitsOnClose && now > before) release(before, record.headers)
       },

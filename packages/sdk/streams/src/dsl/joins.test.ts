@@ -133,7 +133,7 @@ it.each([
   builder
     .stream<string, number>('a')
     [method as 'outerJoin'](builder.stream<string, number>('b'), (a, b) => `${a} ${b}`, {
-      window: { withinMs: 10 },
+      window: { withinMs: 10, graceMs: 0 },
     })
     .to('out')
   const late: number[] = []

@@ -133,7 +133,16 @@ export interface AsyncOptions extends Named {
   readonly timeoutMs?: number
 }
 
-/** A right record matches from `beforeMs` before a left record until `afterMs` after it. */
+/**
+ * Two producers that batch put a topic out of order by as long as they linger, which is up to 1 s
+ * at the defaults of common clients. Windows and joins allow for that unless they set their own.
+ */
+export const defaultGraceMs = 2000
+
+/**
+ * A right record matches from `beforeMs` before a left record until `afterMs` after it. `graceMs`
+ * is how far each stream may be out of order. Default: 2 s.
+ */
 export type JoinWindow = { readonly graceMs?: number } & (
   | { readonly withinMs: number }
   | { readonly beforeMs: number; readonly afterMs: number }
@@ -208,7 +217,7 @@ export type Windows =
 
 /** The kind and size of the windows of an aggregation, in milliseconds of event time. */
 export type WindowOptions = Windows & {
-  /** How long after its end a window accepts records. Default: 0. */
+  /** How long after its end a window accepts records. Default: 2 s. */
   readonly graceMs?: number
   /** How long a window can be queried. Default and minimum: as long as processing needs it. */
   readonly retentionMs?: number

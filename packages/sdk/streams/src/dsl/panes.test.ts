@@ -161,12 +161,14 @@ it.each(seeds)(
   },
 )
 
-it('counts every record of a pane that is late because its partition was idle', async () => {
+it('counts every record of a pane that is late because its task has restarted', async () => {
   const reports: LateRecord[] = []
   const onLateRecord = (late: LateRecord) => void reports.push(late)
   using simulator = new TaskSimulator(sums(), { seed: 1, partitions: 2, killRate: 0, onLateRecord })
   simulator.produce([recordOf('a', 1, 1), recordOf('a', 1, 100)])
   await simulator.run()
+  // The silent partition has taken the time of the other, which a restart makes it forget.
+  simulator.reconfigure({})
   simulator.produce(Array(50).fill(recordOf('a', 1, 2, 1)))
   await simulator.run()
   expect(simulator.metrics.lateRecords).toBe(50)

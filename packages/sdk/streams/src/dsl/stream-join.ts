@@ -26,7 +26,13 @@ import {
   type StreamFlow,
   storageOf,
 } from './graph-builder.ts'
-import type { Joiner, JoinType, JoinWindow, StreamJoined } from './options.ts'
+import {
+  defaultGraceMs,
+  type Joiner,
+  type JoinType,
+  type JoinWindow,
+  type StreamJoined,
+} from './options.ts'
 import { alignedWith, partitionedByKey } from './stateless.ts'
 
 interface SideDefinition {
@@ -195,7 +201,7 @@ class JoinProcessor implements Processor {
   #join(record: StreamRecord, now: number): Scan | undefined {
     const isLate = record.timestamp < now - this.#graceMs && this.#isLate(record, now)
     if (isLate && this.#hasWatermarks && this.#outerSides.length > 0) {
-      this.#context.countLate(record.timestamp)
+      this.#context.countLate(record.timestamp, now - this.#graceMs)
       return undefined
     }
     if (record.key === null) {
@@ -209,7 +215,7 @@ class JoinProcessor implements Processor {
     const id = own.store.append(key, timestamp, record.value, timestamp)
     // No match of an inner join contradicts an earlier result, so even a late record gets its own.
     if (isLate) lateRecords.add(this.#context.name, timestamp, 'partnersExpired')
-    else if (id === undefined) this.#context.countLate(timestamp)
+    else if (id === undefined) lateRecords.add(this.#context.name, timestamp)
     let isUnmatched = own.isOuter
     let lastId: Binary | undefined
     for (const match of this.#matches(key, timestamp)) {
@@ -298,7 +304,7 @@ function unmatchedId(side: Side, id: Binary, timestamp: number): Binary {
 
 function boundsOf(window: JoinWindow | undefined) {
   if (window === undefined) throw new TopologyError('A join of two streams requires a window')
-  const graceMs = checkInteger('graceMs', window.graceMs ?? 0, 0)
+  const graceMs = checkInteger('graceMs', window.graceMs ?? defaultGraceMs, 0)
   if ('withinMs' in window) {
     const withinMs = checkInteger('withinMs', window.withinMs, 0)
     return { beforeMs: withinMs, afterMs: withinMs, graceMs }

@@ -210,7 +210,7 @@ it('a table that is ahead neither closes windows nor advances the stream time', 
       { keepsTimestamps: true },
     )
     .groupByKey()
-    .windowedBy({ type: 'tumbling', sizeMs: 10 })
+    .windowedBy({ type: 'tumbling', sizeMs: 10, graceMs: 0 })
     .count()
   using simulator = new TaskSimulator(builder.build(), { seed: 1, partitions: 1, killRate: 0 })
   const rowsAt = (...times: number[]) => times.map((time) => ({ key: 'k', value: 1, time }))

@@ -144,7 +144,7 @@ function withTimers<K, V, K2, V2, Cursor>(
     setTimer: (due, id) => timers.set(due, id),
     deleteTimer: (due, id) => timers.delete(due, id),
     postpone: (record) => timers.append(record.timestamp, records.encode(record)),
-    countLate: (timestamp) => context.countLate(timestamp),
+    countLate: (timestamp) => context.countLate(timestamp, time.now - graceMs),
     release: (record) => runner.defer([resultStep(context, record, options)]),
   })
   function* steps(backlog: Backlog<Cursor, StreamRecord<K, V>>, origin: Step): Iterable<Step> {

@@ -69,7 +69,7 @@ function hopping(sizeMs: number, advanceMs: number, origin = 0): WindowStrategy 
     const count = record.value instanceof PartialAggregate ? record.value.count : 1
     const addTo = (start: number) => {
       const window = windowOf(start, sizeMs)
-      if (window.end <= closeTime) writer.context.countLate(record.timestamp, count)
+      if (window.end <= closeTime) writer.context.countLate(record.timestamp, closeTime, count)
       else accumulate(writer, fold, writer.store.windowId(key, window), record, window)
     }
     const start = origin + first * advanceMs
@@ -105,7 +105,7 @@ function session(gapMs: number): WindowStrategy {
       end: Math.max(timestamp, ...adjacent.map(({ end }) => end)),
     }
     if (window.end + gapMs < closeTime) {
-      context.countLate(timestamp)
+      context.countLate(timestamp, closeTime)
       return
     }
     let aggregate = fold.initial()
@@ -135,7 +135,7 @@ function sliding(sizeMs: number): WindowStrategy {
     const { store, context } = writer
     const { timestamp } = record
     if (timestamp + sizeMs < closeTime) {
-      context.countLate(timestamp)
+      context.countLate(timestamp, closeTime)
       return
     }
     const rows = rowsOf(writer, key, timestamp - 2 * sizeMs, timestamp + 1)
@@ -148,7 +148,7 @@ function sliding(sizeMs: number): WindowStrategy {
       writer.put(store.windowId(key, window), record, aggregate, maxTimestamp, window)
     }
     const addTo = (start: number, base?: Row) => {
-      if (start + sizeMs < closeTime) return context.countLate(timestamp)
+      if (start + sizeMs < closeTime) return context.countLate(timestamp, closeTime)
       const aggregate = base === undefined ? fold.initial() : store.values.decode(base.data)
       const maxTimestamp = Math.max(timestamp, base?.timestamp ?? 0)
       return put(start, fold.add(record.key, record.value, aggregate), maxTimestamp)

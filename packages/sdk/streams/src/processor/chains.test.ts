@@ -21,7 +21,7 @@ const history = (count: number) =>
   }))
 
 const byParity = (input: Stream) => input.selectKey((_, time) => `${time % 2}`)
-const tumbling = { type: 'tumbling', sizeMs: 5 } as const
+const tumbling = { type: 'tumbling', sizeMs: 5, graceMs: 0 } as const
 
 describe('an ordered output', () => {
   const cases: [string, number, (time: number) => string | null, Produced<string, number>][] = [
@@ -74,7 +74,7 @@ describe('an ordered output', () => {
     const first = topologyOf('in', (input) =>
       input
         .groupByKey()
-        .windowedBy({ type: 'tumbling', sizeMs: 30, emit: 'onWindowClose' })
+        .windowedBy({ type: 'tumbling', sizeMs: 30, graceMs: 0, emit: 'onWindowClose' })
         .count()
         .toStream()
         .selectKey(({ key }) => key)

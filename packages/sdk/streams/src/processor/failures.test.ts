@@ -160,7 +160,7 @@ describe('event time', () => {
       .stream<string, number>('in', consumed)
       .mapValues(rejectThirteen)
       .groupByKey()
-      .windowedBy({ type: 'tumbling', sizeMs: 10 })
+      .windowedBy({ type: 'tumbling', sizeMs: 10, graceMs: 0 })
       .count()
     const topology = builder.build()
     const [subtopology] = topology.plan('app', { watermarks: true }).subtopologies

@@ -25,7 +25,7 @@ it('hopping windows see the records of one step in order, however many windows t
     .stream<string, string>('in')
     .flatMapValues((text) => [...text])
     .groupByKey()
-    .windowedBy({ type: 'hopping', sizeMs: 1500, advanceMs: 1 })
+    .windowedBy({ type: 'hopping', sizeMs: 1500, graceMs: 0, advanceMs: 1 })
     .reduce((earlier, later) => earlier + later, { store: 'texts' })
   using driver = new TopologyTestDriver(builder.build())
   await driver.input('in').pipe({ key: 'k', value: 'abc', timestamp: 5000 })
@@ -38,7 +38,9 @@ it('a self-join with many matches yields each pair once, in steps of bounded siz
   const input = builder.stream<string, string>('in')
   const side = (tag: string) => input.filter((_, value) => value.includes(tag))
   side('l')
-    .join(side('r'), (left, right) => `${left} ${right}`, { window: { beforeMs: 9, afterMs: 9 } })
+    .join(side('r'), (left, right) => `${left} ${right}`, {
+      window: { beforeMs: 9, afterMs: 9, graceMs: 0 },
+    })
     .to('out')
   const harness = new TaskHarness(builder.build(), { cacheBytes: 1 << 26 })
   const rights = range(2500).map((index) => `r${index}`)

@@ -9,7 +9,7 @@ type Stream = KStream<string, number>
 
 const [minute, hour] = [60_000, 3_600_000]
 const now = 100 * hour
-const windows = { type: 'tumbling', sizeMs: 10 } as const
+const windows = { type: 'tumbling', sizeMs: 10, graceMs: 0 } as const
 const count = (input: Stream) =>
   input.groupByKey().windowedBy(windows).count().toStream().mapValues(Number).to('out')
 

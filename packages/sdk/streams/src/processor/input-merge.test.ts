@@ -8,7 +8,7 @@ import type { InputRecord, TaskOptions } from './ports.ts'
 import { readStamp } from './progress.ts'
 
 const topic = 'app-moved-repartition'
-const windows = { type: 'tumbling', sizeMs: 10, emit: 'onWindowClose' } as const
+const windows = { type: 'tumbling', sizeMs: 10, graceMs: 0, emit: 'onWindowClose' } as const
 
 type Stream = KStream<string, number>
 
@@ -229,7 +229,7 @@ describe('a repartition topic', () => {
 
 it('a late record is counted for each window, and reported once', async () => {
   const builder = new StreamsBuilder()
-  const hopping = { type: 'hopping', sizeMs: 10, advanceMs: 5 } as const
+  const hopping = { type: 'hopping', sizeMs: 10, graceMs: 0, advanceMs: 5 } as const
   builder.stream('in').groupByKey().windowedBy(hopping).count({ store: 'counts' })
   const reports: LateRecord[] = []
   const options = { lateRecordTopic: 'late', onLateRecord: reports.push.bind(reports) }

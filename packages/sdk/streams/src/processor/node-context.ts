@@ -1,3 +1,4 @@
+import { assert } from '@naru/base'
 import type { Serde } from '@naru/client'
 import { checkInteger, type RecordPosition, TopologyError } from '../errors.ts'
 import { type Codec, codecOf } from '../state/codec.ts'
@@ -125,7 +126,7 @@ export class NodeContext implements ProcessorContext {
         if (isGlobal) throw new TopologyError(`Global store ${name} is read-only`)
         return this.currentStep().timestamp
       },
-      countLate: () => this.countLate(this.currentStep().timestamp),
+      countLate: () => this.task.lateRecords.add(this.name, this.currentStep().timestamp),
     }) as StoresByKind<K, V>[Kind]
   }
 
@@ -162,7 +163,15 @@ export class NodeContext implements ProcessorContext {
     return codecOf(serde, context, this.task.runner)
   }
 
-  countLate(timestamp: number, count = 1): void {
+  /**
+   * Reports a record that an operator drops. No operator may drop one within its grace period.
+   * @param closeTime The time of the operator, minus that period.
+   */
+  countLate(timestamp: number, closeTime: number, count = 1): void {
+    assert(
+      timestamp < closeTime,
+      () => `A record that is late for ${this.name} must precede ${closeTime}, got ${timestamp}`,
+    )
     this.task.lateRecords.add(this.name, timestamp, undefined, count)
   }
 

@@ -23,7 +23,7 @@ const b = (builder: StreamsBuilder): Stream => builder.stream('b')
 const format = (table: KTable<Windowed<string>, number>) =>
   table.toStream().map(({ key, window }, count) => [key, `${key} ${window.start} ${count}`])
 const pair = (left: number | null, right: number | null) => `${left} ${right}`
-const tumbling = { type: 'tumbling', sizeMs: 1000 } as const
+const tumbling = { type: 'tumbling', sizeMs: 1000, graceMs: 0 } as const
 const final = { ...tumbling, emit: 'onWindowClose' } as const
 const countFinal = (stream: Stream) => stream.groupByKey().windowedBy(final).count()
 
@@ -39,7 +39,7 @@ const hotKey: Input[] = [
   ['a', 'other', 9, 1e7],
 ]
 const hotPairs = range(3).flatMap((left) => range(1201).map((right) => pair(left, right)))
-const window = { withinMs: 500 }
+const window = { withinMs: 500, graceMs: 0 }
 
 const scenarios: Record<string, Scenario> = {
   'a closing window': {
@@ -53,7 +53,7 @@ const scenarios: Record<string, Scenario> = {
       format(
         a(builder)
           .groupByKey()
-          .windowedBy({ type: 'session', gapMs: 500, emit: 'onWindowClose' })
+          .windowedBy({ type: 'session', gapMs: 500, graceMs: 0, emit: 'onWindowClose' })
           .count(),
       ),
     input: keys,

@@ -1,3 +1,4 @@
+import { isAssertionFailure } from '@naru/base'
 import {
   MissingInputError,
   ProcessingError,
@@ -256,7 +257,8 @@ export class StepRunner implements Journal {
   #fail(step: Step, thrown: unknown): void {
     this.#rollBack()
     this.tracing.fail(step, thrown instanceof SerdeFailure ? thrown.cause : thrown)
-    if (thrown instanceof StateStoreError || !step.position || !step.payload) throw thrown
+    const isFatal = thrown instanceof StateStoreError || isAssertionFailure(thrown)
+    if (isFatal || !step.position || !step.payload) throw thrown
     const error = errorOf(thrown, step.position)
     if (!this.#isSkippable && this.maySkip)
       error.message += '. Skipping it would corrupt the aggregate of a table'

@@ -81,7 +81,7 @@ describe('commits', () => {
   })
 
   it('keep a window closed after the task moves', async () => {
-    const windows = { type: 'tumbling', sizeMs: 10, emit: 'onWindowClose' } as const
+    const windows = { type: 'tumbling', sizeMs: 10, graceMs: 0, emit: 'onWindowClose' } as const
     const topology = topologyOf((stream) =>
       stream.groupByKey().windowedBy(windows).reduce(sum).toStream().to('out'),
     )
@@ -97,7 +97,7 @@ describe('commits', () => {
 })
 
 it('emits the final result of a session that arrives just before it closes', async () => {
-  const windows = { type: 'session', gapMs: 5, emit: 'onWindowClose' } as const
+  const windows = { type: 'session', gapMs: 5, graceMs: 0, emit: 'onWindowClose' } as const
   const harness = new TaskHarness(
     topologyOf((stream) =>
       stream.groupByKey().windowedBy(windows).reduce(sum).toStream().to('out'),
@@ -212,7 +212,7 @@ describe('asynchronous serdes', () => {
       .to('out')
     stream
       .groupByKey()
-      .windowedBy({ type: 'session', gapMs: 7 })
+      .windowedBy({ type: 'session', gapMs: 7, graceMs: 0 })
       .reduce(sum)
       .suppress({ until: 'windowCloses' })
       .toStream()
@@ -221,7 +221,7 @@ describe('asynchronous serdes', () => {
       .outerJoin(
         stream.selectKey((_, value) => value % 5),
         (a, b) => `${a} ${b}`,
-        { window: { withinMs: 3 } },
+        { window: { withinMs: 3, graceMs: 0 } },
       )
       .to('out')
     using driver = new TopologyTestDriver(builder.build())
@@ -283,7 +283,7 @@ describe('flush', () => {
   it('fits the stream times of the largest sub-topology into offset metadata', async () => {
     const windows = (count: number) =>
       topologyOf((stream) => {
-        const windowed = stream.groupByKey().windowedBy({ type: 'tumbling', sizeMs: 1 })
+        const windowed = stream.groupByKey().windowedBy({ type: 'tumbling', sizeMs: 1, graceMs: 0 })
         for (let index = 0; index < count; index++)
           windowed.count({ store: `${index}`.padEnd(200, 'x') })
       })
@@ -409,7 +409,10 @@ describe('Processor API', () => {
 
 describe('closed windows', () => {
   const countsOf = (stream: KStream<string, number>) =>
-    stream.groupByKey().windowedBy({ type: 'tumbling', sizeMs: 10 }).count({ store: 'counts' })
+    stream
+      .groupByKey()
+      .windowedBy({ type: 'tumbling', sizeMs: 10, graceMs: 0 })
+      .count({ store: 'counts' })
   const suppressed = topologyOf((stream) =>
     countsOf(stream).suppress({ until: 'windowCloses', name: 'buffer' }).toStream().to('out'),
   )

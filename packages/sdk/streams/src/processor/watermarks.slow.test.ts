@@ -108,7 +108,7 @@ const scenarios: Record<string, Scenario> = {
           const totals = windows
             .toStream()
             .groupBy(() => 'all', { valueSerde: serdes.json<number>() })
-            .windowedBy({ type: 'tumbling', sizeMs: 40, emit: 'onWindowClose' })
+            .windowedBy({ type: 'tumbling', sizeMs: 40, graceMs: 0, emit: 'onWindowClose' })
           return format(totals.reduce((x, y) => x! + y!) as KTable<Windowed<string>, number>)
         },
         expected: (a) =>

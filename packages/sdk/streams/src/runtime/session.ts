@@ -215,11 +215,11 @@ export class Session {
   /** A silent partition takes the time of its source, whose other partitions may be elsewhere. */
   async #followOtherInstances(): Promise<void> {
     const { applicationId, clock, logger } = this.#options.config
-    const { groups } = this.#client.admin
     const { signal } = this.#ended
     for (; !signal.aborted; await sleep(clock, sourceTimeIntervalMs, signal)) {
       if (!this.tasks.sharesSources) continue
       try {
+        const { groups } = this.#client.admin
         this.tasks.sourceTimes.update(await groups.offsets(applicationId, { requireStable: false }))
         this.wake()
       } catch (err) {

@@ -37,7 +37,7 @@ it.each([1, 2, 3])('added partitions make no record late (seed %i)', async (seed
   builder
     .stream<string, number>('in')
     .groupBy(() => 'all')
-    .windowedBy({ type: 'tumbling', sizeMs: 10, emit: 'onWindowClose' })
+    .windowedBy({ type: 'tumbling', sizeMs: 10, graceMs: 0, emit: 'onWindowClose' })
     .count()
     .toStream()
     .selectKey(({ key }) => key)

@@ -31,7 +31,7 @@ const byKey = (resultOf: (index: number) => unknown) =>
 const finalCounts: Definition = (input) =>
   input
     .groupByKey()
-    .windowedBy({ type: 'tumbling', sizeMs: 30, emit: 'onWindowClose' })
+    .windowedBy({ type: 'tumbling', sizeMs: 30, graceMs: 0, emit: 'onWindowClose' })
     .count()
     .toStream()
     .map(({ key, window }, count) => [`${key}@${window.start}`, count])
