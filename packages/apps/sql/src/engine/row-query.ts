@@ -32,10 +32,11 @@ function statefulPartOf(query: Query) {
   if (query.isDistinct) return query
   const { select, from, joins, window, groupBy, partitionBy } = query
   const union = from.kind === 'subquery' ? from.branches[1] : undefined
+  const join = joins.find(({ relation }) => relation.kind !== 'unnest')
   const rowNumber = select.find(({ kind }) => kind === 'rowNumber')
   const over = nodesOf(query).find(({ kind }) => kind === 'over')
   return (
-    joins[0] ?? window ?? groupBy[0] ?? partitionBy[0] ?? union ?? rowNumber ?? over ?? from.windows
+    join ?? window ?? groupBy[0] ?? partitionBy[0] ?? union ?? rowNumber ?? over ?? from.windows
   )
 }
 

@@ -12,12 +12,20 @@ function cube(items: Row): Row[] {
   return rows
 }
 
+const explode: TableFunction = {
+  kind: 'table',
+  name: 'EXPLODE',
+  description: 'Yields one row for each element of an array.',
+  overloads: [{ parameters: [arrayLike(T)], returns: T, create: () => (items: Row) => items }],
+}
+
 export const tableFunctions: readonly TableFunction[] = [
+  explode,
   {
-    kind: 'table',
-    name: 'EXPLODE',
-    description: 'Yields one row for each element of an array.',
-    overloads: [{ parameters: [arrayLike(T)], returns: T, create: () => (items: Row) => items }],
+    ...explode,
+    name: 'UNNEST',
+    description: 'In SELECT, the same as EXPLODE. It can also be [in FROM](SQL.md#unnest).',
+    isReplaceable: true,
   },
   {
     kind: 'table',

@@ -191,7 +191,17 @@ export interface WindowFunction extends Pick<WindowClause, 'type' | 'sizeMs' | '
   readonly partitionBy: readonly Expression[]
 }
 
-export type Relation = (SourceRelation | Subquery) & {
+/** `UNNEST(argument) [WITH ORDINALITY] AS alias (columnNames)`, over the relations before it. */
+export interface Unnest {
+  readonly kind: 'unnest'
+  readonly argument: Expression
+  readonly hasOrdinality: boolean
+  readonly alias: string
+  readonly columnNames: readonly Name[]
+  readonly at: Span
+}
+
+export type Relation = (SourceRelation | Subquery | Unnest) & {
   /** The function that the stream is the argument of. The alias is that of its result. */
   readonly windows?: WindowFunction
 }
@@ -210,7 +220,7 @@ export interface Join {
   readonly historyRetentionMs?: number | undefined
   readonly within: JoinWindow | undefined
   readonly on: Expression
-  /** For a comma, whose `on` is TRUE. Its condition is in WHERE. */
+  /** For a comma or `CROSS JOIN`, whose `on` is TRUE. Its condition is in WHERE. */
   readonly isComma?: boolean
   readonly at: Span
 }
@@ -235,7 +245,7 @@ export interface Query {
   readonly select: readonly SelectItem[]
   /** `SELECT DISTINCT`. */
   readonly isDistinct?: boolean
-  readonly from: Relation
+  readonly from: Exclude<Relation, Unnest>
   readonly joins: readonly Join[]
   readonly window: WindowClause | undefined
   readonly where: Expression | undefined

@@ -28,7 +28,14 @@ const hints: readonly (readonly [RegExp, string])[] = [
     'WINDOW comes after the joins, and before WHERE and GROUP BY.',
   ],
   [/\b(IN|EXISTS) \( @ SELECT\b|@ EXISTS \( SELECT\b/, 'A subquery can only be in FROM or JOIN.'],
-  [/\bUNNEST @ \(/, 'In place of UNNEST, select EXPLODE(array).'],
+  [
+    /\bUNNEST \( [^()]*@ ,/,
+    'UNNEST takes one argument. To pair two arrays, select EXPLODE of each.',
+  ],
+  [
+    /\b(INTERSECT|EXCEPT) @ |@ (INTERSECT|EXCEPT)\b/,
+    'INTERSECT and EXCEPT are not supported. Use a join.',
+  ],
   [
     /^CREATE (OR REPLACE )?@ (MATERIALIZED |TEMPORARY )?VIEW\b/,
     'Use CREATE STREAM or CREATE TABLE ... AS SELECT.',

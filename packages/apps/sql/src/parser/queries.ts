@@ -38,9 +38,10 @@ function expressionsOfItem(item: SelectItem): Expression[] {
 export function nodesOf(query: Query): Expression[] {
   const { select, joins, where = [], groupBy, partitionBy, having = [] } = query
   const conditions = joins.flatMap(({ on, asOf }) => (asOf ? [asOf, on] : on))
+  const unnested = relationsOf(query).flatMap((it) => (it.kind === 'unnest' ? it.argument : []))
   return select
     .flatMap(expressionsOfItem)
-    .concat(conditions, where, groupBy, partitionBy, having)
+    .concat(conditions, unnested, where, groupBy, partitionBy, having)
     .flatMap(descendants)
 }
 

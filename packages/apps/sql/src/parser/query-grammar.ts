@@ -18,6 +18,7 @@ const defaultAlias = 'SUBQUERY'
 /** Keywords that can be names, with what follows when they are not. */
 const clauseStarts = [
   ['EMIT'],
+  ['CROSS', 'JOIN'],
   ['MATCH_RECOGNIZE', '('],
   ['FOR', 'SYSTEM_TIME'],
   ['HISTORY', 'RETENTION'],
@@ -101,7 +102,7 @@ export class QueryGrammar extends ExpressionGrammar {
       const isDistinct = this.flag(19, 'DISTINCT')
       const items = this.list(0, () => this.SUBRULE(this.selectItem))
       this.words('FROM')
-      const from = this.SUBRULE(this.relation)
+      const from = firstRelationOf(this.SUBRULE(this.relation))
       this.unsupported(
         ['MATCH_RECOGNIZE', '('],
         'MATCH_RECOGNIZE is not supported',
@@ -217,8 +218,31 @@ export class QueryGrammar extends ExpressionGrammar {
     const isCall = () =>
       this.sees('TABLE', '(') ||
       (isWindowFunction(this.LA(1).image.toUpperCase()) && this.LA(2).image === '(')
-    return this.firstOf(0, [{ GATE: isCall, ALT: windowed }, { ALT: named }, { ALT: inline }])
+    const hint = 'Write CROSS JOIN UNNEST(array), or call a table function in SELECT.'
+    for (const next of ['(', 'TABLE'])
+      this.unsupported(['LATERAL', next], 'LATERAL is supported only before UNNEST', hint)
+    return this.firstOf(0, [
+      { GATE: isCall, ALT: windowed },
+      { ALT: () => this.SUBRULE(this.unnest) },
+      { ALT: named },
+      { ALT: inline },
+    ])
   })
+
+  readonly unnest: Rule<Relation> = this.RULE('unnest', () =>
+    this.spanned(() => {
+      this.flag(0, 'LATERAL')
+      this.words('UNNEST')
+      const names = () => this.list(0, () => this.name())
+      return {
+        kind: 'unnest',
+        argument: this.enclosed('(', () => this.inner(), ')'),
+        hasOrdinality: this.flag(1, 'WITH ORDINALITY'),
+        alias: this.SUBRULE(this.alias) ?? 'UNNEST',
+        columnNames: this.option(2, () => this.enclosed('(', names, ')')) ?? [],
+      }
+    }),
+  )
 
   /** `HOP(TABLE t, DESCRIPTOR(time), slide, size)` and the like. */
   readonly windowFunction: Rule<Relation> = this.RULE('windowFunction', () => {
@@ -249,7 +273,7 @@ export class QueryGrammar extends ExpressionGrammar {
     this.words(')')
     return this.ACTION(() => {
       const at = this.since(start)
-      if (input.windows === undefined)
+      if (input.windows === undefined && input.kind !== 'unnest')
         return { ...input, windows: windowFunctionOf(name, time, durations, partitionBy, at) }
       throw new SqlError('SYNTAX', `The argument of ${name} must be a name or a subquery`, { at })
     })
@@ -257,7 +281,7 @@ export class QueryGrammar extends ExpressionGrammar {
 
   readonly commaJoin: Rule<Join> = this.RULE('commaJoin', () => {
     const start = this.position()
-    this.words(',')
+    this.oneOf(0, ',', 'CROSS JOIN')
     const relation = this.SUBRULE(this.relation)
     const at = this.since(start)
     const on = literal(BOOLEAN, true, at)
@@ -329,6 +353,12 @@ export class QueryGrammar extends ExpressionGrammar {
       return { ...shape, retentionMs, graceMs }
     }),
   )
+}
+
+function firstRelationOf(relation: Relation): Query['from'] {
+  if (relation.kind !== 'unnest') return relation
+  const hint = 'Write FROM stream CROSS JOIN UNNEST(array).'
+  throw new SqlError('SYNTAX', 'UNNEST must follow a stream', { at: relation.at, hint })
 }
 
 function queryOf(branches: Branches, tail: Tail, at: Span): Query {

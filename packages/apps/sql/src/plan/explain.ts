@@ -107,6 +107,7 @@ export function stateLayout(root: Step): string[] {
     ['join', 'updatingJoin', 'over', 'window', 'repartition'].includes(kind),
   )
   const usedColumns = usedColumnsOf(root)
+  const stored = new Set(steps.filter((step) => 'name' in step).flatMap(allSteps))
   const own = steps.flatMap((step) => {
     if (step.kind === 'source') {
       const positions = usedColumns.get(step.source.name)
@@ -118,6 +119,8 @@ export function stateLayout(root: Step): string[] {
     if (step.kind === 'aggregate')
       return lineOf(step) + [...step.keys, ...step.calls].map(identityOf) + step.keepsRows + lag
     if (step.kind === 'rank') return lineOf(step) + step.columns.map(identityOf) + lag
+    // The elements of UNNEST are in the state of the steps after it.
+    if (step.kind === 'explode' && stored.has(step)) return step.calls.map(identityOf)
     return ['filter', 'project', 'explode'].includes(step.kind) ? [] : lineOf(step) + lag
   })
   return [...own, ...nested]

@@ -11,6 +11,7 @@ import { NameGenerator } from './select-list.ts'
 import { checkCommas, planStandardJoin, withCondition } from './standard-joins.ts'
 import { convertKey, type Keyed, noKey, type SourceStep } from './steps.ts'
 import type { Derived } from './subqueries.ts'
+import { planUnnest } from './unnest.ts'
 import { withWindows } from './window-functions.ts'
 
 export interface FromClause extends Keyed {
@@ -56,7 +57,7 @@ export function planFrom(
     const keys = columns.filter(({ role }) => role === 'key')
     return { step, columns, keys: keys.map((column) => [scope.read(column, relation.at)]) }
   }
-  const sideOf = (relation: Relation, offset: number) => {
+  const sideOf = (relation: Query['from'], offset: number) => {
     const side =
       relation.kind === 'source'
         ? sourceSide(relation, offset)
@@ -65,10 +66,12 @@ export function planFrom(
     return windows ? withWindows(side, windows, { alias, offset }, planning) : side
   }
   checkCommas(query.joins)
-  let hasStandardJoin = query.joins.some(({ isComma }) => isComma)
+  let hasStandardJoin = query.joins.some((it) => it.isComma && it.relation.kind !== 'unnest')
   const joined = query.joins.reduce(
     (left, written, index) => {
-      const right = sideOf(written.relation, left.step.types.length)
+      const { relation } = written
+      if (relation.kind === 'unnest') return planUnnest(left, relation, written, planning)
+      const right = sideOf(relation, left.step.types.length)
       const context = {
         ...planning,
         isFirst: index === 0,
