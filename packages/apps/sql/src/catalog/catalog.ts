@@ -3,6 +3,7 @@ import type { Name } from '../parser/ast.ts'
 import { formatName, type SqlType } from '../types/sql-type.ts'
 import { withDisorder, withVersionWriters } from './lineage.ts'
 import { isComputed, type Source } from './source.ts'
+import type { View, Views } from './views.ts'
 
 /** Configuration such as `ksql.persistence.default.format.value`. */
 export type Properties = Readonly<Record<string, unknown>>
@@ -29,6 +30,8 @@ export interface PersistentQuery {
   readonly statement: string
   readonly properties: Properties
   readonly sources: readonly Source[]
+  /** The views that it reads, as they were when it was created or last replaced. */
+  readonly views?: readonly View[] | undefined
   readonly types: readonly (readonly [string, SqlType])[]
   /** `STATE_TTL`, in milliseconds of event time. */
   readonly stateTtlMs?: number | undefined
@@ -49,9 +52,11 @@ export interface PersistentQuery {
   readonly isPaused: boolean
 }
 
-/** The streams, tables, types and queries that exist. Immutable. */
+/** The streams, tables, views, types and queries that exist. Immutable. */
 export interface Catalog {
   readonly sources: ReadonlyMap<string, Source>
+  /** No view has the name of a source. */
+  readonly views: Views
   readonly types: ReadonlyMap<string, SqlType>
   readonly queries: ReadonlyMap<string, PersistentQuery>
   /** The number of commands applied. */
@@ -63,12 +68,14 @@ export interface Catalog {
 /** A change of the catalog, as plain JSON. Each map has the new entries; null removes one. */
 export interface Command {
   readonly sources?: readonly (readonly [string, Source | null])[]
+  readonly views?: readonly (readonly [string, View | null])[]
   readonly types?: readonly (readonly [string, SqlType | null])[]
   readonly queries?: readonly (readonly [string, PersistentQuery | null])[]
 }
 
 export const emptyCatalog: Catalog = {
   sources: new Map(),
+  views: new Map(),
   types: new Map(),
   queries: new Map(),
   version: 0,
@@ -82,6 +89,7 @@ export function applyCommand(catalog: Catalog, command: Command): Catalog {
   const queries = withVersionWriters(updated(catalog.queries, command.queries), catalog.queries)
   return {
     sources: withDisorder({ sources, queries }, catalog.sources),
+    views: updated(catalog.views, command.views),
     types: updated(catalog.types, command.types),
     queries,
     version: catalog.version + 1,
@@ -102,11 +110,19 @@ function updated<T>(
   return result
 }
 
-export function findSource({ sources }: Pick<Catalog, 'sources'>, { name, at }: Name): Source {
+export function findSource(
+  { sources, views }: Pick<Catalog, 'sources' | 'views'>,
+  { name, at }: Name,
+): Source {
   const source = sources.get(name)
   if (source !== undefined) return source
+  if (views.has(name)) {
+    const message = `${formatName(name)} is a view, not a stream or table`
+    throw new SqlError('WRONG_SOURCE_KIND', message, { at })
+  }
   const hint =
-    didYouMean(name, sources.keys().map(formatName)) ?? 'SHOW STREAMS and SHOW TABLES list them.'
+    didYouMean(name, [...sources.keys(), ...views.keys()].map(formatName)) ??
+    'SHOW STREAMS and SHOW TABLES list them.'
   const message = `Stream or table ${formatName(name)} does not exist`
   throw new SqlError('UNKNOWN_SOURCE', message, { at, hint })
 }

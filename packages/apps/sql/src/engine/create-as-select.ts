@@ -6,6 +6,7 @@ import {
   type Properties,
 } from '../catalog/catalog.ts'
 import { type Format, isComputed, type Source } from '../catalog/source.ts'
+import { viewsOf } from '../catalog/views.ts'
 import { SqlError } from '../errors.ts'
 import { formats, holdsNullKey } from '../formats/capabilities.ts'
 import type { StatementOf } from '../parser/ast.ts'
@@ -74,6 +75,7 @@ export async function planCreateAsSelect(
     statement: statement.text,
     properties: environment.properties,
     sources: plan.sources,
+    views: viewsOf(statement.query, catalog.views),
     types: plan.types,
     stateTtlMs: plan.stateTtlMs,
     stateVersion: currentStateVersion,

@@ -6,6 +6,7 @@ import {
 } from '../catalog/catalog.ts'
 import { writersOf } from '../catalog/lineage.ts'
 import type { Source } from '../catalog/source.ts'
+import { viewsOf } from '../catalog/views.ts'
 import { SqlError } from '../errors.ts'
 import type { Name, StatementOf } from '../parser/ast.ts'
 import { checkDelay, versionedTopicsOf } from './input-order.ts'
@@ -73,6 +74,7 @@ export async function planInsertSelect(
     statement: statement.text,
     properties: environment.properties,
     sources: plan.sources,
+    views: viewsOf(statement.query, catalog.views),
     types: plan.types,
     stateTtlMs: plan.stateTtlMs,
     stateVersion: currentStateVersion,

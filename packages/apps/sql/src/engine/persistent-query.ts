@@ -46,6 +46,7 @@ export function analyze(
     query,
     {
       sources: withWriters(catalog),
+      views: catalog.views,
       functions,
       types,
       stateTtlMs,

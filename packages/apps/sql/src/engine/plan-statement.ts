@@ -5,6 +5,7 @@ import { usesRegistry } from '../formats/capabilities.ts'
 import type { Statement, StatementOf } from '../parser/ast.ts'
 import { planCreateAsSelect } from './create-as-select.ts'
 import { findOfKind, planAlterSource, planCreateSource } from './create-source.ts'
+import { checkUnusedByViews, planCreateView, planDropView } from './create-view.ts'
 import { planInsertSelect } from './insert-select.ts'
 import type { Environment, StatementPlan } from './plan.ts'
 import { withSideTopics } from './side-topics.ts'
@@ -20,6 +21,8 @@ const planners = {
   insertSelect: planInsertSelect,
   alterSource: planAlterSource,
   dropSource: planDropSource,
+  createView: planCreateView,
+  dropView: planDropView,
   createType: planCreateType,
   dropType: planDropType,
   controlQuery: planControlQuery,
@@ -54,6 +57,7 @@ function planDropSource(statement: StatementOf<'dropSource'>, catalog: Catalog):
   if (statement.ifExists && !catalog.sources.has(name))
     return { message: `${name} does not exist`, command: undefined }
   const source = findOfKind(catalog, statement)
+  checkUnusedByViews(catalog, 'sources', statement.source)
   const { topic } = source
   const own = definingQuery(catalog, name)
   const others = [...catalog.sources.values()].filter((other) => other !== source)
@@ -115,9 +119,10 @@ function planCreateType(statement: StatementOf<'createType'>, { types }: Catalog
 
 function planDropType(
   { name: { name, at }, ifExists }: StatementOf<'dropType'>,
-  { types }: Catalog,
+  catalog: Catalog,
 ): StatementPlan {
-  if (types.has(name))
+  checkUnusedByViews(catalog, 'types', { name, at })
+  if (catalog.types.has(name))
     return { message: `Type ${name} dropped`, command: { types: [[name, null]] } }
   const message = `Type ${name} does not exist`
   if (ifExists) return { message, command: undefined }

@@ -1,7 +1,9 @@
 /** Queries that process each row on its own, such as pull queries. They need no topology. */
+
 import type { Typed } from '../analyzer/typed.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Source } from '../catalog/source.ts'
+import { expandViews } from '../catalog/views.ts'
 import { SqlError } from '../errors.ts'
 import type { Query } from '../parser/ast.ts'
 import { allQueries, nodesOf } from '../parser/queries.ts'
@@ -43,7 +45,8 @@ function statefulPartOf(query: Query) {
 /** Whether `compileRowQuery` can run the query. */
 export const isRowQuery = (query: Query) => !allQueries(query).some(statefulPartOf)
 
-export function compileRowQuery(query: Query, catalog: Catalog, runtime: QueryRuntime): RowQuery {
+export function compileRowQuery(written: Query, catalog: Catalog, runtime: QueryRuntime): RowQuery {
+  const query = expandViews(written, catalog.views)
   const other = allQueries(query).map(statefulPartOf).find(Boolean)
   if (other !== undefined) {
     const message =

@@ -25,7 +25,7 @@ export const titleOf = ({ kind, name }: Pick<Source, 'kind' | 'name'>) =>
 /** Returns the plan of a statement that has nothing to do. */
 export function checkName(
   statement: CreateClause,
-  { sources }: Catalog,
+  { sources, views }: Catalog,
 ): StatementPlan | undefined {
   const {
     source: { name, at },
@@ -33,10 +33,8 @@ export function checkName(
     isReadOnly,
   } = statement
   const existing = sources.get(name)
-  if (!/^[\w.-]{1,200}$/.test(name)) {
-    const message = `A name must be 1 to 200 letters, digits, '.', '_' or '-', got ${formatName(name)}`
-    throw new SqlError('INVALID_VALUE', message, { at })
-  }
+  checkNameSyntax(statement.source)
+  if (views.has(name)) throw new SqlError('ALREADY_EXISTS', `View ${name} already exists`, { at })
   if (existing !== undefined && statement.ifNotExists) {
     return { message: `${titleOf(existing)} already exists`, command: undefined }
   }
@@ -46,6 +44,13 @@ export function checkName(
   if (existing === undefined || orReplace) return undefined
   const hint = 'Drop it first, or use CREATE OR REPLACE.'
   throw new SqlError('ALREADY_EXISTS', `${titleOf(existing)} already exists`, { at, hint })
+}
+
+export function checkNameSyntax({ name, at }: Name): void {
+  if (!/^[\w.-]{1,200}$/.test(name)) {
+    const message = `A name must be 1 to 200 letters, digits, '.', '_' or '-', got ${formatName(name)}`
+    throw new SqlError('INVALID_VALUE', message, { at })
+  }
 }
 
 /** Data and running queries must stay valid, so value columns can only widen or be appended. */

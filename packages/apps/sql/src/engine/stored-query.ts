@@ -24,6 +24,7 @@ export function planStored(
     functions,
     semantics,
     sources: new Map(query.sources.map((source) => [source.name, source])),
+    views: new Map(query.views?.map((view) => [view.name, view])),
     types: new Map(query.types),
     stateTtlMs: query.stateTtlMs,
   }

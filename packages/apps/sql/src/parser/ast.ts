@@ -297,6 +297,7 @@ export interface CreateClause {
 export type Listing =
   | 'STREAMS'
   | 'TABLES'
+  | 'VIEWS'
   | 'TOPICS'
   | 'QUERIES'
   | 'FUNCTIONS'
@@ -327,6 +328,8 @@ interface Statements {
     columns: readonly (ColumnDefinition & { readonly action: 'ADD' | 'ALTER' })[]
   }
   dropSource: { sourceKind: SourceKind; source: Name; ifExists: boolean; deleteTopic: boolean }
+  createView: { view: Name; orReplace: boolean; ifNotExists: boolean; query: Query }
+  dropView: { view: Name; ifExists: boolean }
   createType: { name: Name; type: TypeSyntax; ifNotExists: boolean }
   dropType: { name: Name; ifExists: boolean }
   /** `query` is undefined for `ALL`. */

@@ -37,10 +37,13 @@ const hints: readonly (readonly [RegExp, string])[] = [
     'INTERSECT and EXCEPT are not supported. Use a join.',
   ],
   [
-    /^CREATE (OR REPLACE )?@ (MATERIALIZED |TEMPORARY )?VIEW\b/,
+    /^CREATE (OR REPLACE )?@ MATERIALIZED VIEW\b/,
     'Use CREATE STREAM or CREATE TABLE ... AS SELECT.',
   ],
-  [/^CREATE @ TEMPORARY\b/, 'Omit TEMPORARY. All streams and tables are in the catalog.'],
+  [
+    /^CREATE (OR REPLACE )?@ TEMPORARY\b/,
+    'Omit TEMPORARY. All streams, tables and views are in the catalog.',
+  ],
   [
     /\bWATERMARK FOR \w+ AS \w+ - \d+ @/,
     "A lag has a unit, also for a BIGINT: ts - INTERVAL '5' SECOND.",

@@ -1,5 +1,5 @@
 import type { IToken } from 'chevrotain'
-import { didYouMean, locate, SqlError } from '../errors.ts'
+import { didYouMean, locate, type Span, SqlError } from '../errors.ts'
 import type { Statement } from './ast.ts'
 import { StatementGrammar } from './statement-grammar.ts'
 import { syntaxError } from './syntax-errors.ts'
@@ -48,6 +48,13 @@ export function* statementsOf(
 /** Parses exactly one statement. */
 export function parseStatement(text: string, variables?: Variables): Statement {
   return onlyStatement(parseScript(text, variables))
+}
+
+/** Parses the `text` of a statement for use in another, where all of it has the position `at`. */
+export function parseEmbedded(text: string, at: Span): Statement {
+  const [tokens = []] = splitAtSemicolons(text, Infinity)
+  const moved = tokens.map((token) => ({ ...token, startOffset: at.start, endOffset: at.end }))
+  return { ...parseTokens(moved, ''), text }
 }
 
 export function onlyStatement([statement, extra]: readonly Statement[]): Statement {

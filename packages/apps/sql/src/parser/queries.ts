@@ -1,5 +1,5 @@
 /** Traversal of queries. */
-import { SqlError } from '../errors.ts'
+import { type Span, SqlError } from '../errors.ts'
 import type { Expression, Query, Relation, SelectItem, SourceRelation } from './ast.ts'
 import { descendants } from './expressions.ts'
 
@@ -9,6 +9,25 @@ const charactersPerNode = 256
 
 export function relationsOf({ from, joins }: Query): Relation[] {
   return [from, ...joins.map(({ relation }) => relation)]
+}
+
+export const defaultAlias = 'SUBQUERY'
+
+/** `SELECT * FROM (a UNION ALL b ...)`. */
+export function selectAllFrom(branches: readonly Query[], at: Span): Query {
+  return {
+    select: [{ kind: 'all', source: undefined, at }],
+    from: { kind: 'subquery', branches, alias: defaultAlias, at },
+    joins: [],
+    window: undefined,
+    where: undefined,
+    groupBy: [],
+    partitionBy: [],
+    having: undefined,
+    emit: undefined,
+    limit: undefined,
+    at,
+  }
 }
 
 const subqueriesOf = (query: Query) =>
@@ -64,7 +83,8 @@ export function checkExpansion(root: Query): Query {
   let relations = 0
   let repeatedNodes = 0
   const reject = (message: string) => {
-    const hint = 'Each use of a WITH query counts. Store a shared result with CREATE ... AS SELECT.'
+    const hint =
+      'Each use of a view or a WITH query counts. Store a shared result with CREATE ... AS SELECT.'
     throw new SqlError('LIMIT_EXCEEDED', message, { at: root.at, hint })
   }
   const visit = (query: Query) => {
@@ -75,7 +95,7 @@ export function checkExpansion(root: Query): Query {
       repeatedNodes += nodesOf(query).reduce((sum, node) => sum + weightOf(node), 0)
     }
     if (repeatedNodes > maxRepeatedNodes)
-      reject(`WITH queries can repeat at most ${maxRepeatedNodes} nodes of expressions`)
+      reject(`Views and WITH queries can repeat at most ${maxRepeatedNodes} nodes of expressions`)
     seen.add(query)
     for (const subquery of subqueriesOf(query)) visit(subquery)
   }

@@ -5,15 +5,13 @@ import { ExpressionGrammar } from './expression-grammar.ts'
 import type { Rule } from './grammar.ts'
 import { literal } from './literals.ts'
 import { resolveWindows, type WindowDefinition, type WrittenItem } from './named-windows.ts'
-import { checkExpansion } from './queries.ts'
+import { checkExpansion, defaultAlias, selectAllFrom } from './queries.ts'
 import { isWindowFunction, windowFunctionOf } from './window-functions.ts'
 
 /** The operands of `UNION ALL`, or a single query. */
 type Branches = readonly Query[]
 
 type Tail = Pick<Query, 'emit' | 'limit'>
-
-const defaultAlias = 'SUBQUERY'
 
 /** Keywords that can be names, with what follows when they are not. */
 const clauseStarts = [
@@ -365,16 +363,5 @@ function queryOf(branches: Branches, tail: Tail, at: Span): Query {
   const [first, second] = branches as [Query, ...Query[]]
   const isPlain = first.emit === undefined && first.limit === undefined
   if (second === undefined && isPlain) return { ...first, ...tail, at }
-  return {
-    select: [{ kind: 'all', source: undefined, at }],
-    from: { kind: 'subquery', branches, alias: defaultAlias, at },
-    joins: [],
-    window: undefined,
-    where: undefined,
-    groupBy: [],
-    partitionBy: [],
-    having: undefined,
-    ...tail,
-    at,
-  }
+  return { ...selectAllFrom(branches, at), ...tail }
 }

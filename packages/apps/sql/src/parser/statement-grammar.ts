@@ -101,7 +101,21 @@ export class StatementGrammar extends QueryGrammar {
           type: this.words('AS') && this.SUBRULE(this.type),
         }),
       })
-    return this.or(0, [{ ALT: other }, { ALT: () => this.SUBRULE(this.createSource) }])
+    const isView = () => this.sees('VIEW') || this.sees('OR', 'REPLACE', 'VIEW')
+    return this.or(0, [
+      { ALT: other },
+      { GATE: isView, ALT: () => this.SUBRULE(this.createView) },
+      { ALT: () => this.SUBRULE(this.createSource) },
+    ])
+  })
+
+  readonly createView: Rule<PlainBody> = this.RULE('createView', (): PlainBody => {
+    const orReplace = this.flag(0, 'OR REPLACE')
+    const ifNotExists = this.words('VIEW') && this.flag(1, 'IF NOT EXISTS')
+    const view = this.name()
+    this.unsupported(['('], 'A view cannot have a column list', 'Name the columns with AS.')
+    const query = this.words('AS') && this.SUBRULE(this.query)
+    return { kind: 'createView', view, orReplace, ifNotExists, query }
   })
 
   readonly createSource: Rule<PlainBody> = this.RULE('createSource', (): PlainBody => {
@@ -213,9 +227,10 @@ export class StatementGrammar extends QueryGrammar {
   )
 
   readonly drop: Rule<PlainBody> = this.RULE('drop', (): PlainBody => {
-    const kind = this.oneOf(0, 'STREAM', 'TABLE', 'TYPE', 'CONNECTOR')
+    const kind = this.oneOf(0, 'STREAM', 'TABLE', 'VIEW', 'TYPE', 'CONNECTOR')
     const ifExists = this.flag(0, 'IF EXISTS')
     const name = this.name()
+    if (kind === 'VIEW') return { kind: 'dropView', view: name, ifExists }
     if (kind === 'TYPE') return { kind: 'dropType', name, ifExists }
     if (kind === 'CONNECTOR') return { kind: 'dropConnector', name, ifExists }
     const deleteTopic = this.flag(1, 'DELETE TOPIC')
@@ -225,7 +240,7 @@ export class StatementGrammar extends QueryGrammar {
   readonly show: Rule<PlainBody> = this.RULE('show', (): PlainBody => {
     const scope = this.option(0, () => this.oneOf(0, 'ALL', 'SOURCE', 'SINK'))
     const listings: Listing[] = ['STREAMS', 'TABLES', 'TOPICS', 'QUERIES', 'FUNCTIONS', 'TYPES']
-    listings.push('PROPERTIES', 'VARIABLES', 'CONNECTORS', 'CONNECTOR PLUGINS')
+    listings.push('VIEWS', 'PROPERTIES', 'VARIABLES', 'CONNECTORS', 'CONNECTOR PLUGINS')
     const listing = this.oneOf(1, ...listings)
     return { kind: 'show', listing, scope, extended: this.flag(1, 'EXTENDED') }
   })

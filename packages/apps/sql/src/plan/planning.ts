@@ -5,7 +5,7 @@ import type { Query } from '../parser/ast.ts'
 import { sourceRelationsOf } from '../parser/queries.ts'
 import type { Step } from './steps.ts'
 
-export interface PlannerContext extends Definitions, Pick<Catalog, 'sources'> {
+export interface PlannerContext extends Definitions, Pick<Catalog, 'sources' | 'views'> {
   /** `STATE_TTL`, in milliseconds of event time. */
   readonly stateTtlMs?: number | undefined
 }

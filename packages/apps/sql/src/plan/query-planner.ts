@@ -1,6 +1,7 @@
 import { isSame, type Typed } from '../analyzer/typed.ts'
 import { findSource } from '../catalog/catalog.ts'
 import type { Column, Source } from '../catalog/source.ts'
+import { expandViews } from '../catalog/views.ts'
 import type { Query } from '../parser/ast.ts'
 import { sourceRelationsOf } from '../parser/queries.ts'
 import { planInsertion } from './insertion.ts'
@@ -27,11 +28,12 @@ export interface QueryPlan {
  * @param target The stream or table that the query inserts into, if any.
  */
 export function planQuery(
-  query: Query,
+  written: Query,
   context: PlannerContext,
   isPersistent: boolean,
   target?: Source,
 ): QueryPlan {
+  const query = expandViews(written, context.views)
   const selection = planSelect(query, planningOf(query, context, isPersistent))
   const sources = [...new Set(sourceRelationsOf(query).map((name) => findSource(context, name)))]
   if (target !== undefined) return { ...planInsertion(target, selection, query.at), sources }

@@ -31,38 +31,44 @@ export async function authorize(caller: Caller, permissions: TopicPermissions): 
 export function authorizeSources(
   caller: Caller,
   statement: StatementBody,
-  { sources }: Catalog,
+  catalog: Catalog,
   operation: 'DESCRIBE' | 'READ' = 'DESCRIBE',
 ): Promise<void> {
-  const topics = sourceNamesOf(statement).flatMap((name) => sources.get(name)?.topic ?? [])
+  const topics = sourceNamesOf(statement).flatMap((name) => topicsBehind(name, catalog))
   return authorize(caller, { [operation]: topics })
 }
+
+/** The topic of a stream or table, or all topics that a view reads. A view grants no access. */
+export const topicsBehind = (name: string, { sources, views }: Catalog) =>
+  (views.get(name)?.sources ?? [name]).flatMap((source) => sources.get(source)?.topic ?? [])
 
 function sourceNamesOf(statement: StatementBody): string[] {
   if (statement.kind === 'explain') return sourceNamesOf(statement.statement)
   const query = 'query' in statement ? statement.query : undefined
   return [
     ...('source' in statement ? [statement.source] : []),
+    ...('view' in statement ? [statement.view] : []),
     ...('target' in statement ? [statement.target] : []),
     ...(query && 'from' in query ? sourceRelationsOf(query) : []),
   ].map(({ name }) => name)
 }
 
 /**
- * Changing or removing a source or query takes the permissions to create it. Registering a schema
- * takes WRITE on its topic.
+ * Changing or removing a source, view or query takes the permissions to create it. Registering a
+ * schema takes WRITE on its topic.
  */
 export function permissionsOf(plan: StatementPlan, catalog: Catalog): TopicPermissions {
   const { command, reads = [], writes = [], createTopic, deleteTopic } = plan
   const sources = command?.sources?.flatMap(([name]) => catalog.sources.get(name) ?? []) ?? []
   const queries = command?.queries?.flatMap(([id]) => catalog.queries.get(id) ?? []) ?? []
   const inputs = [...sources, ...queries.flatMap((query) => query.sources)]
+  const viewTopics = command?.views?.flatMap(([name]) => topicsBehind(name, catalog)) ?? []
   const described = plan.registerSchemas?.length ? (command?.sources ?? []) : []
   const lateTopics = (command?.queries ?? []).flatMap(
     ([, query]) => (query?.properties['naru.query.late.rows.topic'] as string | undefined) || [],
   )
   return {
-    READ: [...reads, ...inputs.map(({ topic }) => topic)],
+    READ: [...reads, ...viewTopics, ...inputs.map(({ topic }) => topic)],
     WRITE: [
       ...writes,
       ...described.flatMap(([, source]) => source?.topic ?? []),

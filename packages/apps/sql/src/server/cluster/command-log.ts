@@ -19,9 +19,9 @@ export interface LogEntry {
   readonly applications: readonly (readonly [queryId: string, applicationId: string])[]
 }
 
-const formatVersion = 4
+const formatVersion = 5
 /** The topic is never rewritten. A command of a lower format only lacks optional fields. */
-const readableFormats = [1, 2, 3, formatVersion]
+const readableFormats = [1, 2, 3, 4, formatVersion]
 const barrier = { key: 'barrier', value: '' }
 const maxStatuses = 10_000
 const maxMessageLength = 1000

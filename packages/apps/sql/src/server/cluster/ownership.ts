@@ -1,7 +1,7 @@
 /** Who owns the objects of the catalog, and how much room they take. */
 import type { Command } from '../../catalog/catalog.ts'
 
-const kinds = ['sources', 'types', 'queries'] as const
+const kinds = ['sources', 'views', 'types', 'queries'] as const
 
 export type ObjectKind = (typeof kinds)[number]
 

@@ -1,4 +1,6 @@
+import type { Catalog } from '../../catalog/catalog.ts'
 import type { Column } from '../../catalog/source.ts'
+import { expandViews } from '../../catalog/views.ts'
 import type { StatementOf } from '../../parser/ast.ts'
 import { parseStatement } from '../../parser/parse.ts'
 import type { Row } from '../../types/value.ts'
@@ -66,8 +68,14 @@ export interface TopicJob {
   readonly cursors: readonly Cursor[]
 }
 
-export const statementOf = ({ sql, variables }: Pick<SelectJob, 'sql' | 'variables'>) =>
-  parseStatement(sql, variables) as StatementOf<'select'>
+/** The statement of a job, with its views expanded. */
+export function statementOf(
+  { sql, variables }: Pick<SelectJob, 'sql' | 'variables'>,
+  { views }: Catalog,
+): StatementOf<'select'> {
+  const statement = parseStatement(sql, variables) as StatementOf<'select'>
+  return { ...statement, query: expandViews(statement.query, views) }
+}
 
 export const offsetsOf = (cursors: readonly Cursor[]) =>
   new Map(cursors.map(({ partition, offset }) => [partition, offset]))

@@ -2,6 +2,7 @@
 
 import { type Catalog, findSource } from '../../catalog/catalog.ts'
 import type { Source } from '../../catalog/source.ts'
+import { expandViews } from '../../catalog/views.ts'
 import { withImplicitGroup } from '../../engine/implicit-group.ts'
 import { isRowQuery } from '../../engine/row-query.ts'
 import { SqlError } from '../../errors.ts'
@@ -40,20 +41,21 @@ export async function runQuery(
     throw new SqlError('INVALID_QUERY', 'Expected SELECT or PRINT', details)
   }
   const { log, transient } = backend
-  const { query, text } = statement
+  const { text } = statement
   const { caller, properties } = request.session
-  const isPush = query.emit !== undefined
-  const first = sourceRelationsOf(query)[0] as SourceRelation
+  const isPush = statement.query.emit !== undefined
+  const first = firstSourceOf(statement.query)
   // Only lookups are frequent enough to skip the round trip.
   if (isPush || log.catalog.sources.get(first.name)?.kind !== 'TABLE') await log.catchUp()
   const { catalog } = log
   await authorizeSources(caller, statement, catalog, 'READ')
-  const source = findSource(catalog, first)
+  const query = expandViews(statement.query, catalog.views)
+  const source = findSource(catalog, firstSourceOf(query))
   if (
     isPush &&
     !(source.kind === 'STREAM' && isRowQuery(withImplicitGroup(query, backend.functions)))
   )
-    return runTopology(backend, request, statement, catalog)
+    return runTopology(backend, request, { ...statement, query }, catalog)
   if (source.kind === 'TABLE') {
     const isLocal =
       text.length <= maxPlainLength && isPlain(query) && backend.tables.runnerOf(source)
@@ -67,6 +69,8 @@ export async function runQuery(
     thread.run('queryTopic', { ...request.job(id), ...position }, request.options(catalog)),
   )
 }
+
+const firstSourceOf = (query: Query) => sourceRelationsOf(query)[0] as SourceRelation
 
 /** A plain query cannot hold up a thread, so it may run on the one that has the table. */
 function pullWithTable(

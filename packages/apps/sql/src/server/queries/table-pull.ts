@@ -54,7 +54,7 @@ export async function pullTable(
   const { id, sql, applicationId } = job
   const { context, slicer } = executor
   const { properties = defaultProperties(context.config) } = job
-  const statement = statementOf(job)
+  const statement = statementOf(job, catalog)
   const runtime = executor.runtime(id, properties)
   const query = compileRowQuery(statement.query, catalog, runtime)
   const { source } = query

@@ -30,7 +30,7 @@ export async function queryTopic(
   const { id, properties, cursors } = job
   const { slicer } = executor
   const { signal } = call
-  const statement = statementOf(job)
+  const statement = statementOf(job, catalog)
   const runtime = executor.runtime(id, properties)
   const query = compileRowQuery(statement.query, catalog, runtime)
   const isContinuous = statement.query.emit !== undefined

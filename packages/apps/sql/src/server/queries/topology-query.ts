@@ -35,7 +35,7 @@ export async function queryTopology(
   const reader = headers['authorization'] === undefined ? undefined : connectionOf(job)
   using inputs = followUpstream(job.application.applicationId, job.upstream)
   const application = { ...job.application, reader, upstream: inputs.applicationsOf }
-  const statement = statementOf(job)
+  const statement = statementOf(job, catalog)
   let rows: ResultRow[] = []
   let failure: Error | undefined
   let wake = () => {}

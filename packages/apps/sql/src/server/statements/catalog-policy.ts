@@ -9,7 +9,12 @@ const maxCommandBytes = 1_000_000
 /** The command topic keeps every command, so a user may rewrite its objects only this often. */
 const rewritesPerHour = 10
 const hourMs = 3_600_000
-const titles = { sources: 'Stream or table', types: 'Type', queries: 'Query' } as const
+const titles = {
+  sources: 'Stream or table',
+  views: 'View',
+  types: 'Type',
+  queries: 'Query',
+} as const
 
 /** Keeps the users of one catalog from changing each other's objects, or taking all its room. */
 export class CatalogPolicy {

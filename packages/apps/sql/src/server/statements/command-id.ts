@@ -7,6 +7,7 @@ export function commandIdOf(statement: CatalogStatement): string {
   if ('source' in statement)
     return `${statement.sourceKind.toLowerCase()}/${quoteName(statement.source.name)}/${action}`
   if ('target' in statement) return `stream/${quoteName(statement.target.name)}/create`
+  if ('view' in statement) return `view/${quoteName(statement.view.name)}/${action}`
   if ('name' in statement) return `type/${quoteName(statement.name.name)}/${action}`
   return `${statement.action.toLowerCase()}/${statement.query?.name ?? 'ALL'}/execute`
 }

@@ -1,6 +1,13 @@
 /** `DESCRIBE` and `EXPLAIN`, in the shapes of ksqlDB's entities. */
-import { findQuery, hasSupportedState, type PersistentQuery } from '../../catalog/catalog.ts'
+
+import {
+  type Catalog,
+  findQuery,
+  hasSupportedState,
+  type PersistentQuery,
+} from '../../catalog/catalog.ts'
 import type { Column, Source } from '../../catalog/source.ts'
+import type { View } from '../../catalog/views.ts'
 import { compilePersistentQuery } from '../../engine/compile-query.ts'
 import { lateTopicOf } from '../../engine/side-topics.ts'
 import { SqlError } from '../../errors.ts'
@@ -93,6 +100,31 @@ export async function describeSource(backend: Backend, source: Source, extended:
     queryOffsetSummaries: await Promise.all(
       (extended ? writers : []).map(({ id }) => offsetsOf(backend, id)),
     ),
+  }
+}
+
+/** Has those members of `describeSource` that apply without a topic. */
+export async function describeView(
+  backend: Backend,
+  catalog: Catalog,
+  { source: { name, at }, extended }: StatementOf<'describeSource'>,
+  session: Session,
+) {
+  const { statement: text, sources } = catalog.views.get(name) as View
+  const columns = await runStatementJob(backend, 'viewColumns', { text, at }, catalog, session)
+  const readers = [...catalog.queries.values()].filter(({ views }) =>
+    views?.some((view) => view.name === name),
+  )
+  return {
+    name,
+    type: 'VIEW',
+    owner: backend.log.ownership.ownerOf('views', name),
+    fields: columns.map(fieldOf),
+    sources,
+    statement: text,
+    readQueries: readers.map((query) => summarizeQuery(backend, query)),
+    writeQueries: [],
+    extended,
   }
 }
 

@@ -6,7 +6,7 @@ import { authorize, authorizeSources } from '../permissions.ts'
 import type { Session } from '../session.ts'
 import { assertExistence } from './assertions.ts'
 import { changeCatalog } from './catalog-change.ts'
-import { describeSource, explainStatement } from './descriptions.ts'
+import { describeSource, describeView, explainStatement } from './descriptions.ts'
 import type { Entity } from './entity.ts'
 import { insertValues } from './insert-values.ts'
 import {
@@ -32,16 +32,8 @@ export async function execute(
       return insertValues(backend, statement, session)
     case 'show':
       return show(backend, statement, session)
-    case 'describeSource': {
-      const source = findSource(backend.log.catalog, statement.source)
-      await authorize(session.caller, { DESCRIBE: [source.topic] })
-      return {
-        '@type': 'sourceDescription',
-        sourceDescription: await describeSource(backend, source, statement.extended),
-        // Not in ksqlDB. With it, a batch query decodes the topic.
-        definition: source,
-      }
-    }
+    case 'describeSource':
+      return describeNamed(backend, statement, session)
     case 'describeSources':
       return describeSources(backend, statement.sourceKind, statement.extended, session)
     case 'describeFunction':
@@ -83,6 +75,26 @@ export async function execute(
       })
     default:
       return changeCatalog(backend, statement, session)
+  }
+}
+
+async function describeNamed(
+  backend: Backend,
+  statement: StatementOf<'describeSource'>,
+  session: Session,
+): Promise<Entity> {
+  const { catalog } = backend.log
+  await authorizeSources(session.caller, statement, catalog)
+  if (catalog.views.has(statement.source.name)) {
+    const sourceDescription = await describeView(backend, catalog, statement, session)
+    return { '@type': 'sourceDescription', sourceDescription }
+  }
+  const source = findSource(catalog, statement.source)
+  return {
+    '@type': 'sourceDescription',
+    sourceDescription: await describeSource(backend, source, statement.extended),
+    // Not in ksqlDB. With it, a batch query decodes the topic.
+    definition: source,
   }
 }
 

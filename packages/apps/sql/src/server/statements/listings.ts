@@ -1,4 +1,5 @@
 /** `SHOW` and `DESCRIBE FUNCTION`. */
+
 import type { Client } from '@naru/client'
 import { didYouMean, SqlError } from '../../errors.ts'
 import type { Signature } from '../../functions/definition.ts'
@@ -6,6 +7,7 @@ import { formatParameter, formatReturnType } from '../../functions/reference.ts'
 import type { Name, SourceKind, StatementOf } from '../../parser/ast.ts'
 import type { Backend } from '../backend.ts'
 import { sqlKeys } from '../config.ts'
+import { topicsBehind } from '../permissions.ts'
 import type { Session } from '../session.ts'
 import { Connectors } from './connectors.ts'
 import { describeQuery, describeSource, schemaOf, summarizeQuery } from './descriptions.ts'
@@ -29,6 +31,8 @@ export async function show(
         ? describeSources(backend, kind, true, session)
         : listSources(backend, kind, session)
     }
+    case 'VIEWS':
+      return listViews(backend, extended, session)
     case 'TOPICS':
       return listTopics(session, scope === 'ALL', extended)
     case 'QUERIES':
@@ -89,6 +93,22 @@ async function listSources(backend: Backend, type: SourceKind, session: Session)
     }),
   )
   return { '@type': member, [member]: sources }
+}
+
+async function listViews(
+  { log: { catalog } }: Backend,
+  extended: boolean,
+  session: Session,
+): Promise<Entity> {
+  const all = await visible(session, catalog.views.values(), ({ name }) =>
+    topicsBehind(name, catalog),
+  )
+  const views = all.map(({ name, sources, statement }) => ({
+    name,
+    sources,
+    statement: extended ? statement : undefined,
+  }))
+  return { '@type': 'views', views: views.sort(byName) }
 }
 
 export async function describeSources(

@@ -24,13 +24,13 @@ export function planAsCaller(
   catalog: Catalog,
   session: Session,
 ): Promise<StatementPlan> {
-  return statement.kind === 'createAsSelect' || statement.kind === 'insertSelect'
+  return ['createAsSelect', 'insertSelect', 'createView'].includes(statement.kind)
     ? runStatementJob(backend, 'planQuery', statement, catalog, session)
     : planStatement(statement, catalog, environmentOf(backend, session))
 }
 
 export async function runStatementJob<
-  Name extends 'planQuery' | 'explainSelect' | 'evaluateValues',
+  Name extends 'planQuery' | 'explainSelect' | 'viewColumns' | 'evaluateValues',
 >(
   { threads }: Backend,
   name: Name,
@@ -46,7 +46,7 @@ export async function runStatementJob<
     })
   const job = { text, properties, headers: caller.headers }
   try {
-    // The three jobs have the same input and data.
+    // The jobs have the same input and data.
     const result = await threads.runTransient((thread) =>
       thread.run(name as 'planQuery', job, { catalog, onData }),
     )

@@ -1,10 +1,12 @@
 /** The parts of statements that evaluate or compile expressions, and so run on a thread. */
+
 import type { Catalog, Properties } from '../../catalog/catalog.ts'
 import { compilePushQuery } from '../../engine/compile-query.ts'
+import { compileView } from '../../engine/create-view.ts'
 import { insertedRecords } from '../../engine/insert-values.ts'
 import { type CatalogStatement, planStatement } from '../../engine/plan-statement.ts'
 import type { Statement, StatementOf } from '../../parser/ast.ts'
-import { parseStatement } from '../../parser/parse.ts'
+import { parseEmbedded, parseStatement } from '../../parser/parse.ts'
 import { explainQuery } from '../../plan/explain.ts'
 import { semanticsOf } from '../../semantics.ts'
 import type { Call } from '../threads/channel.ts'
@@ -56,6 +58,17 @@ export function explainSelect(
     executionPlan: explainQuery(compiled.root, semanticsOf(job.properties)),
     topology: isPush ? compiled.topology.describe() : '',
   }
+}
+
+/** The columns of a view follow those of its sources, so the catalog does not store them. */
+export function viewColumns(
+  { runtime }: Executor,
+  { text, properties }: StatementJob,
+  _call: Call<string>,
+  catalog: Catalog,
+) {
+  const { query } = parseEmbedded(text, { start: 0, end: 0 }) as StatementOf<'createView'>
+  return compileView(query, catalog, runtime('', properties)).columns
 }
 
 export async function evaluateValues(

@@ -8,7 +8,12 @@ import { lookUp, pullTable } from '../queries/table-pull.ts'
 import { serveTable } from '../queries/table-rows.ts'
 import { queryTopic } from '../queries/topic-query.ts'
 import { queryTopology } from '../queries/topology-query.ts'
-import { evaluateValues, explainSelect, planQuery } from '../statements/statement-jobs.ts'
+import {
+  evaluateValues,
+  explainSelect,
+  planQuery,
+  viewColumns,
+} from '../statements/statement-jobs.ts'
 import type { Executor } from './executor.ts'
 import { bytesInUse } from './probe.ts'
 
@@ -24,6 +29,7 @@ export const jobs = {
   printTopic,
   planQuery,
   explainSelect,
+  viewColumns,
   evaluateValues,
   /** The bytes that survive a full garbage collection. */
   async measureMemory(_executor: Executor, _input: undefined): Promise<number> {
