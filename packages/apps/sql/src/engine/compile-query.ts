@@ -20,7 +20,6 @@ import {
   transientTopology,
 } from '../topology/queries.ts'
 import type { Runtime } from '../topology/runtime.ts'
-import { withImplicitGroup } from './implicit-group.ts'
 import { planStored, unsupportedVersion } from './stored-query.ts'
 
 export interface QueryRuntime extends Runtime {
@@ -82,7 +81,7 @@ export function compilePushQuery(
   const stateTtlMs = defaultStateTtlMs(runtime.properties)
   const semantics = semanticsOf(runtime.properties)
   const context = { ...catalog, sources: withWriters(catalog), functions, semantics, stateTtlMs }
-  const plan = planQuery(withImplicitGroup(query, functions), context, false)
+  const plan = planQuery(query, context, false)
   const columns = plan.valueColumns.map(({ name, expression }) => ({ name, type: expression.type }))
   return {
     ...transientTopology(plan, runtime, onRow),

@@ -5,8 +5,10 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { Source } from '../catalog/source.ts'
 import { expandViews } from '../catalog/views.ts'
 import { SqlError } from '../errors.ts'
+import type { FunctionRegistry } from '../functions/definition.ts'
 import type { Query } from '../parser/ast.ts'
 import { allQueries, nodesOf } from '../parser/queries.ts'
+import { hasAggregates } from '../plan/implicit-group.ts'
 import { planQuery } from '../plan/query-planner.ts'
 import { allSteps, type Step } from '../plan/steps.ts'
 import { semanticsOf } from '../semantics.ts'
@@ -30,8 +32,9 @@ export interface RowQuery {
   readonly apply: RowProcessor
 }
 
-function statefulPartOf(query: Query) {
-  if (query.isDistinct) return query
+function statefulPartOf(query: Query, functions: FunctionRegistry) {
+  if (query.isDistinct || (query.groupBy.length === 0 && hasAggregates(query, functions)))
+    return query
   const { select, from, joins, window, groupBy, partitionBy } = query
   const union = from.kind === 'subquery' ? from.branches[1] : undefined
   const join = joins.find(({ relation }) => relation.kind !== 'unnest')
@@ -43,14 +46,17 @@ function statefulPartOf(query: Query) {
 }
 
 /** Whether `compileRowQuery` can run the query. */
-export const isRowQuery = (query: Query) => !allQueries(query).some(statefulPartOf)
+export const isRowQuery = (query: Query, functions: FunctionRegistry) =>
+  !allQueries(query).some((it) => statefulPartOf(it, functions))
 
 export function compileRowQuery(written: Query, catalog: Catalog, runtime: QueryRuntime): RowQuery {
   const query = expandViews(written, catalog.views)
-  const other = allQueries(query).map(statefulPartOf).find(Boolean)
+  const other = allQueries(query)
+    .map((it) => statefulPartOf(it, runtime.functions))
+    .find(Boolean)
   if (other !== undefined) {
     const message =
-      'A pull query cannot have DISTINCT, JOIN, WINDOW, GROUP BY, PARTITION BY, UNION ALL or OVER'
+      'A pull query cannot have DISTINCT, JOIN, WINDOW, GROUP BY, PARTITION BY, UNION ALL, OVER or an aggregate'
     const hint = 'Add EMIT CHANGES, or create a table with this query and pull from that.'
     throw new SqlError('INVALID_QUERY', message, { at: other.at, hint })
   }

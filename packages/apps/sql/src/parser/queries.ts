@@ -46,7 +46,7 @@ export function sourceRelationsOf(query: Query): SourceRelation[] {
     .filter((relation) => relation.kind === 'source')
 }
 
-function expressionsOfItem(item: SelectItem): Expression[] {
+export function expressionsOfItem(item: SelectItem): Expression[] {
   if (item.kind === 'all') return []
   if (item.kind === 'allFields') return [item.struct]
   if (item.kind === 'single') return [item.expression]

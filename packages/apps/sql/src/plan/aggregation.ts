@@ -28,6 +28,8 @@ export interface Clauses extends Pick<Query, 'window' | 'emit'> {
   /** The expressions that are computed from each group, such as those of SELECT. */
   readonly results: readonly Typed[]
   readonly having: Typed | undefined
+  /** Whether the query lacks GROUP BY, so that its only group remains without rows. */
+  readonly isGlobal?: boolean
   /** See `AggregateStep`. */
   readonly resultTimeMs?: number | undefined
 }
@@ -40,7 +42,7 @@ export interface Aggregation {
 
 export function planAggregation(
   input: Keyed,
-  { keys, results, having, window, emit, resultTimeMs }: Clauses,
+  { keys, results, having, window, emit, resultTimeMs, isGlobal = false }: Clauses,
   planning: Planning,
 ): Aggregation {
   const found = results
@@ -83,7 +85,7 @@ export function planAggregation(
     input: input.step,
     keepsRows: input.step.isTable && !canFold,
     keepsNullKeys: isStandard,
-    keepsEmptyGroups: !isStandard,
+    keepsEmptyGroups: !isStandard || isGlobal,
     ttlMs,
     keys,
     needsRepartition,

@@ -1,4 +1,5 @@
 /** The rules and the steps of single clauses. */
+
 import { type CheckerOptions, check } from '../analyzer/checker.ts'
 import { expectType } from '../analyzer/operators.ts'
 import {
@@ -15,6 +16,8 @@ import { SqlError } from '../errors.ts'
 import type { Expression, Query } from '../parser/ast.ts'
 import { BOOLEAN } from '../types/sql-type.ts'
 import { filter } from './filters.ts'
+import { implicitKeyOf } from './implicit-group.ts'
+import type { Planning } from './planning.ts'
 import { checkKeys, checkPlacement, distinct } from './rules.ts'
 import { resolveSelectReferences } from './select-references.ts'
 import { outputOf, type Step } from './steps.ts'
@@ -23,10 +26,16 @@ export function planWhere(input: Step, where: Expression, options: CheckerOption
   return filter(input, checkPlacement('WHERE', expectType('WHERE', BOOLEAN, check(where, options))))
 }
 
-export function checkGrouping(query: Query, options: CheckerOptions) {
+export function checkGrouping(query: Query, options: CheckerOptions & Planning) {
   const { groupBy, having } = resolveSelectReferences(query, options.scope, options.functions)
-  const keys = groupBy.map((key) => check(key, options))
-  return { groupBy: checkKeys('GROUP BY', keys), having: having && checkHaving(having, options) }
+  const written = groupBy.map((key) => check(key, options))
+  const keys = checkKeys('GROUP BY', written).concat(implicitKeyOf(query, options) ?? [])
+  const grouped = query.window ?? having
+  if (keys.length === 0 && grouped) {
+    const message = `${query.window ? 'WINDOW' : 'HAVING'} requires GROUP BY`
+    throw new SqlError('INVALID_AGGREGATION', message, { at: grouped.at })
+  }
+  return { groupBy: keys, having: having && checkHaving(having, options) }
 }
 
 function checkHaving(having: Expression, options: CheckerOptions): Typed {
@@ -40,14 +49,9 @@ export function checkClauses(
   isPersistent: boolean,
   isSubquery: boolean,
 ): void {
-  const { groupBy, partitionBy, window, having } = query
+  const { groupBy, partitionBy, window } = query
   const reject = (message: string, { at }: { at: Query['at'] }) => {
     throw new SqlError('INVALID_QUERY', message, { at })
-  }
-  const grouped = window ?? having
-  if (groupBy.length === 0 && grouped) {
-    const message = `${window ? 'WINDOW' : 'HAVING'} requires GROUP BY`
-    throw new SqlError('INVALID_AGGREGATION', message, { at: grouped.at })
   }
   if (query.emit === 'FINAL' && !window) reject('EMIT FINAL requires a windowed aggregation', query)
   if (partitionBy[0] && groupBy[0])

@@ -72,7 +72,13 @@ export function planSelect(original: Query, planning: Planning, bounds?: UpperBo
   if (groupBy.length > 0) {
     for (const result of results)
       checkPlacement('an aggregation', result, 'aggregate', 'windowBound')
-    const clauses = { ...query, keys: groupBy, results, having }
+    const clauses = {
+      ...query,
+      keys: groupBy,
+      results,
+      having,
+      isGlobal: query.groupBy.length === 0,
+    }
     ;({ step, lift } =
       planWindowAggregation(step, clauses, planning) ??
       planAggregation({ step, keys }, clauses, planning))

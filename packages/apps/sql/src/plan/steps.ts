@@ -228,7 +228,7 @@ export interface AggregateStep extends Output {
   readonly keepsRows: boolean
   /** Whether rows with a NULL in their key form groups, or are dropped as in ksqlDB. */
   readonly keepsNullKeys: boolean
-  /** Whether a group stays in the result after it has lost its last row, as in ksqlDB. */
+  /** Whether a group stays in the result after it has lost its last row. */
   readonly keepsEmptyGroups: boolean
   /** How long a group of a stream, or a row of a windowed table, is kept without a record. */
   readonly ttlMs: number | undefined

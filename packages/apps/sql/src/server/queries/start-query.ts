@@ -3,7 +3,6 @@
 import { type Catalog, findSource } from '../../catalog/catalog.ts'
 import type { Source } from '../../catalog/source.ts'
 import { expandViews } from '../../catalog/views.ts'
-import { withImplicitGroup } from '../../engine/implicit-group.ts'
 import { isRowQuery } from '../../engine/row-query.ts'
 import { SqlError } from '../../errors.ts'
 import type { Expression, Query, SourceRelation, Statement, StatementOf } from '../../parser/ast.ts'
@@ -51,14 +50,11 @@ export async function runQuery(
   await authorizeSources(caller, statement, catalog, 'READ')
   const query = expandViews(statement.query, catalog.views)
   const source = findSource(catalog, firstSourceOf(query))
-  if (
-    isPush &&
-    !(source.kind === 'STREAM' && isRowQuery(withImplicitGroup(query, backend.functions)))
-  )
+  if (isPush && !(source.kind === 'STREAM' && isRowQuery(query, backend.functions)))
     return runTopology(backend, request, { ...statement, query }, catalog)
   if (source.kind === 'TABLE') {
     const isLocal =
-      text.length <= maxPlainLength && isPlain(query) && backend.tables.runnerOf(source)
+      text.length <= maxPlainLength && isPlain(query, backend) && backend.tables.runnerOf(source)
     return isLocal
       ? pullWithTable(backend, request, source, catalog)
       : pullApart(backend, request, catalog)
@@ -148,8 +144,8 @@ function runTopology(
   return Promise.race([request.lastPart, running.then(() => '')])
 }
 
-function isPlain(query: Query): boolean {
-  const isDirect = query.from.kind === 'source' && isRowQuery(query)
+function isPlain(query: Query, { functions }: Backend): boolean {
+  const isDirect = query.from.kind === 'source' && isRowQuery(query, functions)
   // Each `*` can stand for thousands of columns.
   const expands = query.select.filter(({ kind }) => kind !== 'single').length > 1
   return isDirect && !expands && nodesOf(query).every(({ kind }) => plainKinds.has(kind))

@@ -67,7 +67,7 @@ export async function queryTopology(
   })
   if (properties['ksql.streams.auto.offset.reset'] === 'latest') {
     // Lookups and aggregates need all rows of a table.
-    const isCopy = isRowQuery(statement.query)
+    const isCopy = isRowQuery(statement.query, environment.functions)
     const skipped = query.sources.filter(({ kind }) => isCopy || kind === 'STREAM')
     const topics = skipped.map(({ topic }) => topic)
     await startAt(context, application.applicationId, topics, 'latest')
