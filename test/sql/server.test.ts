@@ -151,8 +151,11 @@ it('running queries learn of a wider column, another writer and a join of their 
   await execute(`${stream('fast')} ${stream('slow')} ${stream('merged')} ${stream('asked')}
     CREATE TABLE sums AS SELECT k, SUM(v) AS total FROM fast GROUP BY k;
     INSERT INTO merged WITH (QUERY_ID = 'fast') SELECT * FROM fast;
+    -- Without a repartition topic, the updates of a window do not wait for the paused writer.
+    SET 'naru.query.semantics' = 'ksqldb';
     CREATE TABLE seconds AS SELECT k, COUNT(*) AS n FROM merged
       WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 1 DAY, GRACE PERIOD 0 SECONDS) GROUP BY k;
+    UNSET 'naru.query.semantics';
     INSERT INTO merged WITH (QUERY_ID = 'slow') SELECT * FROM slow; PAUSE slow;`)
   await send('fast', [0, 1])
   await expectRows('SELECT total FROM sums', [[1]])
@@ -694,6 +697,28 @@ describe('pull queries', () => {
       properties: { 'ksql.query.pull.table.scan.enabled': false },
     })
     expect(withoutScan.status).toBe(needsScan ? 400 : 200)
+  })
+
+  it('have the semantics of their own session, whichever plan is cached', async () => {
+    const sql = "SELECT ROUND(v - 2.5e0) FROM copy WHERE k = 'a'"
+    for (const semantics of ['ksqldb', 'standard', 'standard', 'ksqldb']) {
+      const properties = { 'naru.query.semantics': semantics }
+      expect(await queryRows(server, sql, properties)).toEqual([[semantics === 'ksqldb' ? -2 : -3]])
+      const [{ queryDescription }] = await executeSql(server, `EXPLAIN ${sql};`, properties)
+      expect(queryDescription.executionPlan).toContain(`SEMANTICS ${semantics}`)
+    }
+  })
+
+  it('find the NULL group, and a range of computed keys', async () => {
+    await executeSql(
+      server,
+      `CREATE TABLE labels AS
+      SELECT CASE WHEN v < 2 THEN 'a ' || k END AS label, COUNT(*) AS n FROM stock GROUP BY 1;`,
+    )
+    await expect.poll(() => sortedRows('SELECT n FROM labels'), poll).toEqual([[1], [1], [4]])
+    expect(await sortedRows('SELECT n FROM labels WHERE label IS NULL')).toEqual([[4]])
+    expect(await sortedRows("SELECT n FROM labels WHERE label >= 'a'")).toEqual([[1], [1]])
+    await executeSql(server, 'DROP TABLE labels;')
   })
 
   it('that differ only in their last literal each get their own result', async () => {

@@ -54,6 +54,8 @@ export interface Materialization {
   readonly store: string
   /** If false, a key's partition cannot be computed, so a lookup has to ask every partition. */
   readonly isRoutable: boolean
+  /** Whether the store sorts string keys as SQL does. In JSON, `"a b"` precedes `"a"`. */
+  readonly isSorted: boolean
   /**
    * The row of `systemColumns` and the table's columns for an entry of the store, or null if the
    * table has no such row. For a windowed table, `key` has the window.
@@ -153,6 +155,7 @@ function materializationOf(root: ProjectStep, table: Source, runtime: Runtime): 
   return {
     store: aggregate?.name ?? resultStore,
     isRoutable: !root.key.isOpaque && !root.key.isScattered,
+    isSorted: root.key.format?.name === 'KAFKA',
     rowOf(key, stored, timestamp) {
       const [value] = fold === undefined ? [stored] : apply(fold.rowOf(stored, key))
       return value === undefined ? null : build({ key, value, timestamp, headers: [] }, {})

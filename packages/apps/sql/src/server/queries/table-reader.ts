@@ -19,12 +19,11 @@ export async function* readTable(
   { streams, materialization }: RunningQuery,
   { keys, range, windows }: AccessPath,
 ): AsyncGenerator<StoreEntry<Key, Row>> {
-  const { store: name, isRoutable } = materialization as Materialization
+  const { store: name, isRoutable, isSorted } = materialization as Materialization
   if (keys === undefined) {
     const store: Store = streams.store(name)
-    return yield* windows
-      ? store.fetchAll(windows.from, windows.to)
-      : store.range(range?.from, range?.to)
+    const { from, to } = (isSorted && range) || {}
+    return yield* windows ? store.fetchAll(windows.from, windows.to) : store.range(from, to)
   }
   let partition = 0
   let partitionCount = 1
