@@ -151,13 +151,13 @@ const tumbling = "TABLE(TUMBLE(TABLE s, DESCRIPTOR(ts), INTERVAL '40' MILLISECON
 
 describe('DISTINCT and FILTER', () => {
   it.each(['s', 't'])('aggregate %s', (source) =>
-    compare('TABLE out', `SELECT k AS g, ${aggregates} FROM ${source} WHERE k <> '' GROUP BY g`),
+    compare('TABLE out', `SELECT k AS g, ${aggregates} FROM ${source} GROUP BY g`),
   )
 
   const hops = (sizeMs: number, advanceMs: number) => `SELECT k, ${aggregates}
     FROM s, range(0, 2000, ${advanceMs}) w(start)
-    WHERE k <> '' AND ts >= start AND ts < start + ${sizeMs} GROUP BY k, start`
-  const sessions = `SELECT k, ${aggregates} FROM ${runs(6)} WHERE k <> '' GROUP BY k, run`
+    WHERE ts >= start AND ts < start + ${sizeMs} GROUP BY k, start`
+  const sessions = `SELECT k, ${aggregates} FROM ${runs(6)} GROUP BY k, run`
   it.each([
     ['TUMBLING (SIZE 40 MILLISECONDS)', 'FINAL', hops(40, 40)],
     ['HOPPING (SIZE 30 MILLISECONDS, ADVANCE BY 10 MILLISECONDS)', 'CHANGES', hops(30, 10)],
@@ -246,7 +246,7 @@ describe('OVER', () => {
         'TABLE out',
         `SELECT k, MAX(v) m, COUNT(*) n FROM ${source}
           WINDOW TUMBLING (SIZE 10 MILLISECONDS, GRACE PERIOD 0 SECONDS) GROUP BY k EMIT FINAL`,
-        { oracle: `SELECT k, MAX(v), COUNT(*) FROM ${source} WHERE k <> '' GROUP BY k, ts // 10` },
+        { oracle: `SELECT k, MAX(v), COUNT(*) FROM ${source} GROUP BY k, ts // 10` },
       ),
   )
 })

@@ -205,9 +205,13 @@ describe('subqueries, WITH and UNION ALL', () => {
        UNION ALL SELECT c.a, u.n FROM c JOIN users u ON c.a = u.id`,
     `SELECT e.id, e.n, u.n m FROM (SELECT id, n FROM clicks UNION ALL SELECT id, n FROM views) e
        LEFT JOIN users u ON e.id = u.id`,
-    `SELECT c.a, c.n, g.total FROM clicks c
-       JOIN (SELECT a, COUNT(*) total FROM users GROUP BY a) g ON c.a = g.a`,
   ])('yield a stream: %s', stream)
+
+  it('can be looked up by a stream', () => {
+    const query = (asOf: string) => `SELECT c.a, c.n, g.total FROM clicks c
+      JOIN (SELECT a, COUNT(*) total FROM users GROUP BY a) ${asOf} g ON c.a = g.a`
+    return compare('CREATE STREAM result AS', query('FOR SYSTEM_TIME AS OF c.ROWTIME'), query(''))
+  })
 
   it.each([
     'SELECT total, COUNT(*) ids FROM (SELECT COUNT(*) total FROM clicks GROUP BY id) GROUP BY total',
@@ -232,7 +236,7 @@ describe('subqueries, WITH and UNION ALL', () => {
     compare(
       'CREATE TABLE result AS',
       'SELECT a, COUNT(*) total FROM (SELECT a, n FROM clicks PARTITION BY a) GROUP BY a',
-      'SELECT a, COUNT(*) total FROM clicks WHERE a IS NOT NULL GROUP BY a',
+      'SELECT a, COUNT(*) total FROM clicks GROUP BY a',
     ))
 })
 

@@ -36,7 +36,7 @@ const readers = {
     FROM (SELECT *, ROW_NUMBER() OVER (PARTITION BY h) AS n FROM moved) WHERE n = 1`,
   LAG: `CREATE STREAM result AS
     SELECT h, id, LAG(id) OVER (PARTITION BY h ORDER BY ROWTIME) AS previous FROM moved`,
-  'the versions of a subquery': probe(`(${counts('g')})`, 'g'),
+  'the versions of a subquery': probe(`(${counts('g')}) FOR SYSTEM_TIME AS OF p.ROWTIME`, 'g'),
   'the versions of a table': `CREATE TABLE sums AS ${counts('h')}; ${probe('sums', 'h')}`,
 }
 

@@ -95,7 +95,8 @@ export function joinUnbounded(
   const streams = [a, b].filter(({ isTable }) => !isTable).length
   const sides = ['tables', 'a stream and a table', 'streams'][streams]
   generation.uses(`unbounded ${type === 'INNER' ? 'inner' : 'outer'} join of ${sides}`)
-  const clauses = standardJoin(generation, type, [left, right], conditionOf(pairs))
+  const other = streams === 0 ? withPresentKey(type, right) : right
+  const clauses = standardJoin(generation, type, [left, other], conditionOf(pairs))
   const isTable = streams < 2 || type !== 'INNER'
   const origin = originOf(a, b)
   const needsTtl = origin.needsTtl || streams > 0
@@ -163,10 +164,23 @@ export function joinTables(generation: Generation, a: Relation, b: Relation): Re
   if (pairs === undefined) return undefined
   generation.uses(isOnKeys ? 'join of tables' : 'foreign-key join')
   const type = random.pick<JoinType>(isOnKeys ? joinTypes : ['INNER', 'LEFT'])
-  const from = sql`${left.text} ${type} JOIN ${right.text} ON ${conditionOf(pairs)}`
+  const from = sql`${left.text} ${type} JOIN ${withPresentKey(type, right).text} ON ${conditionOf(pairs)}`
   const key = isOnKeys ? keyOf(type, pairs) : left.key
   const selected = select(generation, { from, sides: [left, right], key })
   return { ...selected, ...originOf(a, b), isTable: true }
+}
+
+/**
+ * In a full join of tables, a right row with a NULL key fails, since a left row can have the same
+ * key in the result. Both engines therefore get a query that excludes such rows.
+ */
+function withPresentKey(type: JoinType, right: Operand): Operand {
+  if (type !== 'FULL') return right
+  const isPresent = joined(
+    right.key.map((column) => sql`${column} IS NOT NULL`),
+    ' AND ',
+  )
+  return { ...right, text: sql`(SELECT * FROM ${right.text} WHERE ${isPresent}) AS ${right.alias}` }
 }
 
 /** Writes a join with ON or with a comma, and may add a condition that is no equality. */
