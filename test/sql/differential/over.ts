@@ -43,15 +43,21 @@ export function analyze(generation: Generation, input: Relation): Relation | und
     ),
   ]
   const frame = random.pick(frames)
+  const isNamed = random.chance(0.4)
+  if (isNamed) generation.uses('named window')
+  const window = isNamed ? sql`WIN` : order
   const calls = generation.some(2, (): Expression => {
     if (input.hasUniqueTimes && random.chance(0.4)) {
       generation.uses('LAG')
       const value = expressions.any()
-      return { ...value, ...sql`LAG(${value}${random.pick(['', ', 2'])}) OVER (${order})` }
+      return {
+        ...value,
+        ...sql`LAG(${value}${random.pick(['', ', 2'])}) OVER ${isNamed ? window : sql`(${window})`}`,
+      }
     }
     generation.uses(`OVER with ${/^\w+/.exec(frame.naru) ?? 'the default frame'}`)
     const call = generation.noted(expressions.standardAggregate())
-    return { ...call, ...sql`${call} OVER (${order} ${frame})` }
+    return { ...call, ...sql`${call} OVER (${window} ${frame})` }
   })
   generation.needs.push('deadline', 'closing')
   const values = generation.some(2, () => asValue(expressions.any()))
@@ -60,7 +66,8 @@ export function analyze(generation: Generation, input: Relation): Relation | und
     [...values, ...calls],
     { record: time, attribute: time },
   )
-  const query = sql`SELECT ${list} FROM ${text}${generation.filter(columns)}`
+  const definition = isNamed ? sql` WINDOW WIN AS (${order})` : ''
+  const query = sql`SELECT ${list} FROM ${text}${generation.filter(columns)}${definition}`
   const { hasUniqueTimes } = input
   return { text: query, ...shape, ...originOf(input), hasUniqueTimes, isTable: false }
 }

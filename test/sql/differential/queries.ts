@@ -1,7 +1,7 @@
 /** Generates a query whose final result does not depend on the order of processing. */
 import { SeededRandom } from '@naru/fakes'
 import type { Column, Source, Workload } from './data.ts'
-import { differently, type Expression, joined, sql } from './expressions.ts'
+import { columnsOf, differently, type Expression, joined, sql } from './expressions.ts'
 import {
   joinInterval,
   joinStreams,
@@ -103,6 +103,7 @@ function stream(generation: Generation, depth: number): Relation {
   return generation.oneOf(
     () => project(generation, input()),
     () => repartition(generation, input()),
+    () => unnest(generation, input()),
     () => union(generation, input(), input()),
     () => joinStreams(generation, input(), input()),
     () => joinInterval(generation, input(), input()),
@@ -126,6 +127,7 @@ function table(generation: Generation, depth: number): Relation {
     () => aggregate(generation, either(generation, depth)),
     () => aggregate(generation, union(generation, input(), input())),
     () => aggregate(generation, untimed(generation, depth)),
+    () => aggregateAll(generation, either(generation, depth)),
     () => rank(generation, either(generation, depth)),
     () => joinTables(generation, input(), input()),
     () => joinTables(generation, input(), input()),
@@ -164,6 +166,30 @@ function project(generation: Generation, input: Relation): Relation {
     hasUniqueTimes,
     isCopy: isNamed(input),
   }
+}
+
+/** The array has two elements, or for some rows is NULL. */
+function unnest(generation: Generation, input: Relation): Relation {
+  const { random } = generation
+  const { text, times, columns, key, alias } = generation.operandOf(input)
+  const first = generation.over(columns).any()
+  const second = random.pick(columns.filter(({ kind }) => kind === first.kind))
+  const array = sql`CASE WHEN ${generation.over(columns).condition()} THEN ARRAY[${first}, ${second}] END`
+  const elements = sql`UNNEST(${array}) WITH ORDINALITY AS U${alias} (E, N)`
+  const join = random.pick([
+    sql`, ${elements}`,
+    sql`CROSS JOIN ${elements}`,
+    sql`LEFT JOIN ${elements} ON TRUE`,
+  ])
+  generation.uses('UNNEST')
+  const added = columnsOf(`U${alias}`, [
+    { name: 'E', kind: first.kind },
+    { name: 'N', kind: 'integer' },
+  ])
+  const scope = [...columns, ...added]
+  const { list, shape } = selectList(key, [...added, generation.over(scope).any()], times)
+  const query = sql`SELECT ${list} FROM ${text} ${join}${generation.filter(scope)}`
+  return { text: query, ...shape, ...originOf(input), isTable: false }
 }
 
 function repartition(generation: Generation, input: Relation): Relation | undefined {
@@ -248,6 +274,18 @@ function aggregate(generation: Generation, input: Relation | undefined): Relatio
   const groups = style === 'expression' || isHidden ? key : names
   const text = sql`SELECT ${list} FROM ${operand.text} ${where} GROUP BY ${groups}${having}`
   return { text, ...shape, ...originOf(input), isTable: true }
+}
+
+/** Without HAVING, only the batch query would have a row for an empty input. */
+function aggregateAll(generation: Generation, input: Relation): Relation {
+  const { text, columns } = generation.operandOf(input)
+  generation.uses('aggregation without GROUP BY')
+  const calls = generation.some(3, () =>
+    generation.noted(generation.over(columns).aggregate(input.isTable)),
+  )
+  const { list, shape } = selectList([{ ...sql`1`, kind: 'integer' }], calls)
+  const query = sql`SELECT ${list} FROM ${text}${generation.filter(columns)} HAVING COUNT(*) > 0`
+  return { text: query, ...shape, ...originOf(input), isTable: true }
 }
 
 function aggregateWindows(generation: Generation, input: Relation): Relation | undefined {

@@ -88,6 +88,8 @@ export class Generation {
   readonly workload: Workload
   /** The definitions of the WITH clause. */
   readonly definitions: Sql[] = []
+  /** The `CREATE VIEW` statements. Each query is preceded by those that exist so far. */
+  readonly views: string[] = []
   /** The statements whose results the query reads, and how many there may be. */
   readonly chain: string[] = []
   maxChainLength = 0
@@ -108,7 +110,7 @@ export class Generation {
 
   /** Calls one of `generators` until there is a result. Failed attempts leave no trace. */
   oneOf(...generators: (() => Relation | undefined)[]): Relation {
-    const lists = [this.definitions, this.chain, this.features, this.reads, this.needs]
+    const lists = [this.definitions, this.views, this.chain, this.features, this.reads, this.needs]
     const lengths = lists.map(({ length }) => length)
     for (;;) {
       const relation = this.random.pick(generators)()
@@ -136,7 +138,13 @@ export class Generation {
     const alias = `R${++this.#names}`
     let reference = source ? text : sql`(${text})`
     if (link) reference = differently(sql`${link}`, reference)
-    else if (!source && (needsName || this.random.chance(0.3))) {
+    else if (!source && this.random.chance(0.15)) {
+      this.uses('view')
+      this.views.push(
+        `CREATE VIEW IF NOT EXISTS V${alias} AS ${this.withDefinitions(text).naru};\n`,
+      )
+      reference = differently(sql`V${alias}`, reference)
+    } else if (!source && (needsName || this.random.chance(0.3))) {
       this.uses('WITH')
       this.definitions.push(sql`Q${alias} AS ${reference}`)
       reference = sql`Q${alias}`
@@ -175,7 +183,7 @@ export class Generation {
   statementOf(name: string, { text, isTable, needsTtl }: Relation, more: string[] = []): string {
     const properties = ["FORMAT = 'JSON'", ...(needsTtl ? ["STATE_TTL = '365 DAYS'"] : []), ...more]
     const query = this.withDefinitions(text).naru
-    return `CREATE ${isTable ? 'TABLE' : 'STREAM'} ${name} WITH (${properties}) AS ${query};`
+    return `${this.views.join('')}CREATE ${isTable ? 'TABLE' : 'STREAM'} ${name} WITH (${properties}) AS ${query};`
   }
 
   /** Prepends the WITH clause. */
