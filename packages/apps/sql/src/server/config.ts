@@ -89,10 +89,10 @@ export const queryKeys = {
   },
   'naru.query.idle.timeout.ms': {
     type: 'int',
-    default: '-1',
-    min: -1,
+    default: '1000',
+    min: 0,
     documentation:
-      'How long windows and joins wait for a partition without records. With -1, that is 1 s, or 100 ms for a row of the last second.',
+      'How long a query waits for a partition without records, before that takes the time of its source.',
   },
   'naru.query.max.future.ms': {
     type: 'long',

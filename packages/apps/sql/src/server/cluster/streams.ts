@@ -31,7 +31,6 @@ export function createStreams(
   const isExactlyOnce = properties['ksql.streams.processing.guarantee'] !== 'at_least_once'
   const watermarks = properties['naru.query.watermarks.enable']
   const maxFutureMs = properties['naru.query.max.future.ms']
-  const idleTimeoutMs = properties['naru.query.idle.timeout.ms']
   return new KafkaStreams(query.topology, {
     applicationId,
     bootstrap,
@@ -50,7 +49,7 @@ export function createStreams(
     maxTaskIdleMs: properties['ksql.streams.max.task.idle.ms'],
     watermarks,
     maxFutureMs: watermarks && maxFutureMs >= 0 ? maxFutureMs : Infinity,
-    idleTimeoutMs: idleTimeoutMs < 0 ? undefined : idleTimeoutMs,
+    idleTimeoutMs: properties['naru.query.idle.timeout.ms'],
     idleWatermarkLagMs: properties['naru.query.idle.watermark.lag.ms'] || undefined,
     upstream,
     lateRecordTopic: properties['naru.query.late.rows.topic'] || undefined,
