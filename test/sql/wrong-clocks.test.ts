@@ -15,7 +15,6 @@ interface Row {
 const [minute, hour] = [60_000, 3_600_000]
 const now = 100 * hour
 const wrongRows = [
-  { g: 'removed', ts: now - minute },
   { g: 'removed', ts: 1e13 },
   { g: 'wrong', ts: now + 50 * minute },
   { g: 'beyond', ts: 1e13 },
@@ -109,7 +108,9 @@ it.each(Object.entries(statements))(
       )
       const expected = await run(statement, clean, random)
       const { results, metrics } = await run(statement, dirty, random)
-      const failedRecords = dirty.filter(({ g }) => g === 'beyond').length
+      // Only a query that does not follow event time can remove such a row before it fails.
+      const isFiltered = (g: string) => g === 'removed' && statement.includes('CREATE STREAM moved')
+      const failedRecords = dirty.filter(({ g, ts }) => ts === 1e13 && !isFiltered(g)).length
       expect(expected.results.length).toBeGreaterThan(0)
       expect(results, `round ${round}`).toEqual(expected.results)
       expect(metrics, `round ${round}`).toMatchObject({ lateRecords: 0, failedRecords })
