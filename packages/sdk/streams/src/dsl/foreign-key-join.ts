@@ -268,6 +268,7 @@ export function joinOnForeignKey<K, L, R>(
     },
   )
   graph.topology.copartition(responders).copartition([left.node, responses.node])
+  graph.topology.markResponses(responses.node)
   const node = graph.add(
     `${name}-resolve`,
     [responses.node],

@@ -145,6 +145,14 @@ describe('the keys of a join or an aggregation', () => {
     await expect(harness.commit()).rejects.toMatchObject(misplaced)
   })
 
+  it('stop the task that has the left table of a foreign-key join too', async () => {
+    const builder = new StreamsBuilder()
+    builder.table('in').join(builder.table('table'), () => 0, { foreignKey: () => 'k' })
+    const harness = new TaskHarness(builder.build(), { ...options, maxTaskIdleMs: -1 })
+    harness.add('in', ...java, ...librdkafka)
+    await expect(harness.commit()).rejects.toMatchObject(misplaced)
+  })
+
   it('are not checked for a custom partitioner', async () => {
     const harness = new TaskHarness(joined({ hasCustomPartitioner: true }), options)
     for (const topic of ['table', 'in']) harness.add(topic, ...java, ...librdkafka)

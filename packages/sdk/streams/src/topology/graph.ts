@@ -135,6 +135,8 @@ export interface Graph {
   readonly groupedTopics: Set<string>
   /** The topics that are read as tables. */
   readonly upsertTopics: Set<string>
+  /** The repartition topics whose records return to the task that asked, whatever their key. */
+  readonly responseTopics: Set<string>
 }
 
 export const topicsOf = (node: TopologyNode) => (node.kind === 'source' ? node.topics : [])

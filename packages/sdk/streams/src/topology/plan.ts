@@ -109,7 +109,7 @@ function hasDefaultPartitioner({ nodes }: Graph, topic: string): boolean {
 function keyedGroupsOf(graph: Graph): string[][] {
   const grouped = [...graph.groupedTopics].map((topic) => [topic])
   return connectedGroups([...graph.copartitionGroups, ...grouped], (topics) => topics)
-    .map((group) => distinct(group.flat()))
+    .map((group) => distinct(group.flat()).filter((topic) => !graph.responseTopics.has(topic)))
     .filter((topics) => topics.every((topic) => hasDefaultPartitioner(graph, topic)))
 }
 

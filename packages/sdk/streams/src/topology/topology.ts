@@ -63,6 +63,7 @@ export class Topology {
     copartitionGroups: [],
     groupedTopics: new Set(),
     upsertTopics: new Set(),
+    responseTopics: new Set(),
   }
 
   /** Adds a node that reads `options.topics`. Every node needs a unique name. */
@@ -109,6 +110,11 @@ export class Topology {
   addGlobalStore(store: StoreDefinition<unknown, unknown, 'keyValue'>, topic: string): this {
     this.#graph.globalTopics.set(this.#addStore(store), checkName('A topic name', topic))
     return this
+  }
+
+  /** @internal */
+  markResponses(source: string): void {
+    for (const topic of this.#topicsBefore([source])) this.#graph.responseTopics.add(topic)
   }
 
   /** Declares `topic` as internal: the application creates it, prefixed with its ID. */
