@@ -67,8 +67,8 @@ function withUnknownValue(event: Event): Event {
 }
 
 /**
- * Also runs the variants of the query. Each is held to DuckDB's result for the original text, rather
- * than to the original's output, because the schedule decides which stragglers are late.
+ * Also runs the variants of the query. Each is held to DuckDB's result for the original text,
+ * and not to the original's output, because the schedule decides which stragglers are late.
  */
 async function compareVariants(
   batch: BatchEngine,
