@@ -4,7 +4,7 @@ import { connect } from '@naru/client'
 import { keepAlive } from '@naru/platform'
 import { ScatteredOutputError, StoreUnavailableError, TopologyError } from './errors.ts'
 import { DistributedStore, type QueryOptions } from './queries/distributed-store.ts'
-import { signEndpoint, startQueryServer } from './queries/query-server.ts'
+import { queryRemote, signEndpoint, startQueryServer } from './queries/query-server.ts'
 import {
   defaultLogger,
   deploy,
@@ -15,6 +15,7 @@ import {
   resolveConfig,
   Session,
   type SessionOptions,
+  type SilentSource,
   type Stall,
   StateDirectory,
   type StreamsConfig,
@@ -27,6 +28,9 @@ import type { TopologyPlan } from './topology/plan.ts'
 import type { Topology } from './topology/topology.ts'
 
 const recoveryDelayMs = 1000
+const peerTimeoutMs = 1000
+const silenceReason =
+  'The topic has no new records, which holds back the windows and joins that combine it with other streams. If such pauses are normal, set idleWatermarkLagMs'
 
 /** The state of an instance. `closed` and `failed` are final. */
 export type StreamsState =
@@ -46,6 +50,12 @@ export interface StreamsEvents {
   recovery: [cause: unknown]
   /** A result is older than the `retention.ms` of its topic. Emitted once for each topic. */
   expiredOutput: [message: string]
+  /**
+   * For over a minute, a stream without a backlog has stood more than a minute behind the streams
+   * that it is combined with, while those advanced. One instance emits this, once per silence and
+   * at most hourly for each source. Never emitted with `idleWatermarkLagMs`, which is the remedy.
+   */
+  silentSource: [source: SilentSource]
   /** The instance has stopped. Without a listener, the error is thrown as uncaught. */
   error: [error: unknown]
 }
@@ -116,6 +126,31 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
   get tasks(): TaskStatus[] {
     const tasks = this.#session?.tasks.status() ?? []
     return tasks.sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }))
+  }
+
+  /**
+   * How many tasks all instances have together, or 0 before that is known.
+   *
+   * @internal
+   */
+  get taskCount(): number {
+    return this.#session?.deployment.tasks.length ?? 0
+  }
+
+  /**
+   * The tasks of this instance, and of the others whose `queryServer` responds within a second.
+   *
+   * @internal
+   */
+  async allTasks(): Promise<TaskStatus[]> {
+    const { clock, queryServer } = this.#config
+    const requests = (this.#session?.group.peers ?? []).map(async ({ endpoint, active }) => {
+      if (endpoint === undefined || active.length === 0) return []
+      const signed = signEndpoint(endpoint, queryServer?.secret)
+      const tasks = queryRemote<TaskStatus>(signed, 'tasks', clock, peerTimeoutMs)
+      return await Array.fromAsync(tasks).catch(() => [])
+    })
+    return (await Promise.all(requests)).flat().concat(this.tasks)
   }
 
   /**
@@ -219,8 +254,11 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
     await using directory = await StateDirectory.open(config)
     await using server =
       config.queryServer &&
-      (await startQueryServer(config.queryServer, randomId(config.random), (name, partition) =>
-        this.#session?.tasks.store(name, partition),
+      (await startQueryServer(
+        config.queryServer,
+        randomId(config.random),
+        (name, partition) => this.#session?.tasks.store(name, partition),
+        () => this.tasks,
       ))
     const { signal } = this.#stopping
     while (!signal.aborted) {
@@ -232,6 +270,15 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
           isPaused: () => this.#isPaused,
           onState: (state) => this.#setState(state),
           onRestore: (progress) => this.emit('restore', progress),
+          onSilentSource: (source) => {
+            const { applicationId, logger } = config
+            logger.warn('streams-silent-source', {
+              applicationId,
+              ...source,
+              reason: silenceReason,
+            })
+            this.emit('silentSource', source)
+          },
           onCommit: (progress) => this.#recoveries.onCommit(progress),
         })
       } catch (err) {

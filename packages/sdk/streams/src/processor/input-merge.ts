@@ -109,6 +109,8 @@ export class InputMerge {
     if (this.#scope.options.subtopology.time === undefined) return []
     return this.#entries.map(({ input, head, awaitedTopic }) => ({
       topic: input.topic,
+      partition: this.#scope.options.partition,
+      sourceTopics: this.layout.inputsBefore(input.topic),
       time: input.time < 0 ? undefined : input.time,
       isCatchingUp: input instanceof SourceInput && input.isInRound,
       awaitedTopics: head && awaitedTopic ? this.layout.inputsBefore(awaitedTopic) : [],

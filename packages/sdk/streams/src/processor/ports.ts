@@ -134,6 +134,11 @@ export interface TaskMetrics {
 export interface InputStatus {
   /** An input topic or a repartition topic. */
   readonly topic: string
+  readonly partition: number
+  /** The input topics that its records come from. For an input topic, only itself. */
+  readonly sourceTopics: readonly string[]
+  /** The offsets left to process. Undefined until the partition has been fetched. */
+  readonly lag?: number | undefined
   /**
    * The time that the partition has reached, in epoch milliseconds, before any grace period. An
    * operator has the lowest time of the partitions that feed it. Undefined until there is one.

@@ -1,6 +1,7 @@
 /**
  * Queries between instances: a POST of a `Query`, and a response with one JSON `Row` per line. TLS
  * with the endpoint's token as the pre-shared key authenticates both sides without certificates.
+ * The request `"tasks"` gets the status of one task per line instead.
  */
 import { createHmac, hash } from 'node:crypto'
 import { once } from 'node:events'
@@ -22,6 +23,7 @@ const idleTimeoutMs = 300_000
 const handshakeTimeout = 10_000
 /** RFC 7905. With TLS 1.3, a server could ignore the key and present a certificate instead. */
 const pskOnly = { ciphers: 'ECDHE-PSK-CHACHA20-POLY1305', maxVersion: 'TLSv1.2' } as const
+const ndjson = { 'content-type': 'application/x-ndjson' }
 const { lookup } = hostLookups
 const agent = new Agent({ ...pskOnly, lookup, keepAlive: true, maxCachedSessions: 0 })
 
@@ -48,6 +50,7 @@ export async function startQueryServer(
   { host, port = 0, advertisedHost = host, secret }: QueryServerOptions,
   token: string,
   findStore: StoreLookup,
+  listTasks: () => readonly object[] = () => [],
 ): Promise<AsyncDisposable & { readonly endpoint: QueryEndpoint }> {
   if (advertisedHost === '0.0.0.0' || advertisedHost === '::') {
     throw new TopologyError(
@@ -66,7 +69,7 @@ export async function startQueryServer(
   }
   server.on('request', (request, response) => {
     if (Number(request.headers['content-length']) <= maxRequestBytes)
-      respond(request, response, findStore).catch(() => response.destroy())
+      respond(request, response, findStore, listTasks).catch(() => response.destroy())
     else response.writeHead(413, { connection: 'close' }).end()
   })
   return {
@@ -84,26 +87,36 @@ export function signEndpoint({ url, token }: QueryEndpoint, secret?: string): Qu
   return { url, token: createHmac('sha256', secret).update(`${url} ${token}`).digest('base64url') }
 }
 
-async function respond(request: IncomingMessage, response: ServerResponse, findStore: StoreLookup) {
-  const query = (await json(request)) as Query
+async function respond(
+  request: IncomingMessage,
+  response: ServerResponse,
+  findStore: StoreLookup,
+  listTasks: () => readonly object[],
+) {
+  const query = (await json(request)) as Query | 'tasks'
+  if (query === 'tasks') {
+    const lines = listTasks().map((task) => `${JSON.stringify(task)}\n`)
+    response.writeHead(200, ndjson).end(lines.join(''))
+    return
+  }
   const store = findStore(query.store, query.partition)
   if (store === undefined) {
     response.writeHead(503).end()
     return
   }
-  response.writeHead(200, { 'content-type': 'application/x-ndjson' }).flushHeaders()
+  response.writeHead(200, ndjson).flushHeaders()
   await pipeline(async function* () {
     for await (const row of select(store, query.selection)) yield `${JSON.stringify(row)}\n`
   }, response)
 }
 
 /** Throws if the response does not begin within `timeoutMs`, or is truncated. */
-export async function* queryRemote(
+export async function* queryRemote<Line = Row>(
   endpoint: QueryEndpoint,
-  query: Query,
+  query: Query | 'tasks',
   clock: Clock,
   timeoutMs: number,
-): AsyncGenerator<Row> {
+): AsyncGenerator<Line> {
   const { url } = endpoint
   const options = {
     method: 'POST',

@@ -10,11 +10,13 @@ import { checkOffsetsNotLost } from './lost-offsets.ts'
 import { Maintenance } from './maintenance.ts'
 import { PositionMarks } from './position-marks.ts'
 import type { SessionProgress } from './recoveries.ts'
+import { type SilentSource, SilentSources } from './silent-sources.ts'
 import type { StateDirectory } from './state-directory.ts'
 import { type GroupOptions, StreamsGroup } from './streams-group.ts'
 import { StreamsProducer } from './streams-producer.ts'
 import { openConsumer, type TaskConsumer } from './task-consumer.ts'
 import { TaskSet } from './task-set.ts'
+import { applicationProbeOf, Upstream } from './upstream.ts'
 
 /** Small polls let records die in the young generation. */
 const pollLimits = { maxRecords: 1000, maxBytes: 1 << 20 }
@@ -31,6 +33,7 @@ export interface SessionOptions extends GroupOptions {
   readonly isPaused: () => boolean
   readonly onState: (state: 'rebalancing' | 'restoring' | 'running') => void
   readonly onRestore: (progress: RestoreProgress) => void
+  readonly onSilentSource: (source: SilentSource) => void
   readonly onCommit?: (progress: SessionProgress) => void
 }
 
@@ -135,6 +138,7 @@ export class Session {
       this.group.run().catch(this.#fail)
       this.#maintenance.run(config, directory, this.#ended.signal).catch(this.#fail)
       this.#followOtherInstances().catch(this.#fail)
+      this.#reportSilentSources().catch(this.#fail)
       // The last commit may have to wait for the end of a rebalance.
       while (!stop.aborted || (this.#member === undefined && this.tasks.hasUncommittedWork)) {
         await this.#runOnce()
@@ -227,6 +231,55 @@ export class Session {
         if (!signal.aborted) logger.warn('streams-source-times-failed', { err })
       }
     }
+  }
+
+  /** Only the instance with the first partition of a source reports it. */
+  async #reportSilentSources(): Promise<void> {
+    const { clock, logger, idleWatermarkLagMs } = this.#options.config
+    const { signal } = this.#ended
+    const watched = this.deployment.plan.subtopologies.flatMap(({ id, sourceTopics, time }) =>
+      sourceTopics.flatMap((topic) => {
+        const timing = time?.sources.get(topic)
+        const isWatched = timing?.followedTopics[0] === topic && timing.heldTopics.length > 0
+        return isWatched ? { taskId: `${id}_0`, topic, timing } : []
+      }),
+    )
+    if (watched.length === 0 || idleWatermarkLagMs !== undefined) return
+    const sources = new SilentSources({
+      timeOf: (topic) => this.tasks.sourceTimes.of(topic),
+      hasBacklog: (topics) => this.#hasBacklog(topics),
+    })
+    for (; !signal.aborted; await sleep(clock, sourceTimeIntervalMs, signal)) {
+      try {
+        for (const { taskId, topic, timing } of watched) {
+          if (!this.group.tasks.active.includes(taskId)) continue
+          const silent = await sources.check(topic, timing, clock.monotonic())
+          if (silent !== undefined) this.#options.onSilentSource(silent)
+        }
+      } catch (err) {
+        if (!NaruError.is(err)) throw err
+        if (!signal.aborted) logger.warn('streams-end-offsets-failed', { err })
+      }
+    }
+  }
+
+  /** Covers all instances, and first waits for the backlog of any application upstream. */
+  async #hasBacklog(topics: readonly string[]): Promise<boolean> {
+    const { config } = this.#options
+    const { signal } = this.#ended
+    const probe = applicationProbeOf(this.#client)
+    for (const topic of topics) {
+      await new Upstream(probe, () => config.upstream?.(topic) ?? [], config).drain(signal)
+      if (signal.aborted) return true
+      const ends = await probe.ends(topic)
+      const committed = await probe.committed(config.applicationId)
+      this.tasks.sourceTimes.update(committed)
+      const own = committed.filter((it) => it.topic === topic)
+      const offsets = new Map(own.map(({ partition, offset }) => [partition, offset]))
+      if (ends.entries().some(([partition, end]) => (offsets.get(partition) ?? 0n) < end))
+        return true
+    }
+    return false
   }
 
   /** Claims the warm-up tasks as soon as all of them have caught up. */

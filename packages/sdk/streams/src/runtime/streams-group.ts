@@ -84,6 +84,11 @@ export class StreamsGroup {
     return this.#assignment.tasks
   }
 
+  /** The other instances. */
+  get peers(): readonly Peer[] {
+    return this.#assignment.peers
+  }
+
   /** The other instance on which a task is active, if any. */
   ownerOf(taskId: string): Peer | undefined {
     return this.#assignment.peers.find(({ active }) => active.includes(taskId))

@@ -144,9 +144,12 @@ export class TaskSet {
     return [...this.#tasks.values()].map(({ spec, replicas, phase }) => {
       const task = phase.state === 'running' ? phase.task : undefined
       let lag = task?.pendingJobs ?? 0
+      const lagByTopic = new Map<string, number>()
       for (const source of task ? spec.inputs : replicas.flatMap(({ sources }) => sources)) {
-        lag +=
+        const left =
           Number(lags.get(formatPartition(source))) + (task?.bufferedRecords(source.topic) ?? 0)
+        lag += left
+        if (!Number.isNaN(left)) lagByTopic.set(source.topic, left)
       }
       const metrics = task && { ...task.metrics }
       return {
@@ -154,7 +157,7 @@ export class TaskSet {
         state: phase.state,
         lag: Number.isNaN(lag) ? undefined : lag,
         metrics,
-        inputs: task?.inputs ?? [],
+        inputs: task?.inputs.map((input) => ({ ...input, lag: lagByTopic.get(input.topic) })) ?? [],
       }
     })
   }

@@ -7,6 +7,8 @@ export interface SourceTiming {
    * source. A table may never change again, so it also follows the sources that it is combined with.
    */
   readonly followedTopics: readonly string[]
+  /** The topics of the other sources that wait for this one while it is silent. */
+  readonly heldTopics: readonly string[]
   /** Whether a record shows that time has passed. `byWriters` leaves that to `upstream`. */
   readonly order: 'ordered' | 'unordered' | 'byWriters'
   /** Whether its time reaches an operator for which a record can be late. */
@@ -15,6 +17,10 @@ export interface SourceTiming {
 
 const hasDeadline = (node: TopologyNode) =>
   node.kind === 'processor' && node.timing.order === 'events' && !node.timing.onlySorts
+
+/** An ordered sink passes the time of its slowest source on to the applications that read it. */
+const waitsForSlowest = (node: TopologyNode) =>
+  node.kind === 'sink' ? node.isOrdered === true : hasDeadline(node)
 
 /**
  * @param sourcesOf For each node of the application, the sources of input topics that feed it.
@@ -34,8 +40,10 @@ export function planSources(
     const isUnordered = own.some((source) => source.isUnordered || source.delayMs)
     const feedsDeadline = fed.some(([node]) => hasDeadline(node))
     const order = isUnordered ? 'unordered' : 'byWriters'
+    const combined = fed.flatMap(([node, sources]) => (waitsForSlowest(node) ? sources : []))
     return {
       followedTopics: [...new Set(followed.flatMap(topicsOf))],
+      heldTopics: [...new Set(combined.filter((it) => !followed.includes(it)).flatMap(topicsOf))],
       // The order of a table does not matter to a lookup, which waits for its whole backlog.
       order: lookedUp.has(topic) && !feedsDeadline ? 'ordered' : order,
       feedsDeadline,
