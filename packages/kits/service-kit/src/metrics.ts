@@ -10,6 +10,22 @@ export function addGauge(metrics: Registry, name: string, help: string, read: ()
   })
 }
 
+/** Adds a gauge whose series are replaced on each scrape. `labels` follow `labelNames`. */
+export function addLabeledGauge(
+  metrics: Registry,
+  options: { readonly name: string; readonly help: string; readonly labelNames: readonly string[] },
+  read: () => Iterable<{ readonly labels: readonly string[]; readonly value: number }>,
+): void {
+  const gauge: Gauge = new Gauge({
+    ...options,
+    registers: [metrics],
+    collect() {
+      gauge.reset()
+      for (const { labels, value } of read()) gauge.labels(...labels).set(value)
+    },
+  })
+}
+
 /** Adds a counter whose total is read on each scrape. `name` ends in `_total`. */
 export function addCounter(
   metrics: Registry,

@@ -8,6 +8,10 @@ const failed = {
   id: 'Q',
   state: 'ERROR',
   statementText: 'A\n B',
+  watermark: 1000,
+  heldBackBy: { source: 'S', partition: 1, reason: 'no newer rows' },
+  lateRecords: 2,
+  skippedRecords: 3,
   queryErrors: [{ errorMessage: 'No' }],
 }
 
@@ -15,7 +19,11 @@ it.each([
   ['type_list', { types: { IDS: integers } }, ['IDS', 'ARRAY<INTEGER>']],
   ['properties', { properties: [{ name: 'a', value: '1' }], defaultProperties: [] }, ['a', '1']],
   ['kafka_topics', { topics: [{ name: 'orders', replicaInfo: [3, 3] }] }, ['orders', 2, 3]],
-  ['query_descriptions', { queryDescriptions: [failed] }, ['Q', 'ERROR', 'No', 'A B']],
+  [
+    'query_descriptions',
+    { queryDescriptions: [failed] },
+    ['Q', 'ERROR', '1970-01-01T00:00:01.000Z', 'S partition 1: no newer rows', 2, 3, 'No', 'A B'],
+  ],
   [
     'describe_function',
     { name: 'F', description: 'Joins.', functions: [overload] },

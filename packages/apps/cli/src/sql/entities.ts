@@ -1,5 +1,7 @@
 /** Presents the elements of a `/ksql` response. */
+
 import { warn } from '@naru/cli-kit'
+import { dateOf } from '@naru/platform'
 import type { ResultPrinter } from './engine.ts'
 
 interface TypeDescription {
@@ -29,6 +31,15 @@ interface QueryDescription {
   readonly statementText: string
   readonly state?: string | null
   readonly executionPlan: string
+  readonly watermark?: number | null
+  readonly heldBackBy?: {
+    readonly source: string
+    readonly partition: number
+    readonly reason: string
+  } | null
+  readonly lateRecords?: number
+  readonly skippedRecords?: number
+  readonly missingTasks?: number
   readonly queryErrors?: readonly { readonly errorMessage: string }[]
 }
 
@@ -88,6 +99,17 @@ export async function printEntity(entity: Entity, printer: ResultPrinter): Promi
 
 const lastError = ({ queryErrors }: QueryDescription) => queryErrors?.at(-1)?.errorMessage
 
+function progressOf(query: QueryDescription) {
+  const { watermark, heldBackBy: input, missingTasks } = query
+  return {
+    watermark: typeof watermark === 'number' ? dateOf(watermark).toJSON() : undefined,
+    heldBackBy: input ? `${input.source} partition ${input.partition}: ${input.reason}` : undefined,
+    late: query.lateRecords,
+    skipped: query.skippedRecords,
+    ...(missingTasks ? { missingTasks } : undefined),
+  }
+}
+
 /** Flat rows for the entities whose members are nested or redundant. */
 function summaryOf(entity: Entity): readonly object[] | undefined {
   switch (entity['@type']) {
@@ -117,6 +139,7 @@ function summaryOf(entity: Entity): readonly object[] | undefined {
       return entity.queryDescriptions?.map((query) => ({
         id: query.id,
         state: query.state,
+        ...progressOf(query),
         lastError: lastError(query),
         statement: oneLine(query.statementText),
       }))

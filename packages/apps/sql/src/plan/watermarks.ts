@@ -9,13 +9,21 @@ function emitsOnClose(step: Step): boolean {
   return step.kind === 'windowResults' || (step.kind === 'rank' && step.resultTimeMs !== undefined)
 }
 
+/** A lookup keeps the time of the stream's row. */
+function timedInputsOf(step: Step): readonly Step[] {
+  const isLookup = step.kind === 'join' && !step.isTable && step.right.isTable
+  return isLookup ? [step.left] : inputsOf(step)
+}
+
+/** The names of the sources whose time reaches a step. */
+export function timedSourcesOf(step: Step): string[] {
+  return step.kind === 'source' ? [step.source.name] : timedInputsOf(step).flatMap(timedSourcesOf)
+}
+
 function longestLagOf(step: Step, undeclaredMs: number | undefined): number | undefined {
   if (step.kind === 'source') return step.source.watermarkLagMs ?? undeclaredMs
   if (emitsOnClose(step)) return 0
-  // A lookup keeps the time of the stream's row.
-  const isLookup = step.kind === 'join' && !step.isTable && step.right.isTable
-  const inputs = isLookup ? [step.left] : inputsOf(step)
-  const lags = inputs.flatMap((input) => longestLagOf(input, undeclaredMs) ?? [])
+  const lags = timedInputsOf(step).flatMap((input) => longestLagOf(input, undeclaredMs) ?? [])
   return lags.length === 0 ? undefined : Math.max(...lags)
 }
 

@@ -1,7 +1,14 @@
-import { addCounter, addGauge, anonymousCaller, defineService } from '@naru/service-kit'
+import {
+  addCounter,
+  addGauge,
+  addLabeledGauge,
+  anonymousCaller,
+  defineService,
+} from '@naru/service-kit'
 import type { StatementOf } from '../parser/ast.ts'
 import { parseStatement } from '../parser/parse.ts'
 import { type Backend, openBackend } from './backend.ts'
+import type { QueryProgress } from './cluster/query-progress.ts'
 import { aliases, sqlKeys } from './config.ts'
 import { addQueryRoutes } from './http/query-routes.ts'
 import { addStatementRoute } from './http/statement-route.ts'
@@ -35,6 +42,7 @@ export const sqlServer = defineService({
     addQueryRoutes(app, backend)
     await addStatusRoutes(app, backend)
     addMetrics(backend)
+    addQueryMetrics(backend)
     applications
       .removeOrphans(async () => {
         await log.catchUp()
@@ -61,6 +69,35 @@ async function declareProcessingLog(backend: Backend): Promise<void> {
     statement,
     new Session(anonymousCaller(backend.context.client), backend.defaults),
   )
+}
+
+/** Each server reports its own tasks, so that a sum over the servers counts each row once. */
+function addQueryMetrics({ context, persistent }: Backend): void {
+  const gauge = (
+    name: string,
+    help: string,
+    read: (progress: QueryProgress) => [value: number, ...labels: string[]] | null,
+    labelNames: readonly string[] = [],
+  ) => {
+    const options = { name: `naru_sql_query_${name}`, help, labelNames: ['query', ...labelNames] }
+    addLabeledGauge(context.metrics, options, function* () {
+      for (const [id, { localProgress }] of persistent.runners) {
+        const [value, ...labels] = (localProgress && read(localProgress)) ?? []
+        if (value !== undefined) yield { labels: [id, ...labels], value }
+      }
+    })
+  }
+  gauge('watermark_seconds', 'The watermark, in seconds since the epoch.', ({ watermark }) =>
+    watermark === null ? null : [watermark / 1000],
+  )
+  gauge(
+    'held_back',
+    '1 for the slowest source of a query.',
+    ({ heldBackBy }) => heldBackBy && [1, heldBackBy.source, heldBackBy.cause],
+    ['source', 'cause'],
+  )
+  gauge('late_rows', 'Late rows of the current tasks.', (it) => [it.lateRecords])
+  gauge('skipped_rows', 'Skipped rows of the current tasks.', (it) => [it.skippedRecords])
 }
 
 function addMetrics({ context, persistent, transient, threads, processingLog }: Backend): void {

@@ -3,7 +3,7 @@ import { Card, Empty, Page } from '../../components/layout.tsx'
 import { ServiceLoaded, useServiceQuery } from '../../components/service-page.tsx'
 import { Badge, Notice, State } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
-import { plural } from '../../lib/format.ts'
+import { formatTimestamp, plural } from '../../lib/format.ts'
 import { setParams, useParam } from '../../lib/router.ts'
 import { FlowLink } from '../flow/flow-link.tsx'
 import { Editor } from './editor.tsx'
@@ -19,7 +19,15 @@ interface Query {
   readonly id: string
   readonly state: string
   readonly queryType: string
+  readonly watermark?: number | null
+  readonly heldBackBy?: {
+    readonly source: string
+    readonly partition: number
+    readonly reason: string
+  } | null
   readonly lateRecords?: number
+  readonly skippedRecords?: number
+  readonly missingTasks?: number
   readonly error?: string
 }
 
@@ -117,6 +125,33 @@ function Results({ outcome: { isRunning, columns, rows, messages, error } }: { o
   )
 }
 
+function Progress(query: Partial<Query>) {
+  const { watermark, heldBackBy: input } = query
+  const counts = [
+    [query.lateRecords, 'late row'],
+    [query.skippedRecords, 'skipped row'],
+    [query.missingTasks, 'missing task'],
+  ] as const
+  return (
+    <div class="query-progress">
+      {typeof watermark === 'number' && <small>Watermark {formatTimestamp(watermark)}</small>}
+      {input && (
+        <small>
+          Held back by {input.source} partition {input.partition}: {input.reason}
+        </small>
+      )}
+      {counts.map(
+        ([count = 0, noun]) =>
+          count > 0 && (
+            <Badge key={noun} tone="warn">
+              {plural(count, noun)}
+            </Badge>
+          ),
+      )}
+    </div>
+  )
+}
+
 function CatalogLists({
   catalog: [{ streams }, { tables }, { queries }],
   onPick,
@@ -145,13 +180,13 @@ function CatalogLists({
       </Card>
       <Card title="Persistent queries">
         <div class="choices">
-          {persistent.map(({ id, state, lateRecords = 0, error }) => (
+          {persistent.map(({ id, state, error, ...progress }) => (
             <div key={id}>
               <button type="button" onClick={() => onPick(`EXPLAIN ${id};`)}>
                 <span>
                   {id} {error && <small title={error}>{error}</small>}
+                  <Progress {...progress} />
                 </span>
-                {lateRecords > 0 && <Badge tone="warn">{plural(lateRecords, 'late row')}</Badge>}
                 <State value={state} />
               </button>
               <FlowLink kind="query" name={id} variant="small quiet icon-only" />

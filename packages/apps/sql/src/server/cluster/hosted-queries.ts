@@ -4,15 +4,18 @@ import { sleep } from '@naru/base'
 import type { KafkaStreams, StreamsState, TaskStatus, UpstreamApplication } from '@naru/streams'
 import type { PersistentQuery } from '../../catalog/catalog.ts'
 import { type CompiledQuery, compilePersistentQuery } from '../../engine/compile-query.ts'
+import { timedSourcesOf } from '../../plan/watermarks.ts'
 import { storedProperties } from '../config.ts'
 import type { Call } from '../threads/channel.ts'
 import type { Executor } from '../threads/executor.ts'
 import { PauseGate } from './pause-gate.ts'
-import { type Application, createStreams } from './streams.ts'
+import { progressOf, type QueryProgress } from './query-progress.ts'
+import { type Application, createStreams, silenceWarning } from './streams.ts'
 
 export interface RunningQuery extends CompiledQuery {
   readonly streams: KafkaStreams
   readonly gate: PauseGate
+  summarize(tasks: readonly TaskStatus[]): QueryProgress
 }
 
 /** For each topic that a query reads, the queries whose results reach it. */
@@ -30,6 +33,8 @@ interface Launch {
 export interface QueryStatus {
   readonly state: StreamsState
   readonly tasks: readonly TaskStatus[]
+  /** The progress of this server's tasks. */
+  readonly progress?: QueryProgress
   /** Why the query makes no progress, while it keeps recovering. */
   readonly stall?: string | undefined
   /** Whether the query waits until the receiver has applied all commands. */
@@ -66,12 +71,21 @@ export async function runPersistent(
   using inputs = followUpstream(application.applicationId, upstream)
   const streams = createStreams(
     context,
-    { ...application, upstream: inputs.applicationsOf },
+    { ...application, isShared: true, upstream: inputs.applicationsOf },
     compiled,
     properties,
   )
   const gate = new PauseGate(streams, query.isPaused)
-  hostedQueries.set(application.applicationId, { ...compiled, streams, gate })
+  const timed = timedSourcesOf(compiled.root)
+  const summarize = (tasks: readonly TaskStatus[]) => {
+    const sources = query.sources.map((source) => ({
+      ...source,
+      isLookup: !timed.includes(source.name),
+      hasUpstream: inputs.applicationsOf(source.topic).length > 0,
+    }))
+    return progressOf(tasks, streams.taskCount, sources)
+  }
+  hostedQueries.set(application.applicationId, { ...compiled, streams, gate, summarize })
   const failures: unknown[] = []
   let changed = new AbortController()
   const fail = (error: unknown) => {
@@ -82,12 +96,14 @@ export async function runPersistent(
   streams.on('expiredOutput', (message) =>
     environment.log({ stage: 'warning', message, position: undefined }),
   )
+  streams.on('silentSource', (source) => environment.log(silenceWarning(source, query.sources)))
   streams.start().catch(fail)
   using _listener = addAbortListener(signal, () => void streams.close())
   try {
     while (failures.length === 0 && streams.state !== 'closed') {
       changed = new AbortController()
-      const status = { state: streams.state, tasks: streams.tasks, stall: stallOf(streams) }
+      const { state, tasks } = streams
+      const status = { state, tasks, progress: summarize(tasks), stall: stallOf(streams) }
       const open = gate.beginCatchUp()
       await emit({ ...status, needsCatchUp: open !== undefined })
       if (!signal.aborted) open?.()
@@ -103,6 +119,15 @@ function stallOf({ stall }: KafkaStreams): string | undefined {
   if (stall === undefined) return undefined
   const reason = stall.cause instanceof Error ? stall.cause.message : String(stall.cause)
   return `The query has restarted ${stall.recoveries} times without progress: ${reason}`
+}
+
+/** The progress of the tasks of all servers. */
+export async function gatherProgress(
+  _executor: Executor,
+  { applicationId }: { readonly applicationId: string },
+): Promise<QueryProgress | undefined> {
+  const query = hostedQueries.get(applicationId)
+  return query?.summarize(await query.streams.allTasks())
 }
 
 export function setUpstream(

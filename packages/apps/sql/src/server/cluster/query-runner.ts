@@ -30,6 +30,7 @@ const restartBackoff = { initialMs: 1000, maxMs: 60_000 }
 const maxErrors = 10
 const startTimeoutMs = 30_000
 const startPollMs = 20
+const progressTimeoutMs = 2000
 
 /**
  * Runs this server's share of a persistent query on a thread, and restarts it after a failure,
@@ -41,6 +42,8 @@ export class QueryRunner {
   readonly errors: { errorMessage: string; timestamp: number }[] = []
   /** As the thread last reported them. */
   tasks: QueryStatus['tasks'] = []
+  /** The progress of `tasks`. Undefined while the query is not running on this server. */
+  localProgress: QueryStatus['progress']
   #query: PersistentQuery
   #upstream: Upstream = []
   #group: ThreadGroup = 'persistent'
@@ -105,6 +108,17 @@ export class QueryRunner {
       .catch(() => {})
   }
 
+  /** The progress on all servers. If the thread is busy or lost, `missingTasks` shows the gap. */
+  async progress(): Promise<QueryStatus['progress']> {
+    if (!this.localProgress?.missingTasks) return this.localProgress
+    const { applicationId } = this
+    const gathered = await Promise.race([
+      this.#thread?.run('gatherProgress', { applicationId }).catch(() => undefined),
+      sleep(this.#dependencies.context.clock, progressTimeoutMs).then(() => undefined),
+    ])
+    return gathered ?? this.localProgress
+  }
+
   /** Waits for a query that is starting. */
   async started(signal: AbortSignal): Promise<QueryThread> {
     const { clock } = this.#dependencies.context
@@ -162,8 +176,9 @@ export class QueryRunner {
     const { applicationId } = this
     const clientId = applications.clientIdOf(applicationId)
     const application = { applicationId, clientId, secret: secret() }
-    const onData = async ({ state, tasks, stall, needsCatchUp }: QueryStatus) => {
+    const onData = async ({ state, tasks, progress, stall, needsCatchUp }: QueryStatus) => {
       this.tasks = tasks
+      this.localProgress = progress
       if (stall !== undefined && stall !== this.#stall) this.#addError(stall)
       this.#stall = stall
       if (state === 'running') this.#hasFailed = false
@@ -180,6 +195,7 @@ export class QueryRunner {
       this.#isServing = false
       this.#stall = undefined
       this.tasks = []
+      this.localProgress = undefined
     }
   }
 

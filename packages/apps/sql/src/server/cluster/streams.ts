@@ -1,15 +1,19 @@
 /** How a query becomes a Streams application. */
 import { hostname } from 'node:os'
 import { connectionOf } from '@naru/service-kit/thread'
-import { KafkaStreams, type StreamsOptions } from '@naru/streams'
+import { KafkaStreams, type SilentSource, type StreamsOptions } from '@naru/streams'
+import type { Source } from '../../catalog/source.ts'
 import { isInterrupted } from '../../functions/limits.ts'
 import type { QueryTopology } from '../../topology/queries.ts'
+import type { ProcessingLogEntry } from '../../topology/runtime.ts'
 import type { ClusterContext, QueryProperties, SqlConfig } from '../config.ts'
 
 export interface Application extends Pick<StreamsOptions, 'upstream'> {
   readonly applicationId: string
   readonly clientId: string
-  /** Authenticates the lookups between servers. */
+  /** Whether it runs on all servers, which then ask each other for rows and progress. */
+  readonly isShared?: boolean
+  /** Authenticates the requests between servers. */
   readonly secret?: string | undefined
   /** The caller who reads the sources, so that its ACLs and quotas apply. Default: the server. */
   readonly reader?: ReturnType<typeof connectionOf> | undefined
@@ -20,7 +24,7 @@ const minTransactionTimeoutMs = 10_000
 
 export function createStreams(
   context: ClusterContext,
-  { applicationId, clientId, secret, reader, upstream }: Application,
+  { applicationId, clientId, isShared, secret, reader, upstream }: Application,
   query: QueryTopology,
   properties: QueryProperties,
 ): KafkaStreams {
@@ -69,14 +73,23 @@ export function createStreams(
     },
     deadLetterTopic: query.deadLetterTopic,
     onError: (error) => (isInterrupted() ? 'fail' : query.onError(error)),
-    ...(query.materialization && { queryServer: { ...addressOf(config), secret } }),
+    ...(isShared && { queryServer: { ...addressOf(config), secret } }),
     clock,
     random,
     logger,
   })
 }
 
-/** Where other servers send the lookups of pull queries. */
+export function silenceWarning(
+  { topic }: SilentSource,
+  sources: readonly Source[],
+): ProcessingLogEntry {
+  const name = sources.find((source) => source.topic === topic)?.name ?? topic
+  const message = `${name} has had no newer rows for over a minute while the query's other sources advanced, so it holds back the watermark. If such pauses are normal, set naru.query.idle.watermark.lag.ms`
+  return { stage: 'warning', message, position: undefined }
+}
+
+/** Where other servers send their requests. */
 function addressOf(config: SqlConfig) {
   const unbracketed = (name: string) => name.replace(/^\[|\]$/g, '')
   const host = unbracketed(new URL(config.listeners).hostname)

@@ -9,7 +9,7 @@ import { checkTopics } from '../../engine/persistent-query.ts'
 import { isRowQuery } from '../../engine/row-query.ts'
 import { followUpstream, type Upstream } from '../cluster/hosted-queries.ts'
 import { startAt } from '../cluster/start-offsets.ts'
-import { type Application, createStreams } from '../cluster/streams.ts'
+import { type Application, createStreams, silenceWarning } from '../cluster/streams.ts'
 import { writeResult } from '../http/result-writer.ts'
 import type { Call } from '../threads/channel.ts'
 import type { CallerHeaders, Executor } from '../threads/executor.ts'
@@ -72,6 +72,7 @@ export async function queryTopology(
     const topics = skipped.map(({ topic }) => topic)
     await startAt(context, application.applicationId, topics, 'latest')
   }
+  streams.on('silentSource', (source) => environment.log(silenceWarning(source, query.sources)))
   streams.on('error', fail).start().catch(fail)
   using _listener = addAbortListener(call.signal, () => wake())
   const batches = async function* (): AsyncGenerator<ResultRow[]> {

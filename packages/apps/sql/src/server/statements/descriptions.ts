@@ -50,7 +50,7 @@ export function summarizeQuery(
   { persistent, log }: Backend,
   { id, statement, sources, sink, properties }: PersistentQuery,
 ) {
-  const { state = 'RUNNING', errors = [], tasks = [] } = persistent.runners.get(id) ?? {}
+  const { state = 'RUNNING', errors = [] } = persistent.runners.get(id) ?? {}
   return {
     id,
     queryString: statement,
@@ -64,9 +64,13 @@ export function summarizeQuery(
     queryType: 'PERSISTENT',
     state,
     statusCount: { [state]: 1 },
-    lateRecords: tasks.reduce((sum, { metrics }) => sum + (metrics?.lateRecords ?? 0), 0),
     error: state === 'ERROR' ? errors.at(-1)?.errorMessage : undefined,
   }
+}
+
+/** Adds the watermark and the row counts of all servers to the description of a query. */
+export async function withProgress<T extends { id: string }>({ persistent }: Backend, query: T) {
+  return { ...query, ...(await persistent.runners.get(query.id)?.progress()) }
 }
 
 export async function describeSource(backend: Backend, source: Source, extended: boolean) {
@@ -188,7 +192,7 @@ export async function explainStatement(
 ) {
   const { catalog } = backend.log
   if (explained.kind === 'explainQuery')
-    return describeQuery(backend, findQuery(catalog, explained.query))
+    return withProgress(backend, describeQuery(backend, findQuery(catalog, explained.query)))
   const { kind } = explained.statement
   if (kind === 'select') {
     const { columns, ...rest } = await runStatementJob(

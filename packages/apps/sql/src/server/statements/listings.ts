@@ -10,7 +10,13 @@ import { sqlKeys } from '../config.ts'
 import { topicsBehind } from '../permissions.ts'
 import type { Session } from '../session.ts'
 import { Connectors } from './connectors.ts'
-import { describeQuery, describeSource, schemaOf, summarizeQuery } from './descriptions.ts'
+import {
+  describeQuery,
+  describeSource,
+  schemaOf,
+  summarizeQuery,
+  withProgress,
+} from './descriptions.ts'
 import type { Entity } from './entity.ts'
 
 const byName = (a: { name: string }, b: { name: string }) => (a.name < b.name ? -1 : 1)
@@ -165,12 +171,11 @@ async function listQueries(backend: Backend, extended: boolean, session: Session
   const persistent = await visible(session, backend.log.catalog.queries.values(), ({ sources }) =>
     sources.map(({ topic }) => topic),
   )
-  if (extended) {
-    return {
-      '@type': 'query_descriptions',
-      queryDescriptions: persistent.map((query) => describeQuery(backend, query)),
-    }
-  }
+  const describe = extended ? describeQuery : summarizeQuery
+  const described = await Promise.all(
+    persistent.map((query) => withProgress(backend, describe(backend, query))),
+  )
+  if (extended) return { '@type': 'query_descriptions', queryDescriptions: described }
   const transient = [...backend.transient.running.values()]
     .filter(
       ({ controller, caller }) =>
@@ -187,7 +192,7 @@ async function listQueries(backend: Backend, extended: boolean, session: Session
     }))
   return {
     '@type': 'queries',
-    queries: [...persistent.map((query) => summarizeQuery(backend, query)), ...transient],
+    queries: [...described, ...transient],
   }
 }
 

@@ -1,7 +1,7 @@
 /** All that a thread does for the server: whatever evaluates expressions or decodes records. */
 import { Session } from 'node:inspector/promises'
 import { getHeapStatistics } from 'node:v8'
-import { runPersistent, setPaused, setUpstream } from '../cluster/hosted-queries.ts'
+import { gatherProgress, runPersistent, setPaused, setUpstream } from '../cluster/hosted-queries.ts'
 import type { SqlConfig } from '../config.ts'
 import { printTopic } from '../queries/print.ts'
 import { lookUp, pullTable } from '../queries/table-pull.ts'
@@ -19,6 +19,7 @@ import { bytesInUse } from './probe.ts'
 
 export const jobs = {
   runPersistent,
+  gatherProgress,
   setPaused,
   setUpstream,
   lookUp,
