@@ -25,7 +25,8 @@ const isNumber = (value: unknown) =>
   typeof value === 'number' || typeof value === 'bigint' || DataDecimal.isDecimal(value)
 
 const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && [Object.prototype, null].includes(Object.getPrototypeOf(value))
+  typeof value === 'object' &&
+  (Object.getPrototypeOf(value) ?? Object.prototype) === Object.prototype
 
 function readBigint(value: unknown): bigint | undefined {
   if (Number.isSafeInteger(value)) return BigInt(value as number)

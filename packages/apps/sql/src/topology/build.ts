@@ -12,9 +12,16 @@ import { buildConvertKey, buildRekey, buildRepartition, buildUnion } from './key
 import { buildOver } from './over.ts'
 import { buildRank } from './rank.ts'
 import { explosionOf, predicateOf, projectionOf } from './row-steps.ts'
-import { type BuildContext, mapRecords, type Stream, stateSerdes, type Table } from './runtime.ts'
+import {
+  type BuildContext,
+  inTime,
+  mapRecords,
+  type Stream,
+  stateSerdes,
+  type Table,
+} from './runtime.ts'
 import { buildSessions } from './sessions.ts'
-import { rowBuilder, timestampReader } from './source-rows.ts'
+import { type KeyedRecord, type Origin, rowBuilder, timestampReader } from './source-rows.ts'
 import { buildUpdatingJoin } from './updating-join.ts'
 import { buildRetime, buildWindowResults, buildWindows } from './windows.ts'
 
@@ -22,9 +29,10 @@ import { buildRetime, buildWindowResults, buildWindows } from './windows.ts'
 export function buildStep(step: Step, context: BuildContext, store?: string): Stream | Table {
   const build = (input: Step) => buildStep(input, context)
   const recordsOf = (input: Step) => toStream(input, build(input))
+  if (isFusible(step)) return buildFused(step, context)
   switch (step.kind) {
     case 'source':
-      return buildSource(step, context)
+      return buildSourceTable(step, context)
     case 'join':
       return buildJoin(step, build, context)
     case 'updatingJoin':
@@ -48,7 +56,6 @@ export function buildStep(step: Step, context: BuildContext, store?: string): St
     case 'union':
       return buildUnion(step, step.inputs.map(recordsOf))
     case 'subquery': {
-      if (!step.isTable) return build(step.input)
       // A join then reads a store of the results, instead of computing them again.
       const options = { ...stateSerdes(step), name: step.name, immutableValues: true }
       return (build(step.input) as Table).transformValues<Row>(() => (row) => row, options)
@@ -59,7 +66,7 @@ export function buildStep(step: Step, context: BuildContext, store?: string): St
       return buildOver(step, build(step.input) as Stream, context)
     case 'filter': {
       const matches = predicateOf(step, context)
-      return (build(step.input) as Stream).filter((_key, row) => matches(row))
+      return (build(step.input) as Table).filter((_key, row) => matches(row))
     }
     case 'project': {
       const options = { ...stateSerdes(step), store, immutableValues: true }
@@ -77,29 +84,75 @@ export function buildStep(step: Step, context: BuildContext, store?: string): St
 export const toStream = (step: Step, built: Stream | Table) =>
   (step.isTable ? (built as Table).toStream() : built) as Stream
 
-function buildSource(step: SourceStep, context: BuildContext): Stream | Table {
-  const { name, source, isTable } = step
+/** The records of a node, and the steps that have yet to be applied to them. */
+interface Fusion {
+  readonly records: Stream
+  /** Returns undefined for a row that a filter removes. */
+  rowOf(record: KeyedRecord, origin: Origin): Row | null | undefined
+}
+
+const isFusible = ({ kind, isTable }: Step) =>
+  !isTable && ['source', 'filter', 'project', 'subquery'].includes(kind)
+
+/** Runs consecutive steps in one processor, which spares each of them a record of its own. */
+function buildFused(step: Step, context: BuildContext): Stream {
+  const { records, rowOf } = fusionOf(step, context)
+  const processor = mapRecords(context, (record, origin) => {
+    const { key, timestamp, headers } = record
+    const value = rowOf(record, origin)
+    return value === undefined ? undefined : { key, value, timestamp, headers }
+  })
+  return records.processValues<Row | null>(processor, inTime)
+}
+
+function fusionOf(step: Step, context: BuildContext): Fusion {
+  const after = (input: Step, apply: (row: Row | null) => Row | null | undefined): Fusion => {
+    const { records, rowOf } = fusionOf(input, context)
+    return {
+      records,
+      rowOf(record, origin) {
+        const row = rowOf(record, origin)
+        return row === undefined ? undefined : apply(row)
+      },
+    }
+  }
+  switch (step.kind) {
+    case 'source':
+      return readSource(step, context)
+    case 'subquery':
+      return fusionOf(step.input, context)
+    case 'project':
+      return after(step.input, projectionOf(step, context))
+    case 'filter': {
+      const matches = predicateOf(step, context)
+      return after(step.input, (row) => (matches(row) ? row : undefined))
+    }
+    default:
+      return { records: buildStep(step, context) as Stream, rowOf: ({ value }) => value }
+  }
+}
+
+function readSource({ source, isTable }: SourceStep, context: BuildContext): Fusion {
   const { columns, timestamp, topic } = source
   const used = context.usedColumns.get(source.name)
-  const rowOf = rowBuilder(source, context.now, used)
-  const toRow = mapRecords(context, (record, origin) => {
-    const { key, value, timestamp, headers } = record
-    return { key, value: value && rowOf(record, origin), timestamp, headers }
+  const build = rowBuilder(source, context.now, used)
+  const records = context.builder.stream<Key | null, Row | null>(topic, {
+    ...sourceSerdes(source, context.registry, used),
+    timestampExtractor: timestamp && timestampReader(columns, timestamp),
+    delayMs: source.delayMs,
+    isUnordered: source.isUnordered,
+    hasPriority: isTable,
+    isComputed: isTable && isComputed(source),
+    estimatesDeletions: isTable && source.estimatesDeletions,
+    hasCustomPartitioner: source.partitioner === 'CUSTOM',
+    hasMixedPartitioners: source.partitioner === 'MIXED',
   })
-  const rows = context.builder
-    .stream<Key | null, Row | null>(topic, {
-      ...sourceSerdes(source, context.registry, used),
-      timestampExtractor: timestamp && timestampReader(columns, timestamp),
-      delayMs: source.delayMs,
-      isUnordered: source.isUnordered,
-      hasPriority: isTable,
-      isComputed: isTable && isComputed(source),
-      estimatesDeletions: isTable && source.estimatesDeletions,
-      hasCustomPartitioner: source.partitioner === 'CUSTOM',
-      hasMixedPartitioners: source.partitioner === 'MIXED',
-    })
-    .processValues<Row | null>(toRow, { keepsTimestamps: true })
-  if (!isTable) return rows
+  return { records, rowOf: (record, origin) => record.value && build(record, origin) }
+}
+
+function buildSourceTable(step: SourceStep, context: BuildContext): Table {
+  const { name } = step
+  const rows = buildFused(step, context)
   const store = step.isStored ? name : undefined
   const serdes = stateSerdes(step)
   // A cached row would fail apart from its record, which could then not be the dead letter.

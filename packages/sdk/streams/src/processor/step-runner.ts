@@ -228,7 +228,9 @@ export class StepRunner implements Journal {
 
   /** A broker's rejection would come too late to roll back only this step, so it is anticipated. */
   #finish(step: Step, staged: readonly OutputRecord[]): void {
-    const output = staged.map((record) => this.tracing.propagate(step, record))
+    const output = this.tracing.isEnabled
+      ? staged.map((record) => this.tracing.propagate(step, record))
+      : staged
     for (const record of output) {
       const reason = this.#options.collector.rejectionOf?.(record)
       if (reason === undefined) continue

@@ -35,6 +35,10 @@ export class StepTracing {
     this.#tracing = tracing
   }
 
+  get isEnabled(): boolean {
+    return this.#tracer !== undefined
+  }
+
   /** Checks whether an SDK is registered. Call it before a batch of steps. */
   refresh(): void {
     this.#tracer = this.#tracing?.tracer

@@ -56,6 +56,8 @@ export function asRejection(error: unknown): Rejection | undefined {
 /** At least the size of a batch that holds only `record`, before compression. */
 export function sizeOf({ key, value, headers }: ProposedRecord): number {
   let bytes = recordOverheadBytes + (key?.length ?? 0) + (value?.length ?? 0)
+  // Most records share a frozen empty array, which V8 is slow to iterate.
+  if (headers.length === 0) return bytes
   for (const header of headers) {
     bytes += headerOverheadBytes + Buffer.byteLength(header.key) + (header.value?.length ?? 0)
   }

@@ -24,7 +24,7 @@ function partOf({ key, value }: RecordHeader): keyof Encoded | undefined {
 
 /** Ties the schema headers of an input to its bytes. */
 export function bindSchemaHeaders(headers: Headers, input: Encoded): Headers {
-  if (!headers.some(partOf)) return headers
+  if (headers.length === 0 || !headers.some(partOf)) return headers
   return headers.map((header) => {
     const part = partOf(header)
     if (part === undefined) return header
@@ -40,7 +40,7 @@ export function bindSchemaHeaders(headers: Headers, input: Encoded): Headers {
  * Keeps those that the application has created.
  */
 export function withoutStaleHeaders(headers: Headers, output?: Encoded): Headers {
-  if (!headers.some(partOf)) return headers
+  if (headers.length === 0 || !headers.some(partOf)) return headers
   return headers.filter((header) => {
     const part = partOf(header)
     const bytes = part && described.get(header.value as Buffer)
