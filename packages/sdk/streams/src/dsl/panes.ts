@@ -32,7 +32,7 @@ interface PaneWindows {
 }
 
 export interface PaneOptions<K = unknown, V = unknown, A = unknown> {
-  /** That of the repartitioning that follows. */
+  /** The name of the repartitioning that follows. */
   readonly name: string
   /** The windows of the aggregation after the repartitioning, if it has any. */
   readonly windows: PaneWindows | undefined
@@ -50,9 +50,9 @@ export interface PaneOptions<K = unknown, V = unknown, A = unknown> {
 interface Group {
   aggregate: unknown
   count: number
-  /** The highest of the records. */
+  /** The highest timestamp of the records. */
   timestamp: number
-  /** That of the first record. */
+  /** The position of the first record. */
   readonly position: Step['position']
 }
 

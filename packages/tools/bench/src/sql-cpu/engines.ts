@@ -1,4 +1,4 @@
-/** Each engine runs one query exactly once, commits every second, and writes the topic `results`. */
+/** Each engine runs one query exactly once, commits every second, and writes to `results`. */
 import { join } from 'node:path'
 import { startJava } from '../java-process.ts'
 import { executeSql, startSqlServer, workingTree } from '../sql-server.ts'
