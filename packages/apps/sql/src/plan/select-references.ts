@@ -4,9 +4,9 @@
  */
 import type { Scope } from '../analyzer/scope.ts'
 import { isWindowBound } from '../catalog/source.ts'
-import type { FunctionRegistry } from '../functions/definition.ts'
+import { type FunctionRegistry, TIME_UNIT } from '../functions/definition.ts'
 import type { Expression, Query } from '../parser/ast.ts'
-import { descendants, rewrite } from '../parser/expressions.ts'
+import { descendants, mapOperands, rewrite } from '../parser/expressions.ts'
 
 const columnNamesOf = (expression: Expression) =>
   descendants(expression).flatMap((node) => (node.kind === 'column' ? node.name : []))
@@ -20,6 +20,11 @@ export function resolveSelectReferences(
   /** A column of the input hides an alias. */
   const aliased = (node: Expression): Expression | undefined => {
     if (node.kind === 'lambda') return node
+    // In `TIMESTAMPDIFF(DAY, a, b) AS day`, the first argument is not the alias.
+    if (node.kind === 'call' && functions.get(node.name)?.overloads[0]?.parameters[0] === TIME_UNIT)
+      return mapOperands(node, (operand, index) =>
+        index > 0 ? rewrite(operand, aliased) : operand,
+      )
     if (node.kind !== 'column' || node.source !== undefined) return undefined
     if (isWindowBound(node.name) || scope.named(node.name).length > 0) return undefined
     const [item, ...others] = select.filter((each) => 'alias' in each && each.alias === node.name)

@@ -1,6 +1,7 @@
 // test/sql/time-functions.test.ts compares generated inputs with PostgreSQL and DuckDB.
 import { expect, it } from 'vitest'
 import { evaluate } from '../../testing/evaluate.ts'
+import { TestEngine } from '../../testing/test-engine.ts'
 
 it.each([
   ["TO_TIMESTAMP('2024-02-29 13:04:05')", '2024-02-29T13:04:05.000'],
@@ -46,4 +47,11 @@ it.each([
   ["TIMEADD(MONTH, 1, TIME '10:00')", 'fixed length'],
 ])('%s is rejected with its statement', (expression, message) => {
   expect(() => evaluate(expression)).toThrow(message)
+})
+
+it('a unit in GROUP BY is not an alias of the same name', async () => {
+  const engine = await TestEngine.of("CREATE STREAM s (t TIMESTAMP) WITH (KAFKA_TOPIC = 's')")
+  const days = 'TIMESTAMPDIFF(DAY, ROWTIME, t)'
+  const statement = `CREATE TABLE out AS SELECT ${days} AS day, COUNT(*) AS n FROM s GROUP BY ${days}`
+  expect(await engine.run(statement, [['s', null, { t: '1970-01-03' }]])).toEqual(['2 {N:1}'])
 })
