@@ -150,7 +150,8 @@ function expandStar(
 }
 
 /** The columns that `*` stands for, in ksqlDB's order. */
-function starColumns(scope: Scope, { isJoin, isPersistent, partitionBy }: SelectContext) {
+function starColumns(scope: Scope, context: SelectContext) {
+  const { isJoin, isPersistent, partitionBy, semantics } = context
   const groupOf = ({ role, name }: ScopeColumn) => {
     if (role === 'system') return isWindowBound(name) ? 'window' : 'system'
     return role === 'key' ? 'key' : 'value'
@@ -159,7 +160,7 @@ function starColumns(scope: Scope, { isJoin, isPersistent, partitionBy }: Select
   const order =
     partitionBy === undefined
       ? ['key', ...window, 'value']
-      : ['value', ...(isJoin ? ['system'] : []), 'key', ...window]
+      : ['value', ...(isJoin && semantics === 'ksqldb' ? ['system'] : []), 'key', ...window]
   return [...Map.groupBy(scope.columns, ({ source }) => source).values()].flatMap((columns) =>
     order.flatMap((group) => columns.filter((column) => groupOf(column) === group)),
   )

@@ -39,6 +39,13 @@ it('an element can look up a row, whose array is then unnested', async () => {
   expect(rows).toEqual(['7 {TAG:x}', '7 {TAG:y}'])
 })
 
+it('* with PARTITION BY selects no system columns', async () => {
+  const statement = 'CREATE STREAM out AS SELECT * FROM s, UNNEST(ns) n PARTITION BY n'
+  const { catalog } = await TestEngine.of(schema + statement)
+  const names = catalog.sources.get('OUT')?.columns.map(({ name }) => name)
+  expect(names).toEqual(['N', 'NS', 'M', 'ITEMS', 'K'])
+})
+
 it('a replacement cannot aggregate the elements of another array', async () => {
   const create = (array: string) =>
     `CREATE OR REPLACE TABLE out AS SELECT k, SUM(n) FROM s, UNNEST(${array}) n GROUP BY k;`
