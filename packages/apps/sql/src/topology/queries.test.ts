@@ -113,7 +113,7 @@ describe('an aggregation', () => {
   it.each([
     ['TUMBLING (SIZE 10 MILLISECONDS)', '', ['@0 1', '@10 2', '@0 5']],
     ['TUMBLING (SIZE 10 MILLISECONDS, GRACE PERIOD 0 SECONDS)', '', ['@0 1', '@10 2']],
-    ['TUMBLING (SIZE 10 MILLISECONDS)', 'EMIT FINAL', ['@0 1']],
+    ['TUMBLING (SIZE 10 MILLISECONDS, GRACE PERIOD 0 SECONDS)', 'EMIT FINAL', ['@0 1']],
     [
       'HOPPING (SIZE 10 MILLISECONDS, ADVANCE BY 5 MILLISECONDS)',
       '',

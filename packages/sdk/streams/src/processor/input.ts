@@ -8,7 +8,7 @@ export const maxBufferedRecords = 1000
 
 /** The next record of an input. */
 export interface Head {
-  /** Its place in the merge. */
+  /** The record's place in the merge. */
   readonly mergeTime: number
   /** After `mergeTime` if the record is ahead of the clock. -1 if it is going to fail. */
   readonly timestamp: number

@@ -42,7 +42,7 @@ type Round =
  *
  * - `level`: the source has no later time than the partition.
  * - `waiting`: a later time has been sampled. Producers get the idle timeout to deliver what
- *   precedes it, and then the end offset is looked up, after any upstream application has caught up.
+ *   precedes it, and upstream applications catch up. Then the end offset is looked up.
  * - `reading`: the task reads up to that offset, and then takes the sampled time.
  *
  * Say that partition 0 has reached 12:05, and partition 1 has been silent since 12:00. A round
@@ -140,7 +140,7 @@ export class PartitionClock {
     if (found === undefined) return
     const { heldTime = Infinity, slowestSourceTime = Infinity, writerInputs = [] } = found.lookup
     let limit = this.#timing.feedsDeadline ? Math.min(heldTime, slowestSourceTime) : Infinity
-    // Unordered writers do not merge their inputs, so one that is still advancing can be far behind.
+    // Unordered writers do not merge their inputs, so one that still advances can be far behind.
     for (const { time, advancedAt } of this.#isUnordered ? writerInputs : [])
       if (advancedAt > sample.takenAt) limit = Math.min(limit, time)
     this.#round = { state: 'reading', sample, endOffset: found.endOffset, limit }

@@ -17,8 +17,8 @@ interface Peeked {
  *
  * Say that an order of 12:00:00 looks up a table of prices, which has a lag of 5 s. The order first
  * waits for the table's backlog, in whatever order that is. A price of 11:59:59 could still follow,
- * so it also waits until the table has passed 12:00:05. A silent table never does. For that one, the
- * wall clock must pass 12:00:05, and a lookup must then find no backlog.
+ * so it also waits until the table has passed 12:00:05. A silent table never does. For that one,
+ * the wall clock must pass 12:00:05, and a lookup must then find no backlog.
  */
 export class TableGate {
   readonly #table: Peeked

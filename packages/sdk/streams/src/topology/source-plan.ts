@@ -4,7 +4,8 @@ import { type SourceNode, type TopologyNode, topicsOf } from './graph.ts'
 export interface SourceTiming {
   /**
    * The topics whose time a silent partition takes. For a stream, those are the topics of its own
-   * source. A table may never change again, so it also follows the sources that it is combined with.
+   * source. A table may never change again, so it also follows the sources that it is
+   * combined with.
    */
   readonly followedTopics: readonly string[]
   /** The topics of the other sources that wait for this one while it is silent. */
