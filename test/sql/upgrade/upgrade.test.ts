@@ -10,7 +10,7 @@ import { generateInput, partitions } from './scenarios.ts'
 async function followErrors(stored: readonly string[]): Promise<string[]> {
   const commands = [...stored]
   const catalog = () =>
-    commands.map((text): sql.Command => JSON.parse(text)).reduce(sql.applyCommand, sql.emptyCatalog)
+    commands.reduce((before, text) => sql.applyCommand(before, JSON.parse(text)), sql.emptyCatalog)
   const environment = {
     functions: sql.builtInFunctions,
     properties: {} as Record<string, unknown>,
