@@ -120,10 +120,17 @@ describe('a record that looks up a silent table with a lag of 5 s', () => {
 
 describe('an unordered partition', () => {
   /** Returns a function that ends a round in which the writer has committed these offsets. */
-  function readerOf(streamTopics: string[]) {
+  function readerOf(streamTopics: string[], idleLagMs: { reader?: number; writer?: number } = {}) {
     const { harness, wait } = start(counting({ isUnordered: true }))
-    const writers = [{ applicationId: 'writer', inputTopics: streamTopics, streamTopics }]
-    const inputs = new WriterInputs()
+    const writers = [
+      {
+        applicationId: 'writer',
+        inputTopics: streamTopics,
+        streamTopics,
+        idleWatermarkLagMs: idleLagMs.writer,
+      },
+    ]
+    const inputs = new WriterInputs(idleLagMs.reader)
     harness.add('a', ['k', '1', 900])
     return async (...offsets: [topic: string, metadata: number | string][]) => {
       const committed = offsets.map(([topic, metadata], partition) => ({
@@ -132,7 +139,9 @@ describe('an unordered partition', () => {
         metadata: `naru1 ${metadata}`,
       }))
       const commits = new Map([['writer', committed]])
-      return (await wait(1000, (now) => inputs.update(writers, [commits, commits], now)))['a']
+      const found = (now: number) =>
+        inputs.update(writers, [commits, commits], now, { requestedAt: now, wallClockTime: now })
+      return (await wait(1000, found))['a']
     }
   }
 
@@ -147,6 +156,21 @@ describe('an unordered partition', () => {
     const timeAfter = readerOf(['x', 'y'])
     for (let round = 0; round < 3; round++)
       expect(await timeAfter(['x', 900], ['y', 100], ['y', -1])).toBe(100)
+  })
+
+  it.each([{ reader: 1500 }, { writer: 1500 }, { reader: 1, writer: 1500 }])(
+    'passes a stream of its writer that has been silent for the idle watermark lag: %j',
+    async (idleLagMs) => {
+      const timeAfter = readerOf(['x', 'y'], idleLagMs)
+      for (const time of [100, 200, 300, 400, 400])
+        expect(await timeAfter(['x', 900], ['y', time])).toBe(time)
+      expect(await timeAfter(['x', 900], ['y', 400])).toBe(900)
+    },
+  )
+
+  it('gives a stream of its writer the idle watermark lag to deliver a first record', async () => {
+    const timeAfter = readerOf(['x', 'y'], { reader: 1500 })
+    for (const time of [undefined, undefined, 900]) expect(await timeAfter(['x', 900])).toBe(time)
   })
 
   it('never passes the results that its writer has yet to release', async () => {

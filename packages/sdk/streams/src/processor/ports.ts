@@ -103,6 +103,12 @@ export interface UpstreamApplication {
    */
   readonly streamTopics?: readonly string[] | undefined
   /**
+   * Its option of that name, by which those of the `streamTopics` that are silent follow the clock.
+   *
+   * @internal
+   */
+  readonly idleWatermarkLagMs?: number | undefined
+  /**
    * Whether it computes the versions of a table that is joined by event time. For as long as it had
    * no `ordering`, it has skipped some, so a record of that time joins only the latest or is late.
    *

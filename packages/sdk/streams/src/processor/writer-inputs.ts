@@ -7,22 +7,35 @@ type Commits = ReadonlyMap<
   readonly { topic: string; partition: number; metadata: string | null }[]
 >
 
+type Span = readonly [first: Commits, last: Commits]
+type Start = Pick<Lookup, 'requestedAt' | 'wallClockTime'>
+
 export type WriterProgress = Pick<Lookup, 'heldTime' | 'slowestSourceTime' | 'writerInputs'>
 
 /** Follows the event time of each partition of the `streamTopics` of upstream applications. */
 export class WriterInputs {
   #inputs = new Map<string, WriterInput>()
+  #firstUpdateAt = Infinity
+  readonly #idleWatermarkLagMs: number | undefined
+
+  /** @param idleWatermarkLagMs That of the reader, which applies to writers that have none. */
+  constructor(idleWatermarkLagMs: number | undefined) {
+    this.#idleWatermarkLagMs = idleWatermarkLagMs
+  }
 
   /**
    * Notes which partitions have advanced. A partition that is new here counts as one.
    * @param first The commits whose effects have reached the reader.
    * @param last The latest commits, as of `now` on the monotonic clock.
+   * @param start The applications have processed all input that was written before this moment.
    */
   update(
     applications: readonly UpstreamApplication[],
-    [first, last]: readonly [first: Commits, last: Commits],
+    [first, last]: Span,
     now: number,
+    start: Start,
   ): WriterProgress {
+    this.#firstUpdateAt = Math.min(this.#firstUpdateAt, now)
     const reached = timesOf(applications, first)
     const previous = this.#inputs
     this.#inputs = new Map()
@@ -31,29 +44,46 @@ export class WriterInputs {
       if (time >= 0) this.#inputs.set(id, known?.time === time ? known : { time, advancedAt: now })
     }
     return {
-      ...limitsOf(applications, first, last),
+      ...this.#limitsOf(applications, [first, last], start),
       writerInputs: [...this.#inputs].map(([id, it]) => ({ ...it, time: reached.get(id) ?? -1 })),
     }
   }
-}
 
-function limitsOf(applications: readonly UpstreamApplication[], first: Commits, last: Commits) {
-  let [heldTime, slowestSourceTime] = [Infinity, Infinity]
-  for (const { applicationId, streamTopics } of applications) {
-    // The time of an application that only fills a table says nothing about that of a stream.
-    if (streamTopics?.length === 0) continue
-    const committed = first.get(applicationId) ?? []
-    for (const { metadata } of [...committed, ...(last.get(applicationId) ?? [])])
-      heldTime = Math.min(heldTime, heldTimeOf(metadata ?? ''))
-    if (streamTopics === undefined || new Set(streamTopics).size === 1) continue
-    for (const topic of streamTopics) {
-      const times = committed.map((at) =>
-        at.topic === topic ? partitionTimeOf(at.metadata ?? '') : -1,
-      )
-      slowestSourceTime = Math.min(slowestSourceTime, Math.max(-1, ...times))
+  #limitsOf(applications: readonly UpstreamApplication[], [first, last]: Span, start: Start) {
+    let [heldTime, slowestSourceTime] = [Infinity, Infinity]
+    for (const application of applications) {
+      const { applicationId, streamTopics } = application
+      // The time of an application that only fills a table says nothing about that of a stream.
+      if (streamTopics?.length === 0) continue
+      const committed = first.get(applicationId) ?? []
+      for (const { metadata } of [...committed, ...(last.get(applicationId) ?? [])])
+        heldTime = Math.min(heldTime, heldTimeOf(metadata ?? ''))
+      if (streamTopics === undefined || new Set(streamTopics).size === 1) continue
+      for (const topic of streamTopics) {
+        const times = committed.map((at) =>
+          at.topic === topic ? partitionTimeOf(at.metadata ?? '') : -1,
+        )
+        const time = Math.max(this.#wallTimeOf(application, topic, start), ...times)
+        slowestSourceTime = Math.min(slowestSourceTime, time)
+      }
     }
+    return { heldTime, slowestSourceTime }
   }
-  return { heldTime, slowestSourceTime }
+
+  /**
+   * The time that `idleWatermarkLagMs` gives a silent stream of a writer, or -1. Commits have only
+   * the times of records. Without this, a window over the union of a busy and a silent stream would
+   * never close, because the reader's own partitions are not silent.
+   */
+  #wallTimeOf(application: UpstreamApplication, topic: string, start: Start): number {
+    const lagMs = application.idleWatermarkLagMs ?? this.#idleWatermarkLagMs
+    if (lagMs === undefined) return -1
+    const prefix = `${application.applicationId} ${topic} `
+    let activeAt = this.#firstUpdateAt
+    for (const [id, { advancedAt }] of this.#inputs)
+      if (id.startsWith(prefix)) activeAt = Math.max(activeAt, advancedAt)
+    return start.requestedAt < activeAt + lagMs ? -1 : start.wallClockTime - lagMs
+  }
 }
 
 function timesOf(applications: readonly UpstreamApplication[], commits: Commits) {

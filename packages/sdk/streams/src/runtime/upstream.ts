@@ -44,7 +44,7 @@ export function applicationProbeOf(client: Client): ApplicationProbe {
 export class Upstream {
   /** The `versionsSince` of a `Lookup`, as of the last `drain`. */
   versionsSince = -1
-  readonly #inputs = new WriterInputs()
+  readonly #inputs: WriterInputs
   readonly #probe: ApplicationProbe
   readonly #applications: () => readonly UpstreamApplication[]
   readonly #config: Pick<StreamsConfig, 'clock' | 'logger'>
@@ -54,8 +54,9 @@ export class Upstream {
   constructor(
     probe: ApplicationProbe,
     applications: () => readonly UpstreamApplication[],
-    config: Pick<StreamsConfig, 'clock' | 'logger'>,
+    config: Pick<StreamsConfig, 'clock' | 'logger' | 'idleWatermarkLagMs'>,
   ) {
+    this.#inputs = new WriterInputs(config.idleWatermarkLagMs)
     this.#probe = probe
     this.#applications = applications
     this.#config = config
@@ -68,6 +69,7 @@ export class Upstream {
    */
   async drain(signal: AbortSignal): Promise<WriterProgress> {
     const { clock, logger } = this.#config
+    const start = { requestedAt: clock.monotonic(), wallClockTime: clock.now() }
     let warnAt = clock.monotonic() + warningIntervalMs
     const readCommits = async () => {
       const commits = await this.#commits()
@@ -94,7 +96,7 @@ export class Upstream {
         logger.warn('streams-waiting-for-upstream', { applicationIds: behind })
       }
     }
-    return this.#inputs.update(this.#applications(), [first, commits], clock.monotonic())
+    return this.#inputs.update(this.#applications(), [first, commits], clock.monotonic(), start)
   }
 
   async #commits(): Promise<Map<string, readonly CommittedOffset[]>> {

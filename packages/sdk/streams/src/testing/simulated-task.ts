@@ -185,12 +185,13 @@ export class SimulatedTask {
   }
 
   #writerInputsOf(topic: string, feeders: readonly SimulatedTask[]) {
-    const { upstream, clock } = this.options
-    const inputs = this.#writerInputs.get(topic) ?? new WriterInputs()
+    const { upstream, clock, idleWatermarkLagMs } = this.options
+    const inputs = this.#writerInputs.get(topic) ?? new WriterInputs(idleWatermarkLagMs)
     this.#writerInputs.set(topic, inputs)
     const byId = Map.groupBy(feeders, ({ options }) => options.subtopology.applicationId)
     const commits = new Map([...byId].map(([id, all]) => [id, all.flatMap((it) => it.#committed)]))
-    return inputs.update(upstream?.(topic) ?? [], [commits, commits], clock.monotonic())
+    const start = { requestedAt: clock.monotonic(), wallClockTime: clock.now() }
+    return inputs.update(upstream?.(topic) ?? [], [commits, commits], start.requestedAt, start)
   }
 
   #fetch(topic: string, from: bigint, maxRecords: number): boolean {

@@ -43,6 +43,8 @@ export class PersistentQueries implements AsyncDisposable {
         streamTopics: other.sources.flatMap((it) =>
           timed.has(other) && it.kind === 'STREAM' ? it.topic : [],
         ),
+        idleWatermarkLagMs:
+          Number(other.properties['naru.query.idle.watermark.lag.ms']) || undefined,
         applicationId: applications.get(other.id) as string,
         inputTopics: other.sources.map((source) => source.topic),
         writesVersions: versionWriters.has(other),
