@@ -35,6 +35,14 @@ it.each([
   ['TRANSFORM(ARRAY[1, n], x => x + 1)', '[2,null]', 'null'],
   ['ROUND(-2.5)', '-3', '-2'],
   ['ROUND(9.5)', '10', 'null'],
+  ['ROUND(9.99, 1) = 10', 'true', 'null'],
+  ['CEIL(9.5) = 10', 'true', 'null'],
+  ['FLOOR(-9.5) = -10', 'true', 'null'],
+  ["INSTR('😀a😀a', 'a')", '2', '3'],
+  ["INSTR('😀a😀a', 'a', 3)", '4', '3'],
+  ["INSTR('aa😀', 'a', -3)", '1', '2'],
+  ["LPAD('😀ab', 2, 'x')", '😀a', '😀'],
+  ["RPAD('a', 4, '😀x')", 'a😀x😀', 'a😀x'],
   ["SUBSTRING('abc', 0, 2)", 'a', 'ab'],
   ["SUBSTRING('abc', 2, -1)", 'null', ''],
   ["LEN(TRIM(' a\t '))", '2', '1'],
@@ -49,6 +57,16 @@ it.each([
 })
 
 describe('GROUP BY', () => {
+  it.each([
+    [0, 1],
+    [1, 0],
+  ])('takes NaN as the greatest number in any order of rows: %d, %d', async (...values) => {
+    const x = 'CAST(n AS DOUBLE) / n'
+    const statement = `CREATE TABLE out AS SELECT id, ARRAY[MIN(${x}), MAX(${x})] AS x FROM s GROUP BY id`
+    const inputs = values.map((n): Input => ['s', 1, { n }])
+    expect(await resultsOf(statement, inputs)).toEqual([{ 1: '[1.0,NaN]' }, { 1: '[1.0,NaN]' }])
+  })
+
   it.each([
     'SUM(n) FROM t',
     'SUM(n) FROM (SELECT * FROM t)',

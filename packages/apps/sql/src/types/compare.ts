@@ -9,7 +9,13 @@ export function comparatorOf(type: SqlType): Comparator | undefined {
   if (isContainer(type)) return undefined
   if (type.kind === 'DECIMAL') return (a, b) => (a as Decimal).comparedTo(b as Decimal)
   if (type.kind === 'BYTES') return (a, b) => Buffer.compare(a as Buffer, b as Buffer)
+  if (type.kind === 'DOUBLE') return (a, b) => compareDoubles(a as number, b as number)
   return (a, b) => ((a as number) < (b as number) ? -1 : (a as number) > (b as number) ? 1 : 0)
+}
+
+/** NaN is the greatest, as in a sort key. Otherwise MAX would depend on the order of its rows. */
+function compareDoubles(a: number, b: number): number {
+  return a < b ? -1 : a > b ? 1 : Number(Number.isNaN(a)) - Number(Number.isNaN(b))
 }
 
 /** Deep equality of two values of one type. NULL equals NULL. */

@@ -43,6 +43,23 @@ function ofDecimal(
   }
 }
 
+/** The type of the first argument, with room for the digit that 9.5 gains when it is rounded up. */
+function typeWithCarry(call: Call): SqlType {
+  const { precision, scale } = typeOfFirst(call) as DecimalType
+  return decimalOf(Math.min(precision + 1, maxPrecision), scale)
+}
+
+function directedRounding(name: string, description: string, method: 'ceil' | 'floor') {
+  const others = [...integersUnchanged, fixed([DOUBLE], DOUBLE, Math[method])]
+  const round = (x: Decimal) => x[method]()
+  return withKsqldb(
+    scalar(name, description, others, ofDecimal(round, { returns: typeWithCarry })),
+    'fails if a DECIMAL outgrows its type.',
+    others,
+    ofDecimal(round),
+  )
+}
+
 /** The overloads that ROUND and TRUNC share. Negative places are left of the decimal point. */
 function rounding(mode: Rounding, toInteger: (x: number) => number): ScalarOverload[] {
   const round = (x: Decimal, places: number) =>
@@ -60,7 +77,10 @@ function rounding(mode: Rounding, toInteger: (x: number) => number): ScalarOverl
       return rounded === 0 ? 0 : rounded
     }),
     ofDecimal(round, { returns: integerPart }),
-    ofDecimal(round, { parameters: [ANY_DECIMAL, INTEGER] }),
+    ofDecimal(round, {
+      parameters: [ANY_DECIMAL, INTEGER],
+      returns: mode === Decimal.ROUND_HALF_UP ? typeWithCarry : typeOfFirst,
+    }),
   ]
 }
 
@@ -95,20 +115,8 @@ export const mathFunctions = [
     fixed([DOUBLE], DOUBLE, Math.abs),
     ofDecimal((x) => x.abs()),
   ),
-  scalar(
-    'CEIL',
-    'Rounds up to an integer.',
-    integersUnchanged,
-    fixed([DOUBLE], DOUBLE, Math.ceil),
-    ofDecimal((x) => x.ceil()),
-  ),
-  scalar(
-    'FLOOR',
-    'Rounds down to an integer.',
-    integersUnchanged,
-    fixed([DOUBLE], DOUBLE, Math.floor),
-    ofDecimal((x) => x.floor()),
-  ),
+  directedRounding('CEIL', 'Rounds up to an integer.', 'ceil'),
+  directedRounding('FLOOR', 'Rounds down to an integer.', 'floor'),
   withKsqldb(
     scalar(
       'ROUND',

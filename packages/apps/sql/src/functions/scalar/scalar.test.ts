@@ -30,6 +30,8 @@ describe('scalar functions', () => {
       SPLIT('a,,b', ',') → ["a","","b"]
       SPLIT_TO_MAP('a=1&b&a=2', '&', '=') → {"a":"2"}
       REPLACE('a.b', '.', '$&') → "a$&b"
+      REPLACE('😀', '', '-') → "-😀-"
+      SPLIT('a😀', '')[2] → "😀"
       INSTR('banana', 'an', 1, 2) → 4
       INSTR('banana', 'an', -1, 2) → 2
       INSTR('banana', 'an', -1, 3) → 0

@@ -23,13 +23,13 @@ const aliases: Readonly<Record<string, string>> = {
 }
 
 /** Slices by code point. */
-function slice(text: string, start: number, end?: number): string {
+export function slice(text: string, start: number, end?: number): string {
   if (!/[\ud800-\udfff]/.test(text)) return text.slice(start, end)
   checkStringLength(text.length)
   return [...text].slice(start, end).join('')
 }
 
-function lengthOf(text: string): number {
+export function lengthOf(text: string): number {
   let length = 0
   for (const _ of text) length++
   return length

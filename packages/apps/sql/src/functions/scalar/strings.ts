@@ -5,7 +5,7 @@ import type { SqlValue } from '../../types/value.ts'
 import { acceptingNull, fixed, optional, scalar, variadic, withKsqldb } from '../builders.ts'
 import type { ScalarOverload } from '../definition.ts'
 import { checkArrayLength, checkSearch, checkStringLength, maxArrayLength } from '../limits.ts'
-import { substr } from './standard.ts'
+import { lengthOf, slice, substr } from './standard.ts'
 
 /** Adds the overload for BYTES, which runs the implementation on one character per byte. */
 function alsoForBytes(overload: ScalarOverload): ScalarOverload[] {
@@ -28,6 +28,7 @@ function alsoForBytes(overload: ScalarOverload): ScalarOverload[] {
 }
 
 const strings = arrayOf(STRING)
+const betweenCodePoints = /(?:)/u
 
 const ofString = (name: string, description: string, apply: (text: string) => string) =>
   scalar(name, description, fixed([STRING], STRING, apply))
@@ -39,13 +40,26 @@ export function join(parts: readonly (string | null)[], separator: string): stri
   return present.join(separator)
 }
 
-function padding(pad: (text: string, length: number, fill: string) => string): ScalarOverload[] {
-  return alsoForBytes(
-    fixed([STRING, INTEGER, STRING], STRING, (text: string, length: number, fill: string) => {
-      if (length < 0 || fill === '') return null
-      checkStringLength(length)
-      return pad(text.slice(0, length), length, fill)
-    }),
+function padding(name: string, side: 'left' | 'right') {
+  const overloads = (count: typeof lengthOf, cut: typeof slice) =>
+    alsoForBytes(
+      fixed([STRING, INTEGER, STRING], STRING, (text: string, length: number, fill: string) => {
+        if (length < 0 || fill === '') return null
+        checkStringLength(length)
+        const kept = cut(text, 0, length)
+        const [missing, fillLength] = [length - count(kept), count(fill)]
+        const pad =
+          fill.repeat(Math.floor(missing / fillLength)) + cut(fill, 0, missing % fillLength)
+        return join(side === 'left' ? [pad, kept] : [kept, pad], '')
+      }),
+    )
+  return withKsqldb(
+    scalar(name, `Pads on the ${side}, or truncates, to a length.`, overloads(lengthOf, slice)),
+    'counts UTF-16 code units.',
+    overloads(
+      (text) => text.length,
+      (text, start, end) => text.slice(start, end),
+    ),
   )
 }
 
@@ -56,7 +70,7 @@ function substring(text: string, position: number, length = text.length): string
 
 function split(text: string, separator: string): string[] {
   checkSearch(text, separator)
-  const parts = text === '' ? [''] : text.split(separator, maxArrayLength + 1)
+  const parts = text === '' ? [''] : text.split(separator || betweenCodePoints, maxArrayLength + 1)
   checkArrayLength(parts.length)
   return parts
 }
@@ -70,7 +84,7 @@ function splitToMap(text: string, entrySeparator: string, separator: string) {
 
 function replace(text: string, search: string, replacement: string): string {
   checkSearch(text, search)
-  return join(search === '' ? ['', ...text.split(''), ''] : text.split(search), replacement)
+  return join(search === '' ? ['', ...text, ''] : text.split(search), replacement)
 }
 
 function instr(text: string | null, search: string | null, position = 1, occurrence = 1): number {
@@ -83,6 +97,16 @@ function instr(text: string | null, search: string | null, position = 1, occurre
     if (index < 0) return 0
   }
   return index + 1
+}
+
+/** Like `instr`, but with the positions that SUBSTRING takes. */
+function instrByCodePoint(text: string, search: string, position = 1, occurrence = 1): number {
+  const surplusOf = (part: string) => part.length - lengthOf(part)
+  let start = position
+  if (position > 1) start += surplusOf(slice(text, 0, position - 1))
+  if (position < -1) start -= surplusOf(slice(text, position + 1))
+  const found = instr(text, search, start, occurrence)
+  return found === 0 ? 0 : found - surplusOf(text.slice(0, found - 1))
 }
 
 function fromEscapes(text: string): string | null {
@@ -140,7 +164,7 @@ function trimSpaces(text: string): string {
 
 const concat = (...parts: string[]) => join(parts, '')
 const concatPresent = alsoForBytes(variadic(fixed([STRING], STRING, concat)))
-const instrOverload = fixed([STRING, STRING, INTEGER, INTEGER], INTEGER, instr)
+const instrParameters = [STRING, STRING, INTEGER, INTEGER]
 const slicing = (apply: typeof substring) =>
   optional(1, fixed([STRING, INTEGER, INTEGER], STRING, apply)).flatMap(alsoForBytes)
 
@@ -189,16 +213,8 @@ export const stringFunctions = [
     'counts UTF-16 code units, and a position before the start is 1.',
     slicing(substring),
   ),
-  scalar(
-    'LPAD',
-    'Pads on the left, or truncates, to a length.',
-    padding((text, length, fill) => text.padStart(length, fill)),
-  ),
-  scalar(
-    'RPAD',
-    'Pads on the right, or truncates, to a length.',
-    padding((text, length, fill) => text.padEnd(length, fill)),
-  ),
+  padding('LPAD', 'left'),
+  padding('RPAD', 'right'),
   scalar(
     'SPLIT',
     'Splits at each separator.',
@@ -218,10 +234,10 @@ export const stringFunctions = [
     scalar(
       'INSTR',
       'The position of a substring, or 0. Optional: where to start (backward if negative), and which occurrence.',
-      optional(2, instrOverload),
+      optional(2, fixed(instrParameters, INTEGER, instrByCodePoint)),
     ),
-    '0 for NULL.',
-    optional(2, acceptingNull(instrOverload)),
+    'counts UTF-16 code units, and is 0 for NULL.',
+    optional(2, acceptingNull(fixed(instrParameters, INTEGER, instr))),
   ),
   scalar(
     'CHR',
