@@ -103,7 +103,7 @@ export interface UpstreamApplication {
    */
   readonly streamTopics?: readonly string[] | undefined
   /**
-   * Its option of that name, by which those of the `streamTopics` that are silent follow the clock.
+   * The option of that application, by which its silent `streamTopics` follow the wall clock.
    *
    * @internal
    */
