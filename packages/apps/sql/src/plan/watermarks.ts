@@ -3,10 +3,11 @@ import { SqlError } from '../errors.ts'
 import type { WindowClause } from '../parser/ast.ts'
 import { inputsOf, type Step } from './steps.ts'
 
-/** Whether the step emits its rows as their windows close, and so in order. */
+/** Whether the step emits its rows as the watermark passes them, and so in order. */
 function emitsOnClose(step: Step): boolean {
   if (step.kind === 'window') return step.type === 'SESSION'
-  return step.kind === 'windowResults' || (step.kind === 'rank' && step.resultTimeMs !== undefined)
+  if (step.kind === 'rank') return (step.resultTimeMs ?? step.graceMs) !== undefined
+  return step.kind === 'windowResults' || step.kind === 'over'
 }
 
 /** A lookup keeps the time of the stream's row. */
