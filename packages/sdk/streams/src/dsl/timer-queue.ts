@@ -39,6 +39,12 @@ export class TimerQueue {
     this.set(time, id, data)
   }
 
+  /** The exact time of the first timer, or infinity. */
+  findEarliest(): number {
+    this.firstBefore(Infinity)
+    return this.earliest
+  }
+
   delete(time: number, id: Binary): void {
     this.#store.delete(entryIdOf(time, id), this.#context.task.runner.current?.timestamp ?? time)
   }

@@ -121,6 +121,7 @@ function withTimers<K, V, K2, V2, Cursor>(
   const timers = new TimerQueue(store, context)
   const time = options.usesWallClock ? wallClockOf(context, name) : context.operatorTime(name)
   const records = new RecordCodec<K, V>(context, input)
+  if (options.onlySorts) context.task.sortingTimes.push(() => timers.findEarliest())
   const processor = supplier({
     forward: (record) => context.forward(record),
     get streamTime() {

@@ -7,6 +7,9 @@ import type { Clock } from '@naru/base'
 import type { Head, InputState } from './input.ts'
 import type { EndOffsets, Lookup } from './ports.ts'
 
+/** How often to ask again while an upstream application sorts the records that come first. */
+const sortingPollMs = 500
+
 interface Ends extends EndOffsets {
   /** The position that each channel of a repartition topic reports once it has no backlog. */
   positionsOf(topic: string): readonly bigint[]
@@ -90,11 +93,16 @@ export class IdleDetector {
    * @param marginMs How much earlier than that a lookup may be, to limit their rate.
    */
   isLoaded(head: Head, position: bigint, marginMs = 0): boolean {
-    const isRecent = (lookup: Lookup) => precedes(head, lookup, marginMs)
+    const covers = (lookup: Lookup) =>
+      precedes(head, lookup, marginMs) && head.mergeTime < (lookup.sortingTime ?? Infinity)
     // A goal is kept until it is reached. A busy task would never reach one that keeps moving.
-    if (!this.#goal?.lookups.every(isRecent)) {
+    if (!this.#goal?.lookups.every(covers)) {
+      const isRecent = (lookup: Lookup) =>
+        covers(lookup) ||
+        (precedes(head, lookup, marginMs) &&
+          !this.#idleness.hasReached(lookup.requestedAt + sortingPollMs))
       const ends = this.#idleness.endsFor(this.#topic, isRecent)
-      if (ends === undefined) return false
+      if (!ends?.lookupsOf(this.#topic).every(covers)) return false
       this.#goal = { lookups: ends.lookupsOf(this.#topic), position: this.#positionAt(ends) }
     }
     return position >= this.#goal.position

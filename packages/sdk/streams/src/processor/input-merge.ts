@@ -83,7 +83,7 @@ export class InputMerge {
       )
       for (const table of plan?.awaitedTables.get(entry.input.topic) ?? []) {
         const other = entries.find(({ input }) => input.topic === table.topic)
-        if (other) entry.gates.push(new TableGate(other, table, this.#idleness, scope.futureLimit))
+        if (other) entry.gates.push(new TableGate(other, table, this.#idleness, scope))
       }
     }
     this.inputs = entries.map(({ input }) => input)

@@ -139,7 +139,8 @@ export class PartitionClock {
     const found = this.#idleness.hasReached(dueAt) ? this.#lookupSince(dueAt) : undefined
     if (found === undefined) return
     const { heldTime = Infinity, slowestSourceTime = Infinity, writerInputs = [] } = found.lookup
-    let limit = this.#timing.feedsDeadline ? Math.min(heldTime, slowestSourceTime) : Infinity
+    let limit = found.lookup.sortingTime ?? Infinity
+    if (this.#timing.feedsDeadline) limit = Math.min(limit, heldTime, slowestSourceTime)
     // Unordered writers do not merge their inputs, so one that still advances can be far behind.
     for (const { time, advancedAt } of this.#isUnordered ? writerInputs : [])
       if (advancedAt > sample.takenAt) limit = Math.min(limit, time)
@@ -159,7 +160,8 @@ export class PartitionClock {
     this.#idleness.needsEndOffsets ||= now >= requestedAt + Math.min(lagMs, clockStepMs)
     const found = this.#lookupSince(idleAt)
     if (found === undefined || this.#position < found.endOffset) return -1
-    return Math.min(found.lookup.wallClockTime - lagMs, found.lookup.heldTime ?? Infinity)
+    const { wallClockTime, heldTime = Infinity, sortingTime = Infinity } = found.lookup
+    return Math.min(wallClockTime - lagMs, heldTime, sortingTime)
   }
 
   #lookupSince(moment: number): { lookup: Lookup; endOffset: bigint } | undefined {

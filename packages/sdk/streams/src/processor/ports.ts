@@ -66,6 +66,8 @@ export interface Lookup {
   readonly wallClockTime: number
   /** The event time up to which upstream applications have released the results that they delay. */
   readonly heldTime?: number
+  /** The earliest record that they have read but are still sorting, which is a backlog too. */
+  readonly sortingTime?: number
   /** The time of the slowest stream that an upstream application combines with another. */
   readonly slowestSourceTime?: number
   readonly writerInputs?: readonly WriterInput[]

@@ -16,7 +16,13 @@ import type {
 import { checkSynchronous, type Step } from './step-runner.ts'
 import { TaskGraph } from './task-graph.ts'
 import { type AsyncStage, TaskScope } from './task-scope.ts'
-import { encodeHeldTime, encodeVersionsSince, versionsSinceOf, watermarksIn } from './watermarks.ts'
+import {
+  encodeHeldTime,
+  encodeSortingTime,
+  encodeVersionsSince,
+  versionsSinceOf,
+  watermarksIn,
+} from './watermarks.ts'
 
 /**
  * Runs one partition of a sub-topology, without I/O. The caller repeats:
@@ -227,7 +233,9 @@ export class StreamTask {
     this.#assertFlushed()
     this.#hasUncommittedWork = false
     this.#scope.isCommitRequested = false
-    const fields = this.#constantFields + encodeHeldTime(this.#graph.heldTime)
+    const sortingTime = Math.min(...this.#scope.sortingTimes.map((timeOf) => timeOf()))
+    const fields =
+      this.#constantFields + encodeHeldTime(this.#graph.heldTime) + encodeSortingTime(sortingTime)
     return this.#graph.merge.inputs.flatMap((input) => {
       const { topic, nextOffset: offset } = input
       const metadata = watermarks.encode(input.partitionTime) + input.metadata + fields

@@ -1,7 +1,7 @@
 import type { AwaitedTable } from '../topology/lookup-plan.ts'
-import type { FutureLimit } from './future-limit.ts'
 import type { Idleness } from './idleness.ts'
 import { type Head, type Input, mustWaitFor } from './input.ts'
+import type { TaskScope } from './task-scope.ts'
 
 /** The records that are due within this time share one lookup of end offsets. */
 const dueStepMs = 100
@@ -24,13 +24,13 @@ export class TableGate {
   readonly #table: Peeked
   readonly #plan: AwaitedTable
   readonly #idleness: Idleness
-  readonly #limit: FutureLimit
+  readonly #scope: TaskScope
 
-  constructor(table: Peeked, plan: AwaitedTable, idleness: Idleness, limit: FutureLimit) {
+  constructor(table: Peeked, plan: AwaitedTable, idleness: Idleness, scope: TaskScope) {
     this.#table = table
     this.#plan = plan
     this.#idleness = idleness
-    this.#limit = limit
+    this.#scope = scope
   }
 
   get topic(): string {
@@ -47,13 +47,22 @@ export class TableGate {
     const { graceMs, delayMs } = this.#plan
     if (graceMs === undefined) return true
     const { input, head: next } = this.#table
-    const time = this.#limit.isEarly(head.timestamp) ? head.mergeTime : head.timestamp
+    const time = this.#scope.futureLimit.isEarly(head.timestamp) ? head.mergeTime : head.timestamp
     const mergeTime = time + graceMs + delayMs
     if (input.time > mergeTime) return true
     // A window before the table may have the version already, and only time releases it.
     if (delayMs > 0 || (next?.mergeTime ?? Infinity) <= mergeTime) return false
     if (mustWaitFor(input.stateFor({ ...head, mergeTime }, true))) return false
-    return this.#hasLagElapsed(head, time, graceMs)
+    return this.#isSorted() && this.#hasLagElapsed(head, time, graceMs)
+  }
+
+  /** The rows of an unordered stream become versions only when time reaches them. */
+  #isSorted(): boolean {
+    const { sortedTopics } = this.#plan
+    const isReached = (topic: string) =>
+      this.#table.input.time >= (this.#scope.options.sourceTimes?.of(topic) ?? -1)
+    // Time never passes the slowest of several streams.
+    return sortedTopics.length === 0 || sortedTopics.some(isReached)
   }
 
   #hasLagElapsed(head: Head, time: number, graceMs: number): boolean {

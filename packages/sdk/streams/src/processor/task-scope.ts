@@ -39,6 +39,8 @@ export class TaskScope {
   readonly asyncStages: AsyncStage[] = []
   /** Upstream first. */
   readonly updateBuffers: UpdateBuffer[] = []
+  /** For each operator that sorts an unordered stream, the earliest timestamp that it holds. */
+  readonly sortingTimes: (() => number)[] = []
   readonly pendingWork: PendingWork
   /** The highest timestamp of the records that have advanced time. */
   streamTime = -1

@@ -102,6 +102,12 @@ export const encodeHeldTime = (time: number) => (time === Infinity ? '' : ` held
 export const heldTimeOf = (metadata: string) =>
   Number(/ held=(-?\d+)/.exec(metadata)?.[1] ?? Infinity)
 
+/** Another such field. See `Lookup.sortingTime`. */
+export const encodeSortingTime = (time: number) => (time === Infinity ? '' : ` sorting=${time}`)
+
+export const sortingTimeOf = (metadata: string) =>
+  Number(/ sorting=(\d+)/.exec(metadata)?.[1] ?? Infinity)
+
 /** A field of the tasks that write every update in order. See `Lookup.versionsSince`. */
 export const encodeVersionsSince = (time: number) => ` since=${time}`
 

@@ -1,5 +1,5 @@
 import type { Lookup, UpstreamApplication, WriterInput } from './ports.ts'
-import { heldTimeOf, partitionTimeOf } from './watermarks.ts'
+import { heldTimeOf, partitionTimeOf, sortingTimeOf } from './watermarks.ts'
 
 /** The committed offsets of applications, by their IDs. */
 type Commits = ReadonlyMap<
@@ -10,7 +10,10 @@ type Commits = ReadonlyMap<
 type Span = readonly [first: Commits, last: Commits]
 type Start = Pick<Lookup, 'requestedAt' | 'wallClockTime'>
 
-export type WriterProgress = Pick<Lookup, 'heldTime' | 'slowestSourceTime' | 'writerInputs'>
+export type WriterProgress = Pick<
+  Lookup,
+  'heldTime' | 'sortingTime' | 'slowestSourceTime' | 'writerInputs'
+>
 
 /** Follows the event time of each partition of the `streamTopics` of upstream applications. */
 export class WriterInputs {
@@ -67,7 +70,10 @@ export class WriterInputs {
         slowestSourceTime = Math.min(slowestSourceTime, time)
       }
     }
-    return { heldTime, slowestSourceTime }
+    const sortingTime = [...first.values(), ...last.values()]
+      .flat()
+      .reduce((time, { metadata }) => Math.min(time, sortingTimeOf(metadata ?? '')), Infinity)
+    return { heldTime, sortingTime, slowestSourceTime }
   }
 
   /**

@@ -17,6 +17,8 @@ export interface AwaitedTable {
   readonly graceMs: number | undefined
   /** How far operators or sources can delay its records before they become versions. */
   readonly delayMs: number
+  /** The input topics whose records are sorted on their way to the table. */
+  readonly sortedTopics: readonly string[]
 }
 
 /** A join, and the nodes that compute one of its tables and have nothing to do with a stream. */

@@ -198,11 +198,14 @@ function lookupWaitsOf(
   for (const { join, timing, nodes } of tables) {
     const writers = nodes.filter(({ name }) => timing.versionedBy.includes(name))
     const delayMs = Math.max(0, ...writers.map((writer) => flow.delayOf(writer)))
+    const sortedTopics = [...closure(writers, flow.inputsOf)]
+      .filter((node) => timingOf(node).onlySorts)
+      .flatMap((sorter) => flow.sourcesOf(sorter).flatMap(topicsOf))
     for (const stream of flow.topicsBefore([join])) {
       const awaited = flow
         .topicsBefore(nodes)
         .filter((topic) => waits.get(stream)?.includes(topic))
-        .map((topic) => ({ topic, graceMs: timing.graceMs, delayMs }))
+        .map((topic) => ({ topic, graceMs: timing.graceMs, delayMs, sortedTopics }))
       awaitedTables.set(stream, [...(awaitedTables.get(stream) ?? []), ...awaited])
     }
   }
