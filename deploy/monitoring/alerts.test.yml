@@ -335,6 +335,20 @@ tests:
           - { labels: '{alertname="NaruConnectTaskFailed"}', value: 1 }
           - { labels: '{alertname="NaruSqlQueryFailed"}', value: 1 }
 
+  - name: a table that is set aside, but not one that is loading
+    interval: 1m
+    input_series:
+      - { series: 'naru_connect_tables{state="set_aside"}', values: 0+0x9 1+0x10 }
+      - { series: 'naru_connect_tables{state="loading"}', values: 1+0x20 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 17m
+        exp_samples:
+          - { labels: '{alertname="NaruConnectTableSetAside"}', value: 1 }
+
   - name: a mirror that fails or skips records
     interval: 1m
     input_series:

@@ -362,6 +362,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has failed connector tasks'
 
+      - alert: NaruConnectTableSetAside
+        expr: naru_connect_tables{state="set_aside"} > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Connector {{ $labels.connector }} has set tables aside, and does not copy them'
+
       - alert: NaruSqlQueryFailed
         expr: naru_sql_failed_queries > 0
         for: 5m

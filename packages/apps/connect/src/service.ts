@@ -1,4 +1,4 @@
-import { addCounter, addGauge, defineService } from '@naru/service-kit'
+import { addCounter, addGauge, addLabeledGauge, defineService } from '@naru/service-kit'
 import { Worker, type WorkerDependencies } from './cluster/worker.ts'
 import { fenceZombies } from './cluster/zombie-fencing.ts'
 import { Planner } from './config/planner.ts'
@@ -45,6 +45,13 @@ function addMetrics({ metrics }: WorkerContext, worker: Worker): void {
       worker.countTasks(state),
     )
   }
+  addLabeledGauge(
+    metrics,
+    'naru_connect_tables',
+    'Tables of the tasks of this worker that are loading, following or set aside.',
+    ['connector', 'state'],
+    () => worker.countTables(),
+  )
   const counter = (name: string, help: string, read: () => number) =>
     addCounter(metrics, `naru_connect_${name}_total`, help, read)
   counter('records', 'Records that the tasks have moved.', () => worker.counters.records)

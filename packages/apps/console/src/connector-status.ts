@@ -2,14 +2,17 @@
 
 interface Status {
   readonly connector: { readonly state: string }
-  readonly tasks: readonly { readonly state: string }[]
+  readonly tasks: readonly {
+    readonly state: string
+    readonly table_counts?: Readonly<Record<string, number>>
+  }[]
 }
 
-/** A worker reports a connector as running whatever the state of its tasks. */
+/** A worker reports a connector as running whatever the state of its tasks and tables. */
 export function overallState({ connector, tasks }: Status): string {
   const states = new Set(tasks.map(({ state }) => state))
   if (states.has('FAILED')) return 'FAILED'
   if (connector.state !== 'RUNNING') return connector.state
-  if (states.size > 1) return 'DEGRADED'
+  if (states.size > 1 || tasks.some((task) => task.table_counts?.['SET_ASIDE'])) return 'DEGRADED'
   return [...states][0] ?? 'NO_TASKS'
 }

@@ -10,18 +10,22 @@ export function addGauge(metrics: Registry, name: string, help: string, read: ()
   })
 }
 
-/** Adds a gauge whose series are replaced on each scrape. `labels` follow `labelNames`. */
-export function addLabeledGauge(
+/** Adds a gauge whose series are read on each scrape. Values with equal labels are summed. */
+export function addLabeledGauge<Label extends string>(
   metrics: Registry,
-  options: { readonly name: string; readonly help: string; readonly labelNames: readonly string[] },
-  read: () => Iterable<{ readonly labels: readonly string[]; readonly value: number }>,
+  name: string,
+  help: string,
+  labelNames: readonly Label[],
+  read: () => Iterable<readonly [Record<Label, string>, number]>,
 ): void {
-  const gauge: Gauge = new Gauge({
-    ...options,
+  const gauge: Gauge = new Gauge<string>({
+    name,
+    help,
+    labelNames,
     registers: [metrics],
     collect() {
       gauge.reset()
-      for (const { labels, value } of read()) gauge.labels(...labels).set(value)
+      for (const [labels, value] of read()) gauge.inc(labels, value)
     },
   })
 }

@@ -1,5 +1,6 @@
 import type { Clock, Logger } from '@naru/base'
 import type { ConfigKeys, ConfigOf, ConfigProblem } from './config.ts'
+import type { TableStatus } from './table-status.ts'
 
 /** The name and the config keys, which sources and sinks both have. */
 export interface ConnectorBase<Keys extends ConfigKeys> {
@@ -36,4 +37,11 @@ export interface TaskContext<Keys> {
    * @throws ConnectError if it leads outside the worker's allowed directories.
    */
   resolvePath(path: string): Promise<string>
+  /**
+   * Shows the state of a table in the task's status and metrics, until the next call for that table
+   * or the end of the task. A table that is set aside makes the connector unhealthy.
+   * @param table The qualified name in the source database.
+   * @param status Undefined if the table no longer concerns the task, as after it was dropped.
+   */
+  reportTable(table: string, status: TableStatus | undefined): void
 }

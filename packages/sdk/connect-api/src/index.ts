@@ -56,6 +56,7 @@ export type {
   TopicRecord,
 } from './source.ts'
 export { defineSource } from './source.ts'
+export type { TableProblem, TableStatus } from './table-status.ts'
 export type {
   ResendRequest,
   RowKey,

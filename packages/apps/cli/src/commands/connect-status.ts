@@ -1,6 +1,7 @@
 import { escapeIndented, escapeLine, exitCodes, printRows, table, type View } from '@naru/cli-kit'
 import { examples } from '@naru/cli-kit/program'
-import { fetchStatus, type TaskStatus } from '../connect/connector-view.ts'
+import type { ListedTable } from '@naru/connect'
+import { countTables, fetchStatus, stateOf, type TaskStatus } from '../connect/connector-view.ts'
 import { connectCommand } from '../connect/worker-connection.ts'
 
 const view: View<TaskStatus> = {
@@ -11,23 +12,46 @@ const view: View<TaskStatus> = {
     { name: 'state', type: 'string', value: ({ state }) => state },
     { name: 'worker', type: 'string', value: ({ worker_id }) => worker_id },
     { name: 'trace', type: 'string', in: 'json', value: ({ trace }) => trace },
+    { name: 'tables', type: 'object[]', in: 'json', value: ({ tables = [] }) => tables },
   ],
 }
 
+const wordsOf = (state: string) => state.toLowerCase().replace('_', ' ')
+
+function describeTable(listed: ListedTable): string {
+  const details = (['reason', 'key', 'column', 'remedy'] as const).flatMap((name) =>
+    listed[name] === undefined ? [] : `  ${name}: ${escapeLine(listed[name])}\n`,
+  )
+  return `${escapeLine(`${listed.table}: ${wordsOf(listed.state)}`)}\n${details.join('')}`
+}
+
+/** Counts the tables, and describes those that are not simply following. */
+function describeTables(tasks: readonly TaskStatus[]): string {
+  const tables = tasks.flatMap((task) => task.tables ?? [])
+  if (tables.length === 0) return ''
+  const counts = ['FOLLOWING', 'LOADING', 'SET_ASIDE'].map(
+    (state) => `${countTables(tasks, state)} ${wordsOf(state)}`,
+  )
+  const texts = new Set(tables.filter(({ state }) => state !== 'FOLLOWING').map(describeTable))
+  return `\nTables: ${counts.join(', ')}\n${[...texts].join('')}`
+}
+
 export const command = connectCommand('status', view)
-  .description('show the tasks of a connector; exits with 10 if one has failed')
+  .description('show tasks and tables; exits with 10 if one has failed or is set aside')
   .argument('<name>')
   .addHelpText('after', examples('naru connect status orders'))
 
 command.action(async (name, options) => {
   const { format } = options
-  const { type, connector, tasks } = await fetchStatus(name, options)
+  const status = await fetchStatus(name, options)
+  const { type, tasks } = status
   const traces = tasks.flatMap(({ id, trace }) =>
     trace === undefined ? [] : `\nTask ${id}: ${escapeIndented(trace)}\n`,
   )
   const text = () =>
-    `${escapeLine(name)} (${type}): ${connector.state}\n\n${table(view, tasks, format)}${traces.join('')}`
-  const healthy = tasks.every(({ state }) => state !== 'FAILED')
+    `${escapeLine(name)} (${type}): ${stateOf(status)}\n\n${table(view, tasks, format)}${traces.join('')}${describeTables(tasks)}`
+  const healthy =
+    tasks.every(({ state }) => state !== 'FAILED') && countTables(tasks, 'SET_ASIDE') === 0
   await printRows(view, tasks, { format, text, document: { healthy } })
   if (!healthy) process.exitCode = exitCodes.unhealthy
 })

@@ -1,7 +1,8 @@
 import { type Result, successLine, type View } from '@naru/cli-kit'
+import type { TableSummary } from '@naru/connect'
 import { type ConnectCommandOptions, callWorker, connectorPath } from './worker-connection.ts'
 
-export interface TaskStatus {
+export interface TaskStatus extends TableSummary {
   readonly id: number
   readonly state: string
   readonly worker_id: string | null
@@ -18,13 +19,24 @@ export interface ConnectorStatus {
 const count = (state: string) => (row: ConnectorStatus) =>
   row.tasks.filter((task) => task.state === state).length
 
+/** A table whose partitions belong to several tasks counts once for each. */
+export function countTables(tasks: readonly TaskStatus[], state: string): number {
+  return tasks.reduce((sum, task) => sum + (task.table_counts?.[state] ?? 0), 0)
+}
+
+/** The REST API has only Kafka's states, in which a connector with such a table is running. */
+export function stateOf({ connector, tasks }: ConnectorStatus): string {
+  const isDegraded = connector.state === 'RUNNING' && countTables(tasks, 'SET_ASIDE') > 0
+  return isDegraded ? 'DEGRADED' : connector.state
+}
+
 export const connectorView: View<ConnectorStatus> = {
   kind: 'ConnectorList',
   name: ({ name }) => name,
   fields: [
     { name: 'name', type: 'string', value: ({ name }) => name },
     { name: 'type', type: 'string', value: ({ type }) => type },
-    { name: 'state', type: 'string', value: ({ connector }) => connector.state },
+    { name: 'state', type: 'string', value: stateOf },
     { name: 'tasks', type: 'int32', value: ({ tasks }) => tasks.length },
     { name: 'running', type: 'int32', value: count('RUNNING') },
     { name: 'restarting', type: 'int32', value: count('RESTARTING') },

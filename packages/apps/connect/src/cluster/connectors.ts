@@ -11,6 +11,7 @@ import {
 } from '../storage/config-state.ts'
 import type { ConfigStore } from '../storage/config-store.ts'
 import type { StatusStore, StoredStatus } from '../storage/status-store.ts'
+import type { TableSummary } from '../tasks/table-statuses.ts'
 import type { WorkerGroup } from './worker-group.ts'
 
 export interface ConnectorDependencies {
@@ -20,7 +21,7 @@ export interface ConnectorDependencies {
   readonly group: Pick<WorkerGroup, 'assignment'>
 }
 
-export interface TaskState {
+export interface TaskState extends TableSummary {
   readonly id: number
   readonly state: string
   readonly worker_id: string | null
@@ -60,8 +61,9 @@ export class Connectors {
     const tasks = Array.from({ length: taskCount }, (_, id): TaskState => {
       const status = live.get(id)
       if (status?.version !== version) return { id, state: 'UNASSIGNED', worker_id: null }
-      const { state, worker_id, trace } = status
-      return { id, state, worker_id, ...(trace !== null && { trace }) }
+      const { state, worker_id, trace, tables, table_counts } = status
+      const summary = tables && table_counts && { tables, table_counts }
+      return { id, state, worker_id, ...(trace !== null && { trace }), ...summary }
     })
     const isRunning =
       targetState === 'STARTED' || (targetState === 'STOPPED' && this.hasTasks(name))

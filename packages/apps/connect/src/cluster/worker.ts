@@ -87,6 +87,15 @@ export class Worker implements AsyncDisposable {
     return [...this.#tasks.values()].filter(({ status }) => status?.state === state).length
   }
 
+  /** The number of each task's tables in each state. */
+  *countTables(): Generator<[{ connector: string; state: string }, number]> {
+    for (const { spec, supervisor } of this.#tasks.values()) {
+      for (const [state, count] of Object.entries(supervisor?.tables.table_counts ?? {})) {
+        yield [{ connector: spec.connector, state: state.toLowerCase() }, count]
+      }
+    }
+  }
+
   /** The tasks commit and stop before the worker leaves the group. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#reconcile()
@@ -153,7 +162,10 @@ export class Worker implements AsyncDisposable {
     void this.#reconcile()
   }
 
-  async #publish({ spec, status }: LocalTask, { onlyIfChanged = false } = {}): Promise<void> {
+  async #publish(
+    { spec, status, supervisor }: LocalTask,
+    { onlyIfChanged = false } = {},
+  ): Promise<void> {
     if (status === undefined) return
     const { statuses } = this.#dependencies
     const record = {
@@ -162,13 +174,14 @@ export class Worker implements AsyncDisposable {
       worker_id: this.group.workerId,
       generation: this.group.assignment?.generation ?? -1,
       version: spec.version,
+      ...(status.state === 'RUNNING' && supervisor?.tables),
     }
     const stored = { ...statuses.tasks(spec.connector).get(spec.id), generation: record.generation }
     if (onlyIfChanged && isDeepStrictEqual(stored, record)) return
     await statuses.publish(spec.connector, spec.id, record)
   }
 
-  /** A write may have failed, or a former owner may have overwritten it. */
+  /** Tables change their states, a write may fail, and a former owner may overwrite a status. */
   async #repairStatuses(): Promise<void> {
     const { clock, signal } = this.#context
     while (!signal.aborted) {

@@ -1,11 +1,12 @@
 /** What a caller may see of a connector. */
 import { type Caller, HttpError } from '@naru/service-kit'
-import type { Connectors } from '../cluster/connectors.ts'
+import type { Connectors, TaskState } from '../cluster/connectors.ts'
 import { redactUrls } from '../config/secrets.ts'
 
 export type ConnectorView = Pick<Connectors, 'info' | 'status'>
 
 const hiddenTrace = 'The trace requires ALTER on the cluster, because it may quote records'
+const hiddenReason = 'The reason requires ALTER on the cluster, because it may quote records'
 
 /** A caller that cannot change connectors gets no traces, and only the hosts of URLs. */
 export async function viewOf(connectors: Connectors, caller: Caller): Promise<ConnectorView> {
@@ -17,11 +18,19 @@ export async function viewOf(connectors: Connectors, caller: Caller): Promise<Co
     },
     async status(connector) {
       const status = await connectors.status(connector)
-      const tasks = status.tasks.map((task) =>
-        task.trace === undefined ? task : { ...task, trace: hiddenTrace },
-      )
-      return { ...status, tasks }
+      return { ...status, tasks: status.tasks.map(withoutRecords) }
     },
+  }
+}
+
+function withoutRecords(task: TaskState): TaskState {
+  const tables = task.tables?.map(({ table, state, reason }) =>
+    reason === undefined ? { table, state } : { table, state, reason: hiddenReason },
+  )
+  return {
+    ...task,
+    ...(task.trace !== undefined && { trace: hiddenTrace }),
+    ...(tables && { tables }),
   }
 }
 

@@ -8,7 +8,17 @@ import {
   Type,
 } from '@naru/service-kit'
 import type { WorkerContext } from '../config/worker-keys.ts'
+import type { TableSummary } from '../tasks/table-statuses.ts'
 
+const optionalText = Type.Optional(Type.String())
+const tableShape = Type.Object({
+  table: Type.String(),
+  state: Type.String(),
+  reason: optionalText,
+  remedy: optionalText,
+  key: optionalText,
+  column: optionalText,
+})
 const statusShape = Type.Object({
   state: Type.String(),
   trace: Type.Union([Type.String(), Type.Null()]),
@@ -16,10 +26,12 @@ const statusShape = Type.Object({
   generation: Type.Integer(),
   /** The version of the connector that the task runs. Kafka's records lack it. */
   version: Type.Optional(Type.Integer()),
+  tables: Type.Optional(Type.Array(tableShape)),
+  table_counts: Type.Optional(Type.Record(Type.String(), Type.Integer())),
 })
 const parseStatus = compileParser(statusShape)
 
-export type StoredStatus = Static<typeof statusShape>
+export type StoredStatus = Omit<Static<typeof statusShape>, keyof TableSummary> & TableSummary
 
 /** By connector, then by task id or topic. */
 type Table<Key, Value> = Map<string, Map<Key, Value>>

@@ -9,6 +9,7 @@ import { redactingLogger } from '../config/secrets.ts'
 import { isTransient, traceOf } from './failures.ts'
 import { runSink } from './sink-runner.ts'
 import { runSource } from './source-runner.ts'
+import { TableStatuses, type TableSummary } from './table-statuses.ts'
 import type { TaskHost, TaskSpec, TaskStatus } from './task.ts'
 import { settlesWithin } from './waiting.ts'
 
@@ -39,12 +40,18 @@ export class Supervisor {
   readonly #onStatus: (status: TaskStatus) => void
   readonly #stopping = new AbortController()
   readonly #abandoning = new AbortController()
+  #tables: TableStatuses | undefined
 
   constructor(host: TaskHost, spec: TaskSpec, onStatus: (status: TaskStatus) => void) {
     this.#host = host
     this.#spec = spec
     this.#onStatus = onStatus
     this.done = this.#supervise()
+  }
+
+  /** What the task's latest run has reported. */
+  get tables(): TableSummary {
+    return this.#tables?.summary ?? {}
   }
 
   /** Lets the task commit and clean up, and abandons it if that takes too long. */
@@ -113,6 +120,7 @@ export class Supervisor {
     const reload = new AbortController()
     const keys = await this.#keyStoresOf(plan)
     void this.#watchSecrets({ plan, keys }, logger, ended.signal).then(() => reload.abort())
+    this.#tables = new TableStatuses(logger, plan.redact)
     const context = {
       connectorName: spec.connector,
       taskId: spec.id,
@@ -122,6 +130,7 @@ export class Supervisor {
       logger,
       resources,
       resolvePath: this.#resolvePath,
+      reportTable: this.#tables.report,
     }
     const signal = AbortSignal.any([this.#stopping.signal, reload.signal])
     const run = { host, spec, client, clock, logger, signal, context }

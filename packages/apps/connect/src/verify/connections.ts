@@ -38,6 +38,7 @@ export class Connections<Tables> implements AsyncDisposable {
       logger: silentLogger,
       signal: AbortSignal.any([signal, closed.signal]),
       resources,
+      reportTable() {},
       resolvePath: (path) =>
         confine(path, context.config['file.allowed.paths'], 'file.allowed.paths'),
     })

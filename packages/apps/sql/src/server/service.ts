@@ -76,14 +76,14 @@ function addQueryMetrics({ context, persistent }: Backend): void {
   const gauge = (
     name: string,
     help: string,
-    read: (progress: QueryProgress) => [value: number, ...labels: string[]] | null,
+    read: (progress: QueryProgress) => [value: number, labels?: Record<string, string>] | null,
     labelNames: readonly string[] = [],
   ) => {
-    const options = { name: `naru_sql_query_${name}`, help, labelNames: ['query', ...labelNames] }
-    addLabeledGauge(context.metrics, options, function* () {
+    const names = ['query', ...labelNames]
+    addLabeledGauge(context.metrics, `naru_sql_query_${name}`, help, names, function* () {
       for (const [id, { localProgress }] of persistent.runners) {
-        const [value, ...labels] = (localProgress && read(localProgress)) ?? []
-        if (value !== undefined) yield { labels: [id, ...labels], value }
+        const [value, labels] = (localProgress && read(localProgress)) ?? []
+        if (value !== undefined) yield [{ query: id, ...labels }, value]
       }
     })
   }
@@ -93,7 +93,7 @@ function addQueryMetrics({ context, persistent }: Backend): void {
   gauge(
     'held_back',
     '1 for the slowest source of a query.',
-    ({ heldBackBy }) => heldBackBy && [1, heldBackBy.source, heldBackBy.cause],
+    ({ heldBackBy }) => heldBackBy && [1, { source: heldBackBy.source, cause: heldBackBy.cause }],
     ['source', 'cause'],
   )
   gauge('late_rows', 'Late rows of the current tasks.', (it) => [it.lateRecords])

@@ -3,6 +3,7 @@ import type { ConfigKeys, ConfigOf, RawConfig } from '../config.ts'
 import type { DataError } from '../errors.ts'
 import type { ConnectRecord, SinkRecord } from '../record.ts'
 import type { PartitionOffset, SinkConnector, SinkTask } from '../sink.ts'
+import type { TableStatus } from '../table-status.ts'
 import { configure, type DriverOptions, taskContext } from './task-context.ts'
 
 /** By default a record has a null key, and belongs to partition 0 of the topic `test`. */
@@ -40,6 +41,8 @@ export class SinkDriver<Keys extends ConfigKeys = ConfigKeys> implements AsyncDi
   readonly dropped: { readonly record: SinkRecord; readonly reason: string }[] = []
   /** What a connector with `reportsResults` passed to `reportResult`. */
   readonly results: { readonly record: SinkRecord; readonly response: string }[] = []
+  /** What the task has passed to `reportTable` since its last start. */
+  readonly tables = new Map<string, TableStatus>()
   readonly #connector: SinkConnector<Keys>
   readonly #config: ConfigOf<Keys>
   readonly #options: DriverOptions
@@ -102,7 +105,8 @@ export class SinkDriver<Keys extends ConfigKeys = ConfigKeys> implements AsyncDi
 
   async #start(): Promise<RunningTask> {
     const stopping = new AbortController()
-    const context = taskContext(this.#config, stopping.signal, this.#options)
+    this.tables.clear()
+    const context = taskContext(this.#config, stopping.signal, this.#options, this.tables)
     this.#cleanup.use(context.resources)
     this.#cleanup.defer(() => stopping.abort())
     const task = await this.#connector.start({

@@ -4,6 +4,7 @@ import type { SourcePosition } from '../offsets.ts'
 import { parsePositions, stringifyPositions } from '../positions.ts'
 import type { ConnectRecord } from '../record.ts'
 import type { SourceBatch, SourceConnector, TopicRecord } from '../source.ts'
+import type { TableStatus } from '../table-status.ts'
 import { configure, type DriverOptions, taskContext } from './task-context.ts'
 
 interface RunningTask {
@@ -32,6 +33,8 @@ export class SourceDriver<Keys extends ConfigKeys = ConfigKeys> implements Async
   readonly errors: DataError[] = []
   /** The input that the task passed to `reportDropped`. */
   readonly dropped: { readonly subject: string; readonly reason: string }[] = []
+  /** What the task has passed to `reportTable` since its last start. */
+  readonly tables = new Map<string, TableStatus>()
   readonly #connector: SourceConnector<Keys>
   readonly #config: ConfigOf<Keys>
   readonly #options: DriverOptions
@@ -124,7 +127,8 @@ export class SourceDriver<Keys extends ConfigKeys = ConfigKeys> implements Async
 
   #start(): RunningTask {
     const stopping = new AbortController()
-    const context = taskContext(this.#config, stopping.signal, this.#options)
+    this.tables.clear()
+    const context = taskContext(this.#config, stopping.signal, this.#options, this.tables)
     const batches = this.#connector.read({
       ...context,
       exactlyOnce: this.#options.exactlyOnce ?? false,

@@ -10,6 +10,7 @@ import {
 } from '../config.ts'
 import type { ConnectorBase, TaskContext } from '../connector.ts'
 import { ConnectError } from '../errors.ts'
+import type { TableStatus } from '../table-status.ts'
 
 /** What a driver reports to the task in place of a worker. */
 export interface DriverOptions {
@@ -46,6 +47,7 @@ export function taskContext<Keys>(
   config: ConfigOf<Keys>,
   signal: AbortSignal,
   options: DriverOptions,
+  tables = new Map<string, TableStatus>(),
 ): TaskContext<Keys> {
   const { taskId = 0, taskCount = 1, clock = foregroundClock, logger = silentLogger } = options
   return {
@@ -58,5 +60,7 @@ export function taskContext<Keys>(
     signal,
     resources: new AsyncDisposableStack(),
     resolvePath: async (path) => resolve(path),
+    reportTable: (table, status) =>
+      void (status ? tables.set(table, status) : tables.delete(table)),
   }
 }

@@ -11,6 +11,7 @@ import { setParams } from '../../lib/router.ts'
 import { FlowLink } from '../flow/flow-link.tsx'
 import { EditConnector } from './connector-editor.tsx'
 import type { Connector, Task } from './connector-state.ts'
+import { ConnectorTables } from './connector-tables.tsx'
 
 const taskColumns: Column<Task>[] = [
   { title: 'Task', cell: ({ id }) => id },
@@ -70,6 +71,7 @@ export function ConnectorDrawer({ connector }: { connector: Connector }) {
             empty="No tasks"
           />
         </div>
+        <ConnectorTables tasks={status.tasks} />
         <h3>Config</h3>
         <Code text={JSON.stringify(info.config)} language="json" />
       </div>

@@ -1,10 +1,21 @@
 import type { Config } from './connect-api.ts'
 
+export interface TaskTable {
+  readonly table: string
+  readonly state: string
+  readonly reason?: string
+  readonly remedy?: string
+  readonly key?: string
+  readonly column?: string
+}
+
 export interface Task {
   readonly id: number
   readonly state: string
   readonly worker_id: string | null
   readonly trace?: string
+  readonly tables?: readonly TaskTable[]
+  readonly table_counts?: Readonly<Record<string, number>>
 }
 
 export interface Connector {

@@ -1,0 +1,87 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { Logger } from '@naru/base'
+import type { TableProblem, TableStatus } from '@naru/connect-api'
+
+/** In the order in which a status lists the tables. */
+export const tableStates = ['SET_ASIDE', 'LOADING', 'FOLLOWING'] as const
+
+export interface ListedTable extends Partial<TableProblem> {
+  readonly table: string
+  readonly state: string
+}
+
+/** The fields that the tables add to a task's status. Both are absent if it has no tables. */
+export interface TableSummary {
+  /** May omit tables, beginning with those that need no attention. */
+  readonly tables?: readonly ListedTable[]
+  /** The number of all tables, by state. */
+  readonly table_counts?: Readonly<Record<string, number>>
+}
+
+const maxTextLength = 1024
+/** A status is one record, which every worker keeps in memory. */
+const maxListLength = 64 << 10
+
+/** The states that one run of a task has reported. */
+export class TableStatuses {
+  readonly #logger: Logger
+  readonly #redact: (text: string) => string
+  readonly #statuses = new Map<string, TableStatus>()
+  #summary: TableSummary | undefined = {}
+
+  constructor(logger: Logger, redact: (text: string) => string) {
+    this.#logger = logger
+    this.#redact = redact
+  }
+
+  get summary(): TableSummary {
+    this.#summary ??= this.#summarize()
+    return this.#summary
+  }
+
+  /** Implements `TaskContext.reportTable`. */
+  readonly report = (table: string, reported: TableStatus | undefined): void => {
+    const previous = this.#statuses.get(table)
+    const status = reported?.state === 'SET_ASIDE' ? this.#bounded(reported) : reported
+    if (isDeepStrictEqual(previous, status)) return
+    this.#summary = undefined
+    if (status === undefined) this.#statuses.delete(table)
+    else this.#statuses.set(table, status)
+    if (status?.state === 'SET_ASIDE') {
+      const { reason, remedy, column } = status
+      this.#logger.error('table-set-aside', { table, reason, remedy, column })
+    } else if (previous?.state === 'SET_ASIDE') {
+      this.#logger.info('table-no-longer-set-aside', { table })
+    }
+  }
+
+  #bounded({ reason, remedy, key, column }: TableProblem): TableStatus {
+    const bound = (text: string) => this.#redact(text).slice(0, maxTextLength)
+    return {
+      state: 'SET_ASIDE',
+      reason: bound(reason),
+      remedy: bound(remedy),
+      ...(key !== undefined && { key: bound(key) }),
+      ...(column !== undefined && { column: bound(column) }),
+    }
+  }
+
+  #summarize(): TableSummary {
+    if (this.#statuses.size === 0) return {}
+    const byState = Map.groupBy(this.#statuses, ([, { state }]) => state)
+    const tables: ListedTable[] = []
+    const counts: Record<string, number> = {}
+    let length = 0
+    for (const state of tableStates) {
+      const entries = byState.get(state) ?? []
+      counts[state] = entries.length
+      for (const [table, status] of entries.sort(([a], [b]) => (a < b ? -1 : 1))) {
+        const listed = { table: table.slice(0, maxTextLength), ...status }
+        length += JSON.stringify(listed).length
+        if (length > maxListLength) break
+        tables.push(listed)
+      }
+    }
+    return { tables, table_counts: counts }
+  }
+}
