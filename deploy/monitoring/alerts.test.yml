@@ -349,6 +349,17 @@ tests:
         exp_samples:
           - { labels: '{alertname="NaruConnectTableSetAside"}', value: 1 }
 
+  - name: WAL that stays retained, unlike that of a burst
+    interval: 1m
+    input_series:
+      - { series: 'naru_connect_retained_wal_bytes{connector="stopped"}', values: 0+1e9x20 }
+      - { series: 'naru_connect_retained_wal_bytes{connector="busy"}', values: 1e8+0x14 9e9+0x5 }
+    promql_expr_test:
+      - expr: count by (alertname, connector) (ALERTS{alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{alertname="NaruConnectWalRetained",connector="stopped"}', value: 1 }
+
   - name: a mirror that fails or skips records
     interval: 1m
     input_series:

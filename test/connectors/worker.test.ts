@@ -253,9 +253,10 @@ describe('sink tasks', () => {
     await once(server.listen(0, '127.0.0.1'), 'listening')
     const skipped = async () => {
       const metrics = await (await fetch(`${cluster.worker.url}/metrics`)).text()
-      return Number(/^naru_connect_skipped_records_total\S* (\d+)$/m.exec(metrics)?.[1])
+      return Number(
+        /^naru_connect_skipped_records_total\S*connector="calls"\S* (\d+)$/m.exec(metrics)?.[1],
+      )
     }
-    const before = await skipped()
     await produce('calls', '"good"', 'null', '"bad"')
     const config = {
       'connector.class': 'HttpSink',
@@ -271,7 +272,7 @@ describe('sink tasks', () => {
       (await cluster.records(topic)).map(({ value, headers }) => `${headers[0]?.value} ${value}`)
     expect(await reports('calls-success')).toEqual(['0 "good"'])
     expect(await reports('calls-error')).toEqual([expect.stringMatching(/^2 POST .* 400: bad$/)])
-    expect(await skipped()).toBe(before + 2)
+    expect(await skipped()).toBe(2)
     await cluster.put('calls', { ...config, 'reporter.bootstrap.servers': 'other:9092' })
     const [task] = await cluster.waitForState('calls', 'FAILED')
     expect(task?.trace).toContain("must name a broker of the worker's cluster")

@@ -360,7 +360,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} has failed connector tasks'
+          summary: '{{ $labels.instance }} has failed tasks of connector {{ $labels.connector }}'
 
       - alert: NaruConnectTableSetAside
         expr: naru_connect_tables{state="set_aside"} > 0
@@ -368,6 +368,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Connector {{ $labels.connector }} has set tables aside, and does not copy them'
+
+      - alert: NaruConnectWalRetained
+        expr: naru_connect_retained_wal_bytes > 5 * 2^30
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'PostgreSQL keeps {{ $value | humanize1024 }}B of WAL for connector {{ $labels.connector }}'
 
       - alert: NaruSqlQueryFailed
         expr: naru_sql_failed_queries > 0

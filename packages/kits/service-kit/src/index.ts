@@ -6,7 +6,7 @@ export { GroupMember } from './group-member.ts'
 export { HttpError } from './http-error.ts'
 export { createHttpServer } from './http-server.ts'
 export { memorySettings } from './memory.ts'
-export { addCounter, addGauge, addLabeledGauge } from './metrics.ts'
+export { addCounter, addGauge, addLabeledCounter, addLabeledGauge } from './metrics.ts'
 export { compileParser } from './parser.ts'
 export {
   type Access,

@@ -47,3 +47,23 @@ export function addCounter(
     },
   })
 }
+
+/** Adds a counter whose series are read on each scrape. `name` ends in `_total`. */
+export const addLabeledCounter: typeof addLabeledGauge = (
+  metrics,
+  name,
+  help,
+  labelNames,
+  read,
+) => {
+  const counter: Counter = new Counter<string>({
+    name,
+    help,
+    labelNames,
+    registers: [metrics],
+    collect() {
+      counter.reset()
+      for (const [labels, value] of read()) counter.inc(labels, value)
+    },
+  })
+}

@@ -13,6 +13,16 @@ export class ConnectError extends Error {
 /** A transient failure. The task restarts from its committed offsets, with backoff. */
 export class RetriableError extends ConnectError {
   override readonly name = 'RetriableError'
+  /** The least delay before the restart, for an attempt that burdens the other system. */
+  readonly retryAfterMs: number
+
+  constructor(
+    message: string,
+    options: ErrorOptions & { readonly hint?: string; readonly retryAfterMs?: number } = {},
+  ) {
+    super(message, options)
+    this.retryAfterMs = options.retryAfterMs ?? 0
+  }
 }
 
 /** One record is invalid. `errors.tolerance` decides whether the task fails. */

@@ -37,6 +37,11 @@ export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
   offset(partition: SourcePosition): Promise<SourcePosition | undefined>
   /** Commits after the next batch, for a source that limits its unacknowledged messages. */
   requestCommit(): void
+  /**
+   * Reports the time up to which the task has read its input, in epoch milliseconds of the worker's
+   * clock. The connector's lag is the time since then, so an idle task keeps reporting the present.
+   */
+  reportProgress?(timestampMs: number): void
   /** Skips unreadable input if `errors.tolerance` is `all`, and otherwise throws `error`. */
   reportError(error: DataError): void
   /**
@@ -80,6 +85,11 @@ export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends C
    * its committed offsets; any other error fails it.
    */
   read(context: SourceTaskContext<Keys>): AsyncIterable<SourceBatch>
+  /**
+   * Connects, and returns the size of the log that the other system keeps for this connector. One
+   * worker calls this periodically for a metric, also while no task runs.
+   */
+  retainedBytes?(context: TaskContext<Keys>): Promise<number>
   /** Connects for `naru connect verify`, beside the tasks and on any worker. */
   openTables?(context: TaskContext<Keys>): Promise<SourceTables>
 }

@@ -38,7 +38,10 @@ const statusTimeoutMs = 1000
 /** Runs the tasks that the group assigns to this worker, in their current version and state. */
 export class Worker implements AsyncDisposable {
   readonly group: WorkerGroup
-  readonly counters = { records: 0, skipped: 0, filtered: 0 }
+  /** By connector. */
+  readonly counters = new Map<string, { records: number; skipped: number; filtered: number }>()
+  /** By task. An entry outlasts a failure or a pause, during which the lag grows. */
+  readonly #progressMs = new Map<string, number>()
   readonly #context: WorkerContext
   readonly #dependencies: WorkerDependencies
   readonly #host: TaskHost
@@ -54,11 +57,12 @@ export class Worker implements AsyncDisposable {
       ...context,
       ...dependencies,
       onRecords: ({ connector, id }, topic, count) => {
-        this.counters.records += count
+        this.#countersOf(connector).records += count
         if (context.config['topic.tracking.enable']) statuses.trackTopic(connector, id, topic)
       },
-      onFiltered: () => void this.counters.filtered++,
-      onSkipped: () => void this.counters.skipped++,
+      onFiltered: ({ connector }) => void this.#countersOf(connector).filtered++,
+      onSkipped: ({ connector }) => void this.#countersOf(connector).skipped++,
+      onProgress: ({ connector, id }, ms) => void this.#progressMs.set(`${connector}-${id}`, ms),
       resendRequest: ({ connector }) => configs.state.resendRequest(connector),
     }
     this.group = new WorkerGroup(context, {
@@ -83,8 +87,22 @@ export class Worker implements AsyncDisposable {
     void this.#repairStatuses()
   }
 
-  countTasks(state: TaskStatus['state']): number {
-    return [...this.#tasks.values()].filter(({ status }) => status?.state === state).length
+  /** For each task, its connector, and 1 if it is in the state. */
+  *countTasks(state: TaskStatus['state']): Generator<[string, number]> {
+    for (const { spec, status } of this.#tasks.values())
+      yield [spec.connector, Number(status?.state === state)]
+  }
+
+  /** By connector, the greatest lag among the tasks that report their progress. */
+  lagSeconds(): Map<string, number> {
+    const lags = new Map<string, number>()
+    for (const [name, { spec }] of this.#tasks) {
+      const progressMs = this.#progressMs.get(name)
+      if (progressMs === undefined) continue
+      const seconds = (this.#context.clock.now() - progressMs) / 1000
+      lags.set(spec.connector, Math.max(lags.get(spec.connector) ?? 0, seconds))
+    }
+    return lags
   }
 
   /** The number of each task's tables in each state. */
@@ -131,7 +149,21 @@ export class Worker implements AsyncDisposable {
       for (const [name, task] of this.#desiredTasks()) {
         if (!this.#tasks.has(name)) this.#start(name, { ...task })
       }
+      this.#pruneMetrics()
     })
+  }
+
+  #countersOf(connector: string) {
+    const counters = this.counters.get(connector) ?? { records: 0, skipped: 0, filtered: 0 }
+    this.counters.set(connector, counters)
+    return counters
+  }
+
+  #pruneMetrics(): void {
+    const connectors = new Set(this.#tasks.values().map(({ spec }) => spec.connector))
+    for (const name of this.counters.keys()) if (!connectors.has(name)) this.counters.delete(name)
+    for (const name of this.#progressMs.keys())
+      if (!this.#tasks.has(name)) this.#progressMs.delete(name)
   }
 
   #start(name: string, task: LocalTask): void {
@@ -140,6 +172,8 @@ export class Worker implements AsyncDisposable {
       if (this.#tasks.get(name) === task) void this.#publish(task)
     }
     this.#tasks.set(name, task)
+    // Prometheus sees the first increase only if the series has started at zero.
+    this.#countersOf(task.spec.connector)
     if (task.isPaused) onStatus({ state: 'PAUSED' })
     else task.supervisor = new Supervisor(this.#host, task.spec, onStatus)
   }

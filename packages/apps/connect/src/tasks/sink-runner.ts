@@ -150,7 +150,10 @@ class SinkRunner {
       await sleep(clock, Math.min(commitIntervalMs, idleIntervalMs), signal)
       if (signal.aborted) return
       await this.#call(async (task) => {
-        if (clock.monotonic() - this.#lastPutMs >= idleIntervalMs / 2) await task.put([])
+        if (clock.monotonic() - this.#lastPutMs >= idleIntervalMs / 2) {
+          await task.put([])
+          if (this.#pending.length === 0) host.onProgress?.(this.#run.spec, clock.now())
+        }
         if (clock.monotonic() - lastCommitMs < commitIntervalMs) return
         lastCommitMs = clock.monotonic()
         await this.#commit(task)
@@ -208,6 +211,8 @@ class SinkRunner {
     const maxRecords = plan.settings['consumer.override.max.poll.records']
     for (let start = 0; start < all.length && !signal.aborted; start += maxRecords) {
       this.#delivering = all.slice(start, start + maxRecords)
+      const timestampMs = Number(this.#delivering[0]?.timestamp)
+      if (timestampMs >= 0) host.onProgress?.(spec, timestampMs)
       const tracer = this.#tracing?.tracer
       this.#spans =
         tracer &&

@@ -135,6 +135,7 @@ class SourceRunner {
         this.#isCommitRequested = true
       },
       reportError: (error) => this.#errors.tolerate(error, stage, 'the input'),
+      reportProgress: (timestampMs) => this.#run.host.onProgress?.(this.#run.spec, timestampMs),
       readTopic: topicReader(this.#run, signal),
       resendRequest: () => this.#run.host.resendRequest?.(this.#run.spec),
       reportDropped: (subject, reason) => this.#errors.drop(subject, reason),

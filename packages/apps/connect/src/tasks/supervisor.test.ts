@@ -17,6 +17,7 @@ describe('task restarts', () => {
 
   it.each([
     [{}, transient, [500, 1000, 30_000]],
+    [{}, new RetriableError('busy', { retryAfterMs: 9000 }), [9000, 9000, 30_000]],
     [{}, permanent, [undefined, undefined, undefined]],
     [{ 'errors.task.restart.policy': 'always' }, permanent, [500, 1000, 30_000]],
     [{ 'errors.task.restart.policy': 'never' }, transient, [undefined, undefined, undefined]],

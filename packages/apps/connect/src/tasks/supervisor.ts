@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { backoffMs, isAssertionFailure, type Logger, sleep } from '@naru/base'
+import { RetriableError } from '@naru/connect-api'
 import { loadKeyStores } from '@naru/connect-api/internal'
 import { validityProblem } from '@naru/platform/key-material'
 import { confine } from '../config/allowed-paths.ts'
@@ -28,7 +29,9 @@ export function restartDelayMs(
   const isEligible = policy === 'always' || (policy === 'retriable' && isTransient(error))
   if (!isEligible || (maxAttempts >= 0 && attempt >= maxAttempts)) return undefined
   const initialMs = settings['errors.task.restart.backoff.ms']
-  return backoffMs({ initialMs, maxMs: settings['errors.task.restart.backoff.max.ms'] }, attempt)
+  const maxMs = settings['errors.task.restart.backoff.max.ms']
+  const minMs = error instanceof RetriableError ? error.retryAfterMs : 0
+  return Math.max(minMs, backoffMs({ initialMs, maxMs }, attempt))
 }
 
 /** Runs one task, and restarts it after transient failures and when its secrets change. */

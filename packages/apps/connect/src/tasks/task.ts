@@ -36,6 +36,8 @@ export interface TaskHost
   onSkipped(spec: TaskSpec): void
   /** A transform has dropped a record. */
   onFiltered?(spec: TaskSpec): void
+  /** The task has processed its input up to this time, in epoch milliseconds. */
+  onProgress?(spec: TaskSpec, timestampMs: number): void
   resendRequest?(spec: TaskSpec): ResendRequest | undefined
 }
 

@@ -4,15 +4,15 @@ import type { ConfigKeys, TaskContext } from '@naru/connect-api'
 import { confine } from '../config/allowed-paths.ts'
 import type { Environment, Planned } from './pipeline.ts'
 
-/** A connector's connections for a verification. They open on demand, also after a disposal. */
+/** A connector's connections beside its tasks. They open on demand, also after a disposal. */
 export class Connections<Tables> implements AsyncDisposable {
-  readonly #environment: Environment
+  readonly #environment: Pick<Environment, 'context' | 'signal'>
   readonly #connector: Planned
   readonly #connect: (context: TaskContext<ConfigKeys>) => Promise<Tables>
   #open: { tables: Promise<Tables>; resources: AsyncDisposableStack } | undefined
 
   constructor(
-    environment: Environment,
+    environment: Pick<Environment, 'context' | 'signal'>,
     connector: Planned,
     connect: (context: TaskContext<ConfigKeys>) => Promise<Tables>,
   ) {
