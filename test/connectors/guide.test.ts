@@ -98,6 +98,12 @@ it.each(['CONNECT.md', 'DATABASE-COPY.md'])('the examples of %s work', async (gu
   }
 })
 
+it('DATABASE-COPY.md leaves nothing in the source database', async () => {
+  const leftovers = `SELECT slot_name FROM pg_replication_slots UNION SELECT pubname FROM pg_publication
+    UNION SELECT evtname FROM pg_event_trigger UNION SELECT nspname FROM pg_namespace WHERE oid > 16383`
+  expect(await shell(`psql -At shop -c "${leftovers}"`)).toEqual({ exitCode: 0, output: '' })
+})
+
 it.each([
   ['run', 'file=/etc/passwd', 1, /Task 0 of bad failed: .*\n +Hint: Add its directory/],
   ['run', 'fiel=x', 2, /Unsupported option fiel/],

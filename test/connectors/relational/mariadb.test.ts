@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { startMariaDb } from '../servers/mariadb.ts'
 import { cascadeScenarios } from './mysql-cascades.ts'
 import { replicaConfig } from './sink-scenarios.ts'
+import { snapshotScenarios } from './snapshot-scenarios.ts'
 import { createMySqlDatabase, eventOf, readSnapshot, summarize } from './test-database.ts'
 import { checkVerification } from './verification.ts'
 
@@ -136,4 +137,5 @@ it('stops at a system-versioned table, whose log has its history too', async () 
   await expect(readSnapshot(db.source())).rejects.toThrow('SYSTEM VERSIONED')
 })
 
+snapshotScenarios(createDatabase)
 describe('with foreign keys', () => cascadeScenarios(createDatabase))

@@ -108,6 +108,13 @@ async function purgeBinlog(db: TestDatabase): Promise<void> {
   })
 }
 
+async function disableGtids(db: TestDatabase): Promise<AsyncDisposable> {
+  const setModes = async (...modes: string[]) =>
+    void (await db.sql(modes.map((name) => `SET GLOBAL gtid_mode = ${name}`).join(';')))
+  await setModes('ON_PERMISSIVE', 'OFF_PERMISSIVE', 'OFF')
+  return { [Symbol.asyncDispose]: () => setModes('OFF_PERMISSIVE', 'ON_PERMISSIVE', 'ON') }
+}
+
 describe('MySqlSource', () => {
   sourceScenarios(createDatabase)
   valueScenarios(createDatabase)
@@ -170,13 +177,7 @@ describe('MySqlSource', () => {
     'resumes by %s across a rotation, and fails after a purge',
     async (mode) => {
       await using db = await createDatabase()
-      await using cleanup = new AsyncDisposableStack()
-      const setGtidMode = (...modes: string[]) =>
-        db.sql(modes.map((name) => `SET GLOBAL gtid_mode = ${name}`).join(';'))
-      if (mode !== 'GTID') {
-        await setGtidMode('ON_PERMISSIVE', 'OFF_PERMISSIVE', 'OFF')
-        cleanup.defer(async () => void (await setGtidMode('OFF_PERMISSIVE', 'ON_PERMISSIVE', 'ON')))
-      }
+      await using _ = mode === 'GTID' ? undefined : await disableGtids(db)
       await db.sql(table)
       const source = db.source()
       await readSnapshot(source)
@@ -205,11 +206,58 @@ describe('MySqlSource', () => {
     },
   )
 
+  it.each(['with', 'without'])('blocks no write for a snapshot %s GTIDs', async (mode) => {
+    await using db = await createDatabase()
+    await using _ = mode === 'with' ? undefined : await disableGtids(db)
+    await db.sql(`${table}; CREATE TABLE other (id int)`)
+    // Neither a table lock nor the global lock would be granted.
+    const [writer, locker] = [await db.session(), await db.session()]
+    await writer(`BEGIN; ${insertIds('t', [1])}`)
+    await locker('LOCK TABLES other WRITE')
+    const source = db.source({ 'table.include.list': `${db.name}.t` })
+    expect(await readSnapshot(source)).toEqual([])
+    await writer('COMMIT')
+    await locker('UNLOCK TABLES')
+    expect(summarize(await source.read(1))).toEqual(['c1'])
+  })
+
+  it('waits a minute after the lock of a snapshot has timed out', async () => {
+    await using db = await createDatabase()
+    await db.sql(`${table}; BEGIN; ${insertIds('t', [1])}`)
+    const snapshot = readSnapshot(db.source({}, { exactlyOnce: true }))
+    await expect(snapshot).rejects.toMatchObject({ name: 'RetriableError', retryAfterMs: 60_000 })
+  })
+
+  it.each([
+    ['belongs to server other', { origin: 'other' }],
+    ['has no event at position 9', { origin: null, pos: 9 }],
+  ])('fails if a file position %s, unless it may take a snapshot', async (reason, change) => {
+    await using db = await createDatabase()
+    await using _ = await disableGtids(db)
+    await db.sql(table)
+    const [source, recovering] = [db.source(), db.source({ 'snapshot.mode': 'when_needed' })]
+    await readSnapshot(source)
+    await db.sql(insertIds('t', [1]))
+    await source.read(1)
+    await source.commit()
+    await source.stop()
+    const offset = source.offset({ server: 'cdc' })
+    expect([offset]).toMatchObject(await db.sql('SELECT @@server_uuid AS origin'))
+    for (const each of [source, recovering])
+      each.setOffset({ server: 'cdc' }, { ...offset, ...change })
+    await expect(source.next()).rejects.toThrow(reason)
+    expect(summarize(await readSnapshot(recovering))).toContain('r1')
+  })
+
   it('takes the snapshot with table locks if the global lock is denied', async () => {
     await using db = await createDatabase()
     await db.sql(`${table}; ${insertIds('t', [1])}; CREATE USER reader IDENTIFIED BY 'secret';
       GRANT SELECT, LOCK TABLES, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO reader`)
-    const source = db.source({ 'database.user': 'reader', 'database.password': 'secret' })
+    const source = db.source({
+      'database.user': 'reader',
+      'database.password': 'secret',
+      'snapshot.locking.mode': 'minimal',
+    })
     const snapshot = await readSnapshot(source)
     await db.sql(insertIds('t', [2]))
     expect(summarize([...snapshot, ...(await source.read(1))])).toEqual(['r1', 'c2'])

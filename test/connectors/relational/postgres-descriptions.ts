@@ -28,7 +28,7 @@ export function descriptionScenarios(createDatabase: () => Promise<TestDatabase>
     await using db = await createDatabase()
     await db.sql('CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE other (id int)')
     const config = { 'table.include.list': 'public.t', 'publication.autocreate.mode': '' }
-    await expect(readSnapshot(db.source(config))).rejects.toThrow(/deletes of public.other$/)
+    await readSnapshot(db.source({ ...config, 'publication.name': 'by_default' }))
     await db.sql('UPDATE other SET id = 1')
     const { warnings, logger } = recordWarnings()
     const explicit = { ...config, 'publication.autocreate.mode': 'all_tables' }
@@ -54,8 +54,8 @@ export function descriptionScenarios(createDatabase: () => Promise<TestDatabase>
     expect(warnings).toEqual([
       'filter-unmatched table.include.list public.other',
       'filter-unmatched table.include.list typo',
-      'table-not-published public.other dbz_publication',
     ])
+    expect(source.tables.get('public.other')?.state).toBe('SET_ASIDE')
 
     await using resources = new AsyncDisposableStack()
     const { keys, openTables } = db.dialect.connectors.find(
@@ -115,7 +115,7 @@ export function descriptionScenarios(createDatabase: () => Promise<TestDatabase>
     const snapshot = await readSnapshot(source)
     await db.sql(insert(2))
     const records = [...snapshot, ...(await source.read(3))]
-    expect(summarize(records)).toEqual(['r1', 'r1', 'r', 'c2', 'c2', 'c'])
+    expect(summarize(records)).toEqual(['r', 'r1', 'r1', 'c2', 'c2', 'c'])
   })
 
   it('fails at a delete whose key is outside the replica identity', async () => {

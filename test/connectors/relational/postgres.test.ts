@@ -5,6 +5,7 @@ import { jsonConverter } from '@naru/data'
 import { issueCertificate } from '@naru/platform/tls'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
+import { ConnectCluster, longTimeouts } from '../connect-cluster.ts'
 import { startPostgres } from '../servers/postgres.ts'
 import { checkCompactedTruncation } from './compacted-topic.ts'
 import { faultContracts } from './contracts.ts'
@@ -13,6 +14,7 @@ import { migrationScenarios, postgresMigrations } from './migration-scenarios.ts
 import { pollingScenarios } from './polling-scenarios.ts'
 import { descriptionScenarios, recordWarnings } from './postgres-descriptions.ts'
 import { postgresDialect, postgresPolling } from './postgres-polling.ts'
+import { publicationScenarios } from './postgres-publication.ts'
 import { postgresSignalDialect, postgresSignals } from './postgres-signals.ts'
 import { createTypesTable, insertTypes, toastedText } from './postgres-types.ts'
 import { unseenScenarios } from './postgres-unseen.ts'
@@ -43,6 +45,7 @@ describe('PostgresSource', () => {
   descriptionScenarios(createDatabase)
   migrationScenarios(createDatabase, postgresMigrations)
   unseenScenarios(createDatabase)
+  describe('with the default publication', () => publicationScenarios(createDatabase))
 
   it.each(['SQL_ASCII', 'WIN1252'])(
     'needs valid text only in the captured columns of a %s database',
@@ -180,7 +183,7 @@ describe('PostgresSource', () => {
 
   it('keeps the tables of another connector in a filtered publication', async () => {
     await using db = await createDatabase()
-    await db.sql(`${table}; CREATE TABLE other (id int)`)
+    await db.sql(`${table}; CREATE TABLE other (id int PRIMARY KEY)`)
     const capture = (name: string) =>
       db.source({
         'table.include.list': `public.${name}`,
@@ -471,6 +474,31 @@ describe('PostgresSink', () => {
 })
 
 describe('in a Connect cluster', () => {
+  it('reports the lag of a source, and its retained WAL even while it is stopped', async () => {
+    await using db = await createDatabase()
+    await using cluster = await ConnectCluster.start({ settings: longTimeouts })
+    const until = (name: string, test: (value: number) => boolean) =>
+      eventually(
+        name,
+        async () => {
+          const text = await (await fetch(`${cluster.worker.url}/metrics`)).text()
+          const series = new RegExp(`^naru_connect_${name}\\S*connector="shop"\\S* (.+)`, 'm')
+          return test(Number(series.exec(text)?.[1])) || undefined
+        },
+        90_000,
+      )
+    await db.sql(`${table}; ${insertIds('t', [1])}`)
+    await cluster.put('shop', { ...db.dialect.sourceConfig, 'connector.class': 'PostgresSource' })
+    await until('records_total', (count) => count > 0)
+    await cluster.call('PUT /connectors/shop/pause')
+    await until('lag_seconds', (seconds) => seconds > 3)
+    await cluster.call('PUT /connectors/shop/resume')
+    await until('lag_seconds', (seconds) => seconds < 3)
+    await cluster.call('PUT /connectors/shop/stop')
+    await db.sql("SELECT pg_logical_emit_message(true, 'test', repeat('x', 5000000))")
+    await until('retained_wal_bytes', (bytes) => bytes > 5_000_000)
+  })
+
   it('follows a truncation through a compacted topic', async () => {
     await using source = await createDatabase()
     await using target = await createDatabase()

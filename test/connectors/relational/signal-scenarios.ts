@@ -25,7 +25,9 @@ export interface SignalDialect {
 /** A database with a signal table, whose source captures `t` and takes no initial snapshot. */
 export async function withSignals(db: TestDatabase, tables: string, config: Config = {}) {
   const { namespace } = db.dialect
-  await db.sql(`CREATE TABLE signals (id varchar(42), type varchar(32), data text); ${tables}`)
+  await db.sql(
+    `CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32), data text); ${tables}`,
+  )
   const logs: Struct[] = []
   const log = (event: string, fields = {}) => void logs.push({ event, ...fields })
   const logger = { debug() {}, info: log, warn: log, error: log } as unknown as Logger
@@ -39,9 +41,12 @@ export async function withSignals(db: TestDatabase, tables: string, config: Conf
   const open = (extra: Config = {}) => db.source({ ...settings, ...extra }, { logger })
   const source = open()
   await readSnapshot(source)
+  let signals = 0
   const signal = (type: string, data: object | string = {}) => {
     const text = typeof data === 'string' ? data : JSON.stringify(data)
-    return db.sql(`INSERT INTO signals VALUES ('id', '${type}', '${text.replaceAll("'", "''")}')`)
+    return db.sql(
+      `INSERT INTO signals VALUES ('${++signals}', '${type}', '${text.replaceAll("'", "''")}')`,
+    )
   }
   const execute = (table: string, more = {}) =>
     signal('execute-snapshot', { 'data-collections': [`${namespace}.${table}`], ...more })

@@ -1,6 +1,7 @@
 /** What the PostgreSQL and MySQL sources have in common. */
 import { ConnectError, RetriableError } from '@naru/connect-api'
 import { expect, it } from 'vitest'
+import { snapshotScenarios } from './snapshot-scenarios.ts'
 import {
   eventOf,
   insertIds,
@@ -30,6 +31,8 @@ export function sourceScenarios(createDatabase: () => Promise<TestDatabase>): vo
     expect(records[4]?.headers?.[0]).toMatchObject({ key: '__debezium.oldkey', value: { id: 3 } })
   })
 
+  snapshotScenarios(createDatabase)
+
   it('hands over from the snapshot to the log without a gap or an overlap', async () => {
     await using db = await createDatabase()
     await db.sql(table)
@@ -39,7 +42,7 @@ export function sourceScenarios(createDatabase: () => Promise<TestDatabase>): vo
       const sql = await db.session()
       while (isWriting) await sql(insertIds('t', [++count]))
     })
-    const source = db.source()
+    const source = db.source({}, { exactlyOnce: true })
     const records = [...(await readSnapshot(source)), ...(await source.read(20))]
     isWriting = false
     await Promise.all(writers)

@@ -47,6 +47,7 @@ export { type QueueContext, ReceiveQueue } from './capture/receive-queue.ts'
 export { isRepeat } from './capture/reread.ts'
 export { overrideOf, reportUnusedOverrides, widenRows } from './capture/select-overrides.ts'
 export type { SnapshotTable } from './capture/snapshot-events.ts'
+export { type LockHolder, LockMonitor } from './capture/snapshot-locks.ts'
 export type { TableChange, TableShape } from './capture/table-state.ts'
 export {
   isObsolete,

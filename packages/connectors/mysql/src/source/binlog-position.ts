@@ -1,11 +1,25 @@
 import type { SourcePosition } from '@naru/connect-api'
 import type { Session } from '../connection.ts'
 
-/** The end of a transaction. With `gtids`, it is valid on every server of the cluster. */
-export type BinlogPosition = { file: string; pos: number; gtids?: string }
+/**
+ * The end of a transaction. With `gtids`, it is valid on every server of the cluster. Otherwise, it
+ * is valid only on the server `origin`: a replica has files of the same names with other contents.
+ */
+export type BinlogPosition = { file: string; pos: number; gtids?: string; origin?: string }
 
-export function binlogPosition({ file, pos, gtids }: SourcePosition): BinlogPosition {
-  return { file: String(file), pos: Number(pos), ...(typeof gtids === 'string' && { gtids }) }
+export function binlogPosition({ file, pos, gtids, origin }: SourcePosition): BinlogPosition {
+  return {
+    file: String(file),
+    pos: Number(pos),
+    ...(typeof gtids === 'string' && { gtids }),
+    ...(typeof origin === 'string' && { origin }),
+  }
+}
+
+/** MariaDB has no UUID, but the servers of a cluster must have different ids. */
+export async function serverIdentity(session: Session): Promise<string> {
+  const [row] = await session.query(`SELECT @@server_${session.isMariaDb ? 'id' : 'uuid'} AS id`)
+  return String(row?.['id'])
 }
 
 export async function currentPosition(session: Session): Promise<BinlogPosition> {
@@ -20,6 +34,7 @@ export async function currentPosition(session: Session): Promise<BinlogPosition>
   return binlogPosition({
     file,
     pos,
+    origin: await serverIdentity(session),
     gtids: mode?.['gtid'] === 'ON' ? gtids.replace(/\s/g, '') : null,
   })
 }
@@ -41,14 +56,10 @@ export async function findMissing(
   session: Session,
   position: BinlogPosition,
 ): Promise<string | undefined> {
-  const { file, pos, gtids } = position
-  if (gtids === undefined) {
-    const log = (await session.query('SHOW BINARY LOGS')).find((row) => row['Log_name'] === file)
-    if (log === undefined) return `Binlog file ${file} has been purged`
-    return Number(log['File_size']) < pos
-      ? `Binlog file ${file} ends before position ${pos}`
-      : undefined
-  }
+  const { gtids } = position
+  if (gtids === undefined) return findMissingInFile(session, position)
+  if ((await currentPosition(session)).gtids === undefined)
+    return "The offset has GTIDs, but the server's gtid_mode is not 'ON'"
   const [sets] = await session.query(
     'SELECT GTID_SUBTRACT(@@gtid_purged, ?) AS purged, GTID_SUBTRACT(?, @@gtid_executed) AS unknown',
     [gtids, gtids],
@@ -57,4 +68,28 @@ export async function findMissing(
   return sets?.['unknown']
     ? `The server lacks the captured transactions ${sets['unknown']}`
     : undefined
+}
+
+async function findMissingInFile(
+  session: Session,
+  { file, pos, origin }: BinlogPosition,
+): Promise<string | undefined> {
+  const server = await serverIdentity(session)
+  if (origin !== undefined && origin !== server)
+    return `Binlog position ${file}:${pos} belongs to server ${origin}, but this server is ${server}`
+  const log = (await session.query('SHOW BINARY LOGS')).find((row) => row['Log_name'] === file)
+  if (log === undefined) return `Binlog file ${file} has been purged`
+  if (Number(log['File_size']) < pos) return `Binlog file ${file} ends before position ${pos}`
+  const end = await currentPosition(session)
+  const isEnd = pos === Number(log['File_size']) || (file === end.file && pos === end.pos)
+  if (origin !== undefined || isEnd) return undefined
+  // An offset without an origin may be another server's.
+  const show = 'SHOW BINLOG EVENTS IN ? FROM ? LIMIT 1'
+  const [event] = await session.query(show, [file, pos]).catch((error) => {
+    if (error.code !== 'ER_ERROR_WHEN_EXECUTING_COMMAND') throw error
+    return []
+  })
+  return Number(event?.['Pos']) === pos
+    ? undefined
+    : `Binlog file ${file} has no event at position ${pos}`
 }

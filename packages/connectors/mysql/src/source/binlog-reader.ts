@@ -300,7 +300,8 @@ export class BinlogReader {
     this.#position = { file, pos }
     const gtids = this.#gtids && { gtids: this.#gtids.toString() }
     const state = { ...this.#lookups.tables.state, ...this.#cascades.state }
-    this.#cursor.advance({ file, pos, ...gtids, ...state })
+    const { origin } = this.#cursor.position
+    this.#cursor.advance({ file, pos, ...(origin && { origin }), ...gtids, ...state })
   }
 
   #report(subject: string, { file, pos }: EventHeader, problem: string, hint: string): void {

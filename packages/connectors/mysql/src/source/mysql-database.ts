@@ -10,7 +10,7 @@ import {
 } from '@naru/relational'
 import type { Session } from '../connection.ts'
 import { lostBinlogHint } from '../errors.ts'
-import { binlogPosition, currentPosition, findMissing } from './binlog-position.ts'
+import { binlogPosition, currentPosition, findMissing, serverIdentity } from './binlog-position.ts'
 import { Catalog, qualifiedName } from './catalog.ts'
 import { openChunkSession } from './chunk-session.ts'
 import { openLog } from './open-log.ts'
@@ -77,7 +77,7 @@ export class MySqlDatabase implements ChangeSource<unknown> {
   }
 
   snapshot(): Promise<Snapshot<unknown>> {
-    return takeSnapshot(this.#context)
+    return takeSnapshot(this.#context, this.#session)
   }
 
   async listTables(): Promise<string[]> {
@@ -85,6 +85,9 @@ export class MySqlDatabase implements ChangeSource<unknown> {
   }
 
   async openLog(log: LogState): Promise<ChangeLog> {
+    // An offset that was set by hand, or that has GTIDs, may name no server or another one.
+    const origin = await serverIdentity(this.#session)
+    log.cursor.advance({ ...log.cursor.position, origin })
     return openLog(this.#context, this.#session, log, this.#foldsNames)
   }
 

@@ -92,17 +92,17 @@ export const sourceKeys = {
   },
   'snapshot.locking.mode': {
     type: 'string',
-    default: 'minimal',
-    oneOf: ['minimal', 'none'],
+    default: '',
+    oneOf: ['', 'minimal', 'none'],
     isCaseInsensitive: true,
     documentation:
-      '`minimal` blocks writes while the snapshot starts. `none` needs GTIDs, and delivers at least once.',
+      '`minimal` blocks all writes while the snapshot starts, and `none` never blocks any. Default: no lock where the server allows that, and otherwise table locks.',
   },
   'snapshot.lock.timeout.ms': {
     type: 'int',
-    default: '10000',
+    default: '1000',
     min: 1000,
-    documentation: 'How long to wait for that lock before the task is retried.',
+    documentation: 'How long to wait for such a lock. The next attempt follows after a minute.',
   },
   'include.schema.changes': {
     type: 'boolean',

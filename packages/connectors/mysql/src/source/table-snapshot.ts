@@ -1,4 +1,4 @@
-import { ConnectError, type ConnectRecord } from '@naru/connect-api'
+import type { ConnectRecord } from '@naru/connect-api'
 import {
   overrideOf,
   reportUnusedOverrides,
@@ -7,29 +7,27 @@ import {
   widenRows,
 } from '@naru/relational'
 import { noTimeout, type Session } from '../connection.ts'
-import { privilegeErrors } from '../errors.ts'
 import { streamRows } from '../query-stream.ts'
-import { type BinlogPosition, currentPosition } from './binlog-position.ts'
 import { Catalog, quoteTable } from './catalog.ts'
 import { factsOf } from './ddl-follower.ts'
 import { eventSource } from './event-source.ts'
 import { schemaChange } from './schema-changes.ts'
 import { selectAll } from './select-all.ts'
+import { startSnapshot } from './snapshot-start.ts'
 import { openSession, type SourceContext } from './source-config.ts'
-import type { TableName } from './statement.ts'
 
-export async function takeSnapshot(context: SourceContext): Promise<Snapshot<unknown>> {
+/** `control` must be idle until the snapshot is released. */
+export async function takeSnapshot(
+  context: SourceContext,
+  control: Session,
+): Promise<Snapshot<unknown>> {
   const { config, clock } = context
-  const reader = await openSession(context)
+  const resources = context.resources.use(new DisposableStack())
+  const reader = resources.adopt(await openSession(context), (it) => it.connection.destroy())
   const catalog = new Catalog(context, reader)
-  await reader.query(`SET lock_wait_timeout = ?, net_write_timeout = 2147483 ${noTimeout}`, [
-    lockTimeoutOf(context),
-  ])
+  await reader.query(`SET net_write_timeout = 2147483 ${noTimeout}`)
   await reader.query('SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ')
-  const { names, position } =
-    config['snapshot.locking.mode'] === 'none'
-      ? await beginWithoutLock(reader, catalog)
-      : await beginUnderLock(context, reader, catalog)
+  const { names, position, monitor } = await startSnapshot(context, control, reader, resources)
   const tables: SnapshotTable<unknown>[] = []
   const schemaChanges: ConnectRecord[] = []
   for (const name of names) {
@@ -57,72 +55,11 @@ export async function takeSnapshot(context: SourceContext): Promise<Snapshot<unk
     context,
     names.map(({ db, name }) => `${db}.${name}`),
   )
-  return { position, tables, schemaChanges, release: async () => reader.connection.end() }
+  return { position, tables, schemaChanges, monitor, release: async () => resources.dispose() }
 }
 
 async function columnsOf({ connection }: Session, from: string): Promise<Set<string>> {
   const options = { sql: `SELECT * FROM ${from} LIMIT 0`, rowsAsArray: true }
   const [, fields] = await connection.promise().query(options)
   return new Set(fields.map(({ name }) => name.toLowerCase()))
-}
-
-interface Start {
-  readonly names: readonly TableName[]
-  readonly position: BinlogPosition
-}
-
-const lockTimeoutOf = ({ config }: SourceContext) =>
-  Math.ceil(config['snapshot.lock.timeout.ms'] / 1000)
-
-/** Starts a consistent read while writes are blocked, so that it matches the binlog position. */
-async function beginUnderLock(
-  context: SourceContext,
-  reader: Session,
-  catalog: Catalog,
-): Promise<Start> {
-  const locker = await openSession(context)
-  await locker.query('SET lock_wait_timeout = ?', [lockTimeoutOf(context)])
-  const names = await blockWrites(locker, catalog)
-  await begin(reader, names)
-  const position = await currentPosition(locker)
-  await locker.query('UNLOCK TABLES')
-  locker.connection.end()
-  return { names, position }
-}
-
-/**
- * Starts a consistent read just after the position, so the log may repeat changes that the read
- * has. A GTID counts as executed only once its rows are visible. A file position can be ahead of
- * them, which would lose them.
- */
-async function beginWithoutLock(reader: Session, catalog: Catalog): Promise<Start> {
-  const position = await currentPosition(reader)
-  if (position.gtids === undefined) {
-    throw new ConnectError("snapshot.locking.mode=none requires gtid_mode 'ON'", {
-      hint: 'Without GTIDs or a lock, a snapshot can miss the transactions that are committing.',
-    })
-  }
-  const names = await catalog.capturedTables()
-  await begin(reader, names)
-  return { names, position }
-}
-
-async function begin(reader: Session, names: readonly TableName[]): Promise<void> {
-  await reader.query('START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY')
-  // Takes metadata locks, which hold off DDL until the transaction ends.
-  for (const name of names) await reader.query(`SELECT 1 FROM ${quoteTable(name)} LIMIT 0`)
-}
-
-/** Returns the captured tables. Managed services deny the global lock, but allow table locks. */
-async function blockWrites(locker: Session, catalog: Catalog): Promise<TableName[]> {
-  try {
-    await locker.query('FLUSH TABLES WITH READ LOCK')
-    return await catalog.capturedTables()
-  } catch (error) {
-    if (![1045, ...privilegeErrors].includes((error as { errno: number }).errno)) throw error
-    const names = await catalog.capturedTables()
-    const locks = names.map((name) => `${quoteTable(name)} READ`)
-    if (locks.length > 0) await locker.query(`LOCK TABLES ${locks.join(', ')}`)
-    return names
-  }
 }

@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ConnectError } from '@naru/connect-api'
+import type { TableProblem } from '@naru/connect-api'
 import { type LogState, type TableChange, type TableShape, takesSnapshots } from '@naru/relational'
 import type pg from 'pg'
 import { Catalog, type Description } from './catalog.ts'
 import { lsnOf } from './lsn.ts'
 import type { Relation } from './pgoutput.ts'
-import { preparePublication } from './publication.ts'
+import { updatePublication } from './publication.ts'
 import type { SourceContext } from './source-config.ts'
 import {
   attachedParts,
@@ -16,7 +16,7 @@ import {
   type TableFacts,
 } from './table-facts.ts'
 import { capturedTables, type ListedTable, qualifiedName, tableFilter } from './table-list.ts'
-import { findRenamed, mayHaveBeenUnlogged } from './unseen-steps.ts'
+import { findLateArrivals, mayHaveBeenUnlogged } from './unseen-steps.ts'
 import { readWatermark } from './visibility.ts'
 
 const minIntervalMs = 1000
@@ -49,6 +49,7 @@ export class CatalogWatcher {
   /** The digest of a catalog that agreed with all stored facts. */
   #digest: string | undefined
   #dueMs = 0
+  #unpublished: ReadonlyMap<string, TableProblem> = new Map()
 
   constructor(context: SourceContext, client: pg.Client, log: LogState) {
     this.#context = context
@@ -90,7 +91,7 @@ export class CatalogWatcher {
     this.#digest = undefined
     const facts = (await this.#readFacts([name.oid])).get(name.oid)
     if (facts === undefined) return { oid: name.oid, columns: [], columnCount: 0, parts: [] }
-    if ((await this.#findRenamed([[table, facts]])).size > 0)
+    if ((await this.#findLateArrivals([[table, facts]])).size > 0)
       return { ...facts, hasEarlierRows: true }
     const isAltered =
       facts.columnCount > facts.columns.length || facts.parts.some(({ oid, file }) => oid !== file)
@@ -131,13 +132,15 @@ export class CatalogWatcher {
 
   async #read(digest: string): Promise<void> {
     const { versions } = this.#log
-    const readings = await this.#readAll()
+    const publication = await updatePublication(this.#context, this.#client)
+    this.#reportUnpublished(publication.problems)
+    const readings = await this.#readAll(publication.tables)
     const tables = new Map<string, Reading | undefined>()
     for (const name of readings.keys()) await versions.load(name)
-    const renamed = await this.#findRenamed([...readings].map(([name, it]) => [name, it.facts]))
+    const late = await this.#findLateArrivals([...readings].map(([name, it]) => [name, it.facts]))
     for (const [name, reading] of readings) {
       // The evidence goes when the slot advances.
-      if (renamed.has(reading.facts.oid)) {
+      if (late.has(reading.facts.oid)) {
         versions.update(name, { facts: { ...reading.facts, hasEarlierRows: true } })
       }
       const isSame = isDeepStrictEqual(reading.facts, versions.factsOf(name))
@@ -149,7 +152,7 @@ export class CatalogWatcher {
       if (!readings.has(name) && !versions.stateOf(name)?.isDropped) tables.set(name, undefined)
     }
     versions.unchecked.clear()
-    this.#digest = tables.size === 0 ? digest : undefined
+    this.#digest = tables.size === 0 && publication.isComplete ? digest : undefined
     if (tables.size > 0) this.#pending = { lsn: await readWatermark(this.#client), tables }
   }
 
@@ -163,12 +166,11 @@ export class CatalogWatcher {
       const listed = reading?.listed[0]
       if (listed) shapes.set(name, (await catalog.describeListed(listed)).table.shape)
     }
-    const readings = await this.#readAll()
+    const readings = await this.#readAll(await catalog.listTables())
     for (const [name, reading] of tables) {
       // DDL between the queries of a reading pairs new facts with the old published columns.
       if (!isDeepStrictEqual(reading, readings.get(name))) continue
       if (reading === undefined) {
-        this.#requireGone(name)
         versions.update(name, { rows: 'dropped', facts: null })
         continue
       }
@@ -179,14 +181,16 @@ export class CatalogWatcher {
     }
   }
 
-  /** Returns the OIDs of the tables that are new to the source, and have just got their names. */
-  async #findRenamed(tables: readonly (readonly [string, TableFacts])[]): Promise<Set<number>> {
+  /** Returns the OIDs of the tables that are new to the source, and whose rows the log lacks. */
+  async #findLateArrivals(
+    tables: readonly (readonly [string, TableFacts])[],
+  ): Promise<Set<number>> {
     const { config } = this.#context
     const { versions } = this.#log
     const isNew = (name: string) =>
       !versions.factsOf(name) && !versions.stateOf(name)?.isDropped && takesSnapshots(config)
     const oids = tables.flatMap(([name, { oid }]) => (isNew(name) ? oid : []))
-    return findRenamed(this.#client, config['slot.name'], oids)
+    return findLateArrivals(this.#client, config, oids)
   }
 
   async #compare(name: string, { facts, listed }: Reading): Promise<TableChange> {
@@ -217,38 +221,19 @@ export class CatalogWatcher {
     return (await this.#client.query(size, [oid])).rows[0].isEmpty === true
   }
 
-  /** A table that has taken the place of a published one would silently stop its copy. */
-  #requireGone(name: string): void {
-    const { config } = this.#context
-    const old = this.#log.versions.factsOf<TableFacts>(name)?.oid
-    const successor = this.#seen
-      ?.entries()
-      .find(([oid, table]) => table.name === name && oid !== old)
-    if (old === undefined || successor === undefined) return
-    const publication = config['publication.name']
-    throw new ConnectError(
-      `Table ${name} was replaced by one that is not in publication ${publication}`,
-      {
-        hint: `Run ALTER PUBLICATION "${publication}" ADD TABLE ${name}, or exclude the table. Then restart the task.`,
-      },
-    )
+  #reportUnpublished(problems: ReadonlyMap<string, TableProblem>): void {
+    for (const name of this.#unpublished.keys()) {
+      if (!problems.has(name)) this.#context.reportTable(name, undefined)
+    }
+    for (const [name, problem] of problems)
+      this.#context.reportTable(name, { state: 'SET_ASIDE', ...problem })
+    this.#unpublished = problems
   }
 
   /** Reads the captured tables, by their names in events. */
-  async #readAll(): Promise<Map<string, Reading>> {
+  async #readAll(all: readonly ListedTable[]): Promise<Map<string, Reading>> {
     const { config } = this.#context
-    const catalog = new Catalog(this.#context, this.#client)
     const filter = tableFilter(config)
-    let all = await catalog.listTables()
-    const isPublished = new Set(capturedTables(config, all).map(({ oid }) => oid))
-    const lacks = ({ oid, ancestors, ...table }: ListedTable) =>
-      !table.isPartitioned &&
-      ![{ oid }, ...ancestors].some((it) => isPublished.has(it.oid)) &&
-      filter({ oid, ...table }, ancestors)
-    if (config['publication.autocreate.mode'] === 'filtered' && all.some(lacks)) {
-      await preparePublication(this.#context, this.#client, all)
-      all = await catalog.listTables()
-    }
     const targetOf = (table: ListedTable) => filter(table, table.ancestors) ?? table
     const groups = Map.groupBy(capturedTables(config, all), (table) => targetOf(table).oid)
     const facts = await this.#readFacts([...groups.keys()])
@@ -259,10 +244,7 @@ export class CatalogWatcher {
       if (current === undefined) continue
       readings.set(name, { facts: current, listed })
       const seen = this.#seen?.get(oid)
-      const hasEarlierRows = seen
-        ? seen.name !== name || !seen.isCaptured
-        : !isPublished.has(listed[0]?.oid ?? 0)
-      if (hasEarlierRows) this.#arrived.add(name)
+      if (seen && (seen.name !== name || !seen.isCaptured)) this.#arrived.add(name)
     }
     this.#seen = new Map(
       all

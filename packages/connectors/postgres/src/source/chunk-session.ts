@@ -11,7 +11,7 @@ import pg from 'pg'
 import { streamRows, textQuery } from '../query-stream.ts'
 import { Catalog } from './catalog.ts'
 import { lsnOf } from './lsn.ts'
-import { preparePublication } from './publication.ts'
+import { updatePublication } from './publication.ts'
 import type { SourceContext } from './source-config.ts'
 import { type ListedTable, qualifiedName, quoteTable, tableFilter } from './table-list.ts'
 import { fromItem, snapshotSource } from './table-snapshot.ts'
@@ -57,7 +57,7 @@ export class PostgresChunkSession implements ChunkSession<string> {
   async listTables() {
     const catalog = new Catalog(this.#context, this.#client)
     // A table may have been created since the task started.
-    await preparePublication(this.#context, this.#client, await catalog.listTables())
+    await updatePublication(this.#context, this.#client)
     const tables = await catalog.capturedTables()
     const filter = tableFilter(this.#context.config)
     this.#listed = new Map(tables.map((table) => [qualifiedName(table), table]))

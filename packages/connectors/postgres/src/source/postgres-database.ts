@@ -4,11 +4,13 @@ import {
   RetriableError,
   type SourcePosition,
   sleep,
+  type TaskContext,
 } from '@naru/connect-api'
 import {
   type ChangeLog,
   type ChangeSource,
   type ChunkSession,
+  LockMonitor,
   type LogCursor,
   type LogState,
   type Snapshot,
@@ -22,7 +24,7 @@ import { PostgresChunkSession } from './chunk-session.ts'
 import { formatLsn, lsnOf, parseLsn } from './lsn.ts'
 import { preparePublication } from './publication.ts'
 import { ReplicationStream } from './replication-stream.ts'
-import type { SourceContext } from './source-config.ts'
+import type { SourceContext, sourceKeys } from './source-config.ts'
 import { qualifiedName, tableFilter } from './table-list.ts'
 import { snapshotTables } from './table-snapshot.ts'
 
@@ -39,9 +41,13 @@ const sessionSettings = [
   'lc_monetary=C',
   'row_security=off',
   'client_min_messages=warning',
+  'jit=off',
   'statement_timeout=0',
   'idle_in_transaction_session_timeout=0',
 ]
+
+const endOfLog = `CASE WHEN pg_is_in_recovery()
+  THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END`
 
 const slotReleaseTimeoutMs = 10_000
 
@@ -71,7 +77,7 @@ export class PostgresDatabase implements ChangeSource<string> {
     await client.query('SELECT pg_try_advisory_lock_shared($1)', [lock])
     const database = new PostgresDatabase(context, client)
     if (context.config['snapshot.mode'] !== 'initial_only') {
-      await preparePublication(context, client, await database.#catalog.listTables())
+      await preparePublication(context, client)
       if (context.config['slot.drop.on.stop']) context.resources.defer(() => database.#dropSlot())
     }
     await database.#catalog.reportFilters()
@@ -126,8 +132,13 @@ export class PostgresDatabase implements ChangeSource<string> {
     await reader.query(`SET TRANSACTION SNAPSHOT ${reader.escapeLiteral(created.snapshot_name)}`)
     disconnect(exporter)
     const lsn = parseLsn(created.consistent_point)
+    const monitor = await this.#monitorLocks(reader)
     const tables = await snapshotTables(this.#context, reader, this.#catalog.on(reader), lsn)
-    return { position: { lsn }, tables, release: async () => disconnect(reader) }
+    const release = async () => {
+      monitor[Symbol.dispose]()
+      disconnect(reader)
+    }
+    return { position: { lsn }, tables, monitor, release }
   }
 
   async listTables(): Promise<string[]> {
@@ -159,6 +170,15 @@ export class PostgresDatabase implements ChangeSource<string> {
     return this.#client.query(statement)
   }
 
+  async #monitorLocks(reader: Client): Promise<LockMonitor> {
+    const [{ pid }] = (await reader.query('SELECT pg_backend_pid() AS pid')).rows
+    const blocked = 'SELECT FROM pg_locks WHERE NOT granted AND $1 = ANY (pg_blocking_pids(pid))'
+    return new LockMonitor(this.#context, {
+      isBlocking: async () => (await this.#client.query(blocked, [pid])).rowCount !== 0,
+      terminate: () => this.#client.query('SELECT pg_terminate_backend($1)', [pid]),
+    })
+  }
+
   async #enableFailover(replication: Client): Promise<void> {
     const isFailover = (await this.#findSlot())?.isFailover
     if (isFailover === undefined) throw new ConnectError('slot.failover requires PostgreSQL 17')
@@ -186,8 +206,7 @@ export class PostgresDatabase implements ChangeSource<string> {
   }
 
   async #endOfLog(): Promise<bigint> {
-    const { rows } = await this.#client.query(`SELECT CASE WHEN pg_is_in_recovery()
-      THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END AS lsn`)
+    const { rows } = await this.#client.query(`SELECT ${endOfLog} AS lsn`)
     return parseLsn(rows[0].lsn)
   }
 
@@ -221,7 +240,20 @@ export class PostgresDatabase implements ChangeSource<string> {
   }
 }
 
-export function openSession(context: SourceContext, mode: { replication?: 'database' } = {}) {
+/** The WAL that the server cannot remove because of the slot. Zero if there is no slot. */
+export async function retainedBytes(context: TaskContext<typeof sourceKeys>): Promise<number> {
+  const client = await openSession(context)
+  const select = `SELECT ${endOfLog} - restart_lsn AS bytes FROM pg_replication_slots
+    WHERE slot_name = $1`
+  const { rows } = await client.query(select, [context.config['slot.name']])
+  await client.end()
+  return Number(rows[0]?.bytes ?? 0)
+}
+
+export function openSession(
+  context: TaskContext<typeof sourceKeys>,
+  mode: { replication?: 'database' } = {},
+) {
   const { config } = context
   return connect(context, {
     host: config['database.hostname'],

@@ -1,7 +1,7 @@
 import { defineSource } from '@naru/connect-api'
 import { captureChanges, isExactlyOnceMode, validateFilters } from '@naru/relational'
 import { explainError } from '../errors.ts'
-import { PostgresDatabase } from './postgres-database.ts'
+import { PostgresDatabase, retainedBytes } from './postgres-database.ts'
 import { sourceKeys } from './source-config.ts'
 import { openTables } from './table-reader.ts'
 
@@ -14,6 +14,7 @@ export const postgresSource = defineSource({
   validate: (config) => validateFilters(config, 'schema'),
   supportsExactlyOnce: (config) => isExactlyOnceMode(config),
   openTables,
+  retainedBytes,
   read: (context) =>
     captureChanges(
       context,

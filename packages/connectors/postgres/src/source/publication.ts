@@ -1,97 +1,219 @@
-import { ConnectError } from '@naru/connect-api'
-import type pg from 'pg'
+/** Creates the publication, and keeps it as `planPublication` decides. */
+import { ConnectError, type TableProblem } from '@naru/connect-api'
+import pg from 'pg'
+import { type PublicationState, planPublication } from './publication-plan.ts'
+import { installGuard, withoutIdentityQuery } from './replica-identity.ts'
 import type { SourceContext } from './source-config.ts'
-import { type ListedTable, quoteTable, type TableName, tableFilter } from './table-list.ts'
+import {
+  type ListedTable,
+  listTables,
+  qualifiedName,
+  quoteTable,
+  tableFilter,
+  unpublishedTables,
+} from './table-list.ts'
 
-/** PostgreSQL rejects every UPDATE and DELETE of these tables, even if they are not captured. */
-const withoutIdentityQuery = `
-  SELECT schemaname || '.' || tablename AS table FROM pg_publication_tables
-  JOIN pg_namespace n ON nspname = schemaname
-  JOIN pg_class c ON relnamespace = n.oid AND relname = tablename
-  WHERE pubname = $1 AND relkind = 'r' AND relreplident <> 'f' AND NOT EXISTS (
-    SELECT FROM pg_index WHERE indrelid = c.oid AND indimmediate
-      AND (indisreplident OR indisprimary AND relreplident = 'd'))
-  ORDER BY 1`
+/** The comment by which a source recognizes a publication that it may alter by default. */
+const marker = 'Managed by Naru Connect'
 
-const maxNamedTables = 10
+const stateQuery = (name: string) => `
+  SELECT to_json(p) AS settings, obj_description(p.oid, 'pg_publication') AS comment,
+    ARRAY(SELECT prrelid FROM pg_publication_rel WHERE prpubid = p.oid) AS members,
+    ARRAY(${withoutIdentityQuery(name)}) AS "withoutIdentity",
+    ARRAY(SELECT indrelid FROM pg_index JOIN pg_partitioned_table ON partrelid = indrelid
+      WHERE indisprimary AND indimmediate AND indisvalid) AS "keyedParents",
+    ARRAY(SELECT oid FROM pg_class WHERE relkind IN ('r', 'p') AND NOT pg_is_in_recovery()
+      AND pg_has_role(pubowner, 'USAGE') AND pg_has_role(relowner, 'USAGE')) AS owned
+  FROM (SELECT) one LEFT JOIN pg_publication p ON pubname = '${name}'`
+
+interface Publication extends PublicationState {
+  /** The row of `pg_publication`, or null if there is none. */
+  readonly settings: Readonly<Record<string, unknown>> | null
+  readonly isMarked: boolean
+  /** The tables that the config and the privileges let the source add and remove. */
+  readonly alterable: ReadonlySet<number>
+}
+
+/**
+ * ALTER PUBLICATION takes a lock that conflicts with DDL and VACUUM, but not with reads or writes,
+ * so those never queue behind it. Waiting does stall the log. At the start, it is worth outlasting
+ * `deadlock_timeout`, after which an autovacuum gives way, to have the table in the snapshot.
+ */
+const lockTimeoutMs = { starting: 1500, running: 50 }
+
+/** The table is locked, or DDL or another connector has made the plan obsolete. */
+const conflictStates = '55P03 40P01 57014 42P01 3F000 42809 22023 42704 42710 23505'.split(' ')
 
 /** Must precede the slot's creation: decoding looks the publication up as of each change. */
-export async function preparePublication(
-  context: SourceContext,
-  client: pg.Client,
-  tables: readonly ListedTable[],
-): Promise<void> {
+export async function preparePublication(context: SourceContext, client: pg.Client): Promise<void> {
   const { config, logger } = context
   const { 'publication.name': name, 'publication.autocreate.mode': mode } = config
-  const select = `SELECT *, ARRAY(SELECT prrelid FROM pg_publication_rel WHERE prpubid = p.oid) AS oids
-    FROM pg_publication p WHERE pubname = $1`
-  const [existing] = (await client.query(select, [name])).rows
   const filter = tableFilter(config)
-  const included = tables.filter((table) => filter(table, table.ancestors))
-  const includedOids = new Set(included.map(({ oid }) => oid))
-  // A partitioned table also publishes the partitions that it gets later.
-  const roots = included.filter(
-    ({ ancestors }) => !ancestors.some((it) => includedOids.has(it.oid)),
-  )
-  if (mode === 'filtered' && roots.length === 0) {
+  const tables = await listTables(config, client)
+  if (mode === 'filtered' && !tables.some((table) => filter(table, table.ancestors))) {
     throw new ConnectError(`No table matches the filters, so publication ${name} would be empty`, {
       hint: 'Correct table.include.list. Its patterns match SCHEMA.TABLE.',
     })
   }
-  if (existing === undefined) {
-    if (mode === 'disabled') {
-      const hint = 'Create it, or change publication.autocreate.mode.'
-      throw new ConnectError(`Publication ${name} does not exist`, { hint })
-    }
-    return createPublication(context, client, mode === 'filtered' ? listOf(roots) : 'ALL TABLES')
+  const found = await readPublication(context, client)
+  if (found.settings === null) {
+    await createPublication(
+      context,
+      client,
+      planPublication(config, tables, found).additions.flat(),
+    )
   }
-  if (config['publish.via.partition.root'] && !existing.pubviaroot) {
+  const { settings, isMarked, isViaRoot, withoutIdentity } = await readPublication(context, client)
+  if (config['publish.via.partition.root'] && !isViaRoot) {
     throw new ConnectError(`Publication ${name} has publish_via_partition_root = false`, {
       hint: 'Remove publish.via.partition.root, or alter the publication.',
     })
   }
-  const omitted = ['insert', 'update', 'delete'].filter((action) => !existing[`pub${action}`])
+  const omitted = ['insert', 'update', 'delete'].filter((action) => !settings?.[`pub${action}`])
   if (omitted.length > 0) {
     logger.warn('operations-not-published', { publication: name, operations: omitted.join() })
   }
-  if (mode === 'filtered' && !existing.puballtables) {
-    // Another connector may share the publication, and would silently lose a table that is removed.
-    const members = new Set(existing.oids)
-    const added = roots.filter(
-      (table) =>
-        !table.published && ![table, ...table.ancestors].some(({ oid }) => members.has(oid)),
-    )
-    if (added.length > 0) await client.query(`ALTER PUBLICATION "${name}" ADD ${listOf(added)}`)
+  if (isMarked && mode !== 'disabled') await installGuard(context, client)
+  for (const table of (await updatePublication(context, client, 'starting')).tables) {
+    if (table.published && withoutIdentity.has(table.oid))
+      logger.warn('publication-blocks-updates', { table: qualifiedName(table), publication: name })
   }
 }
 
-/** A default must not make the application's writes fail, so only a configured mode may. */
-async function createPublication(
-  { config, logger }: SourceContext,
+export interface PublicationUpdate {
+  /** All tables, after the update. */
+  readonly tables: readonly ListedTable[]
+  /** Why included tables are not published, by their names in events. */
+  readonly problems: ReadonlyMap<string, TableProblem>
+  /** False if another attempt may achieve more, even if the catalog stays the same. */
+  readonly isComplete: boolean
+}
+
+/** Adds and removes tables as far as the source may, in a short transaction for each topic. */
+export async function updatePublication(
+  context: SourceContext,
   client: pg.Client,
-  scope: string,
-): Promise<void> {
+  phase: keyof typeof lockTimeoutMs = 'running',
+): Promise<PublicationUpdate> {
+  const { config } = context
   const name = config['publication.name']
-  const options = `publish_via_partition_root = ${config['publish.via.partition.root']}`
-  await client.query(`BEGIN; CREATE PUBLICATION "${name}" FOR ${scope} WITH (${options})`)
-  const { rows } = await client.query<{ table: string }>(withoutIdentityQuery, [name])
-  const blocked = rows.map(({ table }) => table)
-  if (blocked.length > 0 && config['publication.autocreate.mode'] === '') {
-    await client.query('ROLLBACK')
-    const others = blocked.splice(maxNamedTables).length
-    const tables = blocked.join(', ') + (others > 0 ? ` and ${others} more` : '')
-    throw new ConnectError(
-      `Publishing all tables would make PostgreSQL reject the updates and deletes of ${tables}`,
-      {
-        hint: 'Give each a primary key that is not deferrable, or REPLICA IDENTITY FULL. To omit them, set table.exclude.list or table.include.list, and publication.autocreate.mode=filtered. If they get only inserts, set publication.autocreate.mode=all_tables.',
-      },
-    )
+  const before = await listTables(config, client)
+  const publication = await readPublication(context, client)
+  const { removals, additions } = planPublication(config, before, publication)
+  const changes = [
+    ...removals.map((table) => ({ action: 'DROP' as const, group: [table] })),
+    ...additions.map((group) => ({ action: 'ADD' as const, group })),
+  ].filter(({ group }) => group.every(({ oid }) => publication.alterable.has(oid)))
+  let isComplete = true
+  for (const { action, group } of changes) {
+    // Waiting for one lock while holding another could make a migration a deadlock's victim.
+    const timeoutMs = lockTimeoutMs[group.length === 1 ? phase : 'running']
+    if (!(await alterPublication(client, name, action, group, timeoutMs))) isComplete = false
   }
-  await client.query('COMMIT')
-  for (const table of blocked)
-    logger.warn('publication-blocks-updates', { table, publication: name })
+  const tables = changes.length === 0 ? before : await listTables(config, client)
+  const filter = tableFilter(config)
+  const planned = new Set(additions.flat().map(({ oid }) => oid))
+  const known = new Set(before.map(({ oid }) => oid))
+  const problems = new Map<string, TableProblem>()
+  for (const table of unpublishedTables(config, tables).filter(({ oid }) => known.has(oid))) {
+    const isPlanned = [table, ...table.ancestors].some(({ oid }) => planned.has(oid))
+    const target = qualifiedName(filter(table, table.ancestors) ?? table)
+    if (problems.has(target) && !publication.withoutIdentity.has(table.oid)) continue
+    problems.set(target, problemOf(name, table, isPlanned, publication))
+  }
+  return { tables, problems, isComplete }
 }
 
-function listOf(tables: readonly TableName[]): string {
+function problemOf(
+  name: string,
+  table: ListedTable,
+  isPlanned: boolean,
+  { withoutIdentity, alterable }: Publication,
+): TableProblem {
+  const subject = `Table ${qualifiedName(table)} is not in publication ${name}`
+  if (!isPlanned) {
+    const culprit = withoutIdentity.has(table.oid) ? 'it' : 'another partition'
+    return {
+      reason: `${subject}, because ${culprit} has no replica identity`,
+      remedy: `Give ${culprit} a primary key that is neither deferrable nor generated, with REPLICA IDENTITY DEFAULT, or set REPLICA IDENTITY USING INDEX. To omit the table, add it to table.exclude.list.`,
+    }
+  }
+  if (alterable.has(table.oid)) {
+    return {
+      reason: `${subject}, because DDL or VACUUM has locked it`,
+      remedy: 'None is needed: the source adds the table when that lock is released.',
+    }
+  }
+  return {
+    reason: `${subject}, and the source may not add it`,
+    remedy: `As the owner of both, run: ALTER PUBLICATION "${name}" ADD ${listOf([table])}`,
+  }
+}
+
+async function readPublication({ config }: SourceContext, client: pg.Client): Promise<Publication> {
+  const [row] = (await client.query(stateQuery(config['publication.name']))).rows
+  const { settings } = row
+  const mode = config['publication.autocreate.mode']
+  const isMarked = row.comment === marker
+  const isManaged = mode === 'filtered' || (isMarked && mode !== 'disabled')
+  return {
+    settings,
+    isMarked,
+    isViaRoot: settings?.pubviaroot ?? config['publish.via.partition.root'],
+    members: new Set(row.members),
+    withoutIdentity: new Set(row.withoutIdentity),
+    keyedParents: new Set(row.keyedParents),
+    alterable: new Set(isManaged && !settings?.puballtables ? row.owned : []),
+  }
+}
+
+/** Creates it without tables, which are then locked one by one. The hint names `planned`. */
+async function createPublication(
+  { config }: SourceContext,
+  client: pg.Client,
+  planned: readonly ListedTable[],
+): Promise<void> {
+  const { 'publication.name': name, 'publication.autocreate.mode': mode } = config
+  const options = `publish_via_partition_root = ${config['publish.via.partition.root']}`
+  const create = (scope = '') => `CREATE PUBLICATION "${name}"${scope} WITH (${options})`
+  const manually = create(planned.length === 0 ? '' : ` FOR ${listOf(planned)}`)
+  const hint = `Restart the task after an administrator has run: ${manually}`
+  if (mode === 'disabled') throw new ConnectError(`Publication ${name} does not exist`, { hint })
+  const marked = `${create()}; COMMENT ON PUBLICATION "${name}" IS '${marker}'`
+  await client.query(mode === 'all_tables' ? create(' FOR ALL TABLES') : marked).catch((cause) => {
+    // Another connector has just created it.
+    if (['42710', '23505'].includes(cause.code)) return
+    if (cause.code !== '42501') throw cause
+    throw new ConnectError(`Cannot create publication ${name}: ${cause.message}`, { cause, hint })
+  })
+}
+
+/** Returns false after a conflict with another session. */
+async function alterPublication(
+  client: pg.Client,
+  name: string,
+  action: 'ADD' | 'DROP',
+  tables: readonly ListedTable[],
+  timeoutMs: number,
+): Promise<boolean> {
+  // A table may have lost its identity, or passed its name on, since the plan. Now it is locked.
+  const scope = tables.some((it) => it.isPartitioned) ? undefined : 'c.oid = ANY ($1::regclass[])'
+  const check = `SELECT FROM (${withoutIdentityQuery(name, scope)}) t WHERE oid = ANY ($1::regclass[])`
+  try {
+    await client.query(`BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = ${timeoutMs};
+      ALTER PUBLICATION "${name}" ${action} ${listOf(tables)}`)
+    const isSafe =
+      action === 'DROP' || (await client.query(check, [tables.map(quoteTable)])).rowCount === 0
+    await client.query(isSafe ? 'COMMIT' : 'ROLLBACK')
+    return isSafe
+  } catch (error) {
+    if (!(error instanceof pg.DatabaseError)) throw error
+    await client.query('ROLLBACK')
+    if (conflictStates.includes(error.code ?? '')) return false
+    throw error
+  }
+}
+
+function listOf(tables: readonly ListedTable[]): string {
   return `TABLE ${tables.map((table) => `ONLY ${quoteTable(table)}`).join(', ')}`
 }

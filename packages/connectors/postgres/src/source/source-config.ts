@@ -85,7 +85,7 @@ export const sourceKeys = {
     oneOf: ['', 'all_tables', 'filtered', 'disabled'],
     isCaseInsensitive: true,
     documentation:
-      'How to create the publication. `filtered` also adds missing tables at each start. Default: `all_tables`, unless that would block the updates of a table.',
+      'By default, the source creates a publication of the included tables that have a replica identity, and keeps it up to date. `filtered` also updates one that it did not create. `all_tables` creates it `FOR ALL TABLES`.',
   },
   'publish.via.partition.root': {
     type: 'boolean',

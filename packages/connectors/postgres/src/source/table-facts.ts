@@ -32,7 +32,7 @@ export interface PartFacts {
 
 export interface TableFacts {
   readonly oid: number
-  /** Changes with a publication's column list or row filter, or if it drops the table. */
+  /** Changes with a publication's column list or row filter, or if it adds or drops the table. */
   readonly memberships?: readonly string[]
   readonly columns: readonly ColumnFacts[]
   /** Includes the dropped ones. */
@@ -41,13 +41,13 @@ export interface TableFacts {
   readonly parts: readonly PartFacts[]
   /** The columns that may have been rewritten between the first event and these facts. */
   readonly doubtful?: readonly string[]
-  /** Whether the table got its name after it had rows, which the log has under another. */
+  /** Whether the table had rows before it got its name, or before it was published. */
   readonly hasEarlierRows?: boolean
   /** The transaction whose truncation the log has shown since these facts were read. */
   readonly truncatedBy?: number
 }
 
-/** Changes with any DDL on a permanent table, an enum or a publication. */
+/** Changes with any DDL on a permanent table, an enum, a publication or a role's members. */
 const digestQuery = `
   SELECT concat_ws(' ',
     (SELECT sum(hashtextextended(concat_ws(' ', c.oid, c.xmin, relfilenode, n.xmin), 0))
@@ -58,8 +58,15 @@ const digestQuery = `
     (SELECT sum(xmin::text::bigint) FROM pg_index WHERE indisprimary OR indisreplident),
     (SELECT sum(xmin::text::bigint) FROM pg_inherits),
     (SELECT sum(xmin::text::bigint) FROM pg_enum),
+    (SELECT sum(xmin::text::bigint) FROM pg_auth_members),
     (SELECT sum(xmin::text::bigint) FROM pg_publication),
     (SELECT sum(xmin::text::bigint) FROM pg_publication_rel)) AS digest`
+
+/** Whether a row of `pg_publication_rel` publishes rows of the table `c`. */
+export const concernsTable = `prrelid = ANY (ARRAY(
+  WITH RECURSIVE below (oid) AS (SELECT c.oid UNION ALL
+    SELECT inhrelid FROM below JOIN pg_inherits ON inhparent = below.oid WHERE c.relkind = 'p')
+  SELECT oid FROM below UNION SELECT relid::oid FROM pg_partition_ancestors(c.oid)))`
 
 /**
  * ALTER TYPE replaces a column's default. VACUUM FULL does not, but it does update the column's
@@ -70,7 +77,7 @@ const factsQuery = `
   SELECT json_strip_nulls(json_build_object(
     'oid', c.oid::bigint,
     'memberships', (SELECT json_agg(r.oid ORDER BY r.oid) FROM pg_publication_rel r
-      JOIN pg_publication p ON p.oid = prpubid WHERE pubname = $2 AND prrelid = c.oid),
+      JOIN pg_publication p ON p.oid = prpubid WHERE pubname = $2 AND ${concernsTable}),
     'columns', (SELECT coalesce(json_agg(json_build_object(
         'number', attnum, 'name', attname, 'type', atttypid::bigint, 'modifier', atttypmod,
         'revision', coalesce('d' || d.oid, a.xmin::text),
@@ -146,7 +153,7 @@ export function compareFacts(
   after: TableFacts,
   { hidesTruncations, truncatedBy, emptyParts }: LoggedChanges,
 ): TableChange {
-  const isRepublished = before.memberships?.some((oid) => !after.memberships?.includes(oid))
+  const isRepublished = String(before.memberships) !== String(after.memberships)
   if (before.oid !== after.oid || isRepublished) return { rows: 'replaced' }
   const parts = new Map(after.parts.map((part) => [part.oid, part]))
   const moved = movedParts(before, after)

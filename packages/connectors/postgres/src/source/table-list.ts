@@ -93,21 +93,28 @@ export function capturedTables(
   return tables.filter((table) => isSource(table) && filter(table, table.ancestors))
 }
 
-/** Logs the patterns that have no effect, and the included tables that the publication lacks. */
+/** Logs the patterns that have no effect. */
 export function reportFilters(context: SourceContext, tables: readonly ListedTable[]): void {
-  const { config, logger } = context
-  const filter = tableFilter(config)
-  const captured = capturedTables(config, tables)
+  const captured = capturedTables(context.config, tables)
   const direct = new Set(captured.map(({ oid }) => oid))
   const above = new Set(captured.flatMap(({ ancestors }) => ancestors.map(({ oid }) => oid)))
   const filtered = tables.map(({ oid, schema: namespace, name, columns }) => {
     return { namespace, name, columns, isCaptured: direct.has(oid) || above.has(oid) }
   })
   reportUnmatchedFilters(context, 'schema', filtered)
-  for (const table of tables) {
-    if (table.isPartitioned || !filter(table, table.ancestors)) continue
-    if ([table, ...table.ancestors].some(({ oid }) => direct.has(oid))) continue
-    const publication = config['publication.name']
-    logger.warn('table-not-published', { table: qualifiedName(table), publication })
-  }
+}
+
+/** The tables with rows that the filters include, and whose changes the log does not deliver. */
+export function unpublishedTables(
+  config: SourceConfig,
+  tables: readonly ListedTable[],
+): ListedTable[] {
+  const filter = tableFilter(config)
+  const captured = new Set(capturedTables(config, tables).map(({ oid }) => oid))
+  return tables.filter(
+    (table) =>
+      !table.isPartitioned &&
+      filter(table, table.ancestors) &&
+      ![table, ...table.ancestors].some(({ oid }) => captured.has(oid)),
+  )
 }

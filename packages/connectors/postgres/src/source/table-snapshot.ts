@@ -71,7 +71,14 @@ export function snapshotSource(
  */
 async function preventChanges(client: pg.Client, names: readonly ListedTable[]): Promise<void> {
   // Unlike LOCK, a query takes the lock for a user who may read only some of the columns.
-  await client.query(names.map((name) => `SELECT FROM ${fromItem(name)} LIMIT 0`).join(';'))
+  await client
+    .query(names.map((name) => `SELECT FROM ${fromItem(name)} LIMIT 0`).join(';'))
+    .catch((cause) => {
+      if (cause.code !== '42P01') throw cause
+      throw new RetriableError('A table was dropped or renamed while the snapshot started', {
+        cause,
+      })
+    })
   // The catalog's rows are read as of the snapshot, and the functions return the current state.
   const { rows } = await client.query(
     `SELECT relname FROM pg_class c WHERE oid = ANY (

@@ -1,5 +1,7 @@
 /** The traces of DDL that was undone, or completed, before the source first read the catalog. */
 import pg from 'pg'
+import type { SourceConfig } from './source-config.ts'
+import { concernsTable } from './table-facts.ts'
 
 /**
  * RENAME and SET SCHEMA update the table's row type, whose system columns are as old as the table.
@@ -15,14 +17,29 @@ const renamedQuery = `
       AND objid = c.oid AND deptype = 'o' AND d.xmin = t.xmin
       AND NOT (d.xmin = a.xmin AND d.cmin = a.cmin))`
 
-/** Returns the tables that may have had another name in the log that is yet to be read. */
-export async function findRenamed(
+/** A partition that is created under a published table has all its rows in the log. */
+const publishedLateQuery = `
+  SELECT c.oid FROM pg_class c JOIN pg_attribute a ON attrelid = c.oid AND attnum = -1
+  WHERE c.oid = ANY ($1::oid[]) AND EXISTS (
+    SELECT FROM pg_publication_rel r JOIN pg_publication p ON p.oid = prpubid
+    WHERE pubname = $3 AND ${concernsTable}
+      AND age(r.xmin) BETWEEN -1000000
+        AND (SELECT age(catalog_xmin) FROM pg_replication_slots WHERE slot_name = $2)
+      AND (prrelid = c.oid OR age(a.xmin) NOT BETWEEN -1000000 AND age(r.xmin) - 1))`
+
+/**
+ * Returns the tables that may have had another name, or may not have been published, in a part of
+ * the log that is yet to be read.
+ */
+export async function findLateArrivals(
   client: pg.Client,
-  slot: string,
+  config: SourceConfig,
   oids: readonly number[],
 ): Promise<Set<number>> {
   if (oids.length === 0) return new Set()
-  return new Set((await client.query(renamedQuery, [oids, slot])).rows.map(({ oid }) => oid))
+  const values = [oids, config['slot.name'], config['publication.name']]
+  const { rows } = await client.query(`${renamedQuery} UNION ${publishedLateQuery}`, values)
+  return new Set(rows.map(({ oid }) => oid))
 }
 
 /** A rewrite updates the rows of a table and its indexes, so the oldest is closest to it. */

@@ -12,17 +12,20 @@ import { IncrementalSnapshots } from '../incremental/incremental-snapshots.ts'
 import { type CaptureContext, takesSnapshots } from './capture-config.ts'
 import { heartbeat } from './envelope.ts'
 import { LogCursor } from './log-cursor.ts'
+import { reportingProgress } from './log-progress.ts'
 import { overrideOf } from './select-overrides.ts'
 import { type SnapshotTable, snapshotEvents } from './snapshot-events.ts'
+import { interruptibleTables, type LockMonitor } from './snapshot-locks.ts'
 import { TableVersions } from './table-versions.ts'
 import { TransactionMetadata } from './transaction-metadata.ts'
 
-/** The tables as of `position`: they contain every transaction before it, and none after it. */
+/** The tables as of `position`: they contain every transaction before it. */
 export interface Snapshot<Raw> {
   readonly position: SourcePosition
   readonly tables: readonly SnapshotTable<Raw>[]
   /** Records that describe the tables, and precede their rows. */
   readonly schemaChanges?: readonly ConnectRecord[]
+  readonly monitor: Pick<LockMonitor, 'hasTerminated'>
   release(): Promise<void>
 }
 
@@ -119,6 +122,7 @@ async function* prepare<Raw>(
     return offset
   }
 
+  context.reportProgress?.(context.clock.now())
   const snapshot = await abortable(source.snapshot(), signal)
   const isAfterGap = Boolean(gap) || isInterrupted === 'after_gap'
   const truncations = await versionSnapshot(context, versions, snapshot.tables, {
@@ -127,12 +131,17 @@ async function* prepare<Raw>(
   })
   // Rows that were published earlier may have been deleted since, which only the log can tell.
   offset ??= snapshot.position
-  yield* commit(context, { ...offset, snapshot: isAfterGap ? 'after_gap' : true }, versions)
+  const unfinished = { ...offset, snapshot: isAfterGap ? 'after_gap' : true }
+  yield* commit(context, unfinished, versions)
   if (truncations.length > 0) yield { records: truncations }
   logger.info('snapshot-started', { tables: snapshot.tables.length })
   if (snapshot.schemaChanges?.length) yield { records: snapshot.schemaChanges }
-  for await (const records of snapshotEvents(snapshot.tables)) yield { records }
+  const unread = new Set<string>()
+  const tables = interruptibleTables(context, snapshot.tables, snapshot.monitor, unread)
+  for await (const records of snapshotEvents(tables)) yield { records }
   await abortable(snapshot.release(), signal)
+  for (const name of unread) versions.update(name, { rows: 'replaced' })
+  if (unread.size > 0) yield* commit(context, unfinished, versions)
   yield* commit(context, offset)
   logger.info('snapshot-completed')
   return offset
@@ -193,12 +202,14 @@ async function* stream<Raw>(
   const chunks = { open: () => source.openChunks(cursor), explain }
   const snapshots = new IncrementalSnapshots(context, chunks, start, versions)
   const currentOffset = () => ({ ...cursor.offset, ...transactions.offset, ...snapshots.offset })
+  const skewMs = (await abortable(source.now(), signal)) - clock.now()
   const log = await abortable(source.openLog({ cursor, transactions, versions }), signal)
   log.acknowledge?.(cursor.position)
   const heartbeatMs = config['heartbeat.interval.ms']
   let nextHeartbeat = heartbeatMs > 0 ? 0 : Number.POSITIVE_INFINITY
   let last = { offset: currentOffset(), at: clock.monotonic() }
-  for await (const records of snapshots.merge(log.batches)) {
+  const batches = reportingProgress(context, log.batches, { cursor, transactions }, skewMs)
+  for await (const records of snapshots.merge(batches)) {
     const now = clock.monotonic()
     if (now >= nextHeartbeat) {
       nextHeartbeat = now + heartbeatMs

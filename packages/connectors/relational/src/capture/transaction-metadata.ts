@@ -20,6 +20,8 @@ export class TransactionMetadata {
   #current: (Transaction & { total: number; readonly timestampMs: number }) | undefined
   /** The index of the first record that has not been numbered. */
   #next = 0
+  /** A new object for each transaction, with its time on the server's clock. */
+  latest: { readonly timestampMs: number } | undefined
 
   constructor(config: CaptureConfig, stored: SourcePosition) {
     this.#config = config
@@ -37,6 +39,7 @@ export class TransactionMetadata {
   }
 
   begin(id: string, timestampMs: number): void {
+    this.latest = { timestampMs }
     if (!this.#config['provide.transaction.metadata']) return
     const counts = this.#interrupted?.id === id ? this.#interrupted.counts : new Map()
     if (counts.size > 0) this.#interrupted = undefined
