@@ -11,6 +11,7 @@ export interface TaskStatus {
   readonly state: string
   readonly worker_id: string | null
   readonly trace?: string
+  readonly tables?: readonly { table: string; state: string; reason?: string }[]
 }
 
 export interface ConnectClusterOptions {

@@ -156,7 +156,9 @@ export async function mysqlStore({
 
 export const mysqlSource: SqlSource = {
   dialect,
-  config: { 'bigint.unsigned.handling.mode': 'precise' },
+  config: () => ({ 'bigint.unsigned.handling.mode': 'precise' }),
+  limitLockWaits: (seconds) =>
+    `SET lock_wait_timeout = ${seconds}, innodb_lock_wait_timeout = ${seconds}`,
   snapshotConfig: () => ({ 'database.server.id': '999' }),
   render: (column) => `CAST(${column} AS CHAR)`,
   rewrite: (table, columns) =>

@@ -1,8 +1,9 @@
-/** The connectors of a round. A case that stops one is taken out of it, so the others continue. */
+/** The connectors of a round. A case that stops one fails, and is taken out of it. */
 import { setTimeout as pause } from 'node:timers/promises'
 import { eventually } from '../../support/eventually.ts'
 import type { ConnectCluster, Settings, TaskStatus } from '../connect-cluster.ts'
 import { type RoundSettings, sinkConfig, sourceConfig } from './settings.ts'
+import { scratchPattern } from './sql-scratch.ts'
 import { type Case, type Sink, type Subject, seedIn } from './subject.ts'
 import { TopicEnds } from './topic-ends.ts'
 
@@ -18,8 +19,8 @@ export interface Copy {
   readonly sink: Sink
   /** The name of the sink's connector. */
   readonly connector: string
-  /** The first failure of a task, or the first skipped record, that names the case. */
-  stop?: string
+  /** Why its table is set aside, or the first failure or skipped record that names the case. */
+  stop?: string | undefined
   readonly failures: string[]
   planted: number
 }
@@ -48,6 +49,7 @@ export class Pipelines {
   readonly #subjects: readonly Subject[]
   readonly #connectors: Connector[] = []
   readonly #ends: TopicEnds
+  readonly #setAside = new Set<Copy>()
   readonly #moved = new Set<string>()
 
   constructor(
@@ -185,8 +187,15 @@ export class Pipelines {
     const { ids } = this.#connectors.find((connector) => connector.name === name) as Connector
     const offsets: { partition: { table?: string }; offset: { due?: string } }[] =
       body.offsets ?? []
+    const isSetAside = (table = '') =>
+      [...this.#setAside].some(
+        (it) => it.stop?.startsWith(name) && it.generated.seed === seedIn(table),
+      )
     return offsets.some(
-      ({ partition, offset }) => offset.due && ids.has(`case${seedIn(partition.table ?? '')}x`),
+      ({ partition, offset }) =>
+        offset.due &&
+        !isSetAside(partition.table) &&
+        ids.has(`case${seedIn(partition.table ?? '')}x`),
     )
   }
 
@@ -211,6 +220,9 @@ export class Pipelines {
 
   async #removeFailedCases(): Promise<void> {
     const { body } = await this.#cluster.call('GET /connectors?expand=status')
+    // A table that was set aside may have returned.
+    for (const copy of this.#setAside) copy.stop = undefined
+    this.#setAside.clear()
     for (const connector of this.#connectors) {
       const { name, copies, ids } = connector
       const tasks: TaskStatus[] = body[name]?.status.tasks ?? []
@@ -220,12 +232,26 @@ export class Pipelines {
         const stopped = copies.filter(({ generated }) => generated.seed === seedIn(trace))
         if (stopped.length === 0) throw new Error(`${name} failed, and names no table: ${trace}`)
         for (const copy of stopped) {
+          if (ids.has(copy.generated.id) && copy.subject.sources.some((it) => it.isRelational))
+            copy.failures.push(`it stopped all tables of ${name}: ${trace}`)
           copy.stop ??= `${name}: ${trace}`
+          this.#setAside.delete(copy)
           ids.delete(copy.generated.id)
         }
       }
+      this.#noteSetAside(connector, tasks)
       // A new config restarts the tasks.
       if (ids.size < size) await this.#put(connector)
+    }
+  }
+
+  #noteSetAside({ name, copies }: Connector, tasks: readonly TaskStatus[]): void {
+    for (const { table, state, reason } of tasks.flatMap(({ tables = [] }) => tables)) {
+      for (const copy of state === 'SET_ASIDE' ? copies : []) {
+        if (copy.stop !== undefined || copy.generated.seed !== seedIn(table)) continue
+        copy.stop = `${name}: ${reason}`
+        this.#setAside.add(copy)
+      }
     }
   }
 
@@ -234,7 +260,8 @@ export class Pipelines {
       const message = `${entry['connector']}: Cannot process ${entry['record']}: ${entry['reason']}`
       const { copies = [] } = this.#connectors.find(({ name }) => name === entry['connector']) ?? {}
       const skipped = copies.filter(({ generated }) => generated.seed === seedIn(message))
-      if (skipped.length === 0) throw new Error(`A skipped record names no table: ${message}`)
+      if (skipped.length === 0 && !message.match(scratchPattern))
+        throw new Error(`A skipped record names no table: ${message}`)
       for (const copy of skipped) copy.stop ??= message
     }
   }

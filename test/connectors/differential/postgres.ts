@@ -4,7 +4,9 @@ import { createPostgresDatabase } from '../relational/test-database.ts'
 import type { startPostgres } from '../servers/postgres.ts'
 import { quoted } from './literals.ts'
 import * as pgTypes from './postgres-types.ts'
+import { settingsOf } from './settings.ts'
 import { addColumn } from './sql-migrations.ts'
+import { scratchName } from './sql-scratch.ts'
 import { SqlStore } from './sql-store.ts'
 import type { SqlSource } from './sql-subject.ts'
 import { type Dialect, idsOf, type SqlTable, type Step } from './sql-table.ts'
@@ -103,6 +105,16 @@ const dialect: Dialect = {
   migrations: (table) => ({
     'rename enum label': () => renameLabel(table),
     'rewrite table': () => [[`VACUUM FULL ${table.id}`]],
+    // What the catalog shows of pg_repack: a log, a copy without a key, and then a new file.
+    'repack table'() {
+      const [log, copy] = [scratchName(table), scratchName(table)]
+      return [
+        [`CREATE TABLE ${log} (id bigserial PRIMARY KEY, "row" ${table.id})`],
+        [`CREATE TABLE ${copy} AS SELECT n FROM ${table.id}`, `INSERT INTO ${log} DEFAULT VALUES`],
+        [`DELETE FROM ${log}`, `VACUUM FULL ${table.id}`],
+        [`DROP TABLE ${log}, ${copy}`],
+      ]
+    },
     'roll back DDL': () => [
       ['BEGIN', table.alter('ADD COLUMN undone integer'), `TRUNCATE ${table.id}`, 'ROLLBACK'],
     ],
@@ -143,7 +155,11 @@ export async function postgresStore({
 
 export const postgresSource: SqlSource = {
   dialect,
-  config: { 'interval.handling.mode': 'string' },
+  config: (seed) => ({
+    'interval.handling.mode': 'string',
+    'publication.autocreate.mode': settingsOf(seed).publishesAllTables ? 'all_tables' : '',
+  }),
+  limitLockWaits: (seconds) => `SET lock_timeout = '${seconds}s'`,
   snapshotConfig: (database) => ({ 'slot.name': `${database}_snapshot` }),
   render: (column) => `${column}::text`,
   rewrite: (table, columns) =>

@@ -6,7 +6,7 @@ import { type Copy, Pipelines, type Run } from './pipelines.ts'
 import { Registry } from './registry.ts'
 import { type Fault, type RoundSettings, settingsOf } from './settings.ts'
 import { objectionTo } from './stops.ts'
-import { type Case, Choices, type Subject } from './subject.ts'
+import { type Case, Choices, type Subject, type Watch } from './subject.ts'
 import { type Limits, plantAndRepair } from './verification.ts'
 
 export interface RoundOptions {
@@ -85,6 +85,8 @@ async function copyAndCompare(
   await runPhase(runs, 1)
   await pipelines.settle()
   const complete = new Set(running())
+  await using watching = new AsyncDisposableStack()
+  watching.defer(await watchCopies(pipelines.copies))
   for (const [index, fault] of settings.faults.entries()) {
     log(`Phase ${index + 2}: ${fault}`)
     const half = (which: number) => runPhase(runs, index + 2, ({ seed }) => seed % 2 === which)
@@ -92,6 +94,7 @@ async function copyAndCompare(
   }
   log('Comparing')
   await compare(round, running, '')
+  await watching.disposeAsync()
   const isEqual = ({ sink, failures }: Copy) => sink.isVerified && failures.length === 0
   const verified = options.excluded?.test('verify') ? [] : running().filter(isEqual)
   const restored: Copy[] = []
@@ -107,6 +110,33 @@ async function copyAndCompare(
   for (const { stop, failures } of verified)
     if (stop !== undefined) failures.push(`it stopped during the repair: ${stop}`)
   return { copies: pipelines.copies, markers: pipelines.markers, complete }
+}
+
+/** Reads the copies again and again. The result stops that, and fails those that lost a row. */
+async function watchCopies(copies: readonly Copy[]): Promise<() => Promise<void>> {
+  const watches = new Map<Case, Watch | undefined>()
+  const sample = ({ generated, sink }: Copy) => watches.get(generated)?.sample(sink.name)
+  for (const copy of copies) {
+    if (!watches.has(copy.generated)) watches.set(copy.generated, await copy.generated.watch?.())
+    await sample(copy)
+  }
+  let isWatching = true
+  const readers = [...Map.groupBy(copies, ({ sink }) => sink.target).values()].map(async (all) => {
+    for (let turn = 0; isWatching; turn++) {
+      const startMs = performance.now()
+      await sample(all[turn % all.length] as Copy)
+      // Leaves most of the time to the connectors.
+      await pause(Math.min(1000, 2 + 4 * (performance.now() - startMs)))
+    }
+  })
+  return async () => {
+    isWatching = false
+    await Promise.all(readers)
+    for (const { generated, sink, failures } of copies) {
+      const loss = watches.get(generated)?.findLoss(sink.name)
+      if (loss !== undefined) failures.push(loss)
+    }
+  }
 }
 
 /** The cases of a database take turns, so a source may see each step by itself. */

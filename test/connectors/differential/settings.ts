@@ -12,6 +12,8 @@ export interface RoundSettings {
   readonly isExactlyOnce: boolean
   readonly tolerance: 'none' | 'all'
   readonly hasSmallBatches: boolean
+  /** Whether PostgreSQL's publication is FOR ALL TABLES, instead of the default. */
+  readonly publishesAllTables: boolean
   readonly tasks: number
   readonly outage: 'refused' | '503' | '404'
   /** One for each phase from the third on. */
@@ -27,6 +29,7 @@ export function settingsOf(seed: number): RoundSettings {
     isExactlyOnce: round % 2 === 1,
     tolerance: round % 4 === 1 || round % 4 === 2 ? 'all' : 'none',
     hasSmallBatches: [1, 4, 6].includes(round % 7),
+    publishesAllTables: round % 9 === 8,
     tasks: 1 + (round % 3),
     outage: (['404', 'refused', '503'] as const)[Math.floor(round / 2) % 3] ?? '404',
     faults: new Choices(round).shuffled(faults),
@@ -40,6 +43,7 @@ export function featuresOf(settings: RoundSettings): string[] {
     isExactlyOnce ? 'exactly once' : 'at least once',
     `errors.tolerance=${tolerance}`,
     hasSmallBatches ? 'small batches' : 'large batches',
+    settings.publishesAllTables ? 'publication of all tables' : 'default publication',
     `tasks.max=${tasks}`,
   ]
 }

@@ -1,5 +1,6 @@
 /** Generates the history of a table, for PostgreSQL or MySQL. */
 import { migration } from './sql-migrations.ts'
+import { scratchSteps } from './sql-scratch.ts'
 import type { Column, SqlTable, Step } from './sql-table.ts'
 import { transaction } from './sql-writes.ts'
 import { phaseCount } from './subject.ts'
@@ -24,6 +25,7 @@ export function sqlHistory(table: SqlTable): SqlHistory {
     choices
       .times(min, max, () => {
         if (choices.uses('noise', 0.05)) return [dialect.noise(choices)]
+        if (choices.uses('scratch table', 0.05)) return scratchSteps(table)
         const isMigration = mayMigrate && choices.chance(migrationProbability)
         return isMigration ? remembering(migration(table)) : [transaction(table)]
       })

@@ -1,4 +1,5 @@
 /** Generates the statements that change a whole table. */
+import { mayUpdateKeyless, scratchName } from './sql-scratch.ts'
 import { type Column, definitionOf, idsOf, type SqlTable, type Step } from './sql-table.ts'
 import { transaction, write } from './sql-writes.ts'
 
@@ -10,6 +11,8 @@ export function migration(table: SqlTable): Step[] {
   // No sink mirrors a table without a key, so it learns of a column only from a row.
   if (table.keyKind === 'none')
     return [...choices.oneOf(safeMigrations(table, column))(), [table.insert()]]
+  if (choices.uses('online schema change', 0.08))
+    return tableMigrations(table)['online schema change']?.() ?? []
   const steps = choices.oneOf({
     ...safeMigrations(table, column),
     ...columnMigrations(table, column),
@@ -177,9 +180,10 @@ function keyMigrations(table: SqlTable): Migrations {
         const others = [...keys, keyColumns.slice(-1)].filter((k) => idsOf(k) !== idsOf(table.key))
         table.key = choices.pick(others)
         const clauses = [dialect.dropKey(table), `ADD ${table.keyDefinition}`]
-        return choices.chance(0.7)
-          ? [[table.alter(clauses.join(', '))]]
-          : clauses.map((clause) => [table.alter(clause)])
+        if (choices.chance(0.5)) return [[table.alter(clauses.join(', '))]]
+        const writes = mayUpdateKeyless(table) && choices.uses('write without a key', 0.7)
+        const between = writes ? [`DELETE FROM ${table.id} WHERE n % 4 = 0`] : []
+        return clauses.map((clause) => [table.alter(clause)]).toSpliced(1, 0, between)
       },
     }),
   }
@@ -194,10 +198,10 @@ function tableMigrations(table: SqlTable): Migrations {
     table.rows.clear()
     return [table.insert([...keys, ...table.newKeys(1, 3)], into)]
   }
-  const swap = () => [
+  const swap = (from = next) => [
     dialect.rename([
       [id, previous],
-      [next, id],
+      [from, id],
     ]),
     [`DROP TABLE ${previous}`],
   ]
@@ -212,6 +216,16 @@ function tableMigrations(table: SqlTable): Migrations {
       const columns = idsOf(table.writable)
       const copy = `INSERT INTO ${next} (${columns}) SELECT ${columns} FROM ${id} WHERE n % 3 > 0`
       return [table.create(next), [copy], ...swap()]
+    },
+    /** As gh-ost does: fills a captured shadow table, catches up with the writes, and swaps. */
+    'online schema change'() {
+      const [shadow, columns] = [scratchName(table), idsOf(table.writable)]
+      const copy = `INSERT INTO ${shadow} (${columns}) SELECT ${columns} FROM ${id}`
+      const steps = [table.create(shadow), [`${copy} WHERE n % 2 = 0`], ...meanwhile(table)]
+      const added = { ...table.newColumn(), ...optional, isAdded: true }
+      table.columns.push(added)
+      const alter = `ALTER TABLE ${shadow} ADD COLUMN ${definitionOf(added)}`
+      return [...steps, [alter], [`DELETE FROM ${shadow}`, copy], ...swap(shadow)]
     },
     'swap for another table'() {
       if (choices.chance(0.5)) table.columns.splice(0, 1, table.newColumn())

@@ -12,14 +12,18 @@ import {
   shapeDifference,
   withoutZeroDates,
 } from './sql-oracle.ts'
+import { scratchPattern } from './sql-scratch.ts'
 import type { SqlStore } from './sql-store.ts'
 import { type Dialect, idsOf, SqlTable } from './sql-table.ts'
 import type { Store, StoredTable } from './store.ts'
-import { type Case, type Choices, markerTable, type Sink, type Subject } from './subject.ts'
+import { type Case, type Choices, markerTable, type Sink, type Subject, seedIn } from './subject.ts'
+import { UntouchedRows } from './untouched-rows.ts'
 
 export interface SqlSource {
   readonly dialect: Dialect
-  readonly config: Settings
+  config(seed: number): Settings
+  /** The statement after which a longer wait for a lock is an error. */
+  limitLockWaits(seconds: number): string
   snapshotConfig(database: string): Settings
   /** The default of `SqlType.render`. */
   render(column: string): string
@@ -27,7 +31,11 @@ export interface SqlSource {
 }
 
 /** After these, a copy may be empty until the source has sent its rows again. */
-const clearing = /truncate|swap for|drop and create|(primary|rename|widen) key|\w partition|deferr/
+const clearing =
+  /truncate|swap for|online schema|drop and create|(primary|rename|widen) key|\w partition|deferr/
+
+/** Only a connector can hold a lock that the application waits for. */
+const maxLockWaitSeconds = 10
 
 /** Takes ownership of the stores. */
 export async function sqlSubject(
@@ -38,6 +46,7 @@ export async function sqlSubject(
   const { name, database } = source
   const { namespace, sourceConfig, connectors } = database.dialect
   await database.sql(`CREATE TABLE ${markerTable} (id integer PRIMARY KEY)`)
+  await database.sql(options.limitLockWaits(maxLockWaitSeconds))
   let markers = 0
   const sinkOf = (store: Store, prefix: string, more?: Settings): Sink => ({
     name: prefix === 'keyed' ? store.name : prefix,
@@ -46,7 +55,7 @@ export async function sqlSubject(
     config: (ids) => ({
       ...store.sinkConfig(ids),
       ...more,
-      'topics.regex': `${name}\\..*${prefix}_(${ids.join('|')}).*`,
+      'topics.regex': `${name}\\..*(${prefix}_(${ids.join('|')}).*${prefix === 'keyed' ? `|${scratchPattern}` : ''})`,
     }),
   })
   const appending = { 'pk.mode': 'kafka', 'delete.enabled': 'false' }
@@ -57,9 +66,9 @@ export async function sqlSubject(
         connector: connectors.find(({ type }) => type === 'source') as SourceConnector,
         config: (ids) => ({
           ...sourceConfig,
-          ...options.config,
+          ...options.config(seedIn(ids.join()) ?? 0),
           'topic.prefix': name,
-          'table.include.list': `${namespace}\\.((keyed|plain)_(${ids.join('|')}).*|${markerTable})`,
+          'table.include.list': `${namespace}\\.((keyed|plain)_(${ids.join('|')}).*|${scratchPattern}|${markerTable})`,
         }),
         isRelational: true,
         snapshotConfig: options.snapshotConfig(database.name),
@@ -111,7 +120,7 @@ function sqlCase(
   const hasLaterKey = [...features].some((it) => /(primary|rename|widen) key/.test(it))
   const run = (statement: string) =>
     source.database.sql(statement).catch((cause) => {
-      throw new Error(`Seed ${seed} has an invalid statement: ${statement.slice(0, 500)}: ${cause}`)
+      throw new Error(`A statement of seed ${seed} failed: ${statement.slice(0, 500)}: ${cause}`)
     })
 
   /** In its own kind of database, the server renders both sides, and so compares every type. */
@@ -143,6 +152,7 @@ function sqlCase(
     }
     return { states, reached, columns: pastColumns }
   }
+  let untouched: UntouchedRows | undefined
   let past: ReturnType<typeof replay> | undefined
 
   const targets = table.isNative ? (alike ? [alike] : []) : stores
@@ -159,9 +169,28 @@ function sqlCase(
     phases: phases.map((steps, phase) =>
       steps.map((step, at) => async () => {
         if (phase + at === 0 && table.createCopy) await alike?.database.sql(table.createCopy)
-        for (const statement of step) await run(statement)
+        for (const statement of step)
+          await (untouched?.follow(statement, () => run(statement)) ?? run(statement))
       }),
     ),
+    async watch() {
+      const readSource = () => source.read(table.name)
+      const rows = new UntouchedRows(await readSource(), readSource)
+      untouched = rows
+      return {
+        async sample(sink) {
+          if (rows.isEmpty) return
+          // The sink can drop a column between the two queries of a read.
+          await storeOf(sink)
+            .read(id)
+            .then(
+              (copy) => rows.observe(sink, copy),
+              () => {},
+            )
+        },
+        findLoss: (sink) => rows.findLoss(sink),
+      }
+    },
     countRows: async () => (await source.database.sql(`SELECT n FROM ${table.id}`)).length,
     async compare(sink, { isExactlyOnce }) {
       const store = storeOf(sink)

@@ -167,8 +167,11 @@ export class SqlTable {
     this.hasLarge = choices.uses('large values', dialect.omitsUnchanged ? 0.3 : 0.1)
     if (this.hasLarge)
       this.columns.push(this.newColumn(choices.oneOf(typesWhere((t) => t.large && t.kind))))
+    // A table with neither a key nor an identity is not published. Scratch tables are like that.
     this.hasFullIdentity =
-      !dialect.omitsUnchanged || (this.keyKind !== 'unique' && choices.uses('full identity', 0.3))
+      !dialect.omitsUnchanged ||
+      !isKeyed ||
+      (this.keyKind !== 'unique' && choices.uses('full identity', 0.3))
     const mayDefer = dialect.hasTransactionalDdl && this.hasFullIdentity && isKeyed
     this.isDeferrable = mayDefer && choices.uses('deferrable key', 0.25)
     const isCopyByHand = isKeyed && choices.uses('existing copy', 0.2)

@@ -25,6 +25,13 @@ export interface Planted {
   describeFinding(finding: Finding): string
 }
 
+export interface Watch {
+  /** Reads a copy while the history runs. */
+  sample(sink: string): Promise<void>
+  /** Describes something untouched that a sample has lacked. */
+  findLoss(sink: string): string | undefined
+}
+
 /** One generated table or collection, and its history, which its `Choices` determine. */
 export interface Case {
   readonly id: string
@@ -38,6 +45,8 @@ export interface Case {
   readonly sinks: readonly string[]
   /** The steps of each phase. It may end early. */
   readonly phases: readonly (readonly (() => Promise<void>)[])[]
+  /** Starts to track the rows and values that the next phases leave untouched. */
+  watch?(): Promise<Watch>
   countRows(): Promise<number>
   /** Describes how a copy differs from the table. */
   compare(sink: string, delivery: { isExactlyOnce: boolean }): Promise<string | undefined>
