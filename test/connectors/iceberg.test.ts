@@ -3,7 +3,7 @@ import type { RawConfig } from '@naru/connect-api'
 import { SinkDriver } from '@naru/connect-api/testing'
 import { connectors } from '@naru/connector-iceberg'
 import type { DataSchema, Value } from '@naru/data'
-import { tableVersionHeader } from '@naru/relational'
+import { noVersions, tableVersionHeader } from '@naru/relational'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { checkSinkContract } from './contract.ts'
 import { type Lake, type Peer, startLake } from './lake.ts'
@@ -240,7 +240,7 @@ async function checkMirror(table: string, peers: readonly [Peer, ...Peer[]]) {
     region: string,
     tags: { type: 'array', items: string },
   }
-  const version = { server: 'p', table: 't', version: 1, cleared: 0, rewritten: 0, reloaded: 0 }
+  const version = { server: 'p', table: 't', ...noVersions, version: 1 }
   const model = new Map<number, Record<string, Value>>()
   /** A number deletes its row. A row that lacks `tags` has them as unchanged TOAST values. */
   async function change(...changes: (number | ({ id: number } & Record<string, Value>))[]) {

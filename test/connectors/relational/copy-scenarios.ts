@@ -1,12 +1,12 @@
 /** How the PostgreSQL and MySQL sinks follow table-wide changes. Each driver is one task. */
 import type { SinkInput } from '@naru/connect-api/testing'
 import { type DataSchema, Decimal, type Value } from '@naru/data'
-import { type TableVersion, tableVersionHeader } from '@naru/relational'
+import { noVersions, type TableVersion, tableVersionHeader } from '@naru/relational'
 import { expect, it } from 'vitest'
 import { readSnapshot, type Struct, type TestDatabase } from './test-database.ts'
 
 const mirror = { 'insert.mode': 'upsert', 'delete.enabled': 'true' }
-const evolving = { ...mirror, 'schema.evolution': 'basic' }
+export const evolving = { ...mirror, 'schema.evolution': 'basic' }
 const tolerant = { tolerance: 'all' } as const
 const rows = 'SELECT * FROM test ORDER BY 1'
 
@@ -19,9 +19,10 @@ function schemaOf(row: Struct): DataSchema {
 }
 
 /** Returns a builder of a version's events. Their `row` gives the schema even if they have none. */
-function at(version: number, state: Partial<TableVersion> = {}, keyField = 'id') {
-  const never = { cleared: 0, rewritten: 0, reloaded: 0 }
-  const headers = [tableVersionHeader({ server: 'p', table: 's.t', version, ...never, ...state })]
+export function at(version: number, state: Partial<TableVersion> = {}, keyField = 'id') {
+  const headers = [
+    tableVersionHeader({ server: 'p', table: 's.t', ...noVersions, version, ...state }),
+  ]
   return (op: 'c' | 'd' | 't', row: Struct): SinkInput => {
     const key = { [keyField]: row[keyField] ?? null }
     const fields = Object.entries({
@@ -40,8 +41,11 @@ function at(version: number, state: Partial<TableVersion> = {}, keyField = 'id')
   }
 }
 
-const reload = (version: number) => ({ rewritten: version, reloaded: version })
-const stopped = (text: string) => ({ name: 'ConnectError', message: expect.stringContaining(text) })
+const reload = (version: number) => ({ rewritten: version, reloaded: version, loaded: version })
+export const stopped = (text: string) => ({
+  name: 'ConnectError',
+  message: expect.stringContaining(text),
+})
 
 export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void {
   it('creates a table whose key has four strings', async () => {
@@ -207,6 +211,7 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     const retyped = at(4, { ...state, ...reload(4) })
     await first.put([retyped('c', { id: 3, a: 1 })])
     await lagging.put([at(3, state)('c', { id: 3, a: 'x' }), at(3, state)('d', { id: 5, a: '' })])
+    await first.commit()
     expect(await db.sql(rows)).toEqual([{ id: 3, a: 1, own: null }])
 
     const rekeyed = at(5, { cleared: 5, ...reload(5) }, 'k')

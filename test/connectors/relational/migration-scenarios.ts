@@ -12,8 +12,8 @@ import {
   type TestDatabase,
 } from './test-database.ts'
 
-/** What a migration of the table `$t` must cost: nothing, a version, a reload, or a clear too. */
-type Cost = 'none' | 'version' | 'clear' | 'reload' | 'clear and reload'
+/** What a migration of the table `$t` must cost: nothing, a version, a clear, or a reload. */
+type Cost = 'none' | 'version' | 'clear' | 'reload' | 'reload and sweep'
 type Migration = readonly [cost: Cost, statements: string, setUp?: string]
 
 const plain = `CREATE TABLE $t (id int PRIMARY KEY, n int, s varchar(9));
@@ -35,11 +35,11 @@ const common: readonly Migration[] = [
      ALTER TABLE $t RENAME COLUMN m TO n`,
   ],
   [
-    'clear and reload',
+    'reload and sweep',
     `${other}; ALTER TABLE $t RENAME TO old_$t; ALTER TABLE new_$t RENAME TO $t`,
   ],
   [
-    'clear and reload',
+    'reload and sweep',
     `ALTER TABLE $t RENAME TO old_$t; DELETE FROM old_$t WHERE id = 1;
      ALTER TABLE old_$t RENAME TO $t`,
   ],
@@ -66,15 +66,15 @@ const postgres: readonly Migration[] = [
     "ALTER TYPE e_$t RENAME VALUE 'a' TO 'b'",
     "CREATE TYPE e_$t AS ENUM ('a'); CREATE TABLE $t (id int PRIMARY KEY, e e_$t); INSERT INTO $t VALUES (1, 'a')",
   ],
-  ['clear and reload', 'ALTER TABLE $t ALTER id TYPE int USING id + 1'],
-  ['clear and reload', 'ALTER TABLE $t DROP CONSTRAINT $t_pkey, ADD PRIMARY KEY (n)'],
-  ['clear and reload', 'DROP TABLE $t; CREATE TABLE $t (id int PRIMARY KEY)'],
+  ['reload and sweep', 'ALTER TABLE $t ALTER id TYPE int USING id + 1'],
+  ['reload and sweep', 'ALTER TABLE $t DROP CONSTRAINT $t_pkey, ADD PRIMARY KEY (n)'],
+  ['reload and sweep', 'DROP TABLE $t; CREATE TABLE $t (id int PRIMARY KEY)'],
   ['none', 'CREATE TABLE c_$t PARTITION OF $t DEFAULT; INSERT INTO $t VALUES (3, 3)', partitioned],
   ['none', `CREATE TABLE c_$t (LIKE $t); ${attach}`, partitioned],
   ['reload', attach, `${partitioned}; CREATE TABLE c_$t (LIKE $t); INSERT INTO c_$t VALUES (3, 3)`],
   ['clear', 'TRUNCATE $t', partitioned],
-  ['clear and reload', 'TRUNCATE a_$t', partitioned],
-  ['clear and reload', 'ALTER TABLE $t DETACH PARTITION a_$t', partitioned],
+  ['reload and sweep', 'TRUNCATE a_$t', partitioned],
+  ['reload and sweep', 'ALTER TABLE $t DETACH PARTITION a_$t', partitioned],
   ['none', 'UPDATE $t SET id = id + 100; UPDATE $t SET id = id + 100 WHERE id < 110', toasted],
   ['reload', 'UPDATE $t SET id = id + 100; ALTER TABLE $t RENAME s TO z', toasted],
   ['none', 'UPDATE $t SET id = id + 1', deferrable],
@@ -94,10 +94,10 @@ const mysql: readonly Migration[] = [
   ['reload', 'ALTER TABLE $t ADD c int AS (n * 2)'],
   ['reload', 'ALTER TABLE $t CHANGE n s varchar(9), CHANGE s n varchar(9)'],
   ['clear', 'DROP TABLE $t; CREATE TABLE $t (n int PRIMARY KEY); INSERT INTO $t VALUES (5)'],
-  ['clear and reload', 'ALTER TABLE $t DROP PRIMARY KEY, ADD PRIMARY KEY (n)'],
-  ['clear and reload', `${other}; RENAME TABLE $t TO old_$t, new_$t TO $t`],
-  ['clear and reload', 'ALTER TABLE $t TRUNCATE PARTITION a', listed],
-  ['clear and reload', `${other}; ALTER TABLE $t EXCHANGE PARTITION b WITH TABLE new_$t`, listed],
+  ['reload and sweep', 'ALTER TABLE $t DROP PRIMARY KEY, ADD PRIMARY KEY (n)'],
+  ['reload and sweep', `${other}; RENAME TABLE $t TO old_$t, new_$t TO $t`],
+  ['reload and sweep', 'ALTER TABLE $t TRUNCATE PARTITION a', listed],
+  ['reload and sweep', `${other}; ALTER TABLE $t EXCHANGE PARTITION b WITH TABLE new_$t`, listed],
 ]
 
 interface Migrations {
@@ -120,20 +120,25 @@ class Copy {
   first: TableVersion | undefined
   last: TableVersion | undefined
   #columns: string[] = []
+  #unseen = new Set<string>()
 
-  get cost(): Cost {
-    const { version, cleared, reloaded } = this.last as TableVersion
+  get cost(): Cost | 'clear and reload' {
+    const { version, cleared, reloaded, replaced } = this.last as TableVersion
     if (cleared > 0) return reloaded > 0 ? 'clear and reload' : 'clear'
+    if (replaced > 0) return 'reload and sweep'
     return reloaded > 0 ? 'reload' : version === this.first?.version ? 'none' : 'version'
   }
 
   apply(record: ConnectRecord, version: TableVersion): void {
     expect(version.version).toBeGreaterThanOrEqual(this.last?.version ?? 1)
     if (version.cleared > (this.last?.cleared ?? 0)) this.rows.clear()
+    if (version.replaced > (this.last?.replaced ?? 0)) this.#unseen = new Set(this.rows.keys())
+    if (version.loaded === version.reloaded) for (const id of this.#unseen) this.rows.delete(id)
     this.first ??= version
     this.last = version
     const event = eventOf(record)
     const key = stringifyJson(record.key.value)
+    this.#unseen.delete(key)
     if (!event?.after) return void this.rows.delete(key)
     const after = (record.value.schema as StructSchema).fields[1]?.schema
     const { fields } = after as StructSchema

@@ -66,13 +66,17 @@ async function start(db: TestDatabase) {
     'database.user': user,
     'database.password': 'secret',
   })
-  const copies = new Map<string, { cleared: number; rows: Map<string, Struct> }>()
+  const copies = new Map<string, { replaced: number; rows: Map<string, Struct> }>()
   const seen: ConnectRecord[] = []
+  /** The table of each reload that replaces its rows. */
+  const reloads: string[] = []
   const apply = (records: readonly ConnectRecord[] = []) => {
     for (const record of records) {
-      const cleared = tableVersionOf(record.headers)?.cleared ?? 0
+      const { replaced = 0, cleared } = tableVersionOf(record.headers) ?? {}
+      expect(cleared).toBe(0)
       const old = copies.get(record.topic)
-      const copy = old?.cleared === cleared ? old : { cleared, rows: new Map() }
+      const copy = old?.replaced === replaced ? old : { replaced, rows: new Map() }
+      if (copy !== old && replaced > 0) reloads.push(record.topic.replace(/.*\./, ''))
       copies.set(record.topic, copy)
       const [key, after] = [stringifyJson(record.key.value), eventOf(record)?.after]
       if (after) copy.rows.set(key, after)
@@ -84,6 +88,7 @@ async function start(db: TestDatabase) {
   let markers = 0
   return {
     source,
+    reloads,
     async write(seed: number, count: number) {
       for (const statement of statementsOf(new SeededRandom(seed), count)) {
         await db.sql(statement).catch((error) => expect(error.sqlState).toBe('23000'))
@@ -140,7 +145,7 @@ export function cascadeScenarios(createDatabase: () => Promise<TestDatabase>): v
 
   it('reloads a child once for the actions from while it was stopped', async () => {
     await using db = await createDatabase()
-    const { source, write, snapshot, catchUp, settle, check } = await start(db)
+    const { source, reloads, write, snapshot, catchUp, settle, check } = await start(db)
     await write(0, 40)
     await snapshot()
     await check()
@@ -153,7 +158,8 @@ export function cascadeScenarios(createDatabase: () => Promise<TestDatabase>): v
       await source.commit()
       await source.stop()
       await settle()
-      return (await check()).flatMap(({ op, source }) => (op === 't' ? source['table'] : []))
+      await check()
+      return reloads.splice(0)
     }
     expect((await whileStopped(() => write(1, 60))).sort()).toEqual(captured.toSorted())
     expect(await whileStopped(() => db.sql("UPDATE orders SET doc = '1'"))).toEqual([])

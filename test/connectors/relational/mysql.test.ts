@@ -2,11 +2,13 @@ import { execFile } from 'node:child_process'
 import { readFile, writeFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { Decimal, type Value } from '@naru/data'
+import { tableVersionOf } from '@naru/relational'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { startMySql } from '../servers/mysql.ts'
 import { faultContracts } from './contracts.ts'
 import { copyScenarios } from './copy-scenarios.ts'
+import { loadScenarios } from './load-scenarios.ts'
 import { migrationScenarios, mysqlMigrations } from './migration-scenarios.ts'
 import { binlogScenarios } from './mysql-binlog.ts'
 import { cascadeScenarios } from './mysql-cascades.ts'
@@ -202,7 +204,10 @@ describe('MySqlSource', () => {
       })
       const recovering = db.source({ 'snapshot.mode': 'when_needed' })
       recovering.setOffset({ server: 'cdc' }, source.offset({ server: 'cdc' }) ?? null)
-      expect(summarize(await readSnapshot(recovering))).toEqual(['t', 'r1', 'r2', 'r3'])
+      expect(summarize(await readSnapshot(recovering))).toEqual(['r1', 'r2', 'r3'])
+      const end = tableVersionOf((await recovering.read(1))[0]?.headers)
+      expect(end?.replaced).toBeGreaterThan(0)
+      expect(end).toMatchObject({ cleared: 0, loaded: end?.replaced })
     },
   )
 
@@ -378,6 +383,7 @@ describe('MySqlJdbcSource', () => {
 describe('MySqlSink', () => {
   sinkScenarios(createDatabase)
   copyScenarios(createDatabase)
+  loadScenarios(createDatabase)
 
   it('replicates all common types from change events', async () => {
     await using db = await createDatabase()

@@ -48,10 +48,10 @@ export function unseenScenarios(createDatabase: () => Promise<TestDatabase>): vo
     await db.sql(insertIds('t_staged', [2]))
     const reloaded = ['t_unlogged', 't_renamed', 't_staged', 't_lent']
     expect(await readReloads(source, reloaded)).toEqual({
-      'public.t_lent': 'c3 t r1new',
-      'public.t_unlogged': 't r2new r3new',
-      'public.t_renamed': 'r1new',
-      'public.t_staged': 'c2 r1new r2new',
+      'public.t_lent': 'c3 r1new r1repeat',
+      'public.t_unlogged': 'r2new r3new r2repeat',
+      'public.t_renamed': 'r1new r1repeat',
+      'public.t_staged': 'c2 r1new r2new r1repeat',
       'public.t_created': 'c1',
       'public.t_owned': 'c1',
     })
@@ -72,7 +72,7 @@ export function unseenScenarios(createDatabase: () => Promise<TestDatabase>): vo
       return db.sql('ALTER TABLE t ADD c serial').then(run)
     })
     await db.sql(create('unrelated', 1))
-    expect(await readReloads(source, ['t'])).toEqual({ 'public.t': 'r1repeat' })
+    expect(await readReloads(source, ['t'])).toEqual({ 'public.t': 'r1repeat r1repeat' })
   })
 
   it.each(['false', 'true'])(
@@ -85,7 +85,7 @@ export function unseenScenarios(createDatabase: () => Promise<TestDatabase>): vo
       const source = db.source(config)
       await readSnapshot(source)
       await db.sql('ALTER TABLE t ATTACH PARTITION b FOR VALUES IN (2)')
-      expect(await readReloads(source, ['t'])).toEqual({ 'public.t': 'r1repeat r2new' })
+      expect(await readReloads(source, ['t'])).toEqual({ 'public.t': 'r1repeat r2new r1repeat' })
     },
   )
 }

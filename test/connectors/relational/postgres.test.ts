@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import { RetriableError } from '@naru/connect-api'
 import { jsonConverter } from '@naru/data'
 import { issueCertificate } from '@naru/platform/tls'
+import { tableVersionOf } from '@naru/relational'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { ConnectCluster, longTimeouts } from '../connect-cluster.ts'
@@ -10,6 +11,7 @@ import { startPostgres } from '../servers/postgres.ts'
 import { checkCompactedTruncation } from './compacted-topic.ts'
 import { faultContracts } from './contracts.ts'
 import { copyScenarios } from './copy-scenarios.ts'
+import { checkReloads, loadScenarios } from './load-scenarios.ts'
 import { migrationScenarios, postgresMigrations } from './migration-scenarios.ts'
 import { pollingScenarios } from './polling-scenarios.ts'
 import { descriptionScenarios, recordWarnings } from './postgres-descriptions.ts'
@@ -162,7 +164,10 @@ describe('PostgresSource', () => {
     await expectFailure('was recreated')
     const recovering = db.source({ 'snapshot.mode': 'when_needed' })
     recovering.setOffset({ server: 'cdc' }, source.offset({ server: 'cdc' }) ?? null)
-    expect(summarize(await readSnapshot(recovering))).toEqual(['t', 'r1'])
+    expect(summarize(await readSnapshot(recovering))).toEqual(['r1'])
+    const end = tableVersionOf((await recovering.read(1))[0]?.headers)
+    expect(end?.replaced).toBeGreaterThan(0)
+    expect(end).toMatchObject({ cleared: 0, loaded: end?.replaced })
   })
 
   it('fails at a change that was written while the publication did not exist', async () => {
@@ -356,6 +361,7 @@ describe('PostgresJdbcSource', () => {
 describe('PostgresSink', () => {
   sinkScenarios(createDatabase)
   copyScenarios(createDatabase)
+  loadScenarios(createDatabase)
 
   it('writes only the last state of a row, unless a trigger sees the others', async () => {
     await using db = await createDatabase()
@@ -451,7 +457,8 @@ describe('PostgresSink', () => {
     expect(await select('replica')).toEqual(await select('t'))
     await db.sql('ALTER TABLE t ADD u uuid DEFAULT gen_random_uuid()')
     await db.sql('UPDATE t SET b = 1 WHERE id = 2')
-    await sink.put(await source.read(3))
+    await sink.put(await source.read(4))
+    await sink.commit()
     expect(await select('replica')).toEqual(await select('t'))
     expect(warnings).toEqual([])
   })
@@ -497,6 +504,12 @@ describe('in a Connect cluster', () => {
     await cluster.call('PUT /connectors/shop/stop')
     await db.sql("SELECT pg_logical_emit_message(true, 'test', repeat('x', 5000000))")
     await until('retained_wal_bytes', (bytes) => bytes > 5_000_000)
+  })
+
+  it('a reload by several tasks never removes a lasting row or value', async () => {
+    await using source = await createDatabase()
+    await using target = await createDatabase()
+    await checkReloads(source, target)
   })
 
   it('follows a truncation through a compacted topic', async () => {

@@ -44,14 +44,14 @@ export { type InitialValue, initialValueOf, unknownValue } from './capture/initi
 export { LogCursor } from './capture/log-cursor.ts'
 export { adjustName, changeTopic } from './capture/names.ts'
 export { type QueueContext, ReceiveQueue } from './capture/receive-queue.ts'
-export { isRepeat } from './capture/reread.ts'
+export { isAbsent, isRepeat } from './capture/reread.ts'
 export { overrideOf, reportUnusedOverrides, widenRows } from './capture/select-overrides.ts'
 export type { SnapshotTable } from './capture/snapshot-events.ts'
 export { type LockHolder, LockMonitor } from './capture/snapshot-locks.ts'
 export type { TableChange, TableShape } from './capture/table-state.ts'
 export {
-  isObsolete,
   lacksRows,
+  noVersions,
   sourceNameOf,
   type TableVersion,
   tableVersionHeader,
@@ -72,6 +72,14 @@ export {
   unavailableFields,
   unavailableValue,
 } from './capture/unavailable.ts'
+export {
+  advanceCopy,
+  type CopyVersions,
+  endingLoad,
+  isObsolete,
+  type Rows,
+  withLoadVersions,
+} from './copy/protocol.ts'
 export type * from './incremental/chunk-session.ts'
 export {
   checkedInt64,
@@ -110,7 +118,7 @@ export {
   typeClause,
 } from './sink/sink-database.ts'
 export type { SqlType, SqlValue } from './sink/sql-values.ts'
-export { stateTableName } from './sink/table-name.ts'
+export { isSinkTable } from './sink/table-name.ts'
 export { TableSink } from './sink/table-sink.ts'
 export { keyTextOf, type Storage } from './verify/canonical.ts'
 export { type CopyColumn, type CopyDatabase, sinkCopies } from './verify/sink-copies.ts'

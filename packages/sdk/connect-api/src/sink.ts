@@ -59,6 +59,14 @@ export interface SinkTaskContext<Keys> extends TaskContext<Keys> {
   /** Asks the cluster for the number of a topic's partitions, or 0 if it does not exist. */
   partitionCount(topic: string): Promise<number>
   /**
+   * Runs `action`, between other calls of the task, once all tasks of the connector have stored
+   * every record that the topic has now. An error fails the task, as one of `put` does.
+   * @param record The position of a record in the current `put`. The worker commits no offset beyond
+   * it until the action has succeeded, so a task that takes over receives that record again.
+   * @param id Identifies the action within the topic. Another call only replaces `record`.
+   */
+  afterBacklog(record: PartitionOffset, id: string, action: () => Promise<void>): void
+  /**
    * Checks a stored offset before the task relies on it, and resolves with the history to store
    * with later ones. Each restore of the cluster starts a history, in which new records take the
    * offsets of the lost ones. For a partition without a stored offset, pass 0.

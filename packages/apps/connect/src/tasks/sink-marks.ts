@@ -11,18 +11,25 @@ import {
   RetriableError,
   type StoredOffset,
 } from '@naru/connect-api'
+import { type HeldOffset, storedField } from './backlog-waits.ts'
 
 type MarkedOffset = PartitionOffset & { readonly metadata: string }
 
 /** Adds the marks to offsets that are about to be committed. */
 export async function withMarks(
   guard: HistoryGuard,
-  offsets: readonly PartitionOffset[],
+  offsets: readonly HeldOffset[],
 ): Promise<MarkedOffset[]> {
   const marks = await guard.mark(offsets, 'read')
+  const fields = new Map(offsets.map((it) => [formatPartition(it), storedField(it)]))
   return marks.map((mark) => {
     const { topic, partition, offset } = mark
-    return { topic, partition, offset, metadata: marksField([mark]) }
+    return {
+      topic,
+      partition,
+      offset,
+      metadata: marksField([mark]) + fields.get(formatPartition(mark)),
+    }
   })
 }
 
@@ -37,7 +44,9 @@ export async function commitMarked(
   } catch (err) {
     if (!NaruError.is(err) || err.kafka?.name !== 'OFFSET_METADATA_TOO_LARGE') throw err
     logger.warn('sink-offsets-unmarked', { err })
-    await consumer.commit(marked.map((offset) => ({ ...offset, metadata: '' })))
+    await consumer.commit(
+      marked.map((offset) => ({ ...offset, metadata: offset.metadata.replace(/^ marks=\S*/, '') })),
+    )
   }
 }
 

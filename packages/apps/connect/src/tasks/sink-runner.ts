@@ -13,6 +13,7 @@ import { batchApi, clientTracing, type HistoryGuard, type Tracing } from '@naru/
 import type { DataError, PartitionOffset, SinkRecord, SinkTask } from '@naru/connect-api'
 import type { SinkPlan } from '../config/planner.ts'
 import { fullMatch } from '../config/worker-keys.ts'
+import { BacklogWaits } from './backlog-waits.ts'
 import { describeRecord, ErrorHandler } from './error-handler.ts'
 import { isTransient, messageOf } from './failures.ts'
 import { type Decoded, RecordPipeline } from './record-pipeline.ts'
@@ -48,6 +49,7 @@ class SinkRunner {
   readonly #pipeline: RecordPipeline
   readonly #consumer: GroupConsumer
   readonly #guard: HistoryGuard
+  readonly #waits: BacklogWaits
   readonly #tracing: Tracing | undefined
   /** The spans of the current `put`. */
   #spans: SinkSpans | undefined
@@ -72,6 +74,7 @@ class SinkRunner {
     this.#errors = new ErrorHandler(run)
     this.#pipeline = new RecordPipeline(run, this.#errors)
     const groupId = sinkGroupOf(run.plan.resolved)
+    this.#waits = new BacklogWaits(run.client, groupId, run.signal)
     this.#guard = run.client[batchApi].historyGuard()
     this.#tracing = run.client[clientTracing]?.forConsumer({ groupId })
     this.#consumer = run.client.consumer({
@@ -108,6 +111,7 @@ class SinkRunner {
       topicId: async (topic) => (await this.#run.client.admin.findTopic(topic))?.topicId,
       partitionCount: async (topic) =>
         (await client.admin.findTopic(topic))?.partitions.length ?? 0,
+      afterBacklog: (record, id, action) => this.#waits.add(record, id, action),
       checkOffset: (stored) => checkStoredOffset(this.#guard, context.connectorName, stored),
     })
     const ended = new AbortController()
@@ -154,6 +158,7 @@ class SinkRunner {
           await task.put([])
           if (this.#pending.length === 0) host.onProgress?.(this.#run.spec, clock.now())
         }
+        if (!this.#waits.isEmpty) await this.#waits.poll(await this.#stored(task))
         if (clock.monotonic() - lastCommitMs < commitIntervalMs) return
         lastCommitMs = clock.monotonic()
         await this.#commit(task)
@@ -181,6 +186,7 @@ class SinkRunner {
     const names = new Set(partitions.map(formatPartition))
     this.#pending = this.#pending.filter((batch) => !names.has(formatPartition(batch)))
     return this.#calls.run(async () => {
+      this.#waits.close(partitions)
       const open = partitions.filter((partition) =>
         this.#consumed.delete(formatPartition(partition)),
       )
@@ -249,26 +255,31 @@ class SinkRunner {
   }
 
   async #commit(task: SinkTask): Promise<void> {
+    const stored = await this.#stored(task)
+    if (this.#consumed.size > 0) await this.#commitOffsets(stored)
+  }
+
+  /** The positions before which the task has made all records durable. */
+  async #stored(task: SinkTask): Promise<PartitionOffset[]> {
     const consumed = [...this.#consumed.values()]
     // A task that is in the middle of a put, or has failed one, cannot say what it has stored.
     assert(
       !this.#isPutting,
       `A sink must not commit ${consumed.length} offsets during an unfinished put`,
     )
-    if (consumed.length === 0) return
+    if (consumed.length === 0) return []
     this.#guard.requireSameHistory()
     const allowed = (await task.preCommit?.(consumed)) ?? consumed
-    const offsets = allowed.filter(
+    return allowed.filter(
       (entry) =>
         entry.offset >= 0n &&
         entry.offset <= (this.#consumed.get(formatPartition(entry))?.offset ?? -1n),
     )
-    await this.#commitOffsets(offsets)
   }
 
   async #commitOffsets(offsets: readonly PartitionOffset[]): Promise<void> {
     const { logger } = this.#run
-    const marked = await withMarks(this.#guard, offsets)
+    const marked = await withMarks(this.#guard, this.#waits.hold(offsets))
     if (isDeepStrictEqual(marked, this.#lastCommit)) return
     this.#lastCommit = marked
     await commitMarked(this.#consumer, marked, logger).catch((err) => {

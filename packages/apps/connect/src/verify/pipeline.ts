@@ -13,6 +13,7 @@ import type { WorkerContext } from '../config/worker-keys.ts'
 import type { Api } from '../http/requests.ts'
 import { isInvalidData } from '../plugins/invalid-data.ts'
 import { configRecords, type StoredConnector } from '../storage/config-state.ts'
+import { hasRecords } from '../tasks/backlog-waits.ts'
 import { RecordPipeline } from '../tasks/record-pipeline.ts'
 import { sinkGroupOf } from '../tasks/task.ts'
 
@@ -94,8 +95,8 @@ export class Pipeline {
       )
       for (const [partition, offset] of end) {
         if ((from.get(partition) ?? 0n) >= offset) continue
-        // A sink does not commit past transaction markers and aborted records.
-        if (await this.#hasRecords(topic, partition, from.get(partition), offset)) return false
+        const range = { topic, partition, from: from.get(partition), until: offset }
+        if (await hasRecords(client, range, this.#environment.signal)) return false
       }
       return true
     })
@@ -138,25 +139,6 @@ export class Pipeline {
         await api.withDeadline(withdraw)
       }
     }
-  }
-
-  async #hasRecords(topic: string, partition: number, from: bigint | undefined, until: bigint) {
-    const { context, signal } = this.#environment
-    const { client } = context
-    const isolationLevel = 'read_committed'
-    const stable = await client.offsets(topic, 'latest', [partition], isolationLevel)
-    if ((stable.get(partition) ?? 0n) < until) return true
-    const range = { partitions: [partition], from: from ?? 'earliest', until } as const
-    for await (const _ of client.consume(topic, {
-      ...range,
-      isolationLevel,
-      signal,
-      tracing: false,
-    })) {
-      return true
-    }
-    signal.throwIfAborted()
-    return false
   }
 
   async #waitFor(problem: string, isDone: () => Promise<boolean>): Promise<void> {

@@ -6,7 +6,7 @@ it('takes the placeholder for data in a versioned record that does not list it',
   const row = { schema: null, value: { id: 1, a: '__debezium_unavailable_value' } }
   const record = { topic: 't', originalTopic: 't', partition: 0, offset: 0n, key: row, value: row }
   const options = { cdcField: '', idColumns: ['id'], identifiers: [] }
-  const never = { cleared: 0, rewritten: 0, reloaded: 0 }
+  const never = { cleared: 0, rewritten: 0, reloaded: 0, replaced: 0, loaded: 0 }
   const headers = [tableVersionHeader({ server: 'p', table: 's.t', version: 1, ...never })]
   expect(eventOf(record, options)).toMatchObject({ unavailable: ['a'] })
   expect(eventOf({ ...record, headers }, options)).toMatchObject({ unavailable: [] })

@@ -12,6 +12,7 @@ import {
   sourceNameOf,
   unknownValue,
   type Versions,
+  withLoadVersions,
 } from '@naru/relational'
 import type { Properties } from '../spec/metadata.ts'
 import type { RowEvent } from './events.ts'
@@ -41,6 +42,8 @@ export interface MirrorState {
   readonly sources: readonly SourceState[]
 }
 
+export const mirrorPolicy = { mirrors: true, truncates: true }
+
 export const unknownInitial = 'unknown'
 
 export function stateProperty(branch: string): string {
@@ -51,7 +54,7 @@ export function readState(properties: Properties, branch: string): MirrorState {
   const name = stateProperty(branch)
   try {
     const { key, sources } = JSON.parse(properties[name] ?? '{"key":[],"sources":[]}')
-    return { key: [...key], sources: [...sources] }
+    return { key: [...key], sources: sources.map(withLoadVersions) }
   } catch (cause) {
     throw new ConnectError(`The table property ${name} is malformed`, { cause })
   }
@@ -88,7 +91,7 @@ export function survives(name: string, version: number, source: SourceState): bo
 export function isOvertaken(event: RowEvent, source: SourceState | undefined): boolean {
   if (source === undefined) return false
   const op = event.op === 'write' ? 'write' : 'delete'
-  return isObsolete({ ...source, version: versionOf(event, source) }, op, source)
+  return isObsolete(source, versionOf(event, source), op, mirrorPolicy)
 }
 
 /** Returns undefined for null. Otherwise the value is the default of a schema in JSON. */

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ConnectError } from '@naru/connect-api'
 import { isStruct, type SchemaAndValue } from '@naru/data'
-import { lacksRows, sourceNameOf } from '@naru/relational'
+import { lacksRows, noVersions, sourceNameOf } from '@naru/relational'
 import { type Evolution, type EvolutionOptions, evolveSchema } from '../records/evolution.ts'
 import { currentSchema, headOf, type TableMetadata } from '../spec/metadata.ts'
 import { columnsOf, type Field, type Schema } from '../spec/schema.ts'
@@ -40,7 +40,7 @@ export interface TransitionOptions extends EvolutionOptions {
 /** The version up to which an operator has agreed to repair the rows afterward. */
 const acceptedProperty = 'naru.accepted-version'
 
-const unseen = { table: '', version: 0, cleared: 0, rewritten: 0, reloaded: 0, described: -1 }
+const unseen = { table: '', ...noVersions, described: -1 }
 
 /**
  * Returns undefined if the table is ready for the event.
@@ -209,7 +209,12 @@ class Planner {
       table: sourceNameOf(header),
       topic: header.version > before.version ? this.#event.topic : before.topic,
       version: Math.max(before.version, header.version),
-      cleared: Math.max(before.cleared, header.cleared, losesKey ? header.reloaded : 0),
+      cleared: Math.max(
+        before.cleared,
+        header.cleared,
+        header.replaced,
+        losesKey ? header.reloaded : 0,
+      ),
       rewritten: Math.max(before.rewritten, header.rewritten),
       reloaded: Math.max(before.reloaded, header.reloaded),
     }

@@ -151,7 +151,7 @@ describe('schemas', () => {
 
   it('are not appended again when a source repeats them', async () => {
     const harness = new Harness()
-    for (const [id, value] of ['repeat', 'refill', 'new'].entries()) {
+    for (const [id, value] of ['repeat', 'absent', 'new'].entries()) {
       const headers = [{ key: '__naru.reread', schema: null, value }]
       harness.send({ value: { schema: null, value: { id } }, headers })
     }

@@ -176,7 +176,7 @@ export class IcebergTask implements SinkTask {
     const { value: data, offset } = record
     if (!isMirror(this.#context.config)) {
       if (data.value === null) return this.#context.reportDropped(record, 'it is a tombstone')
-      if (isRepeat(record.headers, { truncates: false }))
+      if (isRepeat(record.headers))
         return this.#context.reportDropped(record, 'it repeats an earlier row')
     }
     const writes: [TableWriter, PreparedWrite][] = []

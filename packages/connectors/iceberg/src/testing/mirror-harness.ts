@@ -3,7 +3,7 @@ import { silentLogger } from '@naru/base'
 import type { ConnectHeader, RawConfig } from '@naru/connect-api'
 import { configure } from '@naru/connect-api/testing'
 import { type DataSchema, nullData, type Value } from '@naru/data'
-import { type TableVersion, tableVersionHeader } from '@naru/relational'
+import { noVersions, type TableVersion, tableVersionHeader } from '@naru/relational'
 import { SnapshotWriter } from '../commit/snapshot-writer.ts'
 import { Table } from '../commit/table.ts'
 import { icebergSink } from '../iceberg-sink.ts'
@@ -58,10 +58,7 @@ export class MirrorHarness extends Harness {
     const zero = {
       server: 'p',
       table: 'public.t',
-      version: 0,
-      cleared: 0,
-      rewritten: 0,
-      reloaded: 0,
+      ...noVersions,
     }
     if (version !== undefined) headers.push(tableVersionHeader({ ...zero, ...version }))
     if (unknown.length > 0)

@@ -26,6 +26,7 @@ import {
   sslModes,
 } from '../connection.ts'
 import { explainError, isKeyViolation } from '../errors.ts'
+import { clonesOf } from './clones.ts'
 import { openCopyDatabase } from './copy-database.ts'
 import { jsonExpression } from './json-expression.ts'
 import { comparand, exactText } from './key-comparison.ts'
@@ -151,8 +152,10 @@ function storeOf(parameters: JdbcUrl['parameters'], name: string, pathName?: str
 const where = 'WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ?'
 
 async function describe(query: Session['query'], { schema, name }: TableName) {
-  const columns = await query<{ name: string; type: string; rules: string | null }[]>(
-    `SELECT COLUMN_NAME AS name, COLUMN_TYPE AS type, COLLATION_NAME AS rules
+  const columns = await query<
+    { name: string; type: string; rules: string | null; extra: string }[]
+  >(
+    `SELECT COLUMN_NAME AS name, COLUMN_TYPE AS type, COLLATION_NAME AS rules, EXTRA AS extra
          FROM information_schema.COLUMNS ${where}`,
     [schema ?? null, name],
   )
@@ -162,10 +165,11 @@ async function describe(query: Session['query'], { schema, name }: TableName) {
     [schema ?? null, name],
   )
   return {
-    columns: columns.map(({ name, type, rules }) => ({
+    columns: columns.map(({ name, type, rules, extra }) => ({
       name,
       type,
       limits: limitsOf(type),
+      isGenerated: /(VIRTUAL|STORED) GENERATED/.test(extra),
       // The other binary collations ignore trailing spaces.
       isInsensitive: /^\w*(char|text)/.test(type) && !/_(0900|nopad)_bin$/.test(rules ?? ''),
     })),
@@ -212,6 +216,7 @@ function databaseOf(query: Session['query']): SinkDatabase {
     describe: (table) => describe(query, table),
     select: (sql, parameters = []) => query(sql, [...parameters]),
     ...lookupsOf(query),
+    ...clonesOf(query),
     async exclusively(lock, action) {
       const name = `'naru.sink.${lock}'`
       // The result is null if the wait is killed.

@@ -2,9 +2,9 @@ import { ConnectError, sleep } from '@naru/connect-api'
 import {
   CapturedTable,
   isSignalTable,
+  isSinkTable,
   nameFilter,
   reportUnmatchedFilters,
-  stateTableName,
 } from '@naru/relational'
 import { quote, type Session } from '../connection.ts'
 import { concurrentDdlError, privilegeErrors } from '../errors.ts'
@@ -100,7 +100,7 @@ export class Catalog {
     const qualified = `${db}.${name}`
     return (
       isSignalTable(this.#context.config, qualified) ||
-      (this.mayCapture(db) && name !== stateTableName && this.#isTable(qualified))
+      (this.mayCapture(db) && !isSinkTable(name) && this.#isTable(qualified))
     )
   }
 

@@ -193,6 +193,7 @@ function databaseOf(
         ...(initial === undefined ? [] : [`SET DEFAULT ${initial}`]),
       ].map((action) => `ALTER ${column} ${action}`)
     },
+    cloning,
     keyRemoval: ({ name }) => `DROP CONSTRAINT ${pg.escapeIdentifier(name)}`,
     async widening(table, column, limits) {
       const type = widerType(column, limits)
@@ -216,6 +217,12 @@ function databaseOf(
     },
     columnType,
   }
+}
+
+function cloning(table: string, model: string, key?: readonly string[]): string {
+  if (key === undefined) return `CREATE TABLE ${table} (LIKE ${model} INCLUDING ALL)`
+  return `CREATE TABLE ${table} AS SELECT ${key} FROM ${model} WITH NO DATA;
+    ALTER TABLE ${table} ADD PRIMARY KEY (${key})`
 }
 
 /** The driver would print -0 as 0. */

@@ -1,5 +1,5 @@
 /** Which tables are captured, and under which names. */
-import { isSignalTable, nameFilter, reportUnmatchedFilters, stateTableName } from '@naru/relational'
+import { isSignalTable, isSinkTable, nameFilter, reportUnmatchedFilters } from '@naru/relational'
 import pg from 'pg'
 import type { SourceConfig, SourceContext } from './source-config.ts'
 
@@ -73,7 +73,7 @@ export function tableFilter(config: SourceConfig): TableFilter {
   const isAllowedAncestor = nameFilter('', config['table.exclude.list'])
   return (table, ancestors) => {
     if (isSignalTable(config, qualifiedName(table))) return table
-    if (table.name === stateTableName) return undefined
+    if (isSinkTable(table.name)) return undefined
     return isAllowed(table) && ancestors.map(qualifiedName).every(isAllowedAncestor)
       ? [table, ...ancestors].find(isIncluded)
       : undefined

@@ -125,7 +125,7 @@ async function* prepare<Raw>(
   context.reportProgress?.(context.clock.now())
   const snapshot = await abortable(source.snapshot(), signal)
   const isAfterGap = Boolean(gap) || isInterrupted === 'after_gap'
-  const truncations = await versionSnapshot(context, versions, snapshot.tables, {
+  const loads = await versionSnapshot(context, versions, snapshot.tables, {
     isAfterGap,
     startsLog: offset === undefined,
   })
@@ -133,44 +133,45 @@ async function* prepare<Raw>(
   offset ??= snapshot.position
   const unfinished = { ...offset, snapshot: isAfterGap ? 'after_gap' : true }
   yield* commit(context, unfinished, versions)
-  if (truncations.length > 0) yield { records: truncations }
   logger.info('snapshot-started', { tables: snapshot.tables.length })
   if (snapshot.schemaChanges?.length) yield { records: snapshot.schemaChanges }
   const unread = new Set<string>()
   const tables = interruptibleTables(context, snapshot.tables, snapshot.monitor, unread)
   for await (const records of snapshotEvents(tables)) yield { records }
   await abortable(snapshot.release(), signal)
+  for (const name of loads) if (!unread.has(name)) versions.endLoad(name)
   for (const name of unread) versions.update(name, { rows: 'replaced' })
-  if (unread.size > 0) yield* commit(context, unfinished, versions)
-  yield* commit(context, offset)
+  // Without a transaction, a crash could store the end of the snapshot but not these states.
+  if (versions.needsCommit && !context.exactlyOnce) yield* commit(context, unfinished, versions)
+  yield* commit(context, offset, versions)
   logger.info('snapshot-completed')
   return offset
 }
 
-/** Gives the tables of a snapshot their versions, and returns the events that precede its rows. */
+/** Gives the tables of a snapshot their versions, and returns those for which it is a load. */
 async function versionSnapshot<Raw>(
   { config }: CaptureContext,
   versions: TableVersions,
   tables: readonly SnapshotTable<Raw>[],
   { isAfterGap, startsLog }: { isAfterGap: boolean; startsLog: boolean },
-): Promise<ConnectRecord[]> {
-  const truncations: ConnectRecord[] = []
+): Promise<string[]> {
+  const loads: string[] = []
   for (const [name, parts] of Map.groupBy(tables, ({ table }) => table.name)) {
     await versions.load(name)
     const isComplete = overrideOf(config, name) === undefined
     // Nothing else removes the rows that were deleted in the gap.
-    const clears = isAfterGap && isComplete
+    const replaces = isAfterGap && isComplete
     for (const { table, facts } of parts) {
       const known = startsLog ? undefined : versions.factsOf(name)
-      const rows = clears ? ({ rows: 'truncated' } as const) : {}
+      const rows = replaces ? ({ rows: 'snapshot' } as const) : {}
       versions.update(name, { shape: table.shape, facts: known ?? facts, ...rows })
     }
-    if (startsLog && isComplete) versions.setDue(name, undefined)
+    const due = replaces || (startsLog && isComplete) ? versions.stateOf(name)?.due : undefined
+    if (due?.rows === 'all') loads.push(name)
+    else if (due && !due.isRequired) versions.setDue(name, undefined)
     for (const { table } of parts) versions.stamp(table)
-    const [{ table, source }] = parts as [SnapshotTable<Raw>]
-    if (clears) table.change(truncations, 't', null, null, source)
   }
-  return truncations
+  return loads
 }
 
 /** Stores an offset, with the records before it, and waits until it is durable. */

@@ -27,6 +27,7 @@ import {
 } from './initial-value.ts'
 import { formatKeyTraits, KeySchema, keepsNull } from './key-schema.ts'
 import { adjustName, changeTopic } from './names.ts'
+import { rereadHeader } from './reread.ts'
 import type { ShapeColumn, TableShape } from './table-state.ts'
 import { unavailableHeader } from './unavailable.ts'
 
@@ -203,6 +204,18 @@ export class CapturedTable<Raw> {
     if (this.#skipped.includes(op)) return
     if (op === 't') out.push(this.#event(op, absent, null, null, source, this.#truncateHeaders()))
     else this.#append(out, op, before, after, source)
+  }
+
+  /** The delete of a key that the table lacks, because it is empty. */
+  absence(out: ConnectRecord[], source: EventSource): void {
+    if (this.#skipped.includes('d') || this.#keyColumns.length === 0) return
+    const cells = this.#keyColumns.map(({ field, type }) => [field, unlikelyValue(type)] as const)
+    const [value, byField] = [Object.fromEntries(cells), new Map(cells)]
+    const before = Object.fromEntries(
+      this.#valueColumns.map((it) => [it.field, byField.get(it.field) ?? absentValue(it)]),
+    )
+    const key = { schema: this.#keySchema.of(value), value }
+    this.#appendDelete(out, key, before, source, [...this.#common, rereadHeader('absent')])
   }
 
   /** The worker removes the header, and makes it the key if a compacted topic requires one. */
@@ -403,6 +416,13 @@ function requireDistinctFields<Raw>(table: string, columns: readonly MappedColum
 /** What Debezium puts in a field without a value. The event's header names those omitted. */
 function absentValue<Raw>({ schema, type }: MappedColumn<Raw>): Value {
   return schema.optional ? null : (schema.default ?? type.zero ?? zeroOf(schema))
+}
+
+/** A valid key that is unlikely to be in use, where a consumer merges several tables. */
+function unlikelyValue<Raw>({ schema, zero }: ColumnType<Raw>): Value {
+  if (schema.name === 'io.debezium.data.Uuid') return '00000000-0000-0000-0000-000000000000'
+  const lowest: Record<string, Value> = { int16: -32_768, int32: -(2 ** 31), int64: -(2n ** 31n) }
+  return (schema.name === undefined ? lowest[schema.type] : undefined) ?? zero ?? zeroOf(schema)
 }
 
 function keyNames<Raw>(config: CaptureConfig, table: TableDefinition<Raw>): readonly string[] {

@@ -3,10 +3,10 @@ import type { ConnectHeader } from '@naru/connect-api'
 
 /**
  * - `repeat`: consumers have had the row.
- * - `refill`: likewise, but a truncate event has removed it since.
  * - `new`: they may not have had it, as after a swap of tables.
+ * - `absent`: the table is empty, and this delete of an arbitrary key only announces its version.
  */
-export type Reread = 'repeat' | 'refill' | 'new'
+export type Reread = 'repeat' | 'new' | 'absent'
 
 const headerKey = '__naru.reread'
 
@@ -14,11 +14,16 @@ export function rereadHeader(value: Reread): ConnectHeader {
   return { key: headerKey, schema: { type: 'string' }, value }
 }
 
-/** Whether a sink that adds a row for each record already has this one. */
-export function isRepeat(
-  headers: readonly ConnectHeader[] | undefined,
-  { truncates }: { readonly truncates: boolean },
-): boolean {
-  const value = headers?.findLast(({ key }) => key === headerKey)?.value
-  return value === 'repeat' || (value === 'refill' && !truncates)
+type Headers = readonly ConnectHeader[] | undefined
+
+const rereadOf = (headers: Headers) => headers?.findLast(({ key }) => key === headerKey)?.value
+
+/** Whether a sink that adds a row for each record would learn nothing from this one. */
+export function isRepeat(headers: Headers): boolean {
+  return rereadOf(headers) === 'repeat' || isAbsent(headers)
+}
+
+/** Whether a delete must not be applied: in a shared copy, another table may have its key. */
+export function isAbsent(headers: Headers): boolean {
+  return rereadOf(headers) === 'absent'
 }

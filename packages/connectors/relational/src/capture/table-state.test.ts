@@ -61,9 +61,10 @@ it('tells a sink that misses versions of every change that it cannot derive', ()
       }
       if (state.reloaded > previous.reloaded) expect(state.due?.rows).toBe('all')
       if (mayReload) expect(lacksRows(state)).toBe(false)
+      expect(state.cleared > previous.cleared).toBe(op === 'truncate')
       copy.hasOldRows ||= rows !== undefined
       if (!isSeen || lacksRows(state)) continue
-      const isCleared = state.cleared > copy.state.cleared
+      const isCleared = Math.max(state.cleared, state.replaced) > copy.state.version
       expect(isCleared).toBe(copy.hasOldRows)
       if (!isCleared && state.reloaded === copy.state.reloaded) {
         for (const [key, each] of table) expect(each.values).toBe(copy.table.get(key)?.values ?? 0)

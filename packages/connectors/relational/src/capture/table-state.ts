@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Progress } from '../incremental/snapshot-queue.ts'
 import type { Reread } from './reread.ts'
-import type { Versions } from './table-version.ts'
+import { noVersions, type Versions } from './table-version.ts'
 
 export interface ShapeColumn {
   readonly name: string
@@ -32,8 +32,8 @@ export interface Due {
   readonly version: number
   /** One row announces a version that may get no other record. */
   readonly rows: 'all' | 'one'
-  /** Whether a truncate event precedes the rows. */
-  readonly truncates?: boolean
+  /** With `one`, whether a record is sent even if the table is empty or has other records. */
+  readonly isRequired?: boolean
   /** Default: `repeat`. */
   readonly reread?: Reread
   /** The partitions whose rows are `new`, whatever `reread` says of the others. */
@@ -58,6 +58,8 @@ export interface TableChange {
    * - `removed`, `added`: some rows, as those of a partition.
    * - `incomplete`: they have events, but those lack values.
    * - `replaced`: nothing is known about them.
+   * - `requested`: nothing, but a copy has missed events. Ignored if they cannot be read.
+   * - `snapshot`: the log has a gap, and a snapshot is about to read them all.
    * - `dropped`: the table is gone, and its copy stays.
    */
   readonly rows?:
@@ -67,6 +69,8 @@ export interface TableChange {
     | 'added'
     | 'incomplete'
     | 'replaced'
+    | 'requested'
+    | 'snapshot'
     | 'dropped'
   /** With `added`, the partitions that have brought the rows, if that is known. */
   readonly addedParts?: readonly string[]
@@ -87,18 +91,18 @@ export function nextState(
   change: TableChange,
   { nowMs, mayClear, mayReload }: Policy,
 ): TableState {
-  const old: TableState = previous ?? { table, version: 0, cleared: 0, rewritten: 0, reloaded: 0 }
+  const old: TableState = previous ?? { table, ...noVersions }
   const version = Math.max(old.version + 1, Math.floor(nowMs))
   if (change.rows === 'dropped') return { ...old, due: undefined, isDropped: true }
   const isBack = old.isDropped && change.rows !== 'truncated' && change.rows !== 'recreated'
-  const rows = isBack ? 'replaced' : change.rows
+  const rows = isBack && change.rows !== 'snapshot' ? 'replaced' : change.rows
   const isEmpty = mayClear && (rows === 'truncated' || rows === 'recreated')
   const before = isEmpty && rows === 'recreated' ? undefined : old.shape
   const shape = change.shape ? mergeShapes(before, change.shape) : before
   const state = { ...old, shape, isDropped: undefined }
-  if (isEmpty) return { ...state, version, cleared: version, due: undefined }
+  if (isEmpty) return { ...state, version, cleared: version, loaded: old.reloaded, due: undefined }
 
-  const canReload = mayReload && shape?.isReadable !== false
+  const canReload = rows === 'snapshot' || (mayReload && shape?.isReadable !== false)
   const difference = before && change.shape ? compareShapes(before, change.shape) : 'none'
   const rewritten = (change.rewritten ?? []).filter((name) =>
     [before, shape].some((each) => each?.columns.some((column) => column.name === name)),
@@ -106,6 +110,8 @@ export function nextState(
   const isReplaced =
     rows === 'replaced' ||
     rows === 'recreated' ||
+    rows === 'snapshot' ||
+    (rows === 'requested' && canReload) ||
     (rows === 'removed' && mayClear) ||
     difference === 'key' ||
     rewritten.some((name) => shape?.key?.includes(name))
@@ -117,9 +123,8 @@ export function nextState(
     rewritten.length > 0 ||
     (old.due?.rows === 'all' && !canReload)
   if (needsReload && canReload) {
-    const clears = isReplaced && mayClear && previous !== undefined
-    const truncates = clears || old.due?.truncates === true
-    const cleared = clears ? version : old.cleared
+    const mayHaveCopy = previous !== undefined || rows === 'snapshot' || rows === 'requested'
+    const replaced = isReplaced && mayClear && mayHaveCopy ? version : old.replaced
     // An unfinished reload still owes its rows.
     const owed = old.due?.reread
     const isNew =
@@ -128,16 +133,24 @@ export function nextState(
       (rows === 'added' && change.addedParts === undefined) ||
       rows === 'replaced' ||
       rows === 'recreated'
-    const reread: Reread | undefined = isNew ? 'new' : clears ? 'refill' : owed
+    const reread: Reread | undefined = isNew ? 'new' : undefined
     const newParts = isNew ? [] : [...(old.due?.newParts ?? []), ...(change.addedParts ?? [])]
     const marks = { ...(reread && { reread }), ...(newParts.length > 0 && { newParts }) }
-    const due: Due = { version, rows: 'all', truncates, ...marks }
-    return { ...state, version, cleared, rewritten: version, reloaded: version, due }
+    const due: Due = { version, rows: 'all', ...marks }
+    return { ...state, version, replaced, rewritten: version, reloaded: version, due }
   }
   if (previous === undefined) return { ...state, version }
   if (needsReload) return { ...state, version, rewritten: version, due: undefined }
   const one = canReload ? ({ version, rows: 'one' } as const) : undefined
   return difference === 'none' ? state : { ...state, version, due: old.due ?? one }
+}
+
+/** The state after the last row of a load. Its version tells sinks that the load has ended. */
+export function afterLoad(state: TableState, nowMs: number): TableState {
+  const version = Math.max(state.version + 1, Math.floor(nowMs))
+  const isReadable = state.shape?.isReadable !== false
+  const due = isReadable ? ({ version, rows: 'one', isRequired: true } as const) : undefined
+  return { ...state, version, loaded: state.reloaded, due }
 }
 
 /** Returns the most that the rows of a copy need in order to go from one shape to the other. */

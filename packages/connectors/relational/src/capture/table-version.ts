@@ -9,8 +9,21 @@ export interface Versions {
   readonly cleared: number
   /** The last version at which rows changed without events. */
   readonly rewritten: number
-  /** The last version from which the source sends every row again. */
+  /** The last version from which the source sends every row again. Identifies that *load*. */
   readonly reloaded: number
+  /** The last load that may lack earlier rows, which have ceased to exist without events. */
+  readonly replaced: number
+  /** The last load that has ended. All its records were durable before any had this number. */
+  readonly loaded: number
+}
+
+export const noVersions: Versions = {
+  version: 0,
+  cleared: 0,
+  rewritten: 0,
+  reloaded: 0,
+  replaced: 0,
+  loaded: 0,
 }
 
 /** The state of a source table at one of its events. Routing changes neither of its names. */
@@ -27,12 +40,17 @@ export function sourceNameOf(version: TableVersion | undefined): string {
 }
 
 const headerKey = '__naru.table'
-const headerPattern = /^v(\d{1,15}) (\d{1,15}) (\d{1,15}) (\d{1,15}) ([\w.-]+) (.+)$/s
+const headerPattern =
+  /^v(\d{1,15}) (\d{1,15}) (\d{1,15}) (\d{1,15})(?:\/(\d{1,15})\/(\d{1,15}))? ([\w.-]+) (.+)$/s
 
-/** The value is `vVERSION CLEARED REWRITTEN RELOADED PREFIX TABLE`, which is never valid JSON. */
+/**
+ * The value is `vVERSION CLEARED REWRITTEN RELOADED[/REPLACED/LOADED] PREFIX TABLE`, which is never
+ * valid JSON. By default, `replaced` is 0 and the last load has ended.
+ */
 export function tableVersionHeader(state: TableVersion): ConnectHeader {
-  const { version, cleared, rewritten, reloaded, server, table } = state
-  const value = `v${version} ${cleared} ${rewritten} ${reloaded} ${server} ${table}`
+  const { version, cleared, rewritten, reloaded, replaced, loaded, server, table } = state
+  const load = replaced === 0 && loaded === reloaded ? '' : `/${replaced}/${loaded}`
+  const value = `v${version} ${cleared} ${rewritten} ${reloaded}${load} ${server} ${table}`
   return { key: headerKey, schema: { type: 'string' }, value }
 }
 
@@ -49,7 +67,7 @@ export function tableVersionOf(
   if (match === null) {
     throw new DataError(`The header ${headerKey} must have four versions, a prefix and a table`)
   }
-  const [, version, cleared, rewritten, reloaded, server = '', table = ''] = match
+  const [, version, cleared, rewritten, reloaded, replaced, loaded, server = '', table = ''] = match
   return {
     server,
     table,
@@ -57,18 +75,12 @@ export function tableVersionOf(
     cleared: Number(cleared),
     rewritten: Number(rewritten),
     reloaded: Number(reloaded),
+    replaced: Number(replaced ?? 0),
+    loaded: Number(loaded ?? reloaded),
   }
 }
 
 /** Whether the events of this version cannot make a copy that has earlier rows equal the table. */
 export function lacksRows({ cleared, rewritten, reloaded }: Versions): boolean {
   return rewritten > Math.max(cleared, reloaded)
-}
-
-/**
- * Whether a copy that has reached `copy` must omit an event, which another partition has overtaken.
- * A reload replaces earlier writes, but not earlier deletes: it does not name the missing rows.
- */
-export function isObsolete(event: Versions, op: 'write' | 'delete', copy: Versions): boolean {
-  return event.version < Math.max(copy.cleared, op === 'write' ? copy.reloaded : 0)
 }

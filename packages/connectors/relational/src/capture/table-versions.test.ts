@@ -38,8 +38,9 @@ async function start(raw: Record<string, string> = {}, stored?: SourcePosition) 
 it.each<[TableChange[], string]>([
   [[{ rewritten: ['n'] }], 'repeat'],
   [[{ rows: 'incomplete' }], 'repeat'],
-  [[{ rewritten: ['id'] }], 'refill'],
-  [[{ rows: 'removed' }, { rewritten: ['n'] }], 'refill'],
+  [[{ rewritten: ['id'] }], 'repeat'],
+  [[{ rows: 'removed' }, { rewritten: ['n'] }], 'repeat'],
+  [[{ rows: 'requested' }], 'repeat'],
   [[{ rows: 'added' }], 'new'],
   [[{ rows: 'added', addedParts: ['8'] }], 'repeat'],
   [[{ rows: 'added', addedParts: ['7'] }, { rows: 'removed' }], 'new'],

@@ -4,6 +4,7 @@ import { type CaptureContext, takesSnapshots } from './capture-config.ts'
 import type { CapturedTable } from './captured-table.ts'
 import { overrideOf } from './select-overrides.ts'
 import {
+  afterLoad,
   compareShapes,
   type Due,
   nextState,
@@ -39,6 +40,8 @@ export class TableVersions {
   /** The tables whose shape is not known to be the catalog's. Their reader takes them out. */
   readonly unchecked = new Set<string>()
   #needsCommit = false
+  /** The table of the change that the log's reader is about to send. */
+  #adopted: Table | undefined
 
   /** `lagMs` is how far the worker's clock is behind the database's. */
   constructor(context: Context, lagMs = 0) {
@@ -98,13 +101,14 @@ export class TableVersions {
   /** Prepares a table for a change from the log. Returns `needsCommit`. */
   adopt(table: Table, facts?: unknown): boolean {
     const { name, shape } = table
+    this.#adopted = table
     const entry = this.#entries.get(name)
     if (entry !== undefined && entry.header === table.header) return this.#needsCommit
     this.update(name, { shape, facts: entry?.facts ?? facts })
     const state = this.stateOf(name) as TableState
     if (state.version !== entry?.state.version) this.unchecked.add(name)
     // The change itself announces the version.
-    if (state.due?.rows === 'one') this.setDue(name, undefined)
+    if (state.due?.rows === 'one' && !state.due.isRequired) this.setDue(name, undefined)
     this.stamp(table)
     return this.#needsCommit
   }
@@ -116,6 +120,15 @@ export class TableVersions {
     if (entry === undefined || !shape || compareShapes(shape, table.shape) !== 'none') return false
     table.stamp(entry.header, shape.columns)
     return true
+  }
+
+  /** Call this after the last record of a load has been yielded. Sets `needsCommit`. */
+  endLoad(name: string): void {
+    const { state, facts } = this.#entries.get(name) as Entry
+    this.#store(afterLoad(state, this.#context.clock.now() + this.#lagMs), facts)
+    this.#needsCommit = true
+    // A load can end while the reader yields between adopting a change and sending it.
+    if (this.#adopted?.name === name) this.stamp(this.#adopted)
   }
 
   setDue(name: string, due: Due | undefined): void {
@@ -167,10 +180,10 @@ export class TableVersions {
 const parseJson = (text: unknown) => (typeof text === 'string' ? JSON.parse(text) : undefined)
 
 function formatState(state: TableState, facts: unknown): SourcePosition {
-  const { version, cleared, rewritten, reloaded, shape, due, isDropped } = state
+  const { version, cleared, rewritten, reloaded, replaced, loaded, shape, due, isDropped } = state
   const parts = Object.entries({ shape, due, facts, dropped: isDropped })
   const texts = parts.flatMap(([name, part]) => (part ? [[name, JSON.stringify(part)]] : []))
-  return { version, cleared, rewritten, reloaded, ...Object.fromEntries(texts) }
+  return { version, cleared, rewritten, reloaded, replaced, loaded, ...Object.fromEntries(texts) }
 }
 
 function parseState(table: string, offset: SourcePosition): TableState {
@@ -181,6 +194,8 @@ function parseState(table: string, offset: SourcePosition): TableState {
     cleared: numberOf('cleared'),
     rewritten: numberOf('rewritten'),
     reloaded: numberOf('reloaded'),
+    replaced: numberOf('replaced'),
+    loaded: Number(offset['loaded'] ?? numberOf('reloaded')),
     shape: parseJson(offset['shape']),
     due: parseJson(offset['due']),
     isDropped: parseJson(offset['dropped']),

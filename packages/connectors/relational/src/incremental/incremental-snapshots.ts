@@ -163,7 +163,7 @@ export class IncrementalSnapshots<Raw> {
         this.#queue.advance(advance(run, undefined), undefined)
         return []
       }
-      run.held = this.#hold(chunk)
+      run.held = this.#hold(chunk, recordsOf(chunk))
     }
     return this.#release(run, ({ rest }) => this.#queue.advance(advance(run, rest), rest))
   }
@@ -185,9 +185,9 @@ export class IncrementalSnapshots<Raw> {
     if (run.held === undefined) {
       const chunk = await this.#read(run.session, step, reload.chunkSize)
       if (chunk === 'later') return undefined
-      run.held = this.#hold(chunk, reload)
-      const truncation = reload.takeTruncation(chunk.from)
-      if (truncation.length > 0) return truncation
+      const isLastChance = run.steps.length === 1 && chunk.rows.length === 0
+      const records = isLastChance ? reload.absence(chunk.from) : recordsOf(chunk, reload)
+      run.held = this.#hold(chunk, records)
     }
     return this.#release(run, ({ rest, isEmpty }) =>
       reload.advance({ table: advance(run, rest), range: rest }, isEmpty),
@@ -205,12 +205,12 @@ export class IncrementalSnapshots<Raw> {
     return { session: this.#session, steps }
   }
 
-  #hold(chunk: Chunk<Raw> & Watermark, reload?: Reload): Held {
+  #hold(chunk: Chunk<Raw> & Watermark, records: readonly ConnectRecord[]): Held {
     const { from, rows, rest, isClosed } = chunk
     const versionOf = () => this.#versions.stateOf(from.table.name)?.version
     const version = versionOf()
     const isCurrent = () => versionOf() === version
-    const window = windowOf(chunk, reload)
+    const window = new ChunkWindow(chunk.keyFields, records)
     return { window, rest, isClosed, isCurrent, isEmpty: rows.length === 0 }
   }
 
@@ -296,7 +296,7 @@ function advance<Raw>({ steps }: Run<Raw>, rest: KeyRange | undefined): string {
   return step.table
 }
 
-function windowOf<Raw>(chunk: Chunk<Raw>, reload: Reload | undefined): ChunkWindow {
+function recordsOf<Raw>(chunk: Chunk<Raw>, reload?: Reload): ConnectRecord[] {
   const records: ConnectRecord[] = []
   for (const { from, rows, absent = [] } of [chunk, ...(chunk.siblings ?? [])]) {
     const source = { ...from.source, snapshot: 'incremental' }
@@ -307,5 +307,5 @@ function windowOf<Raw>(chunk: Chunk<Raw>, reload: Reload | undefined): ChunkWind
       records.push(...reads.map((read) => reload?.mark(read, row[from.columns.size]) ?? read))
     }
   }
-  return new ChunkWindow(chunk.keyFields, records)
+  return records
 }

@@ -41,12 +41,10 @@ export class Reload {
     return parts.length === 0 ? undefined : remainingSteps(parts, this.#due.progress)
   }
 
-  /** Returns the truncate event that precedes the first chunk, if it has not been sent. */
-  takeTruncation<Raw>({ table, source }: ChunkTable<Raw>): ConnectRecord[] {
+  /** Returns what takes the place of the row that an empty table cannot send. */
+  absence<Raw>({ table, source }: ChunkTable<Raw>): ConnectRecord[] {
     const records: ConnectRecord[] = []
-    if (!this.#due.truncates) return records
-    table.change(records, 't', null, null, source)
-    this.#set({ ...this.#due, truncates: false })
+    if (this.#due.isRequired) table.absence(records, { ...source, snapshot: 'incremental' })
     return records
   }
 
@@ -66,8 +64,12 @@ export class Reload {
 
   complete(): void {
     const { table } = this
-    this.#versions.setDue(table, undefined)
-    if (this.#due.rows === 'all') this.#context.logger.info('table-reload-completed', { table })
+    if (this.#due.rows === 'one') {
+      this.#versions.setDue(table, undefined)
+      return
+    }
+    this.#versions.endLoad(table)
+    this.#context.logger.info('table-reload-completed', { table })
   }
 
   /** Returns if the reload should be tried again. A copy would lack rows if it were skipped. */

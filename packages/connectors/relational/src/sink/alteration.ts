@@ -124,20 +124,32 @@ function obstacleTo(alteration: Alteration, table: Table, step: Transition, poli
   return isOwnKey && hasSchema ? undefined : `${yourself}.`
 }
 
-/**
- * Casts the values of retyped columns, so that they stay readable until the source has sent them
- * again. If the database cannot, discards them, unless the copy keeps rows that the source lacks.
- */
+/** Returns one alteration with the effect of two. */
+export function combine(first: Alteration | undefined, second: Alteration | undefined) {
+  if (first === undefined || second === undefined) return first ?? second
+  const redefined = [...second.retyped, ...second.added].map(({ name }) => name)
+  const isKept = ({ name }: ColumnDefinition) => ![...second.dropped, ...redefined].includes(name)
+  const isNew = ({ name }: ColumnDefinition) => first.added.some((it) => it.name === name)
+  return {
+    dropped: [...new Set([...first.dropped, ...second.dropped])],
+    retyped: [...first.retyped.filter(isKept), ...second.retyped.filter((it) => !isNew(it))],
+    added: [...first.added.filter(isKept), ...second.retyped.filter(isNew), ...second.added],
+    key: second.key ?? first.key,
+  }
+}
+
+/** Casts the values of retyped columns. `mayDiscard` those that no reader would miss. */
 export async function alter(
   table: Table,
   alteration: Alteration,
-  { database, policy }: Context,
+  database: SinkDatabase,
+  options: { readonly mayDiscard: boolean },
 ): Promise<void> {
   for (const column of [...alteration.retyped, ...alteration.added]) {
     requireOwnDefinition(database, column)
   }
   let failure: ConnectError | undefined
-  const mayDiscard = alteration.retyped.length > 0 && policy.truncates
+  const mayDiscard = alteration.retyped.length > 0 && options.mayDiscard
   for (const values of mayDiscard ? (['cast', 'discard'] as const) : (['cast'] as const)) {
     const statement = statementOf(database, table, alteration, values)
     try {

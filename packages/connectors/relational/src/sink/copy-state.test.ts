@@ -1,7 +1,7 @@
 import { ConnectError } from '@naru/connect-api'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { TableVersion } from '../capture/table-version.ts'
+import { noVersions, type TableVersion } from '../capture/table-version.ts'
 import { admit, type CopyState, columnOf, isReady, type Origin, transition } from './copy-state.ts'
 import type { Cell, RowChange } from './row-change.ts'
 import type { Policy } from './sink-config.ts'
@@ -11,14 +11,7 @@ type Type = 'int32' | 'string'
 type Event = RowChange & Origin
 
 const mirror: Policy = { mirrors: true, truncates: true, creates: true, evolves: true }
-const initial: TableVersion = {
-  server: 'p',
-  table: 's.t',
-  version: 1,
-  cleared: 0,
-  rewritten: 0,
-  reloaded: 0,
-}
+const initial: TableVersion = { ...noVersions, server: 'p', table: 's.t', version: 1 }
 
 /** A table and its events. Key columns hold the row's id, and an added column starts as null. */
 class Source {
@@ -65,7 +58,8 @@ class Source {
     this.#state = {
       ...this.#state,
       version,
-      ...((kind === 'truncate' || kind === 'rekey') && { cleared: version }),
+      ...(kind === 'truncate' && { cleared: version }),
+      ...(kind === 'rekey' && { replaced: version }),
       ...(reloads && { rewritten: version, reloaded: version }),
     }
     this.#emit(kind === 'truncate' ? 'truncate' : this.rows.has(id) ? 'write' : 'delete', id)
@@ -91,7 +85,7 @@ function cell(name: string, type: Type, value: unknown): Cell {
   return { name, schema: { type }, value: value as string, isUnavailable: false }
 }
 
-/** A table that rejects what a database would. The sink's locks make each batch atomic. */
+/** A copy or its draft, which rejects what a database would. Locks make each batch atomic. */
 class Copy {
   readonly rows = new Map<unknown, Row>()
   readonly columns = new Map<string, string | undefined>()
@@ -123,7 +117,7 @@ class Copy {
   #advance(event: Event): void {
     const facts = { policy: this.#policy, hasRows: this.rows.size > 0 }
     const { state, ...step } = transition(this.#states, event, event, facts)
-    if (step.clears) this.rows.clear()
+    if (step.clears || step.resetsSeen) this.rows.clear()
     if (step.oldKey) expect([step.oldKey.isEmpty, this.rows.size]).toEqual([true, 0])
     for (const name of [...step.dropped, ...step.retyped]) {
       this.columns.delete(name)

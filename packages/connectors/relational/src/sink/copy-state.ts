@@ -1,7 +1,14 @@
-/** Decides what the table version of a record means for a copy. See TABLE-VERSIONS.md. */
+/** Adds the columns and the key of a SQL table to the decisions of `copy/protocol.ts`. */
 import { isDeepStrictEqual } from 'node:util'
 import { ConnectError, type SinkRecord } from '@naru/connect-api'
-import { isObsolete, lacksRows, sourceNameOf, type Versions } from '../capture/table-version.ts'
+import { lacksRows, noVersions, sourceNameOf, type Versions } from '../capture/table-version.ts'
+import {
+  advanceCopy,
+  type CopyVersions,
+  isObsolete,
+  type Rows,
+  type Step,
+} from '../copy/protocol.ts'
 import type { RecordField, RowChange } from './row-change.ts'
 import type { Policy } from './sink-config.ts'
 import { type SqlType, sqlType } from './sql-values.ts'
@@ -24,26 +31,31 @@ interface Fields {
  * What a table has applied from one source table through one topic. The key has a version of its
  * own, because a tombstone has no columns.
  */
-export interface CopyState extends Versions {
+export interface CopyState extends CopyVersions {
   /** A result of `sourceNameOf`. */
   readonly table: string
   readonly topic: string
   readonly key: Fields
   readonly columns: Fields
   /** Whether the copy has rows from before its first state, which any table may have written. */
-  readonly hasEarlierRows?: true
+  readonly hasEarlierRows?: true | undefined
 }
 
 export type Origin = Pick<SinkRecord, 'originalTopic' | 'timestamp'>
 
-export interface Transition {
+interface Facts {
+  readonly policy: Policy
+  readonly hasRows: boolean
+}
+
+export interface Transition extends Pick<Step, 'clears' | 'resetsSeen'> {
   readonly state: CopyState
-  /** Whether all rows are deleted first. */
-  readonly clears: boolean
+  /** Whether the copy has values that a load is about to replace, and none of that load's. */
+  readonly replacesValues: boolean
   readonly dropped: readonly string[]
   /** The fields with another type, or that enter or leave the key. The source sends them again. */
   readonly retyped: readonly string[]
-  /** Set if the key has changed. `isEmpty` if no row has the old one. */
+  /** Set if the key has changed. `isEmpty` if no row with the old one is to stay. */
   readonly oldKey?: { readonly names: readonly string[]; readonly isEmpty: boolean } | undefined
   /** Whether other source tables or topics write to the table. */
   readonly isShared: boolean
@@ -57,14 +69,29 @@ export const retireHint =
 
 const unseen: Fields = { version: -1, fields: [] }
 
-function stateOf(states: readonly CopyState[], origin: Origin, { version }: RowChange) {
+export function stateOf<State extends CopyState>(
+  states: readonly State[],
+  origin: Origin,
+  { version }: RowChange,
+) {
   const table = sourceNameOf(version)
   return states.find((state) => state.topic === origin.originalTopic && state.table === table)
 }
 
+/** Like `stateOf`, but takes a record without a version for one of its topic's only source. */
+export function governingState<State extends CopyState>(
+  states: readonly State[],
+  origin: Origin,
+  change: RowChange,
+) {
+  if (change.version !== undefined) return stateOf(states, origin, change)
+  const versioned = states.filter((it) => it.topic === origin.originalTopic && it.table !== '')
+  return versioned.length === 1 ? versioned[0] : undefined
+}
+
 const namesByState = new WeakMap<CopyState, ReadonlySet<string>>()
 
-function namesOf(state: CopyState): ReadonlySet<string> {
+export function namesOf(state: CopyState): ReadonlySet<string> {
   let names = namesByState.get(state)
   if (names === undefined) {
     names = new Set([...state.key.fields, ...state.columns.fields].map(({ name }) => name))
@@ -79,11 +106,7 @@ function isOvertaken(state: CopyState, version: number, change: RowChange, polic
   const isDelete =
     change.op !== 'write' ||
     change.cells.some(({ name, value }) => name === '__deleted' && value === 'true')
-  return isObsolete({ ...state, version }, isDelete ? 'delete' : 'write', {
-    ...state,
-    cleared: policy.truncates ? state.cleared : 0,
-    reloaded: policy.mirrors ? state.reloaded : 0,
-  })
+  return isObsolete(state, version, isDelete ? 'delete' : 'write', policy)
 }
 
 /** Whether `admit` can decide on the change without a `transition`. */
@@ -115,11 +138,7 @@ export function admit(
   change: RowChange,
   policy: Policy,
 ): RowChange | string {
-  let state = stateOf(states, origin, change)
-  if (change.version === undefined) {
-    const versioned = states.filter((it) => it.topic === origin.originalTopic && it.table !== '')
-    state = versioned.length === 1 ? versioned[0] : undefined
-  }
+  const state = governingState(states, origin, change)
   // A version is at least its time. That places the records from before the source had versions,
   // and never omits those of a source that has replaced it.
   const timestamp = origin.timestamp ?? -1
@@ -149,48 +168,38 @@ export function transition(
   states: readonly CopyState[],
   origin: Origin,
   change: RowChange,
-  { policy, hasRows }: { readonly policy: Policy; readonly hasRows: boolean },
+  { policy, hasRows }: Facts,
 ): Transition {
-  const zero = {
-    table: sourceNameOf(change.version),
-    version: 0,
-    cleared: 0,
-    rewritten: 0,
-    reloaded: 0,
-  }
-  const event = { ...(change.version ?? zero), table: zero.table }
+  const event = change.version ?? noVersions
+  const [table, topic] = [sourceNameOf(change.version), origin.originalTopic]
   const stored = stateOf(states, origin, change)
-  const old = stored ?? { ...zero, topic: origin.originalTopic, key: unseen, columns: unseen }
-  const others = othersOf(states, origin.originalTopic, event.table)
-  const clears = policy.truncates && event.cleared > old.version && hasRows
-  if (clears) requireSoleWriter(others, event.table)
-  if (clears && stored === undefined && change.op !== 'truncate') {
-    throw new ConnectError(
-      `${event.table} was truncated or replaced, and the copy has rows of unknown age`,
-      { hint: rebuildHint },
-    )
+  const old = stored ?? { ...noVersions, table, topic, key: unseen, columns: unseen }
+  const others = othersOf(states, topic, table)
+  const isDated = stored !== undefined || change.op === 'truncate'
+  const { versions, obstacle, ...step } = stepTo(states, old, event, { policy, hasRows, isDated })
+  if (obstacle === 'shared') requireSoleWriter(others, table)
+  if (obstacle === 'unclaimed') requireConsent(policy, table)
+  if (obstacle === 'not-reloaded') throw notReloaded(old)
+  if (obstacle === 'undated') {
+    const message = `${table} was truncated or replaced, and the copy has rows of unknown age`
+    throw new ConnectError(message, { hint: rebuildHint })
   }
-  const hasEarlierRows = states.length === 0 ? hasRows : states.some((it) => it.hasEarlierRows)
-  if (clears && hasEarlierRows) requireConsent(policy, event.table)
-  const isRewritten = event.rewritten > old.version && lacksRows(event)
-  if (policy.mirrors && isRewritten && hasRows && !clears) throw notReloaded(event)
-  // The numbers start again at 0 when the source's offsets are reset.
+  const hasEarlierRows = keepsEarlierRows(states, hasRows) && !step.clears
+  const fields = { key: old.key, columns: old.columns }
   const advanced = {
-    table: old.table,
-    topic: old.topic,
-    key: old.key,
-    columns: old.columns,
-    version: Math.max(old.version, event.version),
-    cleared: Math.max(old.cleared, event.cleared),
-    rewritten: Math.max(old.rewritten, event.rewritten),
-    reloaded: Math.max(old.reloaded, event.reloaded),
-    ...(hasEarlierRows && !clears && { hasEarlierRows }),
+    table,
+    topic,
+    ...fields,
+    ...versions,
+    ...(hasEarlierRows && { hasEarlierRows }),
   }
-  const isShared = others.length > 0
+  const isUnwritten = versions.load !== undefined && versions.reloaded > old.columns.version
+  const replacesValues = hasRows && !step.clears && isUnwritten
+  const rows = { ...step, replacesValues, isShared: others.length > 0 }
   if (!policy.mirrors || change.version === undefined) {
-    return { state: advanced, clears, dropped: [], retyped: [], isShared }
+    return { ...rows, state: advanced, dropped: [], retyped: [] }
   }
-  const cleared = policy.truncates ? event.cleared : 0
+  const cleared = policy.truncates ? Math.max(event.cleared, event.replaced) : 0
   const refilled = Math.max(cleared, event.reloaded)
   const key = change.key.length > 0 ? change.key : undefined
   const columns = change.fields && [...change.key, ...change.fields]
@@ -204,7 +213,27 @@ export function transition(
   const names = old.key.fields.map(({ name }) => name)
   const hasNewKey = names.length > 0 && !haveSameNames(old.key.fields, state.key.fields)
   const oldKey = hasNewKey ? { names, isEmpty: cleared > old.key.version } : undefined
-  return { state, clears, dropped, retyped: retypedFields(old, state), oldKey, isShared }
+  return { ...rows, state, dropped, retyped: retypedFields(old, state), oldKey }
+}
+
+/** What `event` does to the rows. `isDated` if those of its source table are known to be older. */
+export function stepTo(
+  states: readonly CopyState[],
+  old: CopyState,
+  event: Versions,
+  { policy, hasRows, isDated }: Facts & { readonly isDated: boolean },
+): Step {
+  const rowsOf = (): Rows => {
+    if (!hasRows) return 'none'
+    if (othersOf(states, old.topic, old.table).length > 0) return 'shared'
+    if (!isDated) return 'undated'
+    return keepsEarlierRows(states, hasRows) && !policy.truncatesEarlierRows ? 'unclaimed' : 'own'
+  }
+  return advanceCopy(old, event, rowsOf(), policy)
+}
+
+function keepsEarlierRows(states: readonly CopyState[], hasRows: boolean): boolean {
+  return states.length === 0 ? hasRows : states.some((it) => it.hasEarlierRows)
 }
 
 /** A field's type, and whether it is in the key. Undefined if the source has no such field. */
@@ -260,7 +289,7 @@ export function othersOf(states: readonly CopyState[], topic: string, table: str
   return states.filter((it) => it.topic !== topic || ![table, ''].includes(it.table))
 }
 
-function requireSoleWriter(others: readonly CopyState[], source: string): void {
+export function requireSoleWriter(others: readonly CopyState[], source: string): void {
   if (others.length === 0) return
   const writers = others.map(({ topic, table }) => (table ? `${table} in ${topic}` : topic))
   throw new ConnectError(

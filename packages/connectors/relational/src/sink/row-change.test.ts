@@ -8,13 +8,13 @@ import { sinkKeys } from './sink-config.ts'
 it.each([
   [{}, ['new']],
   [{ 'insert.mode': 'upsert', 'pk.mode': 'kafka' }, ['new']],
-  [{ 'truncate.enabled': 'true' }, ['refill', 'new']],
-  [{ 'insert.mode': 'upsert' }, ['repeat', 'refill', 'new']],
+  [{ 'truncate.enabled': 'true' }, ['new']],
+  [{ 'insert.mode': 'upsert' }, ['repeat', 'new']],
 ])('of the rows that are sent again, a sink with %j writes %j', (raw, expected) => {
   const { config } = parseConfig(sinkKeys, { 'connection.url': 'url', ...raw })
   const row = { schema: null, value: { id: 1 } }
   const position = { topic: 't', originalTopic: 't', partition: 0, offset: 0n }
-  const written = (['repeat', 'refill', 'new'] as const).filter((reread) => {
+  const written = (['repeat', 'new'] as const).filter((reread) => {
     const record: SinkRecord = {
       ...position,
       key: row,

@@ -1,7 +1,7 @@
 import { ConnectError, DataError, type SinkRecord } from '@naru/connect-api'
 import type { DataSchema, SchemaAndValue, Value } from '@naru/data'
 import { countUnitOf } from '@naru/data/internal'
-import { isRepeat } from '../capture/reread.ts'
+import { isAbsent, isRepeat } from '../capture/reread.ts'
 import { type TableVersion, tableVersionOf } from '../capture/table-version.ts'
 import { isPlaceholder, mayHavePlaceholders, unavailableFields } from '../capture/unavailable.ts'
 import { keyModeOf, policyOf, type SinkConfig } from './sink-config.ts'
@@ -43,7 +43,10 @@ const coordinateColumns = ['__connect_topic', '__connect_partition', '__connect_
  * @throws DataError
  */
 export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | string {
-  const { op, row } = unwrap(record.value)
+  const { op: ownOp, row } = unwrap(record.value)
+  // A transform may have rewritten such a delete as a row.
+  const isVoid = isAbsent(record.headers)
+  const op = isVoid ? 'delete' : ownOp
   const version = tableVersionOf(record.headers)
   const isCaptured = version !== undefined || row !== record.value
   const isWritten = ({ name }: RecordField) => isSelected(name, record.topic, config)
@@ -54,7 +57,7 @@ export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | s
   }
   if (op === 'delete' && !config['delete.enabled']) return 'delete.enabled is false'
   const appends = config['insert.mode'] === 'insert' || keyModeOf(config) === 'kafka'
-  if (appends && isRepeat(record.headers, policyOf(config))) return 'it repeats an earlier row'
+  if (appends && isRepeat(record.headers)) return 'it repeats an earlier row'
   const values = op === 'delete' ? [] : fieldsOf(row)
   if (values === undefined) throw new DataError('The record value must be a struct or an object')
   const unknown = unknownFields(record)
@@ -62,7 +65,8 @@ export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | s
   const placeholder = mayHavePlaceholders(version, unknown, after)
     ? config['unavailable.value.placeholder']
     : undefined
-  const toCell = (field: NamedValue) => cellOf(field, placeholder, unknown.includes(field.name))
+  const toCell = (field: NamedValue) =>
+    cellOf(isVoid ? { ...field, value: null } : field, placeholder, unknown.includes(field.name))
   const key = requireKey(version, config, () => keyOf(record, values, config)).map(toCell)
   const unknownKey = key.find((cell) => cell.isUnavailable)
   if (unknownKey) throw new DataError(`The value of key field ${unknownKey.name} is unavailable`)

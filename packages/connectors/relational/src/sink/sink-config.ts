@@ -1,4 +1,5 @@
 import { type ConfigKeys, type ConfigOf, type ConfigProblem, ignoredKeys } from '@naru/connect-api'
+import type { CopyPolicy } from '../copy/protocol.ts'
 import { isTableNameFormat } from './table-name.ts'
 
 export const jdbcSinkClasses = [
@@ -127,10 +128,7 @@ export function keyModeOf(config: SinkConfig): string {
 }
 
 /** How far a sink follows the changes that concern a whole table. */
-export interface Policy {
-  /** The table is meant to equal the source's. */
-  readonly mirrors: boolean
-  readonly truncates: boolean
+export interface Policy extends CopyPolicy {
   readonly creates: boolean
   readonly evolves: boolean
   /** Whether a truncation also deletes the rows that a copy had before its first table version. */

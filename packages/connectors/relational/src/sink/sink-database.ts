@@ -15,6 +15,8 @@ export interface SinkColumn {
   readonly limits: ColumnLimits
   /** Whether different texts can be equal, as in a collation that ignores case. */
   readonly isInsensitive?: boolean
+  /** Needed only with `swapping`. */
+  readonly isGenerated?: boolean
 }
 
 export interface UniqueKey {
@@ -65,6 +67,15 @@ export interface SinkDatabase {
   readonly shareClause: string
   /** The clauses of ALTER TABLE that give a column a new type, and cast or discard its values. */
   retyping(column: ColumnDefinition, values: 'cast' | 'discard'): string[]
+  /** The SQL that creates an empty `table` like `model`, or with only these `key` columns of it. */
+  cloning(table: string, model: string, key?: readonly string[]): string
+  /** For a database that cannot change the columns and the rows of a table in one transaction. */
+  readonly swapping?: {
+    /** Whether a clone is known to have all that the table has, which excludes triggers. */
+    isPossible(table: TableName): Promise<boolean>
+    /** Atomically renames `table` to `retired`, and `clone` to `table`. */
+    swap(table: string, clone: string, retired: string): Promise<void>
+  }
   /** The clause of ALTER TABLE that removes a primary key. */
   keyRemoval(key: UniqueKey): string
   /** The statement that changes only a column's type. Undefined if no type has these limits. */

@@ -13,11 +13,10 @@ import {
   typeClause,
 } from './sink-database.ts'
 import { type SqlValue, sqlType, sqlValue } from './sql-values.ts'
+import { isSinkTable } from './table-name.ts'
 
-/** Where a change is written. The names are quoted, except for `name`. */
+/** Where a change is written. The names are quoted. */
 export interface Target {
-  /** The result of `table.name.format`. */
-  readonly name: string
   readonly table: string
   readonly key: readonly string[]
   readonly columns: readonly string[]
@@ -121,7 +120,7 @@ export class SinkTables {
 
   async create(table: Table, key: readonly RecordField[], others: readonly RecordField[]) {
     const name = this.#quoteTable(table.name)
-    if (!this.#policy.creates) {
+    if (!this.#policy.creates || isSinkTable(table.name.name)) {
       const hint = 'Create the table, correct table.name.format, or set auto.create=true.'
       throw new ConnectError(`Table ${name} does not exist`, { hint })
     }
@@ -174,7 +173,6 @@ export class SinkTables {
       if (this.#policy.mirrors && column?.isInsensitive) insensitiveKey.set(at, column.type)
     }
     const target = {
-      name,
       table: this.#quoteTable(table.name),
       key: key.map(quote),
       columns: cells.map(quote),

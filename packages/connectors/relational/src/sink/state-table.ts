@@ -1,5 +1,6 @@
 /** Stores the state of each copy in a table beside it, so that it commits with the rows. */
 import { ConnectError, RetriableError } from '@naru/connect-api'
+import { withLoadVersions } from '../copy/protocol.ts'
 import type { Alteration } from './alteration.ts'
 import type { CopyState } from './copy-state.ts'
 import { quoteTable, type SinkDatabase, type TableName } from './sink-database.ts'
@@ -8,11 +9,31 @@ import { stateTableName } from './table-name.ts'
 export interface StoredState extends CopyState {
   /** DDL that may not have run, because MySQL commits it separately. It blocks all writes. */
   readonly pending?: Alteration | undefined
+  /** Likewise, what remains to be done to the load's table. */
+  readonly pendingLoad?: 'reset' | 'complete' | undefined
+  /** The kind of the load's table (`load-table.ts`). The fields are those of a draft, if any. */
+  readonly seenIn?: 'marks' | 'draft' | undefined
+  /** The DDL that the copy gets at the end of the load. */
+  readonly deferred?: Alteration | undefined
   /**
    * The state that takes effect once the table's owner has made an alteration. It cannot wait for
    * its record, because the earlier ones that a restart delivers first no longer fit the table.
    */
   readonly awaited?: { readonly state: CopyState; readonly alteration: Alteration } | undefined
+}
+
+export interface Copy {
+  readonly store: StateTable
+  /** The table's name within its schema. */
+  readonly table: string
+  /** The states as they were read. Undefined if there is no state table to read. */
+  readonly text: string | undefined
+  readonly states: readonly StoredState[]
+}
+
+export async function readCopy(store: StateTable, table: string): Promise<Copy> {
+  const [text = '[]'] = await store.read([table])
+  return { store, table, text, states: JSON.parse(text).map(withLoadVersions) }
 }
 
 /** The state table of one schema. */
@@ -28,6 +49,10 @@ export class StateTable {
     this.#database = database
     this.#name = { schema, name: stateTableName }
     this.#quoted = quoteTable(database, this.#name)
+  }
+
+  get schema(): string | undefined {
+    return this.#name.schema
   }
 
   get isRefused(): boolean {

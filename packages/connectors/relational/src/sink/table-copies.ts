@@ -11,26 +11,33 @@ import {
   RetriableError,
   type SinkRecord,
 } from '@naru/connect-api'
-import { lacksRows } from '../capture/table-version.ts'
-import { type Alteration, alter, isApplied, planAlteration } from './alteration.ts'
-import { admit, type CopyState, isReady, othersOf, rebuildHint, transition } from './copy-state.ts'
+import { endingLoad } from '../copy/protocol.ts'
+import { CopyChanges } from './copy-changes.ts'
+import {
+  admit,
+  governingState,
+  isReady,
+  othersOf,
+  rebuildHint,
+  requireSoleWriter,
+  stateOf,
+} from './copy-state.ts'
+import { loadTableName } from './load-table.ts'
 import { requireDistinctName, requireSafeTarget } from './mirror-checks.ts'
-import { isSelected, type RowChange } from './row-change.ts'
+import type { RowChange } from './row-change.ts'
 import { type Policy, policyOf, type SinkConfig } from './sink-config.ts'
-import { quoteTable, type SinkDatabase } from './sink-database.ts'
-import type { SinkTables, Table } from './sink-tables.ts'
-import { StateTable, type StoredState } from './state-table.ts'
+import type { SinkDatabase } from './sink-database.ts'
+import type { SinkTables } from './sink-tables.ts'
+import { type Copy, StateTable, type StoredState } from './state-table.ts'
 
 /** Another task has changed a table. Nothing was written, and the records must be decided again. */
 export class StaleCopy extends Error {}
 
-interface Copy {
-  readonly store: StateTable
-  /** The table's name within its schema. */
+/** The tables that a change is written to. Each is a copy, or the table of its load. */
+export interface Route {
   readonly table: string
-  /** The states as they were read. Undefined if there is no state table to read. */
-  readonly text: string | undefined
-  readonly states: readonly StoredState[]
+  /** Gets the change first, with only its key. */
+  readonly echo?: string
 }
 
 export class TableCopies {
@@ -43,6 +50,8 @@ export class TableCopies {
   readonly #stores = new Map<string | undefined, StateTable>()
   /** By the result of `table.name.format`. Empty if the sink follows no table-wide change. */
   readonly #copies = new Map<string, Copy>()
+  /** The names of the load tables of the cached states. */
+  readonly #loadNames = new WeakMap<StoredState, string>()
 
   constructor(
     database: SinkDatabase,
@@ -79,17 +88,79 @@ export class TableCopies {
       this.#copies.set(name, { store, table, text: undefined, states: [] })
       return
     }
+    await this.#change(name, { store, table }, async (current, changes) => {
+      if (isReady(current.states, record, change, this.#policy)) return current
+      if (source) requireDistinctName(current.states, source, this.#config)
+      return (await changes.transit(current, record, change)) ?? changes.recover(current)
+    })
+  }
+
+  /** Whether the copy has begun a load of the change's table, and has not applied all of it. */
+  isLoading(name: string, record: SinkRecord, change: RowChange): boolean {
+    return this.#stateOf(name, record, change)?.load !== undefined
+  }
+
+  /** The load that `complete` is due for once all tasks have stored the topic's backlog. */
+  endingLoad(name: string, record: SinkRecord, change: RowChange): number | undefined {
+    const state = change.version && this.#stateOf(name, record, change)
+    return state && endingLoad(state)
+  }
+
+  /**
+   * Shows readers the result of a load, unless another task has, or a later load has begun.
+   * @throws ConnectError
+   */
+  async complete(name: string, record: SinkRecord, change: RowChange, load: number) {
+    const { schema, name: table } = (await this.#tables.describe(name)).name
+    const store = this.#stores.get(schema) ?? new StateTable(this.#database, schema)
+    this.#forget(name)
+    await this.#change(name, { store, table }, async (current, changes) => {
+      const state = stateOf(current.states, record, change)
+      if (state === undefined || endingLoad(state) !== load) return current
+      // Another source table may have joined the copy since the load began.
+      if (state.seenIn && (state.load?.sweeps || state.deferred?.key)) {
+        requireSoleWriter(othersOf(current.states, state.topic, state.table), state.table)
+      }
+      await store.write(table, { ...state, pendingLoad: 'complete' })
+      return changes.recover(current)
+    })
+  }
+
+  routeOf(name: string, record: SinkRecord, change: RowChange): Route {
+    const state = this.#stateOf(name, record, change)
+    const load = state?.seenIn && this.#loadNames.get(state)
+    if (!load) return { table: name }
+    const isWrite = change.op === 'write'
+    if (state.seenIn === 'marks') return isWrite ? { table: name, echo: load } : { table: name }
+    // Without a sweep, nothing else would remove the row from the copy.
+    const isEchoed = !isWrite && !state.load?.sweeps && state.deferred?.key === undefined
+    return isEchoed ? { table: load, echo: name } : { table: load }
+  }
+
+  #stateOf(name: string, record: SinkRecord, change: RowChange): StoredState | undefined {
+    const states = this.#copies.get(name)?.states
+    return states?.some(({ load }) => load) ? governingState(states, record, change) : undefined
+  }
+
+  /** Runs `action` on the current states under the exclusive lock, and caches its result. */
+  async #change(
+    name: string,
+    { store, table }: Pick<Copy, 'store' | 'table'>,
+    action: (current: Copy, changes: CopyChanges) => Promise<Copy | ConnectError>,
+  ): Promise<void> {
+    const changes = new CopyChanges(this.#context, name)
     try {
-      const copy = await this.#database.exclusively(lockOf(name), async () => {
-        const current = await this.#recover(name, await readCopy(store, table))
-        if (isReady(current.states, record, change, this.#policy)) return current
-        if (source) requireDistinctName(current.states, source, this.#config)
-        const rejection = await this.#transit(name, current, record, change)
-        return rejection ?? this.#recover(name, await readCopy(store, table))
-      })
+      const copy = await this.#database.exclusively(lockOf(name), async () =>
+        action(await changes.recover({ store, table }), changes),
+      )
       // Thrown under the lock, a rejection would roll back the state that it awaits.
       if (copy instanceof ConnectError) throw copy
       this.#copies.set(name, copy)
+      for (const state of copy.states.filter(({ seenIn }) => seenIn)) {
+        const load = loadTableName({ schema: store.schema, name: table }, state)
+        this.#loadNames.set(state, load)
+        this.#tables.forget(load)
+      }
     } catch (cause) {
       if (!(cause instanceof DataError)) throw cause
       const { message, hint = '' } = cause
@@ -173,96 +244,14 @@ export class TableCopies {
     return (truncates && version.cleared > 0) || (mirrors && version.rewritten > 0)
   }
 
-  /** Completes a transition, and discards the state of a table that its owner has dropped. */
-  async #recover(name: string, copy: Copy): Promise<Copy> {
-    const table = await this.#tables.describe(name)
-    if (table.columns.length === 0) {
-      if (copy.states.some(({ columns }) => columns.fields.length > 0)) {
-        await copy.store.delete(copy.table)
-      }
-      return readCopy(copy.store, copy.table)
-    }
-    for (const { pending, awaited, ...state } of copy.states) {
-      if (pending !== undefined) {
-        await alter(table, pending, this.#context)
-        await copy.store.write(copy.table, state)
-        this.#logger.info('table-altered', { table: name, ...summaryOf(pending) })
-      } else if (awaited !== undefined && isApplied(table, awaited.alteration)) {
-        await this.#adopt(copy, table, state, awaited.state)
-      }
-    }
-    return readCopy(copy.store, copy.table)
-  }
-
-  async #adopt(copy: Copy, table: Table, old: CopyState, state: CopyState): Promise<void> {
-    const clears = this.#policy.truncates && state.cleared > old.version
-    const isShared = othersOf(copy.states, old.topic, old.table).length > 0
-    // Whether these are safe depends on the rows, which the transition of the record checks.
-    if ((clears && isShared) || (lacksRows(state) && state.rewritten > old.version)) return
-    await this.#database.atomically(async () => {
-      await copy.store.write(copy.table, state)
-      if (clears) await this.#clear(table)
-    })
-  }
-
-  /**
-   * Stores the next state, atomically with the deletion of the rows, and leaves its DDL pending.
-   * Returns the error instead if the DDL is left to the table's owner.
-   */
-  async #transit(name: string, copy: Copy, record: SinkRecord, change: RowChange) {
-    const follows = this.#policy.mirrors && change.version !== undefined
-    let table = await this.#tables.describe(name)
-    if (follows && table.columns.length === 0 && change.fields) {
-      const isKey = (field: string) => change.key.some((cell) => cell.name === field)
-      await this.#tables.create(
-        table,
-        change.key,
-        change.fields.filter((it) => !isKey(it.name)),
-      )
-      table = await this.#tables.describe(name)
-    }
-    const exists = table.columns.length > 0
-    return this.#database.atomically(async () => {
-      // In MySQL, two tasks that locked the same gap and then inserted into it would deadlock.
-      if (copy.states.length > 0) await copy.store.read([copy.table], 'FOR UPDATE')
-      const needsRows = copy.states.length === 0 || this.#needsState(change)
-      const hasRows = exists && needsRows && (await this.#hasRows(table))
-      const step = transition(copy.states, record, change, { policy: this.#policy, hasRows })
-      // The source may still have a field that the sink now omits.
-      const dropped = step.dropped.filter((it) => isSelected(it, record.topic, this.#config))
-      const plan =
-        follows && exists
-          ? await planAlteration(table, { ...step, dropped }, change, this.#context)
-          : undefined
-      const { state } = step
-      if (plan?.rejection === undefined) {
-        if (step.clears) await this.#clear(table)
-        await copy.store.write(copy.table, { ...state, pending: plan?.alteration })
-        return undefined
-      }
-      const old = copy.states.find((it) => it.topic === state.topic && it.table === state.table)
-      const awaited = { state, alteration: plan.alteration }
-      if (old !== undefined) await copy.store.write(copy.table, { ...old, awaited })
-      return plan.rejection
-    })
-  }
-
-  async #clear(table: Table): Promise<void> {
-    const rows = await this.#database.execute(`DELETE FROM ${this.#quote(table)}`)
-    this.#logger.info('table-cleared', { table: this.#quote(table), rows })
-  }
-
-  async #hasRows(table: Table): Promise<boolean> {
-    const sql = `SELECT 1 FROM ${this.#quote(table)} LIMIT 1 ${this.#database.shareClause}`
-    return (await this.#database.select(sql)).length > 0
-  }
-
-  #quote({ name }: Table): string {
-    return quoteTable(this.#database, name)
-  }
-
   get #context() {
-    return { database: this.#database, tables: this.#tables, policy: this.#policy }
+    return {
+      database: this.#database,
+      tables: this.#tables,
+      config: this.#config,
+      policy: this.#policy,
+      logger: this.#logger,
+    }
   }
 }
 
@@ -272,21 +261,6 @@ function withRemedy(error: unknown): unknown {
     return error
   const hint = `If the copy was altered, restart the task and run naru connect verify --repair. ${rebuildHint}`
   return new ConnectError(error.message, { cause: error, hint })
-}
-
-function summaryOf({ dropped, retyped, added, key }: Alteration) {
-  const namesOf = (columns: Alteration['added']) => columns.map(({ name }) => name).join()
-  return {
-    dropped: dropped.join(),
-    retyped: namesOf(retyped),
-    added: namesOf(added),
-    key: key?.join(),
-  }
-}
-
-async function readCopy(store: StateTable, table: string): Promise<Copy> {
-  const [text = '[]'] = await store.read([table])
-  return { store, table, text, states: JSON.parse(text) }
 }
 
 /** Every spelling of a table's name has the same lock. */

@@ -16,6 +16,8 @@ it.each([
     cleared: 0,
     rewritten: 0,
     reloaded: 0,
+    replaced: 0,
+    loaded: 0,
   })
   const record = { topic: 't', value: nullData, headers: [header] } as unknown as SinkRecord
   expect(tableNameOf(format, record)).toBe(name)

@@ -4,8 +4,13 @@ import type { Value } from '@naru/data'
 import { getOwn } from '@naru/data/internal'
 import { tableVersionOf } from '../capture/table-version.ts'
 
-/** Sources do not capture it, because a copy of it would overwrite the state of the next sink. */
 export const stateTableName = 'naru_table_versions'
+export const loadTablePrefix = 'naru_load_'
+
+/** Sources do not capture a sink's own tables, whose copies would overwrite those of the next. */
+export function isSinkTable(name: string): boolean {
+  return name === stateTableName || name.startsWith(loadTablePrefix)
+}
 
 const placeholder = /\$\{(?:topic|source\.(\w+))\}/g
 
@@ -36,7 +41,7 @@ export function tableNameOf(format: string, record: SinkRecord): string | undefi
     })
   })
   // A stored state has DDL, so whoever writes that table can run any SQL as the sink's user.
-  if (name.toLowerCase().split('.').at(-1) !== stateTableName) return name
+  if (!isSinkTable(name.slice(name.lastIndexOf('.') + 1).toLowerCase())) return name
   throw new DataError(`The table name ${name} is reserved for the state of the sink`)
 }
 

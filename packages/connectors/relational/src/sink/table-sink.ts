@@ -6,6 +6,8 @@ import {
   type SinkTaskContext,
 } from '@naru/connect-api'
 import { stringifyJson } from '@naru/data'
+import { isAbsent } from '../capture/reread.ts'
+import { sourceNameOf } from '../capture/table-version.ts'
 import { type Cell, type RowChange, rowChange, withCounts } from './row-change.ts'
 import { policyOf, type sinkKeys } from './sink-config.ts'
 import type { SinkDatabase } from './sink-database.ts'
@@ -29,11 +31,17 @@ import {
 
 type Context = Pick<
   SinkTaskContext<typeof sinkKeys>,
-  'config' | 'logger' | 'reportError' | 'reportDropped' | 'partitionCount'
+  'config' | 'logger' | 'reportError' | 'reportDropped' | 'partitionCount' | 'afterBacklog'
 >
 
 /** The changes of a batch that are neither written nor reported yet, in order. */
 type Backlog = Map<SinkRecord, { readonly name: string; readonly change: RowChange }>
+
+/** An echo precedes its write, so that a row keeps its old values if the new ones are invalid. */
+interface Batch {
+  readonly echoes: Write[]
+  readonly writes: Write[]
+}
 
 type Keys = readonly (readonly Cell[])[]
 
@@ -85,10 +93,13 @@ export class TableSink implements SinkTask {
       if (!this.#copies.isReady(name, record, change))
         await this.#copies.advance(name, record, change)
     }
-    const writes: Write[] = []
+    const batch: Batch = { echoes: [], writes: [] }
     for (const [record, { name, change }] of this.#backlog) {
-      await this.#reportingErrors(record, () => this.#prepare(record, name, change, writes))
+      this.#awaitLoad(record, name, change)
+      await this.#reportingErrors(record, () => this.#prepare(record, name, change, batch))
     }
+    const { echoes, writes } = batch
+    await this.#echo(echoes)
     if (writes.length === 0) return
     const { config } = this.#context
     const runs = runsOf(await this.#necessary(writes), config, this.#database.upsertsRepeatedKeys)
@@ -110,6 +121,30 @@ export class TableSink implements SinkTask {
     }
   }
 
+  #awaitLoad(record: SinkRecord, name: string, change: RowChange): void {
+    const load = this.#copies.endingLoad(name, record, change)
+    if (load === undefined) return
+    const { originalTopic: topic, partition, offset } = record
+    const id = `${name} ${sourceNameOf(change.version)} ${load}`
+    this.#context.afterBacklog({ topic, partition, offset }, id, () =>
+      this.#copies.complete(name, record, change, load),
+    )
+  }
+
+  async #echo(echoes: readonly Write[]): Promise<void> {
+    const [first, second] = echoes
+    if (first === undefined) return
+    const runs = runsOf(echoes, this.#context.config, this.#database.upsertsRepeatedKeys)
+    try {
+      await this.#transact(runs, echoes, () => false)
+    } catch (error) {
+      if (!(error instanceof DataError)) throw error
+      if (second !== undefined) for (const echo of echoes) await this.#echo([echo])
+      // An invalid key is in no table, and the write itself reports it.
+      else if (this.#database.isKeyViolation(error)) this.#reject(first, error)
+    }
+  }
+
   /** The source has accepted a row that violates a key of its copy, so it is not to be skipped. */
   #reject({ version }: Write, cause: unknown): never {
     const isViolation = cause instanceof DataError && this.#database.isKeyViolation(cause)
@@ -120,7 +155,8 @@ export class TableSink implements SinkTask {
     })
   }
 
-  async #prepare(record: SinkRecord, name: string, parsed: RowChange, writes: Write[]) {
+  async #prepare(record: SinkRecord, name: string, parsed: RowChange, { echoes, writes }: Batch) {
+    if (parsed.op === 'delete' && isAbsent(record.headers)) return
     const change = this.#copies.admit(name, record, parsed)
     if (typeof change === 'string') return this.#drop(record, change)
     if (change.op === 'truncate') {
@@ -128,14 +164,25 @@ export class TableSink implements SinkTask {
       if (change.version !== undefined) return
       await this.#requireOnePartition(record.originalTopic)
     }
+    const { table, echo } = this.#copies.routeOf(name, record, change)
+    if (echo !== undefined) {
+      const keyOnly = { ...change, cells: [] }
+      const target =
+        this.#tables.knownTarget(echo, keyOnly) ?? (await this.#targetOf(name, echo, keyOnly))
+      if (target)
+        echoes.push({ ...withCounts(keyOnly, target.integerFields), record, copy: name, target })
+    }
     const target =
-      this.#tables.knownTarget(name, change) ??
-      (await this.#copies.exclusively(name, () => this.#tables.targetOf(name, change)))
+      this.#tables.knownTarget(table, change) ?? (await this.#targetOf(name, table, change))
     if (target === undefined) return
-    const write = { ...withCounts(change, target.integerFields), record, target }
+    const write = { ...withCounts(change, target.integerFields), record, copy: name, target }
     if (this.#context.config['insert.mode'] !== 'upsert') writes.push(write)
     else if (!isAbandoned(write)) appendWrite(writes, write)
     else this.#drop(record, 'a later record removes the row')
+  }
+
+  #targetOf(copy: string, table: string, change: RowChange): Promise<Target | undefined> {
+    return this.#copies.exclusively(copy, () => this.#tables.targetOf(table, change))
   }
 
   async #requireOnePartition(topic: string): Promise<void> {
@@ -184,7 +231,7 @@ export class TableSink implements SinkTask {
     updates: (write: Write) => boolean,
   ): Promise<void> {
     const unmatched: Write[] = []
-    await this.#copies.transaction(new Set(runs.map(([{ target }]) => target.name)), async () => {
+    await this.#copies.transaction(new Set(runs.map(([{ copy }]) => copy)), async () => {
       for (const run of runs) {
         const [first] = run
         if (!updates(first)) await this.#apply(run)

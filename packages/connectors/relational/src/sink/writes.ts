@@ -8,6 +8,8 @@ import type { Target } from './sink-tables.ts'
 
 export interface Write extends RowChange {
   readonly record: SinkRecord
+  /** The result of `table.name.format`. The target is that table, or the one of its load. */
+  readonly copy: string
   readonly target: Target
   /** The key of a row that this write replaces, and whose unavailable values it keeps. */
   readonly oldKey?: readonly Cell[]
@@ -105,6 +107,7 @@ export function runsOf(
       run !== undefined &&
       run.length < Math.min(config['batch.size'], Math.floor(maxParameters / width)) &&
       run[0].op === write.op &&
+      run[0].copy === write.copy &&
       hasAmbiguousKey(run[0]) === hasAmbiguousKey(write) &&
       (run[0].target === write.target || isDeepStrictEqual(run[0].target, write.target)) &&
       (key === undefined || !keys.has(key)) &&

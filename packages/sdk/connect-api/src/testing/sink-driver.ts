@@ -18,6 +18,8 @@ interface RunningTask {
   readonly task: SinkTask
   /** The next offset to deliver from each open partition. */
   readonly positions: Map<PartitionLog, bigint>
+  /** The actions of `afterBacklog`. */
+  readonly actions: Map<string, () => Promise<void>>
 }
 
 /**
@@ -79,13 +81,20 @@ export class SinkDriver<Keys extends ConfigKeys = ConfigKeys> implements AsyncDi
     }
   }
 
-  /** Commits what the task allows. Returns the committed offsets of all partitions. */
+  /**
+   * Commits what the task allows. If that is everything, runs the actions of `afterBacklog` first,
+   * and otherwise commits nothing while one waits. Returns the committed offsets of all partitions.
+   */
   async commit(): Promise<PartitionOffset[]> {
-    const { task, positions = [] } = this.#running ?? {}
+    const { task, positions = [], actions = new Map() } = this.#running ?? {}
     const consumed = [...positions].map(([log, offset]) => ({ ...partitionOf(log), offset }))
-    for (const allowed of (await task?.preCommit?.(consumed)) ?? consumed) {
-      this.#logOf(allowed).committed = allowed.offset
+    const allowed = (await task?.preCommit?.(consumed)) ?? consumed
+    const drained = allowed.filter((it) => it.offset >= this.#logOf(it).records.length)
+    for (const [id, action] of drained.length === consumed.length ? actions : []) {
+      await action()
+      actions.delete(id)
     }
+    if (actions.size === 0) for (const each of allowed) this.#logOf(each).committed = each.offset
     return [...this.#logs.values()].map((log) => ({ ...partitionOf(log), offset: log.committed }))
   }
 
@@ -109,8 +118,10 @@ export class SinkDriver<Keys extends ConfigKeys = ConfigKeys> implements AsyncDi
     const context = taskContext(this.#config, stopping.signal, this.#options, this.tables)
     this.#cleanup.use(context.resources)
     this.#cleanup.defer(() => stopping.abort())
+    const actions: RunningTask['actions'] = new Map()
     const task = await this.#connector.start({
       ...context,
+      afterBacklog: ({ topic }, id, action) => void actions.set(`${topic} ${id}`, action),
       reportError: async (record, error) => {
         if (this.#options.tolerance !== 'all') throw error
         this.errors.push({ record, error })
@@ -126,7 +137,7 @@ export class SinkDriver<Keys extends ConfigKeys = ConfigKeys> implements AsyncDi
           .reduce((count, log) => Math.max(count, log.partition + 1), 0),
       checkOffset: async () => 0,
     })
-    return { task, positions: new Map() }
+    return { task, positions: new Map(), actions }
   }
 
   #append(input: SinkInput): void {

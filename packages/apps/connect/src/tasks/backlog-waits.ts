@@ -1,0 +1,119 @@
+/** Implements `SinkTaskContext.afterBacklog`. */
+import { type Client, formatPartition, type TopicPartition } from '@naru/client'
+import type { PartitionOffset } from '@naru/connect-api'
+
+interface Wait {
+  record: PartitionOffset
+  readonly action: () => Promise<void>
+  /** The end offsets that have yet to be reached, by partition. */
+  ends?: Map<number, bigint>
+}
+
+/** An offset to commit. `stored` is the task's position, if a wait keeps the offset below that. */
+export type HeldOffset = PartitionOffset & { readonly stored?: bigint }
+
+/**
+ * The position goes into the metadata of a committed offset. Two tasks that hold back their offsets
+ * would otherwise wait for each other forever.
+ */
+export function storedField({ stored }: HeldOffset): string {
+  return stored === undefined ? '' : ` stored=${stored}`
+}
+
+export class BacklogWaits {
+  readonly #client: Client
+  readonly #groupId: string
+  readonly #signal: AbortSignal
+  readonly #waits = new Map<string, Wait>()
+
+  constructor(client: Client, groupId: string, signal: AbortSignal) {
+    this.#client = client
+    this.#groupId = groupId
+    this.#signal = signal
+  }
+
+  get isEmpty(): boolean {
+    return this.#waits.size === 0
+  }
+
+  add(record: PartitionOffset, id: string, action: () => Promise<void>): void {
+    const key = `${record.topic} ${id}`
+    const wait = this.#waits.get(key)
+    if (wait === undefined) this.#waits.set(key, { record, action })
+    else wait.record = record
+  }
+
+  /** Leaves the waits of these partitions to their next owner. */
+  close(partitions: readonly TopicPartition[]): void {
+    const names = new Set(partitions.map(formatPartition))
+    for (const [key, { record }] of this.#waits) {
+      if (names.has(formatPartition(record))) this.#waits.delete(key)
+    }
+  }
+
+  /** Returns the offsets that may be committed for the `stored` positions. */
+  hold(stored: readonly PartitionOffset[]): HeldOffset[] {
+    const waits = Map.groupBy(this.#waits.values(), ({ record }) => formatPartition(record))
+    return stored.map((position) => {
+      let { offset } = position
+      for (const { record } of waits.get(formatPartition(position)) ?? []) {
+        if (record.offset < offset) offset = record.offset
+      }
+      return offset < position.offset ? { ...position, offset, stored: position.offset } : position
+    })
+  }
+
+  /** Runs the actions that are due. `stored` has the positions of this task. */
+  async poll(stored: readonly PartitionOffset[]): Promise<void> {
+    const { groups } = this.#client.admin
+    const positions = new Map<string, bigint>()
+    for (const each of await groups.offsets(this.#groupId, { requireStable: false })) {
+      const held = / stored=(\d{1,19})/.exec(each.metadata)?.[1]
+      positions.set(formatPartition(each), held === undefined ? each.offset : BigInt(held))
+    }
+    for (const each of stored) positions.set(formatPartition(each), each.offset)
+    for (const [key, wait] of this.#waits) {
+      if (!(await this.#isDue(wait, positions))) continue
+      await wait.action()
+      this.#waits.delete(key)
+    }
+  }
+
+  async #isDue(wait: Wait, positions: ReadonlyMap<string, bigint>): Promise<boolean> {
+    const [client, { topic }] = [this.#client, wait.record]
+    wait.ends ??= await client.offsets(topic, 'latest', undefined, 'read_uncommitted')
+    for (const [partition, until] of wait.ends) {
+      const from = positions.get(formatPartition({ topic, partition })) ?? 0n
+      if (from < until) {
+        // Records that were deleted unread have not been stored.
+        const start = (await client.offsets(topic, 'earliest', [partition])).get(partition) ?? 0n
+        if (from < start) return false
+        if (await hasRecords(client, { topic, partition, from, until }, this.#signal)) return false
+      }
+      wait.ends.delete(partition)
+    }
+    return true
+  }
+}
+
+interface OffsetRange extends TopicPartition {
+  /** Default: the partition's start. */
+  readonly from: bigint | undefined
+  readonly until: bigint
+}
+
+/** Whether a sink has more to read. It does not commit past markers and aborted records. */
+export async function hasRecords(
+  client: Client,
+  { topic, partition, from, until }: OffsetRange,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const isolationLevel = 'read_committed'
+  const stable = await client.offsets(topic, 'latest', [partition], isolationLevel)
+  if ((stable.get(partition) ?? 0n) < until) return true
+  const range = { partitions: [partition], from: from ?? 'earliest', until } as const
+  const options = { ...range, isolationLevel, signal, tracing: false } as const
+  for await (const _ of client.consume(topic, options)) return true
+  signal.throwIfAborted()
+  return false
+}

@@ -1,0 +1,246 @@
+/**
+ * Applies table-wide changes to a copy, under its exclusive lock. MySQL commits DDL by itself, so a
+ * change first stores a state that names the DDL, and `recover` then runs that.
+ */
+import type { ConnectError, Logger, SinkRecord } from '@naru/connect-api'
+import { withLoadVersions } from '../copy/protocol.ts'
+import { type Alteration, alter, combine, isApplied, planAlteration } from './alteration.ts'
+import {
+  type CopyState,
+  namesOf,
+  othersOf,
+  stateOf,
+  stepTo,
+  type Transition,
+  transition,
+} from './copy-state.ts'
+import { LoadTable } from './load-table.ts'
+import { isSelected, type RowChange } from './row-change.ts'
+import type { Policy, SinkConfig } from './sink-config.ts'
+import { quoteTable, type SinkDatabase } from './sink-database.ts'
+import { findColumn, type SinkTables, type Table } from './sink-tables.ts'
+import { type Copy, readCopy, type StoredState } from './state-table.ts'
+
+interface Context {
+  readonly database: SinkDatabase
+  readonly tables: SinkTables
+  readonly config: SinkConfig
+  readonly policy: Policy
+  readonly logger: Logger
+}
+
+const unaltered: Alteration = { dropped: [], retyped: [], added: [] }
+
+export class CopyChanges {
+  readonly #context: Context
+  /** The result of `table.name.format`. */
+  readonly #name: string
+
+  constructor(context: Context, name: string) {
+    this.#context = context
+    this.#name = name
+  }
+
+  /** Completes a change, and discards the state of a table that its owner has dropped. */
+  async recover({ store, table: name }: Pick<Copy, 'store' | 'table'>): Promise<Copy> {
+    const copy = await readCopy(store, name)
+    const table = await this.#describe()
+    if (table.columns.length === 0) {
+      for (const state of copy.states) if (state.seenIn) await this.#loadOf(table, state).drop()
+      if (copy.states.some(({ columns }) => columns.fields.length > 0)) await store.delete(name)
+      return readCopy(store, name)
+    }
+    for (const state of copy.states) {
+      const { pending, pendingLoad, awaited } = state
+      if (pendingLoad === 'complete') await this.#complete(copy, state)
+      else if (pending || pendingLoad) await this.#runPending(copy, state)
+      else if (awaited && isApplied(await this.#written(table, state), awaited.alteration)) {
+        await this.#adopt(copy, table, state, withLoadVersions(awaited.state))
+      } else if (state.seenIn) await this.#loadOf(table, state).describe()
+    }
+    return readCopy(store, name)
+  }
+
+  /**
+   * Stores the next state, atomically with the deletion of truncated rows. Returns the error
+   * instead if the DDL is left to the table's owner.
+   */
+  async transit(
+    copy: Copy,
+    record: SinkRecord,
+    change: RowChange,
+  ): Promise<ConnectError | undefined> {
+    const { database, tables, config, policy } = this.#context
+    const follows = policy.mirrors && change.version !== undefined
+    let table = await this.#describe()
+    if (follows && table.columns.length === 0 && change.fields) {
+      const others = change.fields.filter((it) => !change.key.some(({ name }) => name === it.name))
+      await tables.create(table, change.key, others)
+      table = await this.#describe()
+    }
+    const exists = table.columns.length > 0
+    const old = stateOf(copy.states, record, change)
+    return database.atomically(async () => {
+      // In MySQL, two tasks that locked the same gap and then inserted into it would deadlock.
+      if (copy.states.length > 0) await copy.store.read([copy.table], 'FOR UPDATE')
+      const hasRows = exists && (old?.seenIn !== undefined || (await this.#hasRows(table)))
+      const step = transition(copy.states, record, change, { policy, hasRows })
+      const mayDraft = old?.seenIn === 'draft' || (await this.#mayDraft(table, step))
+      // The source may still have a field that the sink now omits.
+      const dropped = step.dropped.filter((it) => isSelected(it, record.topic, config))
+      const startsEmpty = !hasRows || step.clears || (mayDraft && step.state.load?.sweeps === true)
+      const oldKey = step.oldKey && { ...step.oldKey, isEmpty: step.oldKey.isEmpty && startsEmpty }
+      // A column that awaits its removal can return with another type.
+      const retyped = [...new Set([...step.retyped, ...(old?.deferred?.dropped ?? [])])]
+      const [written, wanted] = [await this.#written(table, old), { dropped, retyped, oldKey }]
+      const plan =
+        follows && exists
+          ? await planAlteration(written, { ...step, ...wanted }, change, this.#context)
+          : undefined
+      if (plan?.rejection === undefined) {
+        await this.#store(copy, table, step, planState(old, step, plan?.alteration, mayDraft))
+        return undefined
+      }
+      const awaited = { state: step.state, alteration: plan.alteration }
+      if (old !== undefined) await copy.store.write(copy.table, { ...old, awaited })
+      return plan.rejection
+    })
+  }
+
+  async #mayDraft(table: Table, { replacesValues, isShared }: Transition): Promise<boolean> {
+    if (!replacesValues || isShared) return false
+    return (await this.#context.database.swapping?.isPossible(table.name)) ?? true
+  }
+
+  async #store(copy: Copy, table: Table, step: RowStep, state: StoredState): Promise<void> {
+    const { database, logger } = this.#context
+    await copy.store.write(copy.table, state)
+    if (step.resetsSeen && state.seenIn === 'draft' && state.pendingLoad === undefined) {
+      await this.#loadOf(table, state).clear()
+    }
+    if (!step.clears) return
+    const quoted = quoteTable(database, table.name)
+    const rows = await database.execute(`DELETE FROM ${quoted}`)
+    logger.info('table-cleared', { table: quoted, rows })
+  }
+
+  async #adopt(copy: Copy, table: Table, old: StoredState, awaited: CopyState): Promise<void> {
+    const { database, policy } = this.#context
+    const step = stepTo(copy.states, old, awaited, { policy, hasRows: true, isDated: true })
+    // Whether this is safe depends on the rows, which the transition of the record checks.
+    if (step.obstacle !== undefined) return
+    const adopted = { ...step, state: { ...awaited, ...step.versions }, replacesValues: false }
+    const state = planState(old, adopted, undefined, false)
+    await database.atomically(() => this.#store(copy, table, adopted, state))
+    await this.#runPending(copy, state)
+  }
+
+  async #runPending(copy: Copy, { pending, pendingLoad, ...state }: StoredState): Promise<void> {
+    const { database, policy, logger } = this.#context
+    const table = await this.#describe()
+    const isDraft = state.seenIn === 'draft'
+    if (pendingLoad && isDraft) await this.#loadOf(table, state).create('draft')
+    if (pending !== undefined) {
+      const written = await this.#written(table, state)
+      const mayDiscard = policy.truncates && (isDraft || !(await this.#hasRows(table)))
+      await alter(written, pending, database, { mayDiscard })
+      if (!isDraft) logger.info('table-altered', { table: this.#name, ...summaryOf(pending) })
+    }
+    if (pendingLoad && !isDraft) {
+      const load = this.#loadOf(await this.#describe(), state)
+      await (state.seenIn ? load.create('marks') : load.drop())
+    }
+    await copy.store.write(copy.table, state)
+  }
+
+  async #complete(copy: Copy, stored: StoredState): Promise<void> {
+    const { database, logger } = this.#context
+    const { load, seenIn, deferred = unaltered, pendingLoad, ...state } = stored
+    const table = await this.#describe()
+    const others = othersOf(copy.states, state.topic, state.table)
+    const alteration = withoutUsed(
+      deferred,
+      table,
+      seenIn === 'draft' ? others : [state, ...others],
+    )
+    const seen = this.#loadOf(table, stored)
+    // Only an earlier attempt has dropped the table, when the copy no longer needed it.
+    const isDue = seenIn !== undefined && (await seen.exists())
+    if (seenIn !== 'draft') {
+      if (isDue && load?.sweeps) await seen.sweep()
+      await alter(table, alteration, database, { mayDiscard: false })
+    } else if (isDue) await seen.publish(alteration, others.length > 0)
+    if (seenIn !== undefined) await seen.drop()
+    const hasEarlierRows = load?.sweeps ? undefined : state.hasEarlierRows
+    await copy.store.write(copy.table, { ...state, hasEarlierRows })
+    logger.info('table-reload-applied', { table: this.#name, ...summaryOf(alteration) })
+  }
+
+  /** The table that has the columns of a state. */
+  async #written(table: Table, state: StoredState | undefined): Promise<Table> {
+    return state?.seenIn === 'draft' ? this.#loadOf(table, state).describe() : table
+  }
+
+  #loadOf(table: Table, state: CopyState): LoadTable {
+    return new LoadTable(this.#context, table, state)
+  }
+
+  #describe(): Promise<Table> {
+    return this.#context.tables.describe(this.#name)
+  }
+
+  async #hasRows({ name }: Table): Promise<boolean> {
+    const { database } = this.#context
+    const sql = `SELECT 1 FROM ${quoteTable(database, name)} LIMIT 1 ${database.shareClause}`
+    return (await database.select(sql)).length > 0
+  }
+}
+
+type RowStep = Pick<Transition, 'state' | 'clears' | 'resetsSeen' | 'replacesValues'>
+
+/** Decides where a load keeps what it has seen, and which DDL the copy gets only at its end. */
+function planState(
+  old: StoredState | undefined,
+  { state, clears, resetsSeen, replacesValues }: RowStep,
+  alteration: Alteration | undefined,
+  mayDraft: boolean,
+): StoredState {
+  const { seenIn, deferred } = old ?? {}
+  if (seenIn === 'draft') {
+    return { ...state, seenIn, deferred: combine(deferred, alteration), pending: alteration }
+  }
+  // Without a sweep, deletes go to both tables, which therefore need the same key.
+  const fitsDraft = state.load?.sweeps || !alteration?.retyped.some(({ isKey }) => isKey)
+  if (alteration && mayDraft && fitsDraft && deferred === undefined) {
+    const ddl = { deferred: alteration, pending: alteration }
+    return { ...state, seenIn: 'draft', pendingLoad: 'reset', ...ddl }
+  }
+  // In place, a renamed column keeps its values under the old name until the load ends.
+  const dropped = replacesValues ? (alteration?.dropped ?? []) : []
+  const ddl =
+    alteration && dropped.length > 0
+      ? {
+          deferred: combine(deferred, { ...unaltered, dropped }),
+          pending: { ...alteration, dropped: [] },
+        }
+      : { deferred, pending: alteration }
+  // A truncation leaves nothing to sweep, and does not show the key that marks would need.
+  if (clears) return { ...state, ...ddl, pendingLoad: seenIn && 'reset' }
+  if (resetsSeen) return { ...state, ...ddl, seenIn: 'marks', pendingLoad: 'reset' }
+  return { ...state, ...ddl, seenIn }
+}
+
+/** Keeps the columns that have come into use since the alteration was planned. */
+function withoutUsed(alteration: Alteration, table: Table, users: readonly CopyState[]) {
+  const used = users.flatMap((it) => [...namesOf(it)].map((name) => findColumn(table, name)?.name))
+  return {
+    ...alteration,
+    dropped: alteration.dropped.filter((name) => !used.includes(name)),
+    added: alteration.added.filter(({ name }) => !used.includes(name)),
+  }
+}
+
+function summaryOf({ dropped, retyped, added, key }: Alteration) {
+  const join = (columns: Alteration['added']) => columns.map(({ name }) => name).join()
+  return { dropped: dropped.join(), retyped: join(retyped), added: join(added), key: key?.join() }
+}

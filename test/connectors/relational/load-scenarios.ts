@@ -1,0 +1,156 @@
+/** What readers of a SQL copy see during a reload. A driver's commit completes an ended load. */
+import { expect, it } from 'vitest'
+import { eventually } from '../../support/eventually.ts'
+import { ConnectCluster, longTimeouts } from '../connect-cluster.ts'
+import { at, evolving, stopped } from './copy-scenarios.ts'
+import { insertIds, range, type Struct, type TestDatabase } from './test-database.ts'
+
+/** Builds the events of a load, and those after its end. */
+function load(id: number, replaced = 0, keyField = 'id') {
+  const state = { rewritten: id, reloaded: id, replaced }
+  return { during: at(id, state, keyField), after: at(id + 1, { ...state, loaded: id }, keyField) }
+}
+
+const first = range(3).map((id) => ({ id, a: `x${id}` }))
+
+async function start(db: TestDatabase) {
+  const sink = db.sink(evolving)
+  await sink.put(first.map((row) => at(1)('c', row)))
+  await sink.commit()
+  const read = async () => new Set(await db.sql('SELECT * FROM test'))
+  const expectRows = async (rows: readonly Struct[]) => expect(await read()).toEqual(new Set(rows))
+  const expectResult = async (rows: readonly Struct[]) => {
+    await sink.commit()
+    await expectRows(rows)
+    const left = `SELECT 1 FROM information_schema.tables
+      WHERE table_schema = '${db.dialect.namespace}' AND table_name LIKE 'naru_load%'`
+    expect(await db.sql(left)).toEqual([])
+  }
+  return { sink, expectRows, expectResult }
+}
+
+export function loadScenarios(createDatabase: () => Promise<TestDatabase>): void {
+  it('a reload applies changes at once, and deletes the unseen rows at its end', async () => {
+    await using db = await createDatabase()
+    const { sink, expectRows, expectResult } = await start(db)
+    const [superseded, last] = [load(10, 10), load(20, 20)]
+    const changed = { id: 1, a: 'new' }
+    await sink.put([superseded.after('c', first[1]!)])
+    await db.sink(evolving).put([last.during('c', changed)])
+    await sink.commit()
+    await sink.put([last.after('c', first[2]!)])
+    await sink.stop()
+    await sink.put()
+    await expectRows([changed, first[1]!, first[2]!])
+    await expectResult([changed, first[2]!])
+  })
+
+  it.each<[string, number, string, (id: number) => Struct]>([
+    ['a renamed column', 0, 'id', (id) => ({ id, b: `x${id}` })],
+    ['a type without a cast', 0, 'id', (id) => ({ id, a: id })],
+    ['a renamed key', 10, 'k', (k) => ({ k, a: `x${k}` })],
+    ['a retyped key', 10, 'id', (id) => ({ id: `k${id}`, a: `x${id}` })],
+    ['another table', 10, 'id', (id) => ({ id: id + 1, c: id })],
+  ])('a reload for %s shows the old rows until it has all', async (_, replaced, key, rowOf) => {
+    await using db = await createDatabase()
+    const { sink, expectRows, expectResult } = await start(db)
+    const { during, after } = load(10, replaced, key)
+    await sink.put([during('c', rowOf(1))])
+    await sink.commit()
+    await sink.stop()
+    await db.sink(evolving).put([at(1)('c', first[1]!), during('c', rowOf(2))])
+    await expectRows(first)
+    await sink.put([during('d', rowOf(3)), after('c', rowOf(1))])
+    await expectResult([1, 2].map(rowOf))
+    await sink.put([after('c', rowOf(4))])
+    await expectRows([1, 2, 4].map(rowOf))
+  })
+
+  it("a reload keeps the owner's rows and columns across two renames", async () => {
+    await using db = await createDatabase()
+    const { sink, expectResult } = await start(db)
+    await db.sql('ALTER TABLE test ADD own int; UPDATE test SET own = id')
+    await sink.put([load(10).during('c', { id: 1, b: 'x1' })])
+    await db.sql('INSERT INTO test (id, own) VALUES (9, 9)')
+    await sink.put(first.map(({ id, a }) => load(20).after('c', { id, c: a })))
+    const kept = first.map(({ id, a }) => ({ id, c: a, own: id }))
+    await expectResult([...kept, { id: 9, c: null, own: 9 }])
+  })
+
+  it('a reload keeps the foreign keys of its copy', async () => {
+    await using db = await createDatabase()
+    const { sink, expectResult } = await start(db)
+    await db.sql('CREATE TABLE child (id int, FOREIGN KEY (id) REFERENCES test (id))')
+    const renamed = first.map(({ id, a }) => ({ id, b: a }))
+    await sink.put(renamed.map((row) => load(10).after('c', row)))
+    expect(await db.sql('SELECT id, a FROM test ORDER BY id')).toEqual(first)
+    await expectResult(renamed)
+    await db.sql(insertIds('child', [1]))
+    await expect(db.sql(insertIds('child', [9]))).rejects.toThrow('foreign key')
+  })
+
+  it('a reload gives way to a truncation', async () => {
+    await using db = await createDatabase()
+    const { sink, expectRows, expectResult } = await start(db)
+    await sink.put([load(10).during('c', { id: 1, b: 'x1' })])
+    const truncated = at(12, { cleared: 12, rewritten: 10, reloaded: 10, loaded: 10 })
+    await sink.put([truncated('t', { id: 0 })])
+    await expectRows([])
+    await sink.put([truncated('c', { id: 5, b: 'x5' })])
+    await expectResult([{ id: 5, b: 'x5' }])
+  })
+
+  it('a reload deletes nothing once another table has joined its copy', async () => {
+    await using db = await createDatabase()
+    const { sink, expectRows } = await start(db)
+    const other = { id: 9, a: 'other' }
+    await sink.put([load(10, 10).after('c', first[0]!), at(1, { server: 'b' })('c', other)])
+    await expect(sink.commit()).rejects.toMatchObject(stopped('also has the rows of'))
+    await db.sink(evolving).put([at(1, { server: 'b' })('c', other)])
+    await expectRows([...first, other])
+  })
+}
+
+/** Through a worker, with several partitions and tasks. The source is a PostgreSQL database. */
+export async function checkReloads(source: TestDatabase, target: TestDatabase): Promise<void> {
+  await using cluster = await ConnectCluster.start({ settings: longTimeouts })
+  await source.sql(
+    `CREATE TABLE t (id int PRIMARY KEY, a int DEFAULT 1); ${insertIds('t', range(300))}`,
+  )
+  await cluster.put('source', {
+    ...source.dialect.sourceConfig,
+    'connector.class': 'PostgresSource',
+    'table.include.list': 'public.t',
+    'incremental.snapshot.chunk.size': '50',
+    'topic.creation.default.partitions': '3',
+  })
+  await cluster.waitForValues(source.topic('t'), 300)
+  await target.sql('CREATE TABLE copy (id int PRIMARY KEY)')
+  await cluster.put('copy', {
+    ...target.dialect.sinkConfig,
+    ...evolving,
+    'connector.class': 'PostgresSink',
+    'tasks.max': '3',
+    topics: source.topic('t'),
+    'table.name.format': 'copy',
+  })
+  const follow = async (statements: string, lasting: number) => {
+    await source.sql(statements)
+    const expected = JSON.stringify(await source.sql('SELECT * FROM t ORDER BY id'))
+    let fewest = Infinity
+    await eventually(`the copy to follow ${statements}`, async () => {
+      const rows = await target.sql('SELECT * FROM copy ORDER BY id')
+      fewest = Math.min(fewest, rows.filter((row) => row['a'] ?? row['b']).length)
+      return JSON.stringify(rows) === expected || undefined
+    })
+    expect(fewest).toBeGreaterThanOrEqual(lasting)
+  }
+  const swap = (rows: number) => `CREATE TABLE n (LIKE t INCLUDING ALL);
+    INSERT INTO n SELECT * FROM t WHERE id <= ${rows}; DROP TABLE t; ALTER TABLE n RENAME TO t`
+  await follow('SELECT 1', 0)
+  await follow('ALTER TABLE t RENAME a TO b', 300)
+  await follow(swap(200), 200)
+  await follow(swap(0), 0)
+  const records = await cluster.records(source.topic('t'))
+  expect(records.filter(({ key }) => key === null)).toEqual([])
+}
