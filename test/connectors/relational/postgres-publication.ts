@@ -148,6 +148,16 @@ export function publicationScenarios(createDatabase: () => Promise<TestDatabase>
     await untilEvent(source, 'r2')
   })
 
+  it("leaves the tables that it does not capture in another's publication", async () => {
+    await using db = await createDatabase()
+    await db.sql(
+      `${table}; CREATE TABLE log (id int); CREATE PUBLICATION dbz_publication FOR TABLE log`,
+    )
+    const config = { 'publication.autocreate.mode': 'filtered', 'table.include.list': 'public.t' }
+    await readSnapshot(sourceOf(db, config))
+    expect(await published(db)).toEqual(['log', 't'])
+  })
+
   it('uses an existing publication of all tables, and takes over one that replaces it', async () => {
     await using db = await createDatabase()
     await db.sql(`${table}; CREATE PUBLICATION dbz_publication FOR ALL TABLES`)

@@ -11,6 +11,8 @@ export interface PublicationState {
   /** The partitioned tables whose future partitions inherit a primary key as their identity. */
   readonly keyedParents: ReadonlySet<number>
   readonly isViaRoot: boolean
+  /** Whether a source created it. Otherwise, the tables that the filters omit are not ours. */
+  readonly isMarked: boolean
 }
 
 export interface PublicationPlan {
@@ -27,7 +29,7 @@ export interface PublicationPlan {
 export function planPublication(
   config: SourceConfig,
   tables: readonly ListedTable[],
-  { members, withoutIdentity, keyedParents, isViaRoot }: PublicationState,
+  { members, withoutIdentity, keyedParents, isViaRoot, isMarked }: PublicationState,
 ): PublicationPlan {
   const filter = tableFilter(config)
   const included = new Map(tables.map((table) => [table.oid, filter(table, table.ancestors)]))
@@ -43,7 +45,9 @@ export function planPublication(
   const isPublished = ({ oid }: TableName) => oids.has(oid)
   const added = published.filter((it) => !members.has(it.oid) && !it.ancestors.some(isPublished))
   return {
-    removals: tables.filter((table) => members.has(table.oid) && !isSafe(table)),
+    removals: tables.filter(
+      (table) => members.has(table.oid) && !isSafe(table) && (isMarked || included.get(table.oid)),
+    ),
     additions: [...Map.groupBy(added, topicOf).values()],
   }
 }

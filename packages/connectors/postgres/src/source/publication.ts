@@ -1,5 +1,6 @@
 /** Creates the publication, and keeps it as `planPublication` decides. */
 import { ConnectError, type TableProblem } from '@naru/connect-api'
+import { takesSnapshots } from '@naru/relational'
 import pg from 'pg'
 import { type PublicationState, planPublication } from './publication-plan.ts'
 import { installGuard, withoutIdentityQuery } from './replica-identity.ts'
@@ -29,7 +30,6 @@ const stateQuery = (name: string) => `
 interface Publication extends PublicationState {
   /** The row of `pg_publication`, or null if there is none. */
   readonly settings: Readonly<Record<string, unknown>> | null
-  readonly isMarked: boolean
   /** The tables that the config and the privileges let the source add and remove. */
   readonly alterable: ReadonlySet<number>
 }
@@ -109,6 +109,10 @@ export async function updatePublication(
     // Waiting for one lock while holding another could make a migration a deadlock's victim.
     const timeoutMs = lockTimeoutMs[group.length === 1 ? phase : 'running']
     if (!(await alterPublication(client, name, action, group, timeoutMs))) isComplete = false
+    else if (action === 'ADD' && !takesSnapshots(config)) {
+      for (const table of group)
+        context.logger.warn('table-published-without-rows', { table: qualifiedName(table) })
+    }
   }
   const tables = changes.length === 0 ? before : await listTables(config, client)
   const filter = tableFilter(config)
