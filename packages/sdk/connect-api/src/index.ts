@@ -66,4 +66,5 @@ export type {
   SourceRow,
   SourceTable,
   SourceTables,
+  UncapturedTable,
 } from './tables.ts'

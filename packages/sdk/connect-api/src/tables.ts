@@ -13,6 +13,8 @@ export type RowKey = readonly (string | null)[]
 export interface SourceTables {
   /** Returns their qualified names. */
   list(): Promise<readonly string[]>
+  /** Returns the tables that the config selects, but whose changes the source does not get. */
+  listUncaptured?(): Promise<readonly UncapturedTable[]>
   /** Describes a table as it is now. */
   open(name: string): Promise<SourceTable>
   /**
@@ -27,6 +29,14 @@ export interface SourceTables {
   ): Promise<(offsets: readonly SourceOffset[]) => Promise<boolean>>
 }
 
+/** A table that was requested, and of which no copy can be complete. */
+export interface UncapturedTable {
+  readonly table: string
+  /** The topic that its records would have, before any transform. */
+  readonly topic: string
+  readonly reason: string
+}
+
 /** One version of a captured table. */
 export interface SourceTable {
   /** Only for reporting progress. 0 if it is unknown. */
@@ -38,6 +48,11 @@ export interface SourceTable {
   readonly samples: readonly [ConnectRecord, ConnectRecord]
   /** The columns that its records lack, which are reported as not compared. */
   readonly omittedColumns?: readonly string[]
+  /**
+   * Describes what the config requests, but the records lack or misstate, such as a column of an
+   * unsupported type. Covers the rows that `scan` has yielded so far.
+   */
+  losses?(): readonly string[]
   /** Why the table cannot be compared, if it cannot. */
   readonly problem?: string | undefined
   /**

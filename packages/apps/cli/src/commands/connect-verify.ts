@@ -56,7 +56,9 @@ function details(report: TableReport, limit: number) {
 }
 
 export const command = connectCommand('verify', view)
-  .description('compare tables with their copies; exits with 10 if they differ, or 4 if undecided')
+  .description(
+    'compare tables with their copies; exits with 10 if different or incomplete, or 4 if undecided',
+  )
   .argument('<sink>')
   .argument('[tables...]', 'as the source names them (default: all that reach the sink)')
   .option('--repair', 'make the source send the differing rows again, and check them')
@@ -94,7 +96,8 @@ command.action(async (sink, tables, options) => {
       lines.push('Run again with --repair to send these rows again\n')
     return `${table(view, reports, format)}${lines.length > 0 ? '\n' : ''}${lines.join('')}`
   }
-  const healthy = !has('different') && !has('undecided')
+  const isWrong = has('different') || has('incomplete')
+  const healthy = !isWrong && !has('undecided')
   await printRows(view, reports, { format, text, document: { healthy, warnings } })
-  if (!healthy) process.exitCode = has('different') ? exitCodes.unhealthy : exitCodes.timedOut
+  if (!healthy) process.exitCode = isWrong ? exitCodes.unhealthy : exitCodes.timedOut
 })

@@ -23,6 +23,8 @@ export class Findings {
   rows = 0
   ignoredColumns: readonly string[] = []
   missingColumns: readonly string[] = []
+  /** What was requested and is not in the copy, although the compared rows may be equal. */
+  losses: readonly string[] = []
   /** Whether rows were sent again. */
   hasResent = false
   readonly #repaired = new Tally()
@@ -45,19 +47,20 @@ export class Findings {
     this.#open = new Tally()
   }
 
-  /** @param problem Why the comparison is incomplete, if it is. */
+  /** @param problem Why the comparison ended early, if it did. */
   report(table: string, copy: string | undefined, problem: string | undefined): TableReport {
     const [open, repaired] = [this.#open, this.#repaired]
     const { undecided } = open.counts
-    const reason =
-      problem ?? (undecided > 0 ? `${pluralize(undecided, 'row')} kept changing` : null)
+    const doubt =
+      problem ?? (undecided > 0 ? `${pluralize(undecided, 'row')} kept changing` : undefined)
     const total = (kind: Difference['kind']) => open.counts[kind] + repaired.counts[kind]
     const complete = this.hasResent ? 'repaired' : 'equal'
+    const compared = doubt === undefined ? complete : 'undecided'
     return {
       table,
       copy: copy ?? null,
-      result: open.differing > 0 ? 'different' : reason === null ? complete : 'undecided',
-      reason,
+      result: open.differing > 0 ? 'different' : this.losses.length > 0 ? 'incomplete' : compared,
+      reason: [...new Set(this.losses.concat(doubt ?? []))].join('. ') || null,
       rows: this.rows,
       missing: total('missing'),
       extra: total('extra'),

@@ -33,6 +33,9 @@ export interface Environment {
 /** An offset for each partition of a topic. */
 export type Position = Map<number, bigint>
 
+/** A wait has ended because a connector has set the table aside. */
+export class TableSetAside extends ConnectError {}
+
 const pollIntervalMs = 200
 /** A request is one record of the config topic. */
 const maxRequestLength = 128 << 10
@@ -49,7 +52,8 @@ export class Pipeline {
     this.#sink = sink
   }
 
-  async requireRunning(): Promise<void> {
+  /** @throws TableSetAside if a connector that runs has set `table` aside. */
+  async requireRunning(table?: string): Promise<void> {
     const { connectors, configs } = this.#environment.api
     for (const { stored } of [this.#source, this.#sink]) {
       const current = configs.state.get(stored.name)
@@ -58,6 +62,11 @@ export class Pipeline {
       if (current.targetState !== 'STARTED') throw fail(`is ${current.targetState.toLowerCase()}`)
       const { tasks } = await connectors.status(current)
       if (tasks.some(({ state }) => state === 'FAILED')) throw fail('has failed')
+      const aside = tasks
+        .flatMap(({ tables = [] }) => tables)
+        .find((it) => it.table === table && it.state === 'SET_ASIDE')
+      if (aside === undefined) continue
+      throw new TableSetAside(`Connector ${stored.name} has set the table aside: ${aside.reason}`)
     }
   }
 
@@ -74,6 +83,7 @@ export class Pipeline {
     const hasPassed = await tables.watermark(table, resendId)
     await this.#waitFor(
       `Connector ${name} has not completed its snapshots and caught up`,
+      table,
       async () => {
         // Read first, because the other request may replace this one just after it is complete.
         const isReplaced = api.configs.state.resendRequest(name)?.id !== resendId
@@ -85,10 +95,10 @@ export class Pipeline {
   }
 
   /** Resolves when the sink has made all records before `end` durable. */
-  awaitSink(topic: string, end: Position): Promise<void> {
+  awaitSink(table: string, topic: string, end: Position): Promise<void> {
     const { client } = this.#environment.context
     const { stored, plan } = this.#sink
-    return this.#waitFor(`Connector ${stored.name} has not caught up`, async () => {
+    return this.#waitFor(`Connector ${stored.name} has not caught up`, table, async () => {
       const committed = await client.admin.groups.offsets(sinkGroupOf(plan.resolved))
       const from = new Map(
         committed.flatMap((it) => (it.topic === topic ? [[it.partition, it.offset] as const] : [])),
@@ -141,11 +151,15 @@ export class Pipeline {
     }
   }
 
-  async #waitFor(problem: string, isDone: () => Promise<boolean>): Promise<void> {
+  async #waitFor(
+    problem: string,
+    table: string | undefined,
+    isDone: () => Promise<boolean>,
+  ): Promise<void> {
     const { context, signal, waitMs } = this.#environment
     const { clock } = context
     for (const startMs = clock.monotonic(); ; ) {
-      await this.requireRunning()
+      await this.requireRunning(table)
       if (await isDone()) return
       const elapsedMs = clock.monotonic() - startMs
       if (elapsedMs >= waitMs) throw new ConnectError(`${problem} within ${waitMs} ms`)

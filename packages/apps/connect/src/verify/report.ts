@@ -13,8 +13,8 @@ export interface Difference {
 export interface TableReport {
   readonly table: string
   readonly copy: string | null
-  readonly result: 'equal' | 'repaired' | 'different' | 'undecided'
-  /** Why some rows were not decided, or were not repaired. */
+  readonly result: 'equal' | 'repaired' | 'different' | 'incomplete' | 'undecided'
+  /** What the copy lacks, and why some rows were not decided or not repaired. */
   readonly reason: string | null
   /** The rows of the source. */
   readonly rows: number

@@ -1,5 +1,6 @@
 /** Follows the records of a table through the transforms of its source and its sink. */
 import { ConnectError, type ConnectRecord, type SinkRecord } from '@naru/connect-api'
+import { nullData } from '@naru/data'
 import type { SinkPlan, SourcePlan } from '../config/planner.ts'
 import { fullMatch } from '../config/worker-keys.ts'
 import { simpleName } from '../plugins/lookup.ts'
@@ -26,6 +27,22 @@ const builtIn = new Set(transformations.map(({ name }) => name))
 const topicFilter = 'org.apache.kafka.connect.transforms.Filter'
 /** These differ in every part that a format can show. */
 const sampleTimes = [0, Date.UTC(2001, 1, 3, 4, 5, 6, 7)]
+
+/**
+ * Returns where the transforms of a source send a topic, as far as a record without a row shows.
+ * A transform that rejects or drops such a record is taken to keep the topic.
+ */
+export function topicRouter(source: SourcePlan, classes: Plugins): (topic: string) => string {
+  const { steps } = buildTransforms(source.resolved, 'source', { classes })
+  const route = (topic: string, step: TransformStep) => {
+    try {
+      return step.apply({ topic, key: nullData, value: nullData })?.topic ?? topic
+    } catch {
+      return topic
+    }
+  }
+  return (topic) => steps.reduce(route, topic)
+}
 
 /** The converters are omitted, so a value that one of them changes counts as a difference. */
 export class Router {

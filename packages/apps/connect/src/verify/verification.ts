@@ -8,9 +8,15 @@ import { isTransient, messageOf } from '../tasks/failures.ts'
 import { Comparison, defaultLimits } from './comparison.ts'
 import { Connections } from './connections.ts'
 import { Findings } from './findings.ts'
-import { type Environment, Pipeline, type Planned, type Position } from './pipeline.ts'
+import {
+  type Environment,
+  Pipeline,
+  type Planned,
+  type Position,
+  TableSetAside,
+} from './pipeline.ts'
 import type { Progress, TableReport, VerifyEvent } from './report.ts'
-import { isSubscribed, Router } from './routing.ts'
+import { isSubscribed, Router, topicRouter } from './routing.ts'
 import { ConnectedTables, type Transport } from './table-pair.ts'
 
 export interface VerifyOptions {
@@ -24,6 +30,7 @@ interface Source {
   readonly connections: Connections<SourceTables>
   readonly pipeline: Pipeline
   readonly router: Router
+  routeTopic(topic: string): string
 }
 
 /** A table that reaches the sink, or of which that is unknown. */
@@ -35,8 +42,11 @@ interface Subject {
   /** The end of the topic when it had all changes from before the verification. */
   start?: Position
   problem?: string | undefined
+  /** Why the source does not capture the table, although its config selects it. */
+  readonly loss?: string
 }
 
+const emptyTableLoss = 'The table is empty, and its copy is absent or lacks columns'
 const maxAttempts = 5
 const retryDelayMs = 1000
 
@@ -88,6 +98,7 @@ export class Verification implements AsyncDisposable {
       ),
       pipeline: new Pipeline(environment, source, sink),
       router: new Router(source.plan, sink.plan, environment.api.planner.plugins),
+      routeTopic: topicRouter(source.plan, environment.api.planner.plugins),
     }))
     this.redact = (text) =>
       sources.reduce((it, { plan }) => plan.redact(it), sink.plan.redact(text))
@@ -140,6 +151,11 @@ export class Verification implements AsyncDisposable {
         subject.problem ??= problem ?? lag
         if (subject.copy !== undefined || problem !== undefined) subjects.push(subject)
       }
+      const uncaptured = (await (await source.connections.tables).listUncaptured?.()) ?? []
+      for (const { table, topic: original, reason: loss } of uncaptured) {
+        const topic = source.routeTopic(original)
+        if (isSubscribed(this.#sink.plan, topic)) subjects.push({ source, table, topic, loss })
+      }
     }
     return subjects
   }
@@ -183,17 +199,28 @@ export class Verification implements AsyncDisposable {
 
   async #verify(subject: Subject, repairs: boolean): Promise<TableReport> {
     const findings = new Findings()
-    const { table, copy } = subject
-    const problem =
-      subject.problem ?? (await this.#attempt(() => this.#compare(subject, findings, repairs)))
-    return findings.report(table, copy, problem)
+    const { source, table, copy, loss } = subject
+    if (loss !== undefined) {
+      findings.losses = [loss]
+      return findings.report(table, copy, undefined)
+    }
+    const problem = await this.#attempt(async () => {
+      try {
+        await source.pipeline.requireRunning(table)
+        if (subject.problem === undefined) await this.#compare(subject, findings, repairs)
+      } catch (error) {
+        if (error instanceof TableSetAside) findings.losses = [this.redact(error.message)]
+        throw error
+      }
+    })
+    return findings.report(table, copy, subject.problem ?? problem)
   }
 
   async #compare(subject: Subject, findings: Findings, repairs: boolean): Promise<void> {
     const { connections, pipeline, router } = subject.source
     findings.restart()
     this.#advance({ phase: 'waiting', rows: 0, totalRows: 0 })
-    await pipeline.awaitSink(subject.topic as string, subject.start as Position)
+    await pipeline.awaitSink(subject.table, subject.topic as string, subject.start as Position)
     const tables = await connections.tables
     const source = await tables.open(subject.table)
     const route = router.routeOf(source.samples)
@@ -220,6 +247,10 @@ export class Verification implements AsyncDisposable {
     })
     const isComplete = await comparison.run(repairs)
     findings.rows = comparison.rows
+    findings.losses = source.losses?.() ?? []
+    if (copy.missingColumns.length > 0 && comparison.rows === 0) {
+      findings.losses = [...findings.losses, emptyTableLoss]
+    }
     if (!isComplete) {
       throw new ConnectError(`Stopped after more than ${defaultLimits.differences} differences`)
     }
@@ -238,7 +269,7 @@ export class Verification implements AsyncDisposable {
       async catchUp() {
         const from = await pipeline.endOf(topic)
         await pipeline.awaitSource(tables, subject.table)
-        await pipeline.awaitSink(topic, await pipeline.endOf(topic))
+        await pipeline.awaitSink(subject.table, topic, await pipeline.endOf(topic))
         return async function* () {
           await pipeline.awaitSource(tables, subject.table)
           yield* pipeline.read(topic, from)

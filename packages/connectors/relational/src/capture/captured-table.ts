@@ -143,6 +143,11 @@ export class CapturedTable<Raw> {
     return this.#definition.name
   }
 
+  /** The columns in which an event has had null or the epoch in place of a zero date. */
+  get zeroDateColumns(): ReadonlySet<string> {
+    return this.#zeroDateColumns
+  }
+
   /** The table version of the next records. */
   get header(): ConnectHeader | undefined {
     return this.#common[0]

@@ -11,11 +11,14 @@ import {
   type SourceTaskContext,
   sleep,
   type TaskContext,
+  type UncapturedTable,
 } from '@naru/connect-api'
 import type { Value } from '@naru/data'
 import type { CaptureConfig, CaptureContext } from '../capture/capture-config.ts'
 import type { Row } from '../capture/captured-table.ts'
 import { type ChangeEvent, changeEventOf } from '../capture/envelope.ts'
+import { nameFilter } from '../capture/filters.ts'
+import { changeTopic } from '../capture/names.ts'
 import { overrideOf } from '../capture/select-overrides.ts'
 import type { ChunkSession, ChunkTable } from '../incremental/chunk-session.ts'
 import { compareKey } from '../incremental/read-chunk.ts'
@@ -26,6 +29,7 @@ import { KeyLookup, keysPerQuery, lookUp, sampleOf, selectRows, slices } from '.
 /** A database whose tables are read, but not its log. */
 export interface TableReader<Raw> {
   readonly session: ChunkSession<Raw>
+  listUncaptured?(): Promise<readonly Omit<UncapturedTable, 'topic'>[]>
   estimateRows(table: ChunkTable<Raw>): Promise<number>
   /** Returns a test of whether an offset is past every change that is visible now. */
   watermark(): Promise<(offset: SourcePosition) => Promise<boolean>>
@@ -62,6 +66,8 @@ export class CapturedTables<Raw> implements SourceTables {
   readonly #reader: TableReader<Raw>
   /** By the name in events, the table itself or its partitions. */
   #parts: Map<string, string[]> | undefined
+  /** By table, the columns in which a scan has found a zero date since the table was opened. */
+  readonly #zeroDates = new Map<string, Set<string>>()
 
   constructor(context: CaptureContext, reader: TableReader<Raw>) {
     this.#context = context
@@ -73,6 +79,11 @@ export class CapturedTables<Raw> implements SourceTables {
     const groups = [...Map.groupBy(tables, ({ capturedAs }) => capturedAs)]
     this.#parts = new Map(groups.map(([table, parts]) => [table, parts.map(({ name }) => name)]))
     return [...this.#parts.keys()]
+  }
+
+  async listUncaptured(): Promise<UncapturedTable[]> {
+    const tables = await this.#run(this.#reader.listUncaptured?.() ?? Promise.resolve([]))
+    return tables.map((it) => ({ ...it, topic: changeTopic(this.#context.config, it.table) }))
   }
 
   async open(name: string): Promise<SourceTable> {
@@ -89,10 +100,14 @@ export class CapturedTables<Raw> implements SourceTables {
     if (first === undefined) throw new RetriableError(`Table ${name} is no longer captured`)
     const sample = sampleOf(first)
     const shape = shapeOf(sample)
+    const omittedColumns = [...first.table.shape.omitted, ...(first.unlogged ?? [])]
+    const zeroDates = new Set<string>()
+    this.#zeroDates.set(name, zeroDates)
     return {
       estimatedRows,
       samples: [sample, asLaterUpdate(sample)],
-      omittedColumns: [...first.table.shape.omitted, ...(first.unlogged ?? [])],
+      omittedColumns,
+      losses: () => lossesOf(this.#context.config, name, omittedColumns, [...zeroDates]),
       problem: problemOf(this.#context.config, name, first),
       scan: (keys) => this.#scan(parts, shape, keys),
     }
@@ -172,6 +187,7 @@ export class CapturedTables<Raw> implements SourceTables {
       for await (const rows of session.stream(sql)) {
         const records: ConnectRecord[] = []
         for (const row of rows) table.read(records, row, source)
+        for (const column of table.zeroDateColumns) this.#zeroDates.get(table.name)?.add(column)
         count += rows.length
         last = rows.at(-1) ?? last
         yield rows.map((row, at) => ({
@@ -204,6 +220,27 @@ export class CapturedTables<Raw> implements SourceTables {
       throw this.#reader.explain(error)
     })
   }
+}
+
+/** A column that the config excludes was not requested, so its absence is no loss. */
+function lossesOf(
+  config: CaptureConfig,
+  table: string,
+  omitted: readonly string[],
+  zeroDates: readonly string[],
+): string[] {
+  const isRequested = nameFilter(config['column.include.list'], config['column.exclude.list'])
+  const lost = omitted.filter((column) => isRequested(`${table}.${column}`))
+  const losses: string[] = []
+  if (lost.length > 0) {
+    losses.push(
+      `The source does not capture ${lost.join(', ')} (generated, unpublished or of an unsupported type). To accept that, use column.exclude.list`,
+    )
+  }
+  if (zeroDates.length > 0) {
+    losses.push(`The copy has null or 1970-01-01 for the zero dates in ${zeroDates.join(', ')}`)
+  }
+  return losses
 }
 
 /** Names what makes a copy differ from its table by design, or prevents reading that in parts. */
