@@ -1,12 +1,13 @@
 /** Brokers and Connect worker processes, with short timeouts. */
 import { type Client, connect } from '@naru/client'
+import type { TableSummary } from '@naru/connect'
 import { startCluster } from '@naru/testing'
 import { eventually } from '../support/eventually.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 
 export type Settings = Readonly<Record<string, string>>
 
-export interface TaskStatus {
+export interface TaskStatus extends TableSummary {
   readonly id: number
   readonly state: string
   readonly worker_id: string | null

@@ -22,6 +22,15 @@ export function withoutZeroDates(table: StoredTable | undefined, columns: readon
   return table && { ...table, rows: table.rows.map((row) => new Map([...row].map(replace))) }
 }
 
+export function isIncomplete(
+  table: StoredTable | undefined,
+  copy: StoredTable | undefined,
+): boolean {
+  const hasZeroDate = (row: Row) => row.values().some((text) => text?.startsWith('0000-00-00'))
+  const { columns = [], rows = [] } = table ?? {}
+  return columns.some((name) => !copy?.columns.includes(name)) || rows.some(hasZeroDate)
+}
+
 const listOf = (names: readonly string[]) => names.toSorted().join(', ')
 
 /** Compares the names of the columns and of the key. */

@@ -7,6 +7,7 @@ import { plant } from './planting.ts'
 import { sqlHistory } from './sql-history.ts'
 import {
   damageOf,
+  isIncomplete,
   printerOf,
   rowDifference,
   shapeDifference,
@@ -212,6 +213,7 @@ function sqlCase(
         rowDifference(names, print, original?.rows ?? [], rows)
       )
     },
+    isIncomplete: async (sink) => isIncomplete(...(await read(storeOf(sink)))),
     async findDamage(sink, wasComplete) {
       past ??= replay()
       const { reached, ...rest } = await past

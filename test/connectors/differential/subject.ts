@@ -55,6 +55,8 @@ export interface Case {
    * @param wasComplete Whether the copy had caught up after phase 1.
    */
   findDamage?(sink: string, wasComplete: boolean): Promise<string | undefined>
+  /** Whether an equal copy still lacks a column of the table, or a zero date. */
+  isIncomplete?(sink: string): Promise<boolean>
   /** Makes some rows of an equal copy differ, or none. */
   plant?(sink: string): Promise<Planted>
   /** Deletes every row and inserts it again, so that the log has what a snapshot has. */

@@ -48,7 +48,10 @@ export async function plantAndRepair(
   }
   const reportOf = (reports: readonly Report[], { generated }: Copy) =>
     reports.find(({ table }) => seedIn(table) === generated.seed)
-  const check = (copy: Copy, report: Report | undefined, expected: string) => {
+  const check = async (copy: Copy, report: Report | undefined, ofRows: string) => {
+    const isIncomplete =
+      ofRows !== 'different' && (await copy.generated.isIncomplete?.(copy.sink.name))
+    const expected = isIncomplete ? 'incomplete' : ofRows
     if (report?.result === expected) return
     copy.failures.push(`verify says ${report?.result} instead of ${expected}: ${report?.reason}`)
   }
@@ -58,7 +61,8 @@ export async function plantAndRepair(
     const report = reportOf(reports, copy)
     const found = report?.differences.map((finding) => describeFinding(finding)) ?? []
     const failure = difference(['plants', expected], ['findings', found])
-    if (failure === undefined) check(copy, report, expected.length === 0 ? 'equal' : 'different')
+    if (failure === undefined)
+      await check(copy, report, expected.length === 0 ? 'equal' : 'different')
     else copy.failures.push(`verify says ${report?.result} (${report?.reason}): ${failure}`)
     if (report !== undefined && expected.length > 0) different.set(copy, report.table)
     copy.planted = expected.length
@@ -66,7 +70,7 @@ export async function plantAndRepair(
   const repaired = new Map([...different].slice(0, limits.repairs))
   if (repaired.size > 0) {
     const repairs = await verify(cluster, sink, { repair: true, tables: [...repaired.values()] })
-    for (const copy of repaired.keys()) check(copy, reportOf(repairs, copy), 'repaired')
+    for (const copy of repaired.keys()) await check(copy, reportOf(repairs, copy), 'repaired')
   }
   return copies.filter((copy) => repaired.has(copy) || !different.has(copy))
 }

@@ -94,6 +94,12 @@ export async function checkVerification(
   await using cleanup = new AsyncDisposableStack()
   cleanup.defer(() => writer)
   cleanup.defer(() => writing.abort())
+  const idle = `${source.dialect.namespace}.idle`
+  expect(await run(idle)).toMatchObject({
+    code: 10,
+    stdout: expect.stringContaining('idle: not in the copy: id\n'),
+  })
+  expect(await verify(idle, '--repair')).toEqual([0, 'idle repaired'])
   expect(await verify()).toEqual([0, 'idle equal', 'keyed equal', 'types equal'])
 
   const assignments = Object.entries(damage).map(([column, value]) => `${column} = ${value}`)
@@ -153,10 +159,6 @@ export async function checkVerification(
   expect(stdout).toContain(`${types}: id=1 changed (${first})`)
   expect(stdout).toContain(`${types}: not in the copy: ${first}`)
   expect(code).toBe(10)
-  expect(await run(`${source.dialect.namespace}.idle`)).toMatchObject({
-    code: 0,
-    stdout: expect.stringContaining('idle: not in the copy: id\n'),
-  })
 
   const headers = { 'content-type': 'application/json' }
   const start = () =>

@@ -1,4 +1,5 @@
 import { defineService } from '@naru/service-kit'
+import { TableOrigins } from './cluster/table-origins.ts'
 import { Worker, type WorkerDependencies } from './cluster/worker.ts'
 import { fenceZombies } from './cluster/zombie-fencing.ts'
 import { Planner } from './config/planner.ts'
@@ -22,11 +23,15 @@ export const connectWorker = defineService({
     const { config, resources } = context
     const planner = new Planner(await Plugins.discover(config['plugin.path']), config, process.env)
     const configs = await ConfigStore.open(context)
-    const dependencies: WorkerDependencies = {
+    const stores = {
       planner,
       configs,
       offsets: await OffsetStore.open(context),
       statuses: await StatusStore.open(context),
+    }
+    const dependencies: WorkerDependencies = {
+      ...stores,
+      origins: new TableOrigins(stores),
       fenceZombies: (spec, signal) => fenceZombies(context, configs, spec, signal),
     }
     const worker = resources.use(new Worker(context, dependencies))

@@ -48,6 +48,8 @@ export { isAbsent, isRepeat } from './capture/reread.ts'
 export { overrideOf, reportUnusedOverrides, widenRows } from './capture/select-overrides.ts'
 export type { SnapshotTable } from './capture/snapshot-events.ts'
 export { type LockHolder, LockMonitor } from './capture/snapshot-locks.ts'
+export { tablesIn } from './capture/stored-tables.ts'
+export { isPermanent, revisionOf, withoutAdvice, withVersionOf } from './capture/table-revision.ts'
 export type { TableChange, TableShape } from './capture/table-state.ts'
 export {
   lacksRows,

@@ -56,7 +56,13 @@ export type {
   TopicRecord,
 } from './source.ts'
 export { defineSource } from './source.ts'
-export type { TableProblem, TableStatus } from './table-status.ts'
+export type {
+  SourceTableState,
+  TableFailure,
+  TableProblem,
+  TableRevision,
+  TableStatus,
+} from './table-status.ts'
 export type {
   ResendRequest,
   RowKey,

@@ -3,6 +3,7 @@ import type { ConfigKeys, ConfigOf } from './config.ts'
 import type { ConnectorBase, TaskContext } from './connector.ts'
 import type { DataError } from './errors.ts'
 import type { SinkRecord } from './record.ts'
+import type { TableFailure, TableRevision } from './table-status.ts'
 import type { SinkTables } from './tables.ts'
 
 /** A position in a partition that a sink consumes. */
@@ -30,6 +31,11 @@ export interface SinkTask {
   preCommit?(consumed: readonly PartitionOffset[]): Promise<readonly PartitionOffset[]>
   /** Partitions were revoked or lost. Discard what is buffered for them. */
   close?(partitions: readonly TopicPartition[]): Promise<void>
+  /**
+   * For a task that mirrors tables, deletions and truncations included, so that a reload replaces
+   * all earlier records. Returns undefined for a record without a table version.
+   */
+  readonly revisionOf?: ((record: SinkRecord) => TableRevision | undefined) | undefined
 }
 
 /** What the worker provides to a sink task. */
@@ -46,6 +52,13 @@ export interface SinkTaskContext<Keys> extends TaskContext<Keys> {
    */
   reportDropped(record: SinkRecord, reason: string): void
   /**
+   * Stops one partition instead of the task, which must ignore the partition's remaining records in
+   * the current `put`. The worker commits no offset beyond `failure.offset`, and later delivers the
+   * records again from there, or from the start of a reload. Undefined outside of a cluster of
+   * workers, where no status would show the table: the task must then throw the error.
+   */
+  readonly setAside?: ((failure: TableFailure) => void) | undefined
+  /**
    * Writes what the target system responded to a record to `reporter.result.topic.name`, and
    * resolves when that is durable. Undefined unless the connector has `reportsResults` and the
    * topic is enabled.
@@ -60,7 +73,9 @@ export interface SinkTaskContext<Keys> extends TaskContext<Keys> {
   partitionCount(topic: string): Promise<number>
   /**
    * Runs `action`, between other calls of the task, once all tasks of the connector have stored
-   * every record that the topic has now. An error fails the task, as one of `put` does.
+   * every record that the topic has now. Where the context has `setAside`, a `ConnectError` that is
+   * not retriable sets the topic's tables aside until another attempt succeeds. Any other error is
+   * treated like one of `put`.
    * @param record The position of a record in the current `put`. The worker commits no offset beyond
    * it until the action has succeeded, so a task that takes over receives that record again.
    * @param id Identifies the action within the topic. Another call only replaces `record`.
@@ -84,8 +99,9 @@ export interface SinkConnector<Keys extends ConfigKeys = ConfigKeys> extends Con
    */
   readonly reportsResults?: boolean
   /**
-   * Whether the target stays wrong if a record is missed, as the copy of a table does. A task then
-   * fails if unread records were deleted, unless `consumer.override.auto.offset.reset` is set.
+   * Whether the target stays wrong if a record is missed, as the copy of a table does. If unread
+   * records were deleted, the worker then requests a reload, or else stops the table or the task,
+   * unless `consumer.override.auto.offset.reset` is set.
    */
   requiresAllRecords?(config: ConfigOf<Keys>): boolean
   /**

@@ -3,6 +3,7 @@ import type { ConnectorBase, TaskContext } from './connector.ts'
 import type { DataError } from './errors.ts'
 import type { SourceOffset, SourcePosition } from './offsets.ts'
 import type { ConnectRecord } from './record.ts'
+import type { SourceTableState } from './table-status.ts'
 import type { ResendRequest, SourceTables } from './tables.ts'
 
 /** Records that a source task has read, and the offsets that follow them. */
@@ -67,6 +68,19 @@ export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
    * outlasts restarts, and ends some time after the offsets show that it is complete.
    */
   resendRequest?(): ResendRequest | undefined
+  /**
+   * For a connector with `tablesIn`: the tables that sinks need again, each with the version that
+   * its `baseline` must exceed. A request stays at least until the offsets show such a baseline.
+   */
+  reloadRequests?(): ReadonlyMap<string, number>
+  /**
+   * Returns the records that are too large for their topics, and would fail the task. A batch that
+   * has the same, unchanged array is not encoded again. Undefined where the task must not set a
+   * table aside: outside of a cluster of workers, and for an outbox, which no reload restores.
+   */
+  readonly findOversized?:
+    | ((records: readonly ConnectRecord[]) => Promise<ReadonlyMap<ConnectRecord, DataError>>)
+    | undefined
 }
 
 /** A connector that reads records from another system. Created by `defineSource`. */
@@ -92,6 +106,8 @@ export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends C
   retainedBytes?(context: TaskContext<Keys>): Promise<number>
   /** Connects for `naru connect verify`, beside the tasks and on any worker. */
   openTables?(context: TaskContext<Keys>): Promise<SourceTables>
+  /** Interprets the committed offsets, without I/O, for the sinks that copy the tables. */
+  tablesIn?(offsets: readonly SourceOffset[], config: ConfigOf<Keys>): readonly SourceTableState[]
 }
 
 /**

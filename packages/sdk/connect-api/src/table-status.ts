@@ -1,3 +1,6 @@
+import type { ConnectError } from './errors.ts'
+import type { SinkRecord } from './record.ts'
+
 /** Why a table is set aside. */
 export interface TableProblem {
   /** What has happened. */
@@ -20,3 +23,43 @@ export interface TableProblem {
 export type TableStatus =
   | { readonly state: 'LOADING' | 'FOLLOWING' }
   | ({ readonly state: 'SET_ASIDE' } & TableProblem)
+
+/** A point in the history of a source table. Versions never fall within a partition. */
+export interface TableRevision {
+  /** Distinguishes the tables of one name in several sources. */
+  readonly server: string
+  readonly table: string
+  readonly version: number
+  /**
+   * The last version from which the records alone make a copy equal the table, or 0. A truncation
+   * is one, and so is a reload that ends by deleting the rows that it has not sent.
+   */
+  readonly baseline: number
+}
+
+/** What the committed offsets of a source say about one of its tables. */
+export interface SourceTableState extends TableRevision {
+  /** The topic of its records, before any transform. */
+  readonly topic: string
+  /** Whether the source has yet to send some rows of a snapshot or a reload. */
+  readonly isLoading: boolean
+  readonly isDropped: boolean
+  readonly canReload: boolean
+}
+
+/** A permanent failure of a sink that concerns only one table. */
+export interface TableFailure {
+  /** The qualified name in the source database. */
+  readonly table: string
+  /** A `DataError` blames the row of `record`. The hint becomes the remedy. */
+  readonly error: ConnectError
+  readonly record: SinkRecord
+  /** The offset of the first record in the partition of `record` that the task has not stored. */
+  readonly offset: bigint
+  readonly column?: string | undefined
+  /**
+   * After a `DataError`, tests whether the task can store a later record with the same key, without
+   * advancing its offsets. The worker requests a reload only if that passes.
+   */
+  accepts?(record: SinkRecord): Promise<boolean>
+}

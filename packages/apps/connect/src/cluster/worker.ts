@@ -8,7 +8,7 @@ import type { ConfigStore } from '../storage/config-store.ts'
 import type { OffsetStore } from '../storage/offset-store.ts'
 import type { StatusStore } from '../storage/status-store.ts'
 import { Supervisor } from '../tasks/supervisor.ts'
-import type { TaskHost, TaskSpec, TaskStatus } from '../tasks/task.ts'
+import type { Origins, TaskHost, TaskSpec, TaskStatus } from '../tasks/task.ts'
 import { settlesWithin } from '../tasks/waiting.ts'
 import { WorkerGroup } from './worker-group.ts'
 
@@ -17,6 +17,7 @@ export interface WorkerDependencies {
   readonly configs: ConfigStore
   readonly offsets: OffsetStore
   readonly statuses: StatusStore
+  readonly origins: Origins
   readonly fenceZombies: TaskHost['fenceZombies']
 }
 

@@ -37,6 +37,7 @@ const parse = {
   restart: compileParser(
     Type.Object({ 'only-failed': Type.Boolean(), task: Type.Optional(count) }),
   ),
+  reloads: compileParser(Type.Object({ tables: Type.Record(Type.String(), Type.Number()) })),
   resend: compileParser(
     Type.Object({
       id: Type.String(),
@@ -71,9 +72,12 @@ export const configRecords = {
     }),
   /** Kafka has no such record. It reaches the source's task on whichever worker runs that. */
   resend: (name: string, request: ResendRequest | null) => recordOf(`resend-${name}`, request),
+  /** Like `resend`, for `SourceTaskContext.reloadRequests`. */
+  reloads: (name: string, tables: ReadonlyMap<string, number>) =>
+    recordOf(`reloads-${name}`, tables.size === 0 ? null : { tables: Object.fromEntries(tables) }),
   /** The fencing record stays, because the tasks of a deleted connector can still be zombies. */
   deletion: (name: string) =>
-    ['connector', 'commit', 'target-state', 'restart-connector', 'resend'].map((kind) =>
+    ['connector', 'commit', 'target-state', 'restart-connector', 'resend', 'reloads'].map((kind) =>
       recordOf(`${kind}-${name}`, null),
     ),
 }
@@ -89,6 +93,7 @@ export class ConfigState {
   readonly #targetStates = new Map<string, TargetState>()
   readonly #fencings = new Map<string, TaskCount>()
   readonly #resends = new Map<string, ResendRequest>()
+  readonly #reloads = new Map<string, ReadonlyMap<string, number>>()
 
   get names(): string[] {
     return [...this.#configs.keys()].sort()
@@ -110,6 +115,10 @@ export class ConfigState {
     return this.#resends.get(name)
   }
 
+  reloadRequests(name: string): ReadonlyMap<string, number> {
+    return this.#reloads.get(name) ?? new Map()
+  }
+
   /** How many transactional ids the tasks of a connector may have used since the last fencing. */
   producerCount(name: string): number {
     return this.#fencings.get(name)?.taskCount ?? 1
@@ -124,8 +133,9 @@ export class ConfigState {
   /** Returns a restart request, which is an event and not state. Throws if a value is invalid. */
   apply({ key, value }: StoreRecord, version: number): RestartRequest | undefined {
     const [, kind, name = ''] =
-      /^(connector|commit|target-state|tasks-fencing|restart-connector|resend)-(.*)$/s.exec(key) ??
-      []
+      /^(connector|commit|target-state|tasks-fencing|restart-connector|resend|reloads)-(.*)$/s.exec(
+        key,
+      ) ?? []
     const update = <T>(map: Map<string, T>, convert: (json: unknown) => T) =>
       void (value === null ? map.delete(name) : map.set(name, convert(JSON.parse(value))))
     switch (kind) {
@@ -145,6 +155,8 @@ export class ConfigState {
         }))
       case 'resend':
         return update(this.#resends, parse.resend)
+      case 'reloads':
+        return update(this.#reloads, (json) => new Map(Object.entries(parse.reloads(json).tables)))
       case 'restart-connector': {
         if (value === null) return undefined
         const { 'only-failed': onlyFailed, task } = parse.restart(JSON.parse(value))

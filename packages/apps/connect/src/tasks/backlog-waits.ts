@@ -1,12 +1,15 @@
 /** Implements `SinkTaskContext.afterBacklog`. */
+import { backoffMs, type Clock } from '@naru/base'
 import { type Client, formatPartition, type TopicPartition } from '@naru/client'
-import type { PartitionOffset } from '@naru/connect-api'
+import { ConnectError, type PartitionOffset } from '@naru/connect-api'
+import { isTransient, trialBackoff } from './failures.ts'
 
 interface Wait {
   record: PartitionOffset
   readonly action: () => Promise<void>
   /** The end offsets that have yet to be reached, by partition. */
   ends?: Map<number, bigint>
+  failure?: { readonly error: ConnectError; readonly trials: number; readonly dueMs: number }
 }
 
 /** An offset to commit. `stored` is the task's position, if a wait keeps the offset below that. */
@@ -36,6 +39,17 @@ export class BacklogWaits {
     return this.#waits.size === 0
   }
 
+  /** By topic, the error of an action that is tried again. */
+  get failures(): Map<string, ConnectError> {
+    return new Map(
+      this.#waits
+        .values()
+        .flatMap(({ record, failure }) =>
+          failure ? [[record.topic, failure.error] as const] : [],
+        ),
+    )
+  }
+
   add(record: PartitionOffset, id: string, action: () => Promise<void>): void {
     const key = `${record.topic} ${id}`
     const wait = this.#waits.get(key)
@@ -63,8 +77,11 @@ export class BacklogWaits {
     })
   }
 
-  /** Runs the actions that are due. `stored` has the positions of this task. */
-  async poll(stored: readonly PartitionOffset[]): Promise<void> {
+  /**
+   * Runs the actions that are due. `stored` has the positions of this task.
+   * @param retryClock If given, an action with a permanent error is tried again with a backoff.
+   */
+  async poll(stored: readonly PartitionOffset[], retryClock?: Clock): Promise<void> {
     const { groups } = this.#client.admin
     const positions = new Map<string, bigint>()
     for (const each of await groups.offsets(this.#groupId, { requireStable: false })) {
@@ -74,7 +91,8 @@ export class BacklogWaits {
     for (const each of stored) positions.set(formatPartition(each), each.offset)
     for (const [key, wait] of this.#waits) {
       if (!(await this.#isDue(wait, positions))) continue
-      await wait.action()
+      if (retryClock === undefined) await wait.action()
+      else if (!(await tryAction(wait, retryClock))) continue
       this.#waits.delete(key)
     }
   }
@@ -93,6 +111,22 @@ export class BacklogWaits {
       wait.ends.delete(partition)
     }
     return true
+  }
+}
+
+/** An action can lock and rewrite a table before it fails, so attempts get 5% of the time. */
+async function tryAction(wait: Wait, clock: Clock): Promise<boolean> {
+  const { trials = 0, dueMs = 0 } = wait.failure ?? {}
+  const startMs = clock.monotonic()
+  if (startMs < dueMs) return false
+  try {
+    await wait.action()
+    return true
+  } catch (error) {
+    if (!(error instanceof ConnectError) || isTransient(error)) throw error
+    const delayMs = Math.max(backoffMs(trialBackoff, trials), 20 * (clock.monotonic() - startMs))
+    wait.failure = { error, trials: trials + 1, dueMs: startMs + delayMs }
+    return false
   }
 }
 

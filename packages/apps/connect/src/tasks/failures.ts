@@ -4,6 +4,9 @@ import { ConnectError } from '@naru/connect-api'
 const maxTraceLength = 8192
 const maxCauses = 4
 
+/** Between the attempts of a sink at a table that is set aside. */
+export const trialBackoff = { initialMs: 1000, maxMs: 30_000 }
+
 /** Whether a restart from the committed offsets may succeed without an operator. */
 export function isTransient(error: unknown): boolean {
   // By name, because a plugin may have its own copy of the API.

@@ -3,6 +3,7 @@ import type { ConsumedRecord, ProducerRecord } from '@naru/client'
 import type { ConnectHeader, ConnectRecord, SinkRecord } from '@naru/connect-api'
 import type { Converter } from '@naru/data'
 import type { RecordPart } from '../config/converter-config.ts'
+import { isInvalidData } from '../plugins/invalid-data.ts'
 import { buildTransforms, type TransformStep } from '../transforms/index.ts'
 import { describeRecord, type ErrorHandler, type Stage } from './error-handler.ts'
 import { isStaleHeader } from './schema-headers.ts'
@@ -48,6 +49,11 @@ export class RecordPipeline {
     })
     this.#transforms = steps.map((step) => ({ ...step, name: 'TRANSFORMATION' }))
     this.#stage = this.#stages.key
+  }
+
+  /** Whether the rows are messages, which the application may delete once it has sent them. */
+  get isOutbox(): boolean {
+    return this.#transforms.some(({ className }) => className.endsWith('EventRouter'))
   }
 
   /** Omits the records that a transform drops, and the invalid ones that are tolerated. */
@@ -174,4 +180,15 @@ export class RecordPipeline {
     }
     return record
   }
+}
+
+/** For a reader beside the task, which must neither count nor report what it cannot decode. */
+export const skippingInvalid: PipelineErrors = {
+  async shouldRetry(error: unknown) {
+    if (isInvalidData(error)) return false
+    throw error
+  },
+  tolerate() {},
+  filter() {},
+  async sendDeadLetter() {},
 }

@@ -5,26 +5,34 @@ import type { SinkPlan } from '../config/planner.ts'
 
 const resetKey = 'consumer.override.auto.offset.reset'
 
+/** Whether the sink must not simply continue after records that were deleted. */
+export function requiresAllRecords(plan: SinkPlan): boolean {
+  const isAccepted = plan.resolved[resetKey] !== undefined
+  return !isAccepted && plan.connector.requiresAllRecords?.(plan.config) === true
+}
+
+/** The sink needs the records from `position`, and the log starts at `nextOffset`. */
+export function gapError(position: PartitionOffset, nextOffset: bigint): ConnectError {
+  return new ConnectError(
+    `Offsets ${position.offset} to ${nextOffset - 1n} of ${formatPartition(position)} were deleted before the sink read them`,
+    {
+      hint: `Set ${resetKey}=earliest to continue without them, and run naru connect verify --repair. Consider raising the topic's retention.`,
+    },
+  )
+}
+
 /**
- * Reports that a sink's position is out of range, and that it would continue at `nextOffset`.
- * @throws ConnectError if the sink requires the records in between.
+ * A sink's position is out of range, and it would continue at `nextOffset`. Returns whether it
+ * requires the records in between, and otherwise logs the gap.
  */
-export function reportGap(
+export function isLoss(
   { plan, logger }: { readonly plan: SinkPlan; readonly logger: Logger },
   position: PartitionOffset,
   nextOffset: bigint,
-): void {
+): boolean {
   const [partition, { offset }] = [formatPartition(position), position]
   // A sink does not commit past a transaction marker, so an idle topic can expire one offset ahead.
-  const hasLostRecords = nextOffset > offset + 1n
-  const isAccepted = plan.resolved[resetKey] !== undefined
-  if (hasLostRecords && !isAccepted && plan.connector.requiresAllRecords?.(plan.config)) {
-    throw new ConnectError(
-      `Offsets ${offset} to ${nextOffset - 1n} of ${partition} were deleted before the sink read them`,
-      {
-        hint: `Set ${resetKey}=earliest to continue without them, and run naru connect verify --repair. Consider raising the topic's retention.`,
-      },
-    )
-  }
+  if (nextOffset > offset + 1n && requiresAllRecords(plan)) return true
   logger.warn('sink-offset-reset', { partition, from: String(offset), to: String(nextOffset) })
+  return false
 }

@@ -10,7 +10,13 @@ import {
   type TopicPartition,
 } from '@naru/client'
 import { batchApi, clientTracing, type HistoryGuard, type Tracing } from '@naru/client/internal'
-import type { DataError, PartitionOffset, SinkRecord, SinkTask } from '@naru/connect-api'
+import type {
+  DataError,
+  PartitionOffset,
+  SinkRecord,
+  SinkTask,
+  TableFailure,
+} from '@naru/connect-api'
 import type { SinkPlan } from '../config/planner.ts'
 import { fullMatch } from '../config/worker-keys.ts'
 import { BacklogWaits } from './backlog-waits.ts'
@@ -18,9 +24,9 @@ import { describeRecord, ErrorHandler } from './error-handler.ts'
 import { isTransient, messageOf } from './failures.ts'
 import { type Decoded, RecordPipeline } from './record-pipeline.ts'
 import { openReporter, type Report } from './reporter.ts'
-import { reportGap } from './sink-gaps.ts'
 import { checkPositions, checkStoredOffset, commitMarked, withMarks } from './sink-marks.ts'
 import { SinkSpans } from './sink-spans.ts'
+import { TableRecovery } from './table-recovery.ts'
 import { sessionOptions, sinkGroupOf, type TaskRun } from './task.ts'
 
 type SinkRun = TaskRun<SinkPlan>
@@ -48,6 +54,7 @@ class SinkRunner {
   readonly #errors: ErrorHandler
   readonly #pipeline: RecordPipeline
   readonly #consumer: GroupConsumer
+  readonly #tables: TableRecovery
   readonly #guard: HistoryGuard
   readonly #waits: BacklogWaits
   readonly #tracing: Tracing | undefined
@@ -95,6 +102,13 @@ class SinkRunner {
       },
       onLost: (partitions) => this.#close(partitions),
     })
+    this.#tables = new TableRecovery(run, {
+      consumer: this.#consumer,
+      call: (operation) => this.#call(operation),
+      discardFetched: (partition) => this.#discardPending([partition]),
+      failedTopics: () => this.#waits.failures,
+      setConsumed: (position) => this.#consumed.set(formatPartition(position), position),
+    })
   }
 
   async run(interruption: AbortSignal): Promise<void> {
@@ -106,6 +120,7 @@ class SinkRunner {
       signal: interruption,
       reportResult: reporter.result,
       reportError: (record, error) => this.#reportError(record, error, reporter.error),
+      setAside: host.origins && ((failure) => this.#setAside(failure)),
       reportDropped: (record, reason) =>
         this.#errors.drop(describeRecord(positionOf(record)), reason),
       topicId: async (topic) => (await this.#run.client.admin.findTopic(topic))?.topicId,
@@ -119,12 +134,17 @@ class SinkRunner {
     const topics =
       settings.topics.length > 0 ? settings.topics : fullMatch(settings['topics.regex'])
     const autoOffsetReset = settings['consumer.override.auto.offset.reset']
-    const onOutOfRange = (at: PartitionOffset, next: bigint) => reportGap(this.#run, at, next)
+    const onOutOfRange = (at: PartitionOffset, next: bigint) => this.#tables.onOutOfRange(at, next)
     const options = { signal, autoOffsetReset, onOutOfRange }
     const ticking = this.#tick(signal)
+    void this.#tables.watch(this.#task, signal).catch((error) => this.#failure.abort(error))
     try {
       let pendingRecords = 0
       for await (const batch of this.#consumer.batches(topics, options)) {
+        if (this.#tables.isStopped(batch)) {
+          batch.processed()
+          continue
+        }
         pendingRecords = (this.#pending.length === 0 ? 0 : pendingRecords) + batch.records.length
         this.#pending.push(batch)
         const delivered = this.#call((task) => this.#deliver(task))
@@ -158,7 +178,8 @@ class SinkRunner {
           await task.put([])
           if (this.#pending.length === 0) host.onProgress?.(this.#run.spec, clock.now())
         }
-        if (!this.#waits.isEmpty) await this.#waits.poll(await this.#stored(task))
+        if (!this.#waits.isEmpty)
+          await this.#waits.poll(await this.#stored(task), host.origins && clock)
         if (clock.monotonic() - lastCommitMs < commitIntervalMs) return
         lastCommitMs = clock.monotonic()
         await this.#commit(task)
@@ -177,14 +198,15 @@ class SinkRunner {
     const { client, plan, spec } = this.#run
     const groupId = sinkGroupOf(plan.resolved)
     const committed = await client.admin.groups.offsets(groupId, { requireStable: false })
+    await this.#tables.open(partitions, [...committed, ...supplied])
     const positions = { assigned: partitions, supplied, committed }
     await this.#commitOffsets(await checkPositions(this.#guard, spec.connector, positions))
   }
 
   /** Unlike other calls, this one also reaches a task that has failed. */
   #close(partitions: readonly TopicPartition[]): Promise<void> {
-    const names = new Set(partitions.map(formatPartition))
-    this.#pending = this.#pending.filter((batch) => !names.has(formatPartition(batch)))
+    this.#discardPending(partitions)
+    this.#tables.close(partitions)
     return this.#calls.run(async () => {
       this.#waits.close(partitions)
       const open = partitions.filter((partition) =>
@@ -196,6 +218,11 @@ class SinkRunner {
         this.#failure.abort(error)
       }
     })
+  }
+
+  #discardPending(partitions: readonly TopicPartition[]): void {
+    const names = new Set(partitions.map(formatPartition))
+    this.#pending = this.#pending.filter((batch) => !names.has(formatPartition(batch)))
   }
 
   async #deliver(task: SinkTask): Promise<void> {
@@ -216,7 +243,7 @@ class SinkRunner {
     )
     const maxRecords = plan.settings['consumer.override.max.poll.records']
     for (let start = 0; start < all.length && !signal.aborted; start += maxRecords) {
-      this.#delivering = all.slice(start, start + maxRecords)
+      this.#delivering = this.#tables.deliverable(all.slice(start, start + maxRecords))
       const timestampMs = Number(this.#delivering[0]?.timestamp)
       if (timestampMs >= 0) host.onProgress?.(spec, timestampMs)
       const tracer = this.#tracing?.tracer
@@ -225,7 +252,7 @@ class SinkRunner {
         new SinkSpans(tracer, this.#delivering, { connector: spec.connector, redact: plan.redact })
       const { consumed, error } = await (this.#spans?.run(() => this.#put(task)) ?? this.#put(task))
       this.#spans = undefined
-      for (const run of partitionRuns(consumed)) {
+      for (const run of partitionRuns(this.#tables.accepted(consumed))) {
         this.#consumed.set(formatPartition(run.next), run.next)
         host.onRecords(spec, run.next.topic, run.count)
       }
@@ -256,6 +283,7 @@ class SinkRunner {
 
   async #commit(task: SinkTask): Promise<void> {
     const stored = await this.#stored(task)
+    this.#tables.onStored(stored)
     if (this.#consumed.size > 0) await this.#commitOffsets(stored)
   }
 
@@ -288,6 +316,16 @@ class SinkRunner {
       if (!isTransient(err)) throw err
       logger.warn('commit-failed', { err })
     })
+  }
+
+  /** A task that buffers may give back the records of an earlier `put`. */
+  #setAside(failure: TableFailure): void {
+    const position = { ...positionOf(failure.record), offset: failure.offset }
+    const name = formatPartition(position)
+    if (position.offset < (this.#consumed.get(name)?.offset ?? 0n))
+      this.#consumed.set(name, position)
+    this.#spans?.fail(positionOf(failure.record), failure.error)
+    this.#tables.setAside(failure)
   }
 
   async #reportError(

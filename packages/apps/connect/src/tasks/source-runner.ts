@@ -7,6 +7,7 @@ import type { SourcePlan } from '../config/planner.ts'
 import type { ConnectorOffsets } from '../storage/offset-store.ts'
 import { ErrorHandler } from './error-handler.ts'
 import { RecordPipeline } from './record-pipeline.ts'
+import { RecordSizes } from './record-sizes.ts'
 import { SourceMarks } from './source-marks.ts'
 import { SourceWriter } from './source-writer.ts'
 import { type TaskRun, transactionalIdOf } from './task.ts'
@@ -65,6 +66,7 @@ class SourceRunner {
   readonly #writer: SourceWriter
   readonly #errors: ErrorHandler
   readonly #pipeline: RecordPipeline
+  readonly #sizes: RecordSizes
   readonly #partitions: PartitionCheck
   readonly #knownTopics = new Set<string>()
   /** Reset by each commit, so that the connector reads what it has committed. */
@@ -92,6 +94,13 @@ class SourceRunner {
     this.#partitions = new PartitionCheck(run.client.admin, producer)
     this.#errors = new ErrorHandler(run)
     this.#pipeline = new RecordPipeline(run, this.#errors)
+    const encoder: TruncationContext = {
+      encode: (records) => this.#pipeline.encode(records),
+      isCompacted: (topic) =>
+        isCompactedTopic(run.client, topic, plan.topicCreation.settingsOf?.(topic)),
+      drop: (subject, reason) => this.#errors.drop(subject, reason),
+    }
+    this.#sizes = new RecordSizes(run, (records) => encodeWritable(records, encoder))
     this.#commitDueMs = clock.monotonic() + commitIntervalMs(run)
   }
 
@@ -120,7 +129,7 @@ class SourceRunner {
   }
 
   #read(signal: AbortSignal): AsyncIterator<SourceBatch> {
-    const { plan, context } = this.#run
+    const { host, spec, plan, context } = this.#run
     const stage = { name: 'TASK_POLL', className: plan.connector.name } as const
     const batches = plan.connector.read({
       ...context,
@@ -137,7 +146,10 @@ class SourceRunner {
       reportError: (error) => this.#errors.tolerate(error, stage, 'the input'),
       reportProgress: (timestampMs) => this.#run.host.onProgress?.(this.#run.spec, timestampMs),
       readTopic: topicReader(this.#run, signal),
-      resendRequest: () => this.#run.host.resendRequest?.(this.#run.spec),
+      resendRequest: () => host.resendRequest?.(spec),
+      reloadRequests: () => host.origins?.requestsFor(spec.connector) ?? new Map(),
+      findOversized:
+        host.origins && !this.#pipeline.isOutbox ? this.#sizes.findOversized : undefined,
       reportDropped: (subject, reason) => this.#errors.drop(subject, reason),
     })
     return batches[Symbol.asyncIterator]()
@@ -145,13 +157,7 @@ class SourceRunner {
 
   /** Resolves when the source is exhausted. Rejects on a failure, and when the task must stop. */
   async #forward(batches: AsyncIterator<SourceBatch>): Promise<void> {
-    const { client, clock, plan, signal } = this.#run
-    const encoder: TruncationContext = {
-      encode: (records) => this.#pipeline.encode(records),
-      isCompacted: (topic) =>
-        isCompactedTopic(client, topic, plan.topicCreation.settingsOf?.(topic)),
-      drop: (subject, reason) => this.#errors.drop(subject, reason),
-    }
+    const { clock, signal } = this.#run
     for (let isCommitDue = false; ; ) {
       // The connector reads its next batch during a commit.
       const next = abortable(batches.next(), signal)
@@ -168,7 +174,7 @@ class SourceRunner {
       if (done) return
       isCommitDue ||= this.#isCommitRequested
       this.#isCommitRequested = false
-      const records = await encodeWritable(batch.records, encoder)
+      const records = await this.#sizes.encode(batch.records)
       await this.#send(records, batch)
       // A source that never waits must not starve the heartbeats or the other tasks.
       await new Promise<void>((resolve) => clock.setImmediate(resolve))

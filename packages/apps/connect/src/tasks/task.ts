@@ -1,7 +1,13 @@
 /** What a task is, and what it needs from its worker. */
 import type { Clock, Logger } from '@naru/base'
 import type { Client } from '@naru/client'
-import type { ConfigKeys, RawConfig, ResendRequest, TaskContext } from '@naru/connect-api'
+import type {
+  ConfigKeys,
+  RawConfig,
+  ResendRequest,
+  SourceTableState,
+  TaskContext,
+} from '@naru/connect-api'
 import type { ConnectorPlan, Planner } from '../config/planner.ts'
 import type { WorkerConfig, WorkerContext } from '../config/worker-keys.ts'
 import type { OffsetStore } from '../storage/offset-store.ts'
@@ -21,6 +27,21 @@ export interface TaskStatus {
   readonly trace?: string
 }
 
+/** A table of a source connector, with the topic that it has after the source's transforms. */
+export interface Origin extends SourceTableState {
+  readonly connector: string
+  /** Whether the source runs without the table, as after a change of its filters. */
+  readonly isUnlisted: boolean
+}
+
+/** Links the sinks of a cluster to the sources of their tables. */
+export interface Origins {
+  list(): Promise<readonly Origin[]>
+  /** Asks for a `baseline` above the given version of each table. Repeating that has no effect. */
+  requestReloads(versions: ReadonlyMap<Origin, number>, signal: AbortSignal): Promise<void>
+  requestsFor(connector: string): ReadonlyMap<string, number>
+}
+
 export interface TaskHost
   extends Pick<
     WorkerContext,
@@ -28,6 +49,8 @@ export interface TaskHost
   > {
   readonly planner: Planner
   readonly offsets: OffsetStore
+  /** Undefined outside of a cluster. */
+  readonly origins?: Origins
   /** Resolves when no task of another generation can commit. Rejects if this one is outdated. */
   fenceZombies(spec: TaskSpec, signal: AbortSignal): Promise<void>
   /** A source has sent records, or a sink has accepted them. */

@@ -11,10 +11,9 @@ import {
 import type { ConnectorPlan, SinkPlan, SourcePlan } from '../config/planner.ts'
 import type { WorkerContext } from '../config/worker-keys.ts'
 import type { Api } from '../http/requests.ts'
-import { isInvalidData } from '../plugins/invalid-data.ts'
 import { configRecords, type StoredConnector } from '../storage/config-state.ts'
 import { hasRecords } from '../tasks/backlog-waits.ts'
-import { RecordPipeline } from '../tasks/record-pipeline.ts'
+import { RecordPipeline, skippingInvalid } from '../tasks/record-pipeline.ts'
 import { sinkGroupOf } from '../tasks/task.ts'
 
 export interface Planned<Plan extends ConnectorPlan = ConnectorPlan> {
@@ -151,6 +150,22 @@ export class Pipeline {
     }
   }
 
+  /** Resolves with true when the source has reloaded the table, and with false if it cannot. */
+  async reload(tables: SourceTables, table: string): Promise<boolean> {
+    const { api, signal } = this.#environment
+    const { name } = this.#source.stored
+    const find = async () =>
+      (await api.origins.list()).find((it) => it.connector === name && it.table === table)
+    const origin = await find()
+    if (!origin?.canReload) return false
+    await this.#waitFor(`Connector ${name} has not started a reload`, table, async () => {
+      await api.origins.requestReloads(new Map([[origin, origin.version]]), signal)
+      return ((await find())?.baseline ?? 0) > origin.version
+    })
+    await this.awaitSource(tables, table)
+    return true
+  }
+
   async #waitFor(
     problem: string,
     table: string | undefined,
@@ -167,16 +182,6 @@ export class Pipeline {
       signal.throwIfAborted()
     }
   }
-}
-
-const skippingInvalid = {
-  async shouldRetry(error: unknown) {
-    if (isInvalidData(error)) return false
-    throw error
-  },
-  tolerate() {},
-  filter() {},
-  async sendDeadLetter() {},
 }
 
 function split(keys: readonly RowKey[]): RowKey[][] {

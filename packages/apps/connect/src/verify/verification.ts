@@ -46,7 +46,8 @@ interface Subject {
   readonly loss?: string
 }
 
-const emptyTableLoss = 'The table is empty, and its copy is absent or lacks columns'
+const emptyTableLoss =
+  'The table is empty, and its copy is absent or lacks columns. A repair creates them'
 const maxAttempts = 5
 const retryDelayMs = 1000
 
@@ -249,6 +250,12 @@ export class Verification implements AsyncDisposable {
     findings.rows = comparison.rows
     findings.losses = source.losses?.() ?? []
     if (copy.missingColumns.length > 0 && comparison.rows === 0) {
+      // A reload describes the table to the sink even if it has no rows.
+      if (repairs && (await pipeline.reload(tables, subject.table))) {
+        findings.hasResent = true
+        subject.start = await pipeline.endOf(route.topic)
+        return this.#compare(subject, findings, false)
+      }
       findings.losses = [...findings.losses, emptyTableLoss]
     }
     if (!isComplete) {

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import {
   ConnectError,
   DataError,
@@ -9,7 +10,7 @@ import {
   sleep,
   type TopicPartition,
 } from '@naru/connect-api'
-import { isRepeat } from '@naru/relational'
+import { isPermanent, isRepeat, revisionOf, withoutAdvice, withVersionOf } from '@naru/relational'
 import { expireSnapshots } from '../commit/expiry.ts'
 import type { SourcePartition } from '../commit/offsets.ts'
 import type { TableContext } from '../commit/table.ts'
@@ -24,6 +25,7 @@ export type IcebergContext = TableContext &
     | 'config'
     | 'resources'
     | 'reportError'
+    | 'setAside'
     | 'reportDropped'
     | 'topicId'
     | 'checkOffset'
@@ -57,10 +59,15 @@ const maxOpenTables = 256
  * offsets never pass a record that some table lacks, so a task may always resume from them.
  */
 export class IcebergTask implements SinkTask {
+  readonly revisionOf: SinkTask['revisionOf']
   readonly #context: IcebergContext
   readonly #tables: OpenTables
   readonly #route: Router
   readonly #assignments = new Map<string, Map<number, Assignment>>()
+  /** For each table, its first uncommitted record from each partition. */
+  readonly #firstPending = new WeakMap<TableWriter, Map<Assignment, SinkRecord>>()
+  /** The partitions that were set aside during the current `put`. */
+  readonly #stopped = new Set<Assignment>()
   #checkpoints: Checkpoint[] = []
   #routedTo = new Set<string>()
   #commitAtMs = Infinity
@@ -69,6 +76,7 @@ export class IcebergTask implements SinkTask {
   #hasFailed = false
 
   private constructor(context: IcebergContext) {
+    this.revisionOf = isMirror(context.config) ? revisionOf : undefined
     this.#context = context
     this.#tables = context.resources.use(new OpenTables(context))
     this.#route = routerOf(context.config)
@@ -119,17 +127,23 @@ export class IcebergTask implements SinkTask {
   async put(records: readonly SinkRecord[]): Promise<void> {
     const { clock, config } = this.#context
     const maxBytes = config['buffer.max.bytes']
+    this.#stopped.clear()
     try {
       for (const record of records) {
         const source = this.#assignments
           .get(record.originalTopic)
           ?.get(record.partition) as Assignment
+        if (this.#stopped.has(source)) continue
         if (record.offset <= source.last) await this.#rejectRewind(source, record.offset)
         source.firstUnconfirmed ??= record.offset
         if (this.#commitAtMs === Infinity)
           this.#commitAtMs = clock.monotonic() + config['iceberg.control.commit.interval-ms']
-        await this.#write(record, source, records)
-        source.last = record.offset
+        try {
+          await this.#write(record, source, records)
+          source.last = record.offset
+        } catch (error) {
+          this.#setAside(new Map([[source, record]]), error)
+        }
         if (this.#tables.usage.bytes > maxBytes) await this.#spill(maxBytes)
         if (this.#tables.count > maxOpenTables + config['iceberg.tables'].length) {
           await this.#commit()
@@ -195,7 +209,55 @@ export class IcebergTask implements SinkTask {
       if (!(error instanceof DataError)) throw error
       return this.#context.reportError(record, error)
     }
-    for (const [writer, write] of writes) await writer.add(write, source, offset)
+    for (const [writer, write] of writes) {
+      const firsts = this.#firstPending.get(writer) ?? new Map<Assignment, SinkRecord>()
+      if (!firsts.has(source)) this.#firstPending.set(writer, firsts.set(source, record))
+      await writer.add(write, source, offset)
+    }
+  }
+
+  /**
+   * Gives partitions back to the worker, each from a record on.
+   * @throws `failure` unless it is permanent, and the records are those of mirrored tables.
+   */
+  #setAside(firsts: ReadonlyMap<Assignment, SinkRecord>, failure: unknown): void {
+    const { setAside } = this.#context
+    if (setAside === undefined || !isPermanent(failure) || firsts.size === 0) throw failure
+    const error = withoutAdvice(failure)
+    for (const [source, record] of firsts) {
+      const table = this.revisionOf?.(record)?.table
+      if (table === undefined) throw failure
+      const { offset } = record
+      if (source.last >= offset) source.last = offset - 1n
+      this.#stopped.add(source)
+      setAside({ table, error, record, offset, accepts: (later) => this.#accepts(record, later) })
+    }
+  }
+
+  /** Converts a record without adding it. */
+  async #accepts(failed: SinkRecord, later: SinkRecord): Promise<boolean> {
+    if (!isDeepStrictEqual(later.value.schema, failed.value.schema)) return true
+    try {
+      for (const name of this.#route(later.value.value)) {
+        await (await this.#tables.load(name))?.prepare(withVersionOf(failed, later), later)
+      }
+      return true
+    } catch (error) {
+      if (isPermanent(error)) return false
+      throw error
+    }
+  }
+
+  /** The buffer of a table that cannot commit is discarded, and later filled again. */
+  async #commitTable(writer: TableWriter): Promise<void> {
+    const firsts = this.#firstPending.get(writer) ?? new Map()
+    this.#firstPending.delete(writer)
+    try {
+      await writer.commit()
+    } catch (error) {
+      this.#setAside(firsts, error)
+      await this.#tables.close(writer)
+    }
   }
 
   async #spill(maxBytes: number): Promise<void> {
@@ -207,7 +269,8 @@ export class IcebergTask implements SinkTask {
   async #commit(): Promise<void> {
     if (this.#commitAtMs === Infinity) return
     await this.#checkTopicIds()
-    for (const writer of this.#tables.writers) if (writer.hasPendingRecords) await writer.commit()
+    for (const writer of this.#tables.writers)
+      if (writer.hasPendingRecords) await this.#commitTable(writer)
     const timeMs = this.#context.clock.monotonic()
     const last = new Map(this.#sources.map((source) => [source, source.last]))
     this.#checkpoints.push({ timeMs, last, tables: this.#routedTo })

@@ -1,6 +1,6 @@
 /** Runs tasks as a worker does, on one topic in memory and a clock that never waits. */
 import { type Clock, silentLogger } from '@naru/base'
-import type { DataError, RawConfig, SinkRecord } from '@naru/connect-api'
+import type { DataError, RawConfig, SinkRecord, TableFailure } from '@naru/connect-api'
 import { configure } from '@naru/connect-api/testing'
 import { type DataSchema, nullData, type Value } from '@naru/data'
 import { SeededRandom } from '@naru/fakes'
@@ -32,6 +32,8 @@ export class Harness {
   readonly logs: SinkRecord[][] = [[], []]
   /** The offsets of the consumer group. */
   readonly committed = [0n, 0n]
+  /** If set, no error is tolerated, and tasks set tables aside. Each poll tries them again. */
+  failures: TableFailure[] | undefined
   topicId = 'first'
   /** Each restore has lost all records. */
   history = 0
@@ -59,7 +61,7 @@ export class Harness {
   }
 
   async start(partitions = [...this.logs.keys()], connectorName = 'sink') {
-    const { catalog, clock, random, logs, committed } = this
+    const { catalog, clock, random, logs, committed, failures } = this
     const task = await IcebergTask.start({
       config: configure(icebergSink, this.#config),
       connectorName,
@@ -69,7 +71,9 @@ export class Harness {
       logger: silentLogger,
       signal: new AbortController().signal,
       resources: new AsyncDisposableStack(),
-      reportError: async (_, error) => void this.errors.push(error),
+      reportError: async (_, error) =>
+        failures ? Promise.reject(error) : void this.errors.push(error),
+      setAside: failures && ((failure) => void failures.push(failure)),
       reportDropped: (_, reason) => void this.dropped.push(reason),
       partitionCount: async () => logs.length,
       topicId: async () => this.topicId,
@@ -88,8 +92,10 @@ export class Harness {
         const records = [...positions].flatMap(
           ([partition, next]) => logs[partition]?.slice(Number(next), Number(next) + limit) ?? [],
         )
+        failures?.splice(0)
         await task.put(records)
         for (const { partition, offset } of records) positions.set(partition, offset + 1n)
+        for (const { record, offset } of failures ?? []) positions.set(record.partition, offset)
       },
       async commitOffsets() {
         const consumed = [...positions].map(([partition, offset]) => ({ topic, partition, offset }))

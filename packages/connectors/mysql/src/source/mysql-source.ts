@@ -1,5 +1,5 @@
 import { defineSource } from '@naru/connect-api'
-import { captureChanges, isExactlyOnceMode, validateFilters } from '@naru/relational'
+import { captureChanges, isExactlyOnceMode, tablesIn, validateFilters } from '@naru/relational'
 import { explainError } from '../errors.ts'
 import { MySqlDatabase } from './mysql-database.ts'
 import { sourceKeys } from './source-config.ts'
@@ -16,6 +16,7 @@ export const mysqlSource = defineSource({
     isExactlyOnceMode(config) &&
     (config['snapshot.locking.mode'] !== 'none' || !config['snapshot.mode'].startsWith('initial')),
   openTables,
+  tablesIn,
   read: (context) =>
     captureChanges(
       context,

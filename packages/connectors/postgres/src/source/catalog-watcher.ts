@@ -228,6 +228,7 @@ export class CatalogWatcher {
     for (const [name, problem] of problems)
       this.#context.reportTable(name, { state: 'SET_ASIDE', ...problem })
     this.#unpublished = problems
+    this.#log.versions.unlogged = new Set(problems.keys())
   }
 
   /** Reads the captured tables, by their names in events. */

@@ -1,5 +1,5 @@
 import { defineSource } from '@naru/connect-api'
-import { captureChanges, isExactlyOnceMode, validateFilters } from '@naru/relational'
+import { captureChanges, isExactlyOnceMode, tablesIn, validateFilters } from '@naru/relational'
 import { explainError } from '../errors.ts'
 import { PostgresDatabase, retainedBytes } from './postgres-database.ts'
 import { sourceKeys } from './source-config.ts'
@@ -15,6 +15,7 @@ export const postgresSource = defineSource({
   supportsExactlyOnce: (config) => isExactlyOnceMode(config),
   openTables,
   retainedBytes,
+  tablesIn: (offsets, config) => tablesIn(offsets, config),
   read: (context) =>
     captureChanges(
       context,

@@ -7,7 +7,7 @@ import { lsnOf } from './lsn.ts'
 import { openSession } from './postgres-database.ts'
 import type { sourceKeys } from './source-config.ts'
 import { readFacts } from './table-facts.ts'
-import { listTables, qualifiedName } from './table-list.ts'
+import { listTables, qualifiedName, tableFilter, unpublishedTables } from './table-list.ts'
 import { readWatermark } from './visibility.ts'
 
 const estimateQuery = `
@@ -25,6 +25,15 @@ export async function openTables(task: TaskContext<typeof sourceKeys>): Promise<
   return new CapturedTables(context, {
     session: new PostgresChunkSession(context, client, new LogCursor({ lsn: 0 })),
     explain,
+    async listUncaptured() {
+      const tables = await listTables(config, client)
+      const filter = tableFilter(config)
+      const reason = `The table is not in publication ${config['publication.name']}`
+      return unpublishedTables(config, tables).map((it) => ({
+        table: qualifiedName(filter(it, it.ancestors) ?? it),
+        reason,
+      }))
+    },
     async estimateRows({ from }) {
       const { rows } = await client.query(estimateQuery, [from.replace(/^ONLY /, '')])
       return Math.round(Number(rows[0].count))

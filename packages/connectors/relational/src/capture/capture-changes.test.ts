@@ -17,6 +17,7 @@ async function run(stored: Map<string, SourcePosition>, writes: number, serverMs
     config: parseConfig(captureKeys, { 'topic.prefix': 'p', 'snapshot.mode': 'no_data' }).config,
     clock: { now: () => 0, monotonic: () => 0 },
     logger: { info() {}, warn() {} },
+    reportTable() {},
     signal: new AbortController().signal,
     exactlyOnce: false,
     requestCommit: () => (isCommitRequested = true),

@@ -16,6 +16,7 @@ import { reportingProgress } from './log-progress.ts'
 import { overrideOf } from './select-overrides.ts'
 import { type SnapshotTable, snapshotEvents } from './snapshot-events.ts'
 import { interruptibleTables, type LockMonitor } from './snapshot-locks.ts'
+import { TableHealth } from './table-health.ts'
 import { TableVersions } from './table-versions.ts'
 import { TransactionMetadata } from './transaction-metadata.ts'
 
@@ -73,9 +74,10 @@ export async function* captureChanges<Raw>(
     const source = await abortable(connect(), context.signal)
     const serverMs = await abortable(source.now(), context.signal)
     const versions = new TableVersions(context, Math.max(0, serverMs - context.clock.now()))
-    const offset = yield* prepare(context, source, versions)
+    const health = new TableHealth(context, versions, await context.offset(partitionOf(context)))
+    const offset = yield* prepare(context, source, versions, health)
     if (context.config['snapshot.mode'] !== 'initial_only')
-      yield* stream(context, source, versions, offset, explain)
+      yield* stream(context, source, { versions, health }, offset, explain)
   } catch (error) {
     if (!context.signal.aborted) throw explain(error)
   }
@@ -98,6 +100,7 @@ async function* prepare<Raw>(
   context: CaptureContext,
   source: ChangeSource<Raw>,
   versions: TableVersions,
+  health: TableHealth,
 ): AsyncGenerator<SourceBatch, SourcePosition> {
   const { config, logger, signal } = context
   const mode = config['snapshot.mode']
@@ -135,15 +138,18 @@ async function* prepare<Raw>(
   yield* commit(context, unfinished, versions)
   logger.info('snapshot-started', { tables: snapshot.tables.length })
   if (snapshot.schemaChanges?.length) yield { records: snapshot.schemaChanges }
+  health.report({ isSnapshot: true })
   const unread = new Set<string>()
   const tables = interruptibleTables(context, snapshot.tables, snapshot.monitor, unread)
-  for await (const records of snapshotEvents(tables)) yield { records }
+  for await (const records of snapshotEvents(tables))
+    yield { records: await health.screen(records) }
   await abortable(snapshot.release(), signal)
-  for (const name of loads) if (!unread.has(name)) versions.endLoad(name)
+  for (const name of loads) if (!unread.has(name) && versions.mayLoad(name)) versions.endLoad(name)
   for (const name of unread) versions.update(name, { rows: 'replaced' })
   // Without a transaction, a crash could store the end of the snapshot but not these states.
   if (versions.needsCommit && !context.exactlyOnce) yield* commit(context, unfinished, versions)
-  yield* commit(context, offset, versions)
+  yield* commit(context, { ...offset, ...health.offset }, versions)
+  health.report()
   logger.info('snapshot-completed')
   return offset
 }
@@ -191,18 +197,30 @@ async function* commit(
 async function* stream<Raw>(
   context: CaptureContext,
   source: ChangeSource<Raw>,
-  versions: TableVersions,
+  { versions, health }: { readonly versions: TableVersions; readonly health: TableHealth },
   start: SourcePosition,
   explain: (error: unknown) => unknown,
 ): AsyncGenerator<SourceBatch> {
   const { clock, config, signal } = context
-  const { transaction_counts, snapshot_requests, signal_topic, signal_offsets, resent, ...rest } =
-    start
+  const {
+    transaction_counts,
+    snapshot_requests,
+    signal_topic,
+    signal_offsets,
+    resent,
+    set_aside,
+    ...rest
+  } = start
   const cursor = new LogCursor(rest)
   const transactions = new TransactionMetadata(config, start)
   const chunks = { open: () => source.openChunks(cursor), explain }
-  const snapshots = new IncrementalSnapshots(context, chunks, start, versions)
-  const currentOffset = () => ({ ...cursor.offset, ...transactions.offset, ...snapshots.offset })
+  const snapshots = new IncrementalSnapshots(context, chunks, start, versions, health)
+  const currentOffset = () => ({
+    ...cursor.offset,
+    ...transactions.offset,
+    ...snapshots.offset,
+    ...health.offset,
+  })
   const skewMs = (await abortable(source.now(), signal)) - clock.now()
   const log = await abortable(source.openLog({ cursor, transactions, versions }), signal)
   log.acknowledge?.(cursor.position)
@@ -210,14 +228,15 @@ async function* stream<Raw>(
   let nextHeartbeat = heartbeatMs > 0 ? 0 : Number.POSITIVE_INFINITY
   let last = { offset: currentOffset(), at: clock.monotonic() }
   const batches = reportingProgress(context, log.batches, { cursor, transactions }, skewMs)
-  for await (const records of snapshots.merge(batches)) {
+  for await (const events of snapshots.merge(batches)) {
     const now = clock.monotonic()
     if (now >= nextHeartbeat) {
       nextHeartbeat = now + heartbeatMs
       const query = config['heartbeat.action.query']
       if (query !== '') await abortable(source.execute(query), signal)
-      records.push(heartbeat(config, clock.now()))
+      events.push(heartbeat(config, clock.now()))
     }
+    const records = await health.screen(events)
     const { needsCommit } = versions
     if (!needsCommit && records.length === 0 && now - last.at < idleOffsetIntervalMs) continue
     const [offset, { position }] = [currentOffset(), cursor]
@@ -226,8 +245,8 @@ async function* stream<Raw>(
     if (needsCommit) {
       // Without a transaction, a crash could store the new version but not the position before it,
       // and older changes would be replayed with that version.
-      if (!context.exactlyOnce) yield* commit(context, offset, undefined, records.splice(0))
-      yield* commit(context, offset, versions, records)
+      if (!context.exactlyOnce) yield* commit(context, offset, undefined, records)
+      yield* commit(context, offset, versions, context.exactlyOnce ? records : [])
       log.acknowledge?.(position)
       continue
     }

@@ -60,6 +60,15 @@ export interface TableDefinition<Raw> {
   readonly sourceSchema: DataSchema
 }
 
+/** A row for which no event can be sent. */
+export interface InvalidRow {
+  readonly table: string
+  readonly error: DataError
+  /** Undefined if the key itself is invalid. */
+  readonly key: SchemaAndValue | undefined
+  readonly column: string | undefined
+}
+
 type Context = Pick<
   SourceTaskContext<typeof captureKeys>,
   'config' | 'clock' | 'logger' | 'reportError'
@@ -79,6 +88,9 @@ const absent: SchemaAndValue = { schema: null, value: null }
 /** Turns the rows of one version of a table into change events, which it appends to `out`. */
 export class CapturedTable<Raw> {
   readonly shape: TableShape
+  /** Gets a row that is not tolerated. Returns whether the task may go on without its event. */
+  onInvalidRow: ((row: InvalidRow) => boolean) | undefined
+  #invalidColumn: string | undefined
   readonly #context: Context
   readonly #definition: TableDefinition<Raw>
   readonly #zeroDateColumns = new Set<string>()
@@ -240,8 +252,9 @@ export class CapturedTable<Raw> {
     after: Row<Raw> | null,
     source: EventSource,
   ): void {
+    let key: SchemaAndValue | undefined
     try {
-      const key = this.#key(after ?? before)
+      key = this.#key(after ?? before)
       const oldKey = after && before && this.#hasKey(before) ? this.#key(before) : key
       const newValue = after && this.#struct(this.#valueColumns, after, true)
       const oldValue = before && this.#struct(this.#valueColumns, before)
@@ -259,7 +272,16 @@ export class CapturedTable<Raw> {
       }
     } catch (error) {
       if (!(error instanceof DataError)) throw error
-      this.#context.reportError(error)
+      this.#reject({ table: this.name, error, key, column: this.#invalidColumn })
+    }
+  }
+
+  #reject(row: InvalidRow): void {
+    this.#invalidColumn = undefined
+    try {
+      this.#context.reportError(row.error)
+    } catch (failure) {
+      if (!this.onInvalidRow?.(row)) throw failure
     }
   }
 
@@ -336,6 +358,7 @@ export class CapturedTable<Raw> {
         }
       } catch (cause) {
         const { message, hint = 'Omit the column with column.exclude.list.' } = cause as DataError
+        this.#invalidColumn = column.name
         const subject = `${this.#definition.name}.${column.name}`
         throw new DataError(`Cannot convert column ${subject}: ${message}`, { cause, hint })
       }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ConnectHeader, SourceOffset, SourcePosition } from '@naru/connect-api'
-import { type CaptureContext, takesSnapshots } from './capture-config.ts'
+import { type CaptureConfig, type CaptureContext, takesSnapshots } from './capture-config.ts'
 import type { CapturedTable } from './captured-table.ts'
 import { overrideOf } from './select-overrides.ts'
 import {
@@ -14,7 +14,7 @@ import {
 import { tableVersionHeader } from './table-version.ts'
 
 type Context = Pick<CaptureContext, 'config' | 'clock' | 'logger' | 'offset'>
-type Table = Pick<CapturedTable<unknown>, 'name' | 'shape' | 'header' | 'stamp'>
+type Table = Pick<CapturedTable<unknown>, 'name' | 'shape' | 'header' | 'stamp' | 'onInvalidRow'>
 
 /** A change, and what the database's own reader wants to remember about the table, as JSON. */
 export type TableUpdate = TableChange & { readonly facts?: unknown }
@@ -39,6 +39,12 @@ export class TableVersions {
   readonly #due = new Set<string>()
   /** The tables whose shape is not known to be the catalog's. Their reader takes them out. */
   readonly unchecked = new Set<string>()
+  /** The tables whose changes the log lacks. The log's reader reports them as set aside. */
+  unlogged: ReadonlySet<string> = new Set()
+  /** Passed on to each table that gets a version. */
+  onInvalidRow: Table['onInvalidRow']
+  /** Whether the rows that are due may be sent now. */
+  mayLoad = (_table: string) => true
   #needsCommit = false
   /** The table of the change that the log's reader is about to send. */
   #adopted: Table | undefined
@@ -60,7 +66,7 @@ export class TableVersions {
 
   /** The next table that has rows to send. */
   get due(): (Due & { readonly table: string }) | undefined {
-    const [table] = this.#due
+    const table = this.#due.values().find(this.mayLoad)
     return table === undefined ? undefined : { ...(this.stateOf(table)?.due as Due), table }
   }
 
@@ -86,8 +92,7 @@ export class TableVersions {
     const state = nextState(name, previous, change, {
       nowMs: clock.now() + this.#lagMs,
       mayClear: !config['skipped.operations'].includes('t'),
-      // A reload would publish the rows and columns that a snapshot query withholds.
-      mayReload: takesSnapshots(config) && overrideOf(config, name) === undefined,
+      mayReload: mayReload(config, name),
     })
     const stored = previous && formatState(previous, this.factsOf(name))
     if (isDeepStrictEqual(formatState(state, facts), stored)) return
@@ -118,6 +123,7 @@ export class TableVersions {
     const entry = this.#entries.get(table.name)
     const shape = entry?.state.shape
     if (entry === undefined || !shape || compareShapes(shape, table.shape) !== 'none') return false
+    table.onInvalidRow = this.onInvalidRow
     table.stamp(entry.header, shape.columns)
     return true
   }
@@ -177,6 +183,18 @@ export class TableVersions {
   }
 }
 
+/** A reload would publish the rows and columns that a snapshot query withholds. */
+function mayReload(config: CaptureConfig, table: string): boolean {
+  return takesSnapshots(config) && overrideOf(config, table) === undefined
+}
+
+/** Whether a reload can make a copy equal the table, whatever events the copy has missed. */
+export function canReload(config: CaptureConfig, { table, shape }: TableState): boolean {
+  const isStreaming = config['snapshot.mode'] !== 'initial_only'
+  const mayDelete = !config['skipped.operations'].includes('t')
+  return isStreaming && mayDelete && mayReload(config, table) && shape?.isReadable !== false
+}
+
 const parseJson = (text: unknown) => (typeof text === 'string' ? JSON.parse(text) : undefined)
 
 function formatState(state: TableState, facts: unknown): SourcePosition {
@@ -186,7 +204,7 @@ function formatState(state: TableState, facts: unknown): SourcePosition {
   return { version, cleared, rewritten, reloaded, replaced, loaded, ...Object.fromEntries(texts) }
 }
 
-function parseState(table: string, offset: SourcePosition): TableState {
+export function parseState(table: string, offset: SourcePosition): TableState {
   const numberOf = (name: string) => Number(offset[name] ?? 0)
   return {
     table,

@@ -41,6 +41,7 @@ function contextOf(chunkSize: number): CaptureContext {
     config: parseConfig(captureKeys, raw).config,
     clock: { now: () => 0, monotonic: () => (now += 200), setTimer },
     logger: { info() {}, warn() {} },
+    reportTable() {},
     signal: new AbortController().signal,
   } as unknown as CaptureContext
 }

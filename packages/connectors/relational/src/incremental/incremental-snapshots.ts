@@ -3,11 +3,14 @@ import {
   ConnectError,
   type ConnectRecord,
   RetriableError,
+  type RowKey,
   type SourcePosition,
   sleep,
 } from '@naru/connect-api'
 import type { CaptureContext } from '../capture/capture-config.ts'
 import { changeEventOf } from '../capture/envelope.ts'
+import { TableHealth } from '../capture/table-health.ts'
+import { isPermanent } from '../capture/table-revision.ts'
 import type { TableVersions } from '../capture/table-versions.ts'
 import type { ChunkSession, ChunkTable } from './chunk-session.ts'
 import { ChunkWindow } from './chunk-window.ts'
@@ -61,6 +64,7 @@ export class IncrementalSnapshots<Raw> {
   readonly #channels: SignalChannels
   readonly #resends: Resends
   readonly #versions: TableVersions
+  readonly #health: TableHealth
   /** Takes precedence over the signals' requests, which can neither pause nor stop it. */
   #reload: Reload | undefined
   #session: ChunkSession<Raw> | undefined
@@ -73,7 +77,9 @@ export class IncrementalSnapshots<Raw> {
     source: ChunkSource<Raw>,
     stored: SourcePosition,
     versions: TableVersions,
+    health = new TableHealth(context, versions, stored),
   ) {
+    this.#health = health
     this.#versions = versions
     this.#context = context
     this.#source = source
@@ -101,6 +107,8 @@ export class IncrementalSnapshots<Raw> {
       }
       yield records
       for (;;) {
+        await abortable(this.#health.poll(this.#readRows), signal)
+        if (this.#versions.needsCommit) yield []
         await this.#channels.poll()
         this.#resends.poll((id, request) => this.#queue.apply(id, request))
         const reads = await abortable(this.#step(), signal)
@@ -136,7 +144,8 @@ export class IncrementalSnapshots<Raw> {
     const reload = this.#reload
     if (reload !== undefined) {
       return this.#stepReload(reload).catch((error) => {
-        reload.fail(this.#source.explain(error))
+        const failure = reload.fail(this.#source.explain(error))
+        if (failure !== undefined) this.#health.onUnreadable(reload.table, failure)
         this.#run = undefined
         this.#retryDueMs = clock.monotonic() + reloadRetryIntervalMs
         return undefined
@@ -185,6 +194,7 @@ export class IncrementalSnapshots<Raw> {
     if (run.held === undefined) {
       const chunk = await this.#read(run.session, step, reload.chunkSize)
       if (chunk === 'later') return undefined
+      this.#health.onRead(reload.table)
       const isLastChance = run.steps.length === 1 && chunk.rows.length === 0
       const records = isLastChance ? reload.absence(chunk.from) : recordsOf(chunk, reload)
       run.held = this.#hold(chunk, records)
@@ -192,6 +202,23 @@ export class IncrementalSnapshots<Raw> {
     return this.#release(run, ({ rest, isEmpty }) =>
       reload.advance({ table: advance(run, rest), range: rest }, isEmpty),
     )
+  }
+
+  /** Implements `RowReader`. The events are only tested, so they need no place in the log. */
+  readonly #readRows = async (table: string, keys: readonly RowKey[]) => {
+    if (this.#run !== undefined) return undefined
+    try {
+      this.#session ??= await this.#source.open()
+      const tables = await this.#session.listTables()
+      const parts = tables.flatMap((it) => (it.capturedAs === table ? it.name : []))
+      const chunk = await readSelection(this.#session, { parts, keys })
+      const froms = chunk ? [chunk, ...(chunk.siblings ?? [])].map(({ from }) => from) : []
+      if (chunk === undefined || (await this.#stamp(froms))) return undefined
+      return recordsOf(chunk)
+    } catch (error) {
+      if (isPermanent(this.#source.explain(error))) return []
+      throw error
+    }
   }
 
   async #startRun(id: string): Promise<Run<Raw>> {

@@ -72,13 +72,13 @@ export class Reload {
     this.#context.logger.info('table-reload-completed', { table })
   }
 
-  /** Returns if the reload should be tried again. A copy would lack rows if it were skipped. */
-  fail(error: unknown): void {
+  /** Returns the failure once it has persisted. The reload stays due, or a copy would lack rows. */
+  fail(error: unknown): ConnectError | undefined {
     if (error instanceof RetriableError || !(error instanceof ConnectError)) throw error
-    if (++this.#failures < maxAttempts) return
-    throw new ConnectError(`Cannot reload ${this.table} after a change: ${error.message}`, {
+    if (++this.#failures < maxAttempts) return undefined
+    return new ConnectError(`Cannot reload ${this.table} after a change: ${error.message}`, {
       cause: error,
-      hint: `${error.hint ?? 'Correct the cause.'} A restart of the task continues the reload.`,
+      hint: `${error.hint ?? 'Correct the cause.'} The reload then continues.`,
     })
   }
 

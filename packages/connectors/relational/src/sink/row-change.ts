@@ -86,7 +86,7 @@ function requireKey<T>(version: TableVersion | undefined, config: SinkConfig, re
   } catch (cause) {
     if (!(cause instanceof DataError) || !version || !policyOf(config).mirrors) throw cause
     throw new ConnectError(`Cannot find the key of ${version.table}: ${cause.message}`, {
-      hint: "Correct pk.fields, or remove the topic from this sink. A source table without a primary key needs one, or the source's message.key.columns, and then a new snapshot.",
+      hint: "Add a primary key to the source table, or add the table to the source's table.exclude.list. If it has a key, correct pk.fields.",
     })
   }
 }

@@ -11,6 +11,7 @@ import {
   RetriableError,
   type SinkRecord,
 } from '@naru/connect-api'
+import { isPermanent } from '../capture/table-revision.ts'
 import { endingLoad } from '../copy/protocol.ts'
 import { CopyChanges } from './copy-changes.ts'
 import {
@@ -201,9 +202,9 @@ export class TableCopies {
       await this.#confirmStateless(names)
       await this.#database.execute('COMMIT')
     } catch (error) {
-      const isOpen = error instanceof DataError || error instanceof StaleCopy
-      if (isOpen) await this.#database.execute('ROLLBACK')
-      throw isOpen || !this.#policy.mirrors ? error : withRemedy(error)
+      const isHandled = error instanceof DataError || error instanceof StaleCopy
+      if (isHandled || isPermanent(error)) await this.#database.execute('ROLLBACK')
+      throw isHandled || !this.#policy.mirrors ? error : withRemedy(error)
     }
   }
 

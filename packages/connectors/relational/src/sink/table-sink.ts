@@ -7,6 +7,7 @@ import {
 } from '@naru/connect-api'
 import { stringifyJson } from '@naru/data'
 import { isAbsent } from '../capture/reread.ts'
+import { revisionOf } from '../capture/table-revision.ts'
 import { sourceNameOf } from '../capture/table-version.ts'
 import { type Cell, type RowChange, rowChange, withCounts } from './row-change.ts'
 import { policyOf, type sinkKeys } from './sink-config.ts'
@@ -14,6 +15,7 @@ import type { SinkDatabase } from './sink-database.ts'
 import { SinkTables, type Target } from './sink-tables.ts'
 import type { SqlValue } from './sql-values.ts'
 import { StaleCopy, TableCopies } from './table-copies.ts'
+import { TableIsolation } from './table-isolation.ts'
 import { tableNameOf } from './table-name.ts'
 import {
   appendWrite,
@@ -31,7 +33,13 @@ import {
 
 type Context = Pick<
   SinkTaskContext<typeof sinkKeys>,
-  'config' | 'logger' | 'reportError' | 'reportDropped' | 'partitionCount' | 'afterBacklog'
+  | 'config'
+  | 'logger'
+  | 'reportError'
+  | 'reportDropped'
+  | 'partitionCount'
+  | 'afterBacklog'
+  | 'setAside'
 >
 
 /** The changes of a batch that are neither written nor reported yet, in order. */
@@ -50,20 +58,29 @@ type Bind = (cell: Cell) => string
 
 /** Applies each batch of records in order, in one transaction. */
 export class TableSink implements SinkTask {
+  readonly revisionOf: SinkTask['revisionOf']
   readonly #context: Context
+  readonly #isolation: TableIsolation
   readonly #database: SinkDatabase
   readonly #tables: SinkTables
   readonly #copies: TableCopies
   readonly #backlog: Backlog = new Map()
 
   constructor(context: Context, database: SinkDatabase) {
+    const { mirrors, truncates } = policyOf(context.config)
+    this.revisionOf = mirrors && truncates ? revisionOf : undefined
     this.#context = context
+    this.#isolation = new TableIsolation(context, (records) => this.#write(records))
     this.#database = database
     this.#tables = new SinkTables(database, context)
     this.#copies = new TableCopies(database, this.#tables, context)
   }
 
-  async put(records: readonly SinkRecord[]): Promise<void> {
+  put(records: readonly SinkRecord[]): Promise<void> {
+    return this.#isolation.put(records)
+  }
+
+  async #write(records: readonly SinkRecord[]): Promise<void> {
     this.#backlog.clear()
     for (const record of records) await this.#reportingErrors(record, () => this.#parse(record))
     while (this.#backlog.size > 0) {

@@ -1,5 +1,6 @@
 /** For Naru's own packages. Not part of the public API: any release may change it. */
 
+export { compress } from '@naru/records'
 export { type BatchApi, batchApi } from '../batch-api.ts'
 export { Client } from '../client.ts'
 export { Cluster } from '../cluster.ts'

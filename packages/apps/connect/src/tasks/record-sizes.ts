@@ -1,0 +1,96 @@
+import { NaruError, type ProducerRecord } from '@naru/client'
+import { compress } from '@naru/client/internal'
+import { type ConnectRecord, DataError } from '@naru/connect-api'
+import type { SourcePlan } from '../config/planner.ts'
+import type { TaskRun } from './task.ts'
+
+type Encode = (records: readonly ConnectRecord[]) => Promise<ProducerRecord[]>
+
+/** A smaller record is assumed to fit, so that ordinary tables cost no request. */
+const minCheckedBytes = 16 << 10
+/** The header of a batch, and the lengths in a record. */
+const overheadBytes = 128
+const limitMaxAgeMs = 5000
+
+/**
+ * Finds the records of a source that a broker would reject for their size. The broker's own error
+ * comes too late to set a table aside: later records and offsets have been sent by then.
+ */
+export class RecordSizes {
+  readonly #run: TaskRun<SourcePlan>
+  readonly #encode: Encode
+  readonly #encoded = new WeakMap<readonly ConnectRecord[], ProducerRecord[]>()
+  readonly #limits = new Map<string, { readonly bytes: number; readonly atMs: number }>()
+
+  constructor(run: TaskRun<SourcePlan>, encode: Encode) {
+    this.#run = run
+    this.#encode = encode
+  }
+
+  /** Reuses the work of `findOversized`. */
+  async encode(records: readonly ConnectRecord[]): Promise<ProducerRecord[]> {
+    const encoded = this.#encoded.get(records)
+    this.#encoded.delete(records)
+    return encoded ?? this.#encode(records)
+  }
+
+  /** Implements `SourceTaskContext.findOversized`. */
+  readonly findOversized = async (records: readonly ConnectRecord[]) => {
+    const oversized = new Map<ConnectRecord, DataError>()
+    const encoded = await this.#encode(records)
+    if ((await this.#check(encoded)) === undefined) {
+      this.#encoded.set(records, encoded)
+      return oversized
+    }
+    for (const record of records) {
+      const error = await this.#check(await this.#encode([record]))
+      if (error !== undefined) oversized.set(record, error)
+    }
+    return oversized
+  }
+
+  async #check(records: readonly ProducerRecord[]): Promise<DataError | undefined> {
+    const compression = this.#run.plan.settings['producer.override.compression.type']
+    for (const { topic, key, value, headers } of records) {
+      if ((key?.length ?? 0) + (value?.length ?? 0) < minCheckedBytes) continue
+      const listed = Array.isArray(headers) ? headers.flatMap((it) => [it.key, it.value]) : []
+      const parts = [key, value, ...listed].map((it) =>
+        Buffer.isBuffer(it) ? it : Buffer.from(it ?? ''),
+      )
+      const limit = await this.#limitOf(topic)
+      if (parts.reduce((sum, part) => sum + part.length, overheadBytes) <= limit) continue
+      const bytes = compress(compression, Buffer.concat(parts)).length + overheadBytes
+      if (bytes <= limit) continue
+      return new DataError(`A record for ${topic} must be at most ${limit} bytes, got ${bytes}`, {
+        hint: `Run naru topic set ${topic} max.message.bytes=${2 * bytes}, or omit the column with column.exclude.list.`,
+      })
+    }
+    return undefined
+  }
+
+  /** Infinite if the task may not read the limit, which leaves the decision to the broker. */
+  async #limitOf(topic: string): Promise<number> {
+    const { clock } = this.#run
+    const known = this.#limits.get(topic)
+    if (known !== undefined && clock.monotonic() - known.atMs < limitMaxAgeMs) return known.bytes
+    const text = await this.#describeLimit(topic).catch((error) => {
+      if (!NaruError.is(error)) throw error
+    })
+    const bytes = Number(text) || Infinity
+    this.#limits.set(topic, { bytes, atMs: clock.monotonic() })
+    return bytes
+  }
+
+  async #describeLimit(name: string): Promise<string | null | undefined> {
+    const { client, plan } = this.#run
+    const { configs, cluster } = client.admin
+    if (await client.admin.findTopic(name)) {
+      return (await configs.describe({ kind: 'topic', name }, ['max.message.bytes']))[0]?.value
+    }
+    const planned = plan.topicCreation.settingsOf?.(name).configs['max.message.bytes']
+    if (planned !== undefined) return planned
+    const { brokers } = await cluster.describe()
+    const broker = { kind: 'broker', name: String(brokers[0]?.nodeId) } as const
+    return (await configs.describe(broker, ['message.max.bytes']))[0]?.value
+  }
+}

@@ -1,0 +1,213 @@
+/** Sets the tables of a source aside, brings them back, and reports them. See TABLE-STATES.md. */
+import type {
+  ConnectError,
+  ConnectRecord,
+  RowKey,
+  SourcePosition,
+  TableProblem,
+  TableStatus,
+} from '@naru/connect-api'
+import { formatRowKey } from '@naru/connect-api/internal'
+import { isStruct, type SchemaAndValue } from '@naru/data'
+import { keyTextOf } from '../verify/canonical.ts'
+import type { CaptureContext } from './capture-config.ts'
+import type { InvalidRow } from './captured-table.ts'
+import { changeEventOf } from './envelope.ts'
+import { ReloadPacing } from './reload-pacing.ts'
+import { baselineOf, revisionOf } from './table-revision.ts'
+import type { TableState } from './table-state.ts'
+import { canReload, type TableVersions } from './table-versions.ts'
+
+/** The source has omitted events of a table, and owes its consumers a reload. */
+interface Omission {
+  /** The version of the last omitted event, which the reload must exceed. */
+  readonly version: number
+  readonly problem: TableProblem
+  /** The first rows at fault, as far as a query can find them. */
+  readonly keys: readonly RowKey[]
+}
+
+/** Resolves with the present events of some rows, or undefined if they cannot be read now. */
+export type RowReader = (
+  table: string,
+  keys: readonly RowKey[],
+) => Promise<ConnectRecord[] | undefined>
+
+/** Every offset carries the omissions, so their number and size are limited. */
+const limits = { tables: 64, keys: 8, keyLength: 256, textLength: 512 }
+const pollIntervalMs = 1000
+const retryIntervalMs = { min: 2000, max: 30_000 }
+const loading: TableStatus = { state: 'LOADING' }
+const following: TableStatus = { state: 'FOLLOWING' }
+
+/** Reads the omissions in the offset of the log, where they commit with the position after them. */
+export function omissionsIn(offset: SourcePosition | null | undefined): Map<string, Omission> {
+  return new Map(JSON.parse(String(offset?.['set_aside'] ?? '[]')))
+}
+
+export class TableHealth {
+  readonly #context: CaptureContext
+  readonly #versions: TableVersions
+  readonly #omissions: Map<string, Omission>
+  /** The tables of which this run of the task has omitted events. */
+  readonly #recent = new Set<string>()
+  /** The tables whose reload cannot read its next rows. The reload stays due. */
+  readonly #unreadable = new Map<string, TableProblem>()
+  readonly #retries = new Map<string, { readonly dueMs: number; readonly intervalMs: number }>()
+  readonly #pacing = new ReloadPacing()
+  #pollDueMs = 0
+
+  constructor(
+    context: CaptureContext,
+    versions: TableVersions,
+    stored: SourcePosition | undefined,
+  ) {
+    this.#context = context
+    this.#versions = versions
+    this.#omissions = omissionsIn(stored)
+    versions.onInvalidRow = (row) => this.#omit(row)
+    // A reload that has omitted a row must not end, because copies would then delete that row.
+    versions.mayLoad = (table) =>
+      !this.#owesReload(table) && (!this.#unreadable.has(table) || this.#isRetryDue(table))
+  }
+
+  get offset(): SourcePosition {
+    return this.#omissions.size === 0 ? {} : { set_aside: JSON.stringify([...this.#omissions]) }
+  }
+
+  /** Returns the records that their topics can take, and sets the tables of the others aside. */
+  async screen(records: ConnectRecord[]): Promise<ConnectRecord[]> {
+    const oversized = records.length > 0 ? await this.#context.findOversized?.(records) : undefined
+    if (!oversized?.size) return records
+    for (const [record, error] of oversized) {
+      const table = revisionOf(record)?.table ?? ''
+      if (!this.#omit({ table, error, key: record.key, column: largestField(record) })) throw error
+    }
+    return records.filter((record) => !oversized.has(record))
+  }
+
+  /** @throws `error` if no status would show it. */
+  onUnreadable(table: string, error: ConnectError): void {
+    if (this.#context.findOversized === undefined) throw error
+    this.#unreadable.set(table, problemOf(error))
+    this.#postpone(table)
+  }
+
+  onRead(table: string): void {
+    if (this.#unreadable.delete(table)) this.#retries.delete(table)
+  }
+
+  /** Starts the reloads that sinks have requested, and those whose rows have become valid. */
+  async poll(read: RowReader): Promise<void> {
+    const { clock, reloadRequests } = this.#context
+    if (clock.monotonic() < this.#pollDueMs || this.#versions.needsCommit) return
+    this.#pollDueMs = clock.monotonic() + pollIntervalMs
+    for (const [table, omission] of [...this.#omissions]) {
+      if (!this.#owesReload(table)) {
+        // The state that replaces the omission is durable, because it needs no commit.
+        for (const each of [this.#omissions, this.#recent, this.#retries]) each.delete(table)
+      } else if (this.#mayReload(table) && this.#isRetryDue(table)) {
+        this.#postpone(table)
+        if (await this.#isCured(table, omission, read)) this.#reload(table)
+      }
+    }
+    for (const [table, version] of reloadRequests?.() ?? []) {
+      const state = this.#versions.stateOf(table)
+      // A reload in progress is not started over, because other sinks are waiting for its end.
+      const isNeeded = state && baselineOf(state) <= version && state.due?.rows !== 'all'
+      if (isNeeded && !this.#omissions.has(table) && this.#mayReload(table)) this.#reload(table)
+    }
+    this.report()
+  }
+
+  report({ isSnapshot = false } = {}): void {
+    for (const table of this.#versions.names) {
+      if (this.#versions.unlogged.has(table)) continue
+      const { isDropped, due } = this.#versions.stateOf(table) as TableState
+      if (due === undefined) this.#unreadable.delete(table)
+      const problem = this.#omissions.get(table)?.problem ?? this.#unreadable.get(table)
+      const progress = isSnapshot || due?.rows === 'all' ? loading : following
+      const status: TableStatus = problem ? { state: 'SET_ASIDE', ...problem } : progress
+      this.#context.reportTable(table, isDropped ? undefined : status)
+    }
+  }
+
+  /** Returns false if the task must fail instead, because no reload could make up for the event. */
+  #omit({ table, error, key, column }: InvalidRow): boolean {
+    const { config, findOversized } = this.#context
+    const [state, old] = [this.#versions.stateOf(table), this.#omissions.get(table)]
+    if (findOversized === undefined || state === undefined || !canReload(config, state))
+      return false
+    if (old === undefined && this.#omissions.size >= limits.tables) return false
+    const texts = [...(old?.keys ?? []), ...rowKeysOf(key)].map((it) => JSON.stringify(it))
+    const kept = [...new Set(texts)].filter(({ length }) => length <= limits.keyLength)
+    const keyText = formatRowKey(key?.value ?? null)?.slice(0, limits.keyLength)
+    const { reason, remedy } = problemOf(error)
+    const problem = { reason: `Cannot process a row: ${reason}`, remedy, key: keyText, column }
+    const keys = kept.slice(0, limits.keys).map((text) => JSON.parse(text))
+    this.#omissions.set(table, { version: state.version, problem, keys })
+    this.#recent.add(table)
+    this.#context.reportDropped(`an event of ${table}`, 'the table is set aside until a reload')
+    if (old === undefined) this.#context.reportTable(table, { state: 'SET_ASIDE', ...problem })
+    return true
+  }
+
+  /** Without a row to test, a restart of the task stands for the operator's correction. */
+  async #isCured(table: string, omission: Omission, read: RowReader): Promise<boolean> {
+    const records = omission.keys.length === 0 ? [] : await read(table, omission.keys)
+    if (records === undefined) return false
+    await this.screen(records)
+    // A row that is still invalid has replaced the omission.
+    if (this.#omissions.get(table) !== omission) return false
+    return records.length > 0 || !this.#recent.has(table)
+  }
+
+  /** A table that returns after it was dropped is reloaded in any case. */
+  #owesReload(table: string): boolean {
+    const [state, omission] = [this.#versions.stateOf(table), this.#omissions.get(table)]
+    if (omission === undefined || state?.isDropped) return false
+    return state === undefined || baselineOf(state) <= omission.version
+  }
+
+  #mayReload(table: string): boolean {
+    const { config, clock } = this.#context
+    const state = this.#versions.stateOf(table)
+    if (state === undefined || state.isDropped || !canReload(config, state)) return false
+    return this.#pacing.allows(table, clock.monotonic())
+  }
+
+  #reload(table: string): void {
+    this.#pacing.onStarted(table, this.#context.clock.monotonic())
+    this.#versions.update(table, { rows: 'requested' })
+  }
+
+  #isRetryDue(table: string): boolean {
+    return this.#context.clock.monotonic() >= (this.#retries.get(table)?.dueMs ?? 0)
+  }
+
+  #postpone(table: string): void {
+    const last = this.#retries.get(table)?.intervalMs
+    const intervalMs = last ? Math.min(2 * last, retryIntervalMs.max) : retryIntervalMs.min
+    this.#retries.set(table, { intervalMs, dueMs: this.#context.clock.monotonic() + intervalMs })
+  }
+}
+
+function problemOf({
+  message,
+  hint = 'Correct the table, or exclude it.',
+}: ConnectError): TableProblem {
+  return { reason: message.slice(0, limits.textLength), remedy: hint.slice(0, limits.textLength) }
+}
+
+function rowKeysOf(key: SchemaAndValue | undefined): RowKey[] {
+  const { schema, value } = key ?? {}
+  if (schema?.type !== 'struct' || !isStruct(value)) return []
+  return [schema.fields.map((field) => keyTextOf(field.schema, value[field.name] ?? null))]
+}
+
+function largestField(record: ConnectRecord): string | undefined {
+  const { before, after } = changeEventOf(record) ?? {}
+  const lengthOf = (value: unknown) => (value as { length?: number } | null)?.length ?? 0
+  const fields = [before, after].flatMap((row) => Object.entries(row ?? {}))
+  return fields.sort(([, a], [, b]) => lengthOf(b) - lengthOf(a))[0]?.[0]
+}

@@ -1,0 +1,283 @@
+/** Copies into PostgreSQL with the configs of DATABASE-COPY.md, in which single tables fail. */
+import type { TableReport } from '@naru/connect'
+import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { naru } from '../../support/naru.ts'
+import { ConnectCluster, longTimeouts, throwIfFailed } from '../connect-cluster.ts'
+import { startMySql } from '../servers/mysql.ts'
+import { startPostgres } from '../servers/postgres.ts'
+import { type Config, createMySqlDatabase, createPostgresDatabase } from './test-database.ts'
+
+const resources = new AsyncDisposableStack()
+let postgres: Awaited<ReturnType<typeof startPostgres>>
+let mysql: Awaited<ReturnType<typeof startMySql>>
+let cluster: ConnectCluster
+beforeAll(async () => {
+  postgres = resources.use(await startPostgres())
+  mysql = resources.use(await startMySql())
+  cluster = resources.use(await ConnectCluster.start({ settings: longTimeouts }))
+})
+afterAll(() => resources.disposeAsync())
+
+const until = (check: () => Promise<void>) => vi.waitFor(check, { timeout: 60_000, interval: 250 })
+const cli = (...args: string[]) =>
+  naru(['connect', ...args], { env: { CONNECT_URL: cluster.worker.url }, timeoutMs: 120_000 })
+
+/** The tables of a connector that are set aside, by their unqualified names. */
+async function setAsideIn(connector: string) {
+  const tasks = await cluster.tasks(connector)
+  throwIfFailed(tasks)
+  const listed = tasks.flatMap(({ tables = [] }) => tables)
+  expect(listed).not.toEqual([])
+  const aside = listed.filter(({ state }) => state === 'SET_ASIDE')
+  return Object.fromEntries(aside.map((it) => [it.table.split('.').at(-1), it]))
+}
+
+const expectSetAside = (connector: string, ...tables: string[]) =>
+  until(async () => expect(Object.keys(await setAsideIn(connector)).sort()).toEqual(tables))
+
+async function startSource(kind: 'MySql' | 'Postgres', setUp: string, config: Config = {}) {
+  const source = await (kind === 'MySql'
+    ? createMySqlDatabase(mysql.connection)
+    : createPostgresDatabase(postgres.connection))
+  const target = await createPostgresDatabase(postgres.connection)
+  await source.sql(setUp)
+  const readCopy = await target.session()
+  await cluster.put(source.name, {
+    ...source.dialect.sourceConfig,
+    'connector.class': `${kind}Source`,
+    'topic.prefix': source.name,
+    ...config,
+  })
+  return {
+    source,
+    target,
+    topicOf: (table: string) => `${source.name}.${source.dialect.namespace}.${table}`,
+    startSink: (overrides: Config = {}) =>
+      cluster.put(target.name, {
+        ...target.dialect.sinkConfig,
+        'connector.class': 'PostgresSink',
+        'topics.regex': `${source.name}\\..*`,
+        'consumer.override.metadata.max.age.ms': '200',
+        'table.name.format': `\${source.table}`,
+        'insert.mode': 'upsert',
+        'delete.enabled': 'true',
+        'schema.evolution': 'basic',
+        ...overrides,
+      }),
+    expectEqual: (table: string, columns = '*') =>
+      until(async () => {
+        const select = `SELECT ${columns} FROM ${table} ORDER BY id`
+        const status = JSON.stringify([
+          await cluster.tasks(source.name),
+          await cluster.tasks(target.name),
+        ])
+        expect(await readCopy(select).catch(String), status).toEqual(await source.sql(select))
+      }),
+    async verify(...args: string[]) {
+      const { code, stdout } = await cli('verify', target.name, '--json', ...args)
+      const { items } = JSON.parse(stdout) as { items: TableReport[] }
+      const entries = items.map((it) => [
+        it.table.split('.')[1],
+        `${it.result}: ${it.reason ?? ''}`,
+      ])
+      return { code, ...Object.fromEntries(entries) }
+    },
+    async [Symbol.asyncDispose]() {
+      for (const database of [target, source]) {
+        await cluster.call(`DELETE /connectors/${database.name}`)
+        await database[Symbol.asyncDispose]()
+      }
+    },
+  }
+}
+
+async function countRereads(topic: string): Promise<number> {
+  const records = await cluster.records(topic)
+  return records.filter(({ headers }) => headers.some(({ key }) => key === '__naru.reread')).length
+}
+
+it('a sink sets aside only the tables that it cannot store, and reloads each once it is corrected', async () => {
+  await using copy = await startSource(
+    'MySql',
+    `CREATE TABLE good (id int PRIMARY KEY); INSERT INTO good VALUES (1);
+    CREATE TABLE cache (id int PRIMARY KEY, v text); INSERT INTO cache VALUES (1, 'a'), (2, 'b');
+    CREATE TABLE shifts (id int PRIMARY KEY, spent time); INSERT INTO shifts VALUES (1, '37:30:00');
+    CREATE TABLE boxes (id int PRIMARY KEY, xmin int); INSERT INTO boxes VALUES (1, 1);
+    CREATE TABLE keyless (id int); INSERT INTO keyless VALUES (1)`,
+  )
+  const { source, target } = copy
+  await copy.startSink()
+  await copy.expectEqual('cache')
+  await source.sql(`CREATE TABLE backup AS SELECT * FROM good; INSERT INTO cache VALUES (3, 'x\\0');
+    DELETE FROM cache WHERE id = 1; UPDATE cache SET v = 'y\\0' WHERE id = 3`)
+  const failing = ['backup', 'boxes', 'cache', 'keyless', 'shifts']
+  await expectSetAside(target.name, ...failing)
+  expect(await setAsideIn(target.name)).toMatchObject({
+    cache: { key: 'id=3', column: 'v' },
+    shifts: { key: 'id=1', column: 'spent' },
+    boxes: { column: 'xmin' },
+  })
+  expect(await cli('status', target.name)).toMatchObject({
+    code: 10,
+    stdout: expect.stringMatching(/DEGRADED.*5 set aside.*key: id=3/s),
+  })
+  expect(await (await fetch(`${cluster.worker.url}/metrics`)).text()).toContain(
+    `naru_connect_tables{connector="${target.name}",state="set_aside"} 5`,
+  )
+  expect(await copy.verify()).toMatchObject({
+    code: 10,
+    good: 'equal: ',
+    cache: expect.stringMatching(/^incomplete.*aside/),
+  })
+
+  await cluster.call(`POST /connectors/${target.name}/restart`)
+  await source.sql('INSERT INTO good VALUES (2)')
+  await copy.expectEqual('good')
+  await expectSetAside(target.name, ...failing)
+  expect(await countRereads(copy.topicOf('cache'))).toBe(0)
+
+  await source.sql(`DROP TABLE backup; UPDATE cache SET v = 'z' WHERE id = 3;
+    UPDATE shifts SET spent = '10:00:00'; ALTER TABLE boxes RENAME COLUMN xmin TO x;
+    ALTER TABLE keyless ADD PRIMARY KEY (id)`)
+  for (const table of failing.slice(1)) await copy.expectEqual(table)
+  await expectSetAside(target.name)
+})
+
+it('a table whose cause was in the target continues without a reload', async () => {
+  await using copy = await startSource(
+    'Postgres',
+    `CREATE TABLE t (id int PRIMARY KEY, a int, b int); INSERT INTO t VALUES (1, 1, 1)`,
+  )
+  const { source, target } = copy
+  await copy.startSink()
+  await copy.expectEqual('t')
+  await target.sql('ALTER TABLE t ADD CONSTRAINT small CHECK (a < 5)')
+  await source.sql(
+    'INSERT INTO t VALUES (2, 2, 2), (3, 9, 3), (4, 4, 4); DELETE FROM t WHERE id = 1',
+  )
+  await expectSetAside(target.name, 't')
+  await target.sql('ALTER TABLE t DROP CONSTRAINT small')
+  await copy.expectEqual('t')
+  await expectSetAside(target.name)
+  expect(await countRereads(copy.topicOf('t'))).toBe(0)
+
+  await target.sql('CREATE VIEW blocker AS SELECT b FROM t')
+  await source.sql('ALTER TABLE t RENAME b TO c')
+  await expectSetAside(target.name, 't')
+  await target.sql('DROP VIEW blocker')
+  await copy.expectEqual('t')
+  await expectSetAside(target.name)
+})
+
+it('a second table of the same name is set aside until the source excludes it', async () => {
+  await using copy = await startSource(
+    'Postgres',
+    'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)',
+  )
+  const { source, target } = copy
+  await copy.startSink()
+  await copy.expectEqual('t')
+  await source.sql(
+    'CREATE SCHEMA other; CREATE TABLE other.t (id int PRIMARY KEY); INSERT INTO other.t VALUES (7)',
+  )
+  await expectSetAside(target.name, 't')
+  await source.sql('INSERT INTO t VALUES (2)')
+  await copy.expectEqual('t')
+  await cluster.call(`PATCH /connectors/${source.name}/config`, { 'schema.exclude.list': 'other' })
+  await expectSetAside(target.name)
+})
+
+it('a source sets aside a table with a row that it cannot send, also across a restart', async () => {
+  await using copy = await startSource(
+    'MySql',
+    `SET sql_mode = 'ALLOW_INVALID_DATES'; CREATE TABLE good (id int PRIMARY KEY);
+    CREATE TABLE pages (id int PRIMARY KEY, body longtext); INSERT INTO pages VALUES (1, 'a');
+    CREATE TABLE days (id int PRIMARY KEY, day date); INSERT INTO days VALUES (1, '2026-02-31')`,
+    { 'producer.override.compression.type': 'none' },
+  )
+  const { source } = copy
+  await copy.startSink()
+  await copy.expectEqual('pages')
+  await source.sql("UPDATE pages SET body = REPEAT('x', 1200000); INSERT INTO good VALUES (1)")
+  await copy.expectEqual('good')
+  await expectSetAside(source.name, 'days', 'pages')
+  await cluster.call(`POST /connectors/${source.name}/restart`)
+  await source.sql('INSERT INTO good VALUES (2)')
+  await copy.expectEqual('good')
+  await until(async () =>
+    expect(await setAsideIn(source.name)).toMatchObject({
+      days: { key: 'id=1', column: 'day' },
+      pages: { key: 'id=1', column: 'body', remedy: expect.stringContaining('max.message.bytes') },
+    }),
+  )
+  const raised = await naru([
+    'topic',
+    'set',
+    copy.topicOf('pages'),
+    'max.message.bytes=4000000',
+    '-b',
+    cluster.brokers.bootstrap,
+  ])
+  expect(raised).toMatchObject({ code: 0 })
+  await source.sql("UPDATE days SET day = '2026-02-28'")
+  await copy.expectEqual('pages', 'id, md5(body) AS digest')
+  await copy.expectEqual('days', 'id')
+  await expectSetAside(source.name)
+})
+
+it('a sink that cannot see the beginning of a table gets a reload', async () => {
+  await using copy = await startSource(
+    'Postgres',
+    'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 50)',
+    { 'topic.creation.default.partitions': '4' },
+  )
+  const topic = copy.topicOf('t')
+  await cluster.waitForValues(topic, 50)
+  // Some partitions get no record of the reload.
+  await copy.source.sql('DELETE FROM t WHERE id > 2')
+  await cluster.waitForValues(topic, 50 + 2 * 48)
+  const ends = await cluster.client.offsets(topic, 'latest')
+  await cluster.client.admin.deleteRecords(topic, ends)
+  await copy.startSink({ 'tasks.max': '2' })
+  await copy.expectEqual('t')
+  await copy.source.sql('INSERT INTO t SELECT generate_series(3, 50)')
+  await copy.expectEqual('t')
+  expect(await copy.verify()).toEqual({ code: 0, t: 'equal: ' })
+})
+
+it('verify reports a missing table or column as incomplete', async () => {
+  await using copy = await startSource(
+    'Postgres',
+    `CREATE TABLE shapes (id int PRIMARY KEY, area polygon, twice int GENERATED ALWAYS AS (2 * id) STORED);
+    CREATE TABLE accepted (id int PRIMARY KEY, area polygon); CREATE TABLE empty (id int PRIMARY KEY);
+    INSERT INTO shapes VALUES (1); INSERT INTO accepted VALUES (1);
+    CREATE PUBLICATION dbz_publication FOR TABLE shapes, accepted, empty;
+    CREATE TABLE unpublished (id int PRIMARY KEY)`,
+    { 'publication.autocreate.mode': 'disabled', 'column.exclude.list': 'public.accepted.area' },
+  )
+  await copy.startSink()
+  expect(await copy.verify()).toEqual({
+    code: 10,
+    accepted: 'equal: ',
+    empty: expect.stringMatching(/^incomplete.*empty/),
+    shapes: expect.stringMatching(/^incomplete.*area, twice/),
+    unpublished: expect.stringMatching(/^incomplete.*dbz_publication/),
+  })
+  expect(await copy.verify('public.empty', '--repair')).toEqual({ code: 0, empty: 'repaired: ' })
+  await copy.expectEqual('empty')
+})
+
+it('verify reports a replaced zero date as incomplete', async () => {
+  await using copy = await startSource(
+    'MySql',
+    `SET sql_mode = ''; CREATE TABLE posts (id int PRIMARY KEY, sent datetime NOT NULL);
+    INSERT INTO posts VALUES (1, '0000-00-00')`,
+  )
+  await copy.startSink()
+  expect(await copy.verify()).toEqual({
+    code: 10,
+    posts: expect.stringMatching(/^incomplete.*zero dates in sent/),
+  })
+  await copy.source.sql("UPDATE posts SET sent = '1970-01-01'")
+  expect(await copy.verify()).toEqual({ code: 0, posts: 'equal: ' })
+})
