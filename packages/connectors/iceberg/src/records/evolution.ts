@@ -79,7 +79,7 @@ export function checkPartitionField({ schema, value }: SchemaAndValue, column: s
 
 /**
  * Adds the fields that have no column, promotes types, and makes columns optional that the record
- * or its schema lets be null. Returns undefined if there is no such change to make.
+ * or its schema lets be null or lacks. Returns undefined if there is no such change to make.
  *
  * @param base The schema to extend, which may lack columns of the current one.
  * @param finish Changes the result, once all of its columns have ids.
@@ -154,7 +154,11 @@ class SchemaMerger {
   #mergeFields(columns: readonly Field[], needed: StructType, hasRows: boolean): Field[] {
     if (columns.length + needed.fields.length > 2 * maxColumnId) tooManyColumns()
     const indexOf = this.#matcher(columns)
-    const result = [...columns]
+    // A schema that lacks a field has no value for it, like one in which it is optional.
+    const matched = new Set(needed.fields.map(({ name }) => indexOf(name)))
+    const result = columns.map((column, index) =>
+      matched.has(index) || this.#staysRequired(column) ? column : { ...column, required: false },
+    )
     const addedIndexes = new Map<string, number>()
     // Two new fields that differ only in case share a column if the matcher ignores case.
     const indexOfAdded = (name: string) => {
@@ -176,10 +180,15 @@ class SchemaMerger {
     return result
   }
 
+  /** One schemaless record cannot show that a column is meant to be optional. */
+  #staysRequired(column: Field): boolean {
+    const isIdentifier = ({ id, type }: Field): boolean =>
+      this.#identifierIds.includes(id) || childrenOf(type).some(isIdentifier)
+    return this.#isSchemaless || isIdentifier(column)
+  }
+
   #mergeField(column: Field, needed: Field): Field {
-    // One schemaless record cannot show that a column is meant to be optional.
-    const staysRequired =
-      needed.required || this.#isSchemaless || this.#identifierIds.includes(column.id)
+    const staysRequired = needed.required || this.#staysRequired(column)
     const type = this.#mergeType(column.type, needed.type)
     return { ...column, type, required: column.required && staysRequired }
   }

@@ -417,3 +417,13 @@ describe('routing', () => {
     expect(messages(harness)).toEqual(['The table db.x does not exist'])
   })
 })
+
+it('makes a required column optional when its field is removed from the schema', async () => {
+  const harness = new Harness({ 'iceberg.tables.evolve-schema-enabled': 'true' })
+  for (const row of [{ id: 1, old: 1 }, { id: 2 }] as Record<string, number>[]) {
+    const fields = Object.keys(row).map((name) => ({ name, schema: { type: 'int32' } as const }))
+    await harness.write([row], { type: 'struct', fields })
+  }
+  expect(await harness.idsOf()).toEqual([1, 2])
+  expect(describeColumns(harness)).toEqual(['1 id int!', '2 old int'])
+})
