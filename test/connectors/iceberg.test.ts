@@ -3,8 +3,9 @@ import type { RawConfig } from '@naru/connect-api'
 import { SinkDriver } from '@naru/connect-api/testing'
 import { connectors } from '@naru/connector-iceberg'
 import type { DataSchema, Value } from '@naru/data'
-import { noVersions, tableVersionHeader } from '@naru/relational'
+import { noVersions, tableVersionHeader, type Versions } from '@naru/relational'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { eventually } from '../support/eventually.ts'
 import { checkSinkContract } from './contract.ts'
 import { type Lake, type Peer, startLake } from './lake.ts'
 import { fromMaven } from './servers/install.ts'
@@ -286,6 +287,45 @@ async function checkMirror(table: string, peers: readonly [Peer, ...Peer[]]) {
 
 it('PyIceberg reads a mirror after upserts, deletes, DDL and its own compaction', async () => {
   await checkMirror('db.mirror', [pyiceberg])
+})
+
+it('other engines read the old rows and columns of a mirror until a reload is complete', async () => {
+  const table = 'db.reloaded'
+  await using sink = new SinkDriver(icebergSink, {
+    ...config,
+    'iceberg.tables': table,
+    'iceberg.tables.upsert-mode-enabled': 'true',
+    'iceberg.tables.auto-create-enabled': 'true',
+    'iceberg.tables.evolve-schema-enabled': 'true',
+    'iceberg.control.commit.interval-ms': '0',
+  })
+  const recordOf = (versions: Partial<Versions>, row: Record<string, number>) => {
+    const fields = Object.keys(row).map((name) => ({ name, schema: { type: 'int32' } as const }))
+    return {
+      key: { schema: null, value: { id: row['id'] ?? null } },
+      value: { schema: { type: 'struct', fields } as const, value: row },
+      headers: [tableVersionHeader({ server: 'p', table: 't', ...noVersions, ...versions })],
+    }
+  }
+  const peers = [pyiceberg, startJava()]
+  const expectRows = async (rows: readonly object[]) => {
+    for (const peer of peers) expect((await peer('scan', table)).rows.sort(byId)).toEqual(rows)
+  }
+  let rows = [1, 2, 3].map((id): Record<string, number> => ({ id, a: id }))
+  await sink.put(rows.map((row) => recordOf({ version: 1 }, row)))
+  for (const load of [10, 20]) {
+    const versions = { version: load + 1, reloaded: load, replaced: load, loaded: load }
+    const next = rows.slice(1).map(({ id = 0 }) => ({ id, [`c${load}`]: id }))
+    const [before] = await sink.commit()
+    await sink.put(next.map((row) => recordOf(versions, row)))
+    await expectRows(rows)
+    await eventually('the end of the reload', async () => {
+      await sink.put()
+      return (await sink.commit())[0]?.offset !== before?.offset || undefined
+    })
+    await expectRows(next)
+    rows = next
+  }
 })
 
 it("Iceberg's Java library reads a mirror, and its compaction cannot undo a delete", async () => {

@@ -76,8 +76,9 @@ export interface SinkTaskContext<Keys> extends TaskContext<Keys> {
    * every record that the topic has now. Where the context has `setAside`, a `ConnectError` that is
    * not retriable sets the topic's tables aside until another attempt succeeds. Any other error is
    * treated like one of `put`.
-   * @param record The position of a record in the current `put`. The worker commits no offset beyond
-   * it until the action has succeeded, so a task that takes over receives that record again.
+   * @param record The position of a record in the current `put`, or one that `open` returns. The
+   * worker commits no offset beyond it until the action has succeeded, so a task that takes over
+   * receives that record again.
    * @param id Identifies the action within the topic. Another call only replaces `record`.
    */
   afterBacklog(record: PartitionOffset, id: string, action: () => Promise<void>): void

@@ -33,6 +33,8 @@ export interface SnapshotDraft {
   readonly properties: Properties
   /** Applies before the snapshot, in the same commit. */
   readonly change?: TableChange
+  /** Rewrites the whole commit before it is sent. */
+  readonly finish?: ((change: TableChange) => TableChange) | undefined
 }
 
 /** A manifest that has been written, but has no sequence number before it is committed. */
@@ -88,10 +90,11 @@ export class SnapshotWriter {
     await this.#table.files.write(location, list)
     const { requirements, updates } = appendChange(metadata, branch, snapshot, draft.properties)
     this.#attempts++
-    const outcome = await this.#table.commit({
+    const change = {
       requirements: [...requirements, ...(draft.change?.requirements ?? [])],
       updates: [...(draft.change?.updates ?? []), ...updates],
-    })
+    }
+    const outcome = await this.#table.commit(draft.finish?.(change) ?? change)
     this.#hasUnknownAttempt ||= outcome === 'unknown'
     if (outcome !== 'committed') return false
     // A catalog that is not atomic may acknowledge this attempt, and keep one that was in flight.

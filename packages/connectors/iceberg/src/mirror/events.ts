@@ -3,6 +3,7 @@ import { ConnectError, DataError, type SinkRecord } from '@naru/connect-api'
 import { type DataSchema, isStruct, nullData, type SchemaAndValue, type Value } from '@naru/data'
 import { getOwn } from '@naru/data/internal'
 import {
+  isAbsent,
   isPlaceholder,
   mayHavePlaceholders,
   type TableVersion,
@@ -18,7 +19,7 @@ export interface RowEvent {
   readonly topic: string
   readonly timestamp: number | undefined
   readonly version: TableVersion | undefined
-  /** The key columns, sorted. Empty unless the event is a write or a delete. */
+  /** The key columns, sorted. Empty if the event has no key. */
   readonly keyNames: readonly string[]
   /** A struct that has the key columns, and perhaps others. */
   readonly key: SchemaAndValue
@@ -91,6 +92,7 @@ export function eventOf(record: SinkRecord, options: EventOptions): RowEvent | s
   if (unknownKey) throw new DataError(`The value of key field ${unknownKey} is unavailable`)
   const unavailable = op === 'write' ? unknown.filter((name) => !names.includes(name)) : []
   const keyed = { ...keyless, op, keyNames: names.toSorted(), key, unavailable }
+  if (isAbsent(record.headers)) return { ...keyed, op: 'none' }
   if (unavailable.length === 0) return keyed
   // Only the old row has the values, and its partition may be ahead. Naru's sources send them
   // later.

@@ -30,7 +30,7 @@ export interface DeltaContext {
   readonly index: KeyIndex
 }
 
-export interface DeltaContent extends Pick<SnapshotDraft, 'properties' | 'change'> {
+export interface DeltaContent extends Pick<SnapshotDraft, 'properties' | 'change' | 'finish'> {
   readonly shaper: RowShaper
   readonly changes: NetChanges
   /** If there are any, every file is rewritten. */
@@ -109,6 +109,7 @@ export class RowDelta {
       ],
       removed: removedFiles(files, kept),
       properties,
+      finish: content.finish,
       ...(change && { change }),
     })
   }

@@ -7,11 +7,11 @@ import { ConnectError, DataError } from '@naru/connect-api'
 import { type DataSchema, parseJson, type SchemaAndValue } from '@naru/data'
 import { fromEnvelopeSchema, toEnvelopeSchema } from '@naru/data/internal'
 import {
+  type CopyVersions,
   initialValueOf,
   isObsolete,
   sourceNameOf,
   unknownValue,
-  type Versions,
   withLoadVersions,
 } from '@naru/relational'
 import type { Properties } from '../spec/metadata.ts'
@@ -25,7 +25,7 @@ export interface SourceColumn {
   readonly initial?: string | undefined
 }
 
-export interface SourceState extends Versions {
+export interface SourceState extends CopyVersions {
   /** A result of `sourceNameOf`. The topic identifies a source without table versions. */
   readonly table: string
   readonly topic: string
@@ -36,7 +36,17 @@ export interface SourceState extends Versions {
   readonly dropped: readonly (readonly [string, number])[]
 }
 
+/** See `draft.ts`. */
+export interface Draft {
+  /** The table's last sequence number when the draft was opened. */
+  readonly baseSequence: number
+  /** Set once the draft has other columns than the table, which then had the schema `baseId`. */
+  readonly schema?: { readonly id: number; readonly baseId: number }
+}
+
 export interface MirrorState {
+  /** If there is one, the other members describe it. */
+  readonly draft?: Draft | undefined
   /** The key columns, sorted. Empty until the first record with a key, also after a clear. */
   readonly key: readonly string[]
   readonly sources: readonly SourceState[]
@@ -53,8 +63,8 @@ export function stateProperty(branch: string): string {
 export function readState(properties: Properties, branch: string): MirrorState {
   const name = stateProperty(branch)
   try {
-    const { key, sources } = JSON.parse(properties[name] ?? '{"key":[],"sources":[]}')
-    return { key: [...key], sources: sources.map(withLoadVersions) }
+    const { key, sources, draft } = JSON.parse(properties[name] ?? '{"key":[],"sources":[]}')
+    return { key: [...key], sources: sources.map(withLoadVersions), ...(draft && { draft }) }
   } catch (cause) {
     throw new ConnectError(`The table property ${name} is malformed`, { cause })
   }

@@ -2,15 +2,26 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ConnectError } from '@naru/connect-api'
 import { isStruct, type SchemaAndValue } from '@naru/data'
-import { lacksRows, noVersions, sourceNameOf } from '@naru/relational'
+import {
+  advanceCopy,
+  endingLoad,
+  lacksRows,
+  noVersions,
+  type Rows,
+  sourceNameOf,
+  type Versions,
+} from '@naru/relational'
 import { type Evolution, type EvolutionOptions, evolveSchema } from '../records/evolution.ts'
 import { currentSchema, headOf, type TableMetadata } from '../spec/metadata.ts'
 import { columnsOf, type Field, type Schema } from '../spec/schema.ts'
 import { type Backfill, type ColumnChanges, compareColumns } from './columns.ts'
+import { hasDiverged } from './draft.ts'
 import { fieldsOf, type NamedSchema, type RowEvent, type Struct } from './events.ts'
 import {
+  type Draft,
   isOvertaken,
   type MirrorState,
+  mirrorPolicy,
   readState,
   type SourceState,
   sourceOf,
@@ -23,7 +34,7 @@ import {
 export interface Transition {
   readonly state: MirrorState
   readonly evolution: Evolution | undefined
-  /** Whether all rows are deleted. */
+  /** Whether all rows are deleted: from the draft, if `state` has one. */
   readonly clears: boolean
   readonly backfills: readonly Backfill[]
 }
@@ -57,6 +68,35 @@ export function planTransition(
   const isSame = isDeepStrictEqual(JSON.parse(JSON.stringify(transition.state)), state)
   return isSame && transition.evolution === undefined ? undefined : transition
 }
+
+/**
+ * Ends a load whose records all tasks have stored, and publishes the draft after the last one.
+ * Returns undefined if another task has done so, or a later load has begun.
+ * @param table The table as its readers see it.
+ * @throws ConnectError if that would undo the work of another writer.
+ */
+export function planCompletion(
+  table: TableMetadata,
+  { source, load }: { readonly source: string; readonly load: number },
+  { name, branch }: Pick<TransitionOptions, 'name' | 'branch'>,
+): Transition | undefined {
+  const { key, draft, ...state } = readState(table.properties, branch)
+  const ended = state.sources.find((it) => it.table === source && endingLoad(it) === load)
+  if (ended === undefined) return undefined
+  const sources = state.sources.map((it) => (it === ended ? { ...it, load: undefined } : it))
+  const isLast = sources.every((it) => it.load === undefined)
+  const isAccepted = Number(table.properties[acceptedProperty]) >= load
+  if (isLast && draft && !isAccepted && hasDiverged(table, branch, draft)) {
+    throw new ConnectError(`Another writer has changed ${name} during a reload of ${source}`, {
+      hint: `To discard its changes, set the table property ${acceptedProperty}=${load}, and restart the task.`,
+    })
+  }
+  const next = { key, sources, draft: isLast ? undefined : draft }
+  return { state: next, evolution: undefined, clears: false, backfills: [] }
+}
+
+/** The last version before which the source table has no row that is sure to remain. */
+const emptiedAt = ({ cleared, replaced }: Versions) => Math.max(cleared, replaced)
 
 /** The fields of an event's row and of its key, which the row may lack, as one struct. */
 export function fullRowOf(event: RowEvent, isKept = (_: string) => true): SchemaAndValue {
@@ -123,10 +163,10 @@ class Planner {
   plan(): Transition {
     const before = this.#before
     const changes = this.#compareColumns()
-    const versions = this.#nextVersions(changes)
-    const isCleared = versions.cleared > before.cleared
-    const clears = isCleared && this.#hasOlderRows(versions.cleared)
-    const key = this.#nextKey(isCleared ? [] : this.#state.key, versions.cleared)
+    const { versions, ...step } = this.#advance(changes)
+    const isCleared = emptiedAt(versions) > emptiedAt(before)
+    const clears = step.clears || step.resetsSeen
+    const key = this.#nextKey(isCleared ? [] : this.#state.key, emptiedAt(versions))
     const evolution = this.#evolve(changes, key, isCleared)
     const columnOf = columnFinder(evolution?.schema ?? this.#schema, this.#options)
     // A field without a column stays new, so that it is backfilled once it has one.
@@ -143,7 +183,19 @@ class Planner {
     const sources = this.#state.sources.map((each) => (each === this.#known ? source : each))
     if (this.#known === undefined) sources.push(source)
     const backfills = clears ? [] : (changes?.backfills ?? []).filter(({ name }) => columnOf(name))
-    return { state: { key, sources }, evolution, clears, backfills }
+    const replacesValues = this.#isResent && versions.load !== undefined && evolution !== undefined
+    const draft = this.#nextDraft(!step.clears && (step.resetsSeen || replacesValues), evolution)
+    return { state: { key, sources, draft }, evolution, clears, backfills }
+  }
+
+  #nextDraft(isNeeded: boolean, evolution: Evolution | undefined): Draft | undefined {
+    const table = this.#table
+    const opens = isNeeded && headOf(table, this.#options.branch) !== undefined
+    const opened = opens ? { baseSequence: table['last-sequence-number'] } : undefined
+    const draft: Draft | undefined = this.#state.draft ?? opened
+    if (draft === undefined || evolution === undefined) return draft
+    const baseId = draft.schema?.baseId ?? table['current-schema-id']
+    return { ...draft, schema: { id: evolution.schema['schema-id'], baseId } }
   }
 
   get #describedVersion(): number {
@@ -193,49 +245,50 @@ class Planner {
     return changes
   }
 
-  #nextVersions(changes: ColumnChanges | undefined): SourceState {
+  #advance(changes: ColumnChanges | undefined) {
     const before = this.#before
-    const { version: header, keyNames } = this.#event
-    if (header === undefined) return before
-    if (this.#known && header.rewritten > before.rewritten && lacksRows(header))
+    const { version: header, topic } = this.#event
+    if (header === undefined) return { versions: before, clears: false, resetsSeen: false }
+    // Rows that lose their key can never be replaced, so the load starts again without them.
+    const losesKey = header.reloaded > emptiedAt(before) && this.#losesKey(changes)
+    const event = losesKey ? { ...header, replaced: header.reloaded } : header
+    const from = losesKey ? Math.min(before.version, header.reloaded - 1) : before.version
+    const rows = this.#rowsBefore(event)
+    const step = advanceCopy({ ...before, version: from }, event, rows, mirrorPolicy)
+    // The rows from between a truncation and a rewrite may be yet to come.
+    if (this.#known && (step.obstacle === 'not-reloaded' || (step.clears && lacksRows(event))))
       this.#doubt('rows have changed without events, and the source cannot reload them')
-    const { key } = this.#state
-    const hasOtherKey = keyNames.length > 0 && key.length > 0 && !isDeepStrictEqual(key, keyNames)
-    const isKey = (column: Field) => key.some((name) => this.#columnOf(name) === column)
-    // Rows that lose their key can never be replaced, so the reload starts from an empty table.
-    const losesKey = this.#isResent && (hasOtherKey || changes?.removed.some(isKey))
-    return {
-      ...before,
-      table: sourceNameOf(header),
-      topic: header.version > before.version ? this.#event.topic : before.topic,
-      version: Math.max(before.version, header.version),
-      cleared: Math.max(
-        before.cleared,
-        header.cleared,
-        header.replaced,
-        losesKey ? header.reloaded : 0,
-      ),
-      rewritten: Math.max(before.rewritten, header.rewritten),
-      reloaded: Math.max(before.reloaded, header.reloaded),
+    if (step.obstacle === 'shared') {
+      const names = this.#others.map((it) => it.table || it.topic).join(', ')
+      this.#doubt(
+        `its rows are gone, but other tables have rows in the same copy (${names})`,
+        ` If the others no longer write, as after a change of topic.prefix, instead remove them from "sources" in the table property ${stateProperty(this.#options.branch)}, and restart the task.`,
+      )
     }
+    const versions: SourceState = {
+      ...before,
+      ...step.versions,
+      table: sourceNameOf(header),
+      topic: header.version > before.version ? topic : before.topic,
+      version: Math.max(before.version, header.version),
+    }
+    return { ...step, versions }
   }
 
-  /** Whether the rows of the table are those that a clear of the source has deleted. */
-  #hasOlderRows(cleared: number): boolean {
-    if (this.#others.length > 0) {
-      if (this.#known || this.#event.op === 'truncate') {
-        const names = this.#others.map(({ table, topic }) => table || topic).join(', ')
-        const property = stateProperty(this.#options.branch)
-        this.#doubt(
-          `its rows are gone, but other tables have rows in the same copy (${names})`,
-          ` If the others no longer write, as after a change of topic.prefix, instead remove them from "sources" in the table property ${property}, and restart the task.`,
-        )
-      }
-      return false
-    }
-    if (this.#known !== undefined || this.#event.op === 'truncate') return true
+  /** The config can name other key columns than those whose changes the source reports. */
+  #losesKey(changes: ColumnChanges | undefined): boolean {
+    const [{ key }, { keyNames }] = [this.#state, this.#event]
+    const hasOtherKey = keyNames.length > 0 && key.length > 0 && !isDeepStrictEqual(key, keyNames)
+    const isKey = (column: Field) => key.some((name) => this.#columnOf(name) === column)
+    return this.#isResent && (hasOtherKey || changes?.removed.some(isKey) === true)
+  }
+
+  #rowsBefore(event: Versions): Rows {
+    const isDated = this.#known !== undefined || this.#event.op === 'truncate'
+    if (this.#others.length > 0) return isDated ? 'shared' : 'none'
     // The first version that a table sees may name a clear from before someone loaded the table.
-    return (headOf(this.#table, this.#options.branch)?.['timestamp-ms'] ?? Infinity) < cleared
+    const writtenMs = headOf(this.#table, this.#options.branch)?.['timestamp-ms'] ?? Infinity
+    return isDated || writtenMs < emptiedAt(event) ? 'own' : 'none'
   }
 
   #nextKey(stored: readonly string[], cleared: number): readonly string[] {

@@ -59,6 +59,7 @@ export type Requirement =
 export type Update =
   | { readonly action: 'add-snapshot'; readonly snapshot: Snapshot }
   | ({ readonly action: 'set-snapshot-ref'; readonly 'ref-name': string } & SnapshotRef)
+  | { readonly action: 'remove-snapshot-ref'; readonly 'ref-name': string }
   | { readonly action: 'remove-snapshots'; readonly 'snapshot-ids': readonly SnapshotId[] }
   | { readonly action: 'set-properties'; readonly updates: Properties }
   | { readonly action: 'add-schema'; readonly schema: Schema; readonly 'last-column-id': number }

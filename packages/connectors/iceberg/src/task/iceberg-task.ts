@@ -30,6 +30,7 @@ export type IcebergContext = TableContext &
     | 'topicId'
     | 'checkOffset'
     | 'partitionCount'
+    | 'afterBacklog'
   >
 
 interface Assignment extends SourcePartition {
@@ -119,6 +120,8 @@ export class IcebergTask implements SinkTask {
         const offset = stored.reduce((a, b) => (a < b ? a : b))
         source.last = offset - 1n
         starts.push({ topic, partition, offset })
+        // The record that ended a load is not delivered again.
+        for (const writer of writers) if (writer) this.#awaitLoads(writer, source, offset)
       }
     }
     return starts
@@ -204,6 +207,7 @@ export class IcebergTask implements SinkTask {
         if (!writer.knows(source)) await writer.check(source, this.#context)
         if (offset >= (writer.storedOffset(source) ?? 0n))
           writes.push([writer, await writer.prepare(record, batch)])
+        this.#awaitLoads(writer, source, offset)
       }
     } catch (error) {
       if (!(error instanceof DataError)) throw error
@@ -257,6 +261,17 @@ export class IcebergTask implements SinkTask {
     } catch (error) {
       this.#setAside(firsts, error)
       await this.#tables.close(writer)
+    }
+  }
+
+  #awaitLoads(writer: TableWriter, { topic, partition }: Assignment, offset: bigint): void {
+    const { name } = writer.table
+    for (const load of writer.endingLoads) {
+      if (load.topic !== topic) continue
+      // An idle writer may have been closed by then.
+      const complete = async () => (await this.#tables.load(name))?.completeLoad(load)
+      const id = `${name} ${load.source} ${load.load}`
+      this.#context.afterBacklog({ topic, partition, offset }, id, complete)
     }
   }
 

@@ -252,7 +252,7 @@ describe('table-wide changes', () => {
 
   it('a reload replaces a retyped key column, and the rows with it', async () => {
     const harness = await filled(2)
-    const version = { version: 2, rewritten: 2, reloaded: 2 }
+    const version = { version: 2, rewritten: 2, reloaded: 2, loaded: 2 }
     harness.emit({ columns: { id: { type: 'string' }, v: text }, version }, 'r', { id: '1' })
     await harness.drain()
     expect(await harness.rows()).toEqual([{ id: '1', v: null }])
@@ -364,5 +364,49 @@ describe('table-wide changes', () => {
       harness.send({ key: schemaless({ id: timestamp }), value: schemaless({ v: 'x' }), timestamp })
     await harness.drain()
     expect((await harness.rows()).map(({ id }) => id)).toEqual([1, 6])
+  })
+})
+
+describe('a reload', () => {
+  const load = { rewritten: 5, reloaded: 5 }
+
+  it.each<[string, Origin, (id: number) => Record<string, Value>]>([
+    ['lost rows', { ...plain, version: { replaced: 5 } }, (id) => ({ id: id + 1, v: 'x' })],
+    ['a renamed column', { columns: { id: int, w: text } }, (id) => ({ id, w: `v${id}` })],
+    ['a retyped column', { columns: { id: int, v: int } }, (id) => ({ id, v: id })],
+    ['a new key', { ...plain, key: ['v'], version: { replaced: 5 } }, (id) => ({ id, v: `${id}` })],
+  ])(
+    'for %s shows the old rows until every partition has delivered it',
+    async (_, origin, rowOf) => {
+      const harness = await filled(2)
+      const before = await harness.rows()
+      const version = { ...origin.version, ...load, version: 5 }
+      harness.emit({ ...origin, version }, 'r', rowOf(2), 1)
+      harness.emit({ ...origin, version: { ...version, version: 6, loaded: 5 } }, 'r', rowOf(1))
+      await harness.drain([0])
+      await harness.compact()
+      expect(await harness.rows()).toEqual(before)
+      // This task stops after its commit, so the next receives no record.
+      await (await harness.start()).poll()
+      expect(await harness.rows()).toEqual(before)
+      await harness.drain()
+      expect(await harness.rows()).toEqual([1, 2].map(rowOf))
+      expect(Object.keys(harness.catalog.metadataOf('db.t').refs)).toEqual(['main'])
+    },
+  )
+
+  it('does not undo the commit of another writer, until an operator accepts that', async () => {
+    const harness = await filled(2)
+    harness.emit({ ...plain, version: { ...load, version: 6, replaced: 5, loaded: 5 } }, 'd', {
+      id: 9,
+    })
+    await (await harness.start()).poll()
+    const { table } = harness
+    const append = { schemaId: 0, added: [], removed: [], properties: {} }
+    await new SnapshotWriter(table, 'main').attempt(table.metadata, append)
+    await expectStop(harness, 'Another writer has changed db.t')
+    harness.setProperty('naru.accepted-version', '5')
+    await harness.drain()
+    expect(await harness.rows()).toEqual([])
   })
 })

@@ -1,22 +1,34 @@
 import { hash } from 'node:crypto'
 import { ConnectError, DataError, RetriableError, type SinkRecord } from '@naru/connect-api'
 import type { DataSchema } from '@naru/data'
+import { endingLoad } from '@naru/relational'
 import type { OffsetRange } from '../commit/offsets.ts'
 import type { Table } from '../commit/table.ts'
 import { tableSettings } from '../keys.ts'
 import { type Change, collapse, type NetChanges } from '../mirror/changes.ts'
+import { redirect, withDraft } from '../mirror/draft.ts'
 import { type EventOptions, eventOf, type RowEvent } from '../mirror/events.ts'
 import { KeyIndex } from '../mirror/key-index.ts'
 import { type DeltaContext, RowDelta } from '../mirror/row-delta.ts'
 import { RowShaper } from '../mirror/row-shaper.ts'
-import { readState, stateProperty } from '../mirror/state.ts'
-import { identifiersOf, planTransition, type Transition } from '../mirror/transition.ts'
+import { type MirrorState, readState, stateProperty } from '../mirror/state.ts'
+import {
+  identifiersOf,
+  planCompletion,
+  planTransition,
+  type Transition,
+} from '../mirror/transition.ts'
 import { FileLister } from '../read/live-files.ts'
 import { schemaRequirements } from '../records/evolution.ts'
-import { currentSchema, defaultSpec, type TableMetadata } from '../spec/metadata.ts'
+import {
+  currentSchema,
+  defaultSpec,
+  type TableChange,
+  type TableMetadata,
+} from '../spec/metadata.ts'
 import { Layout } from './layout.ts'
 import { eventOptionsOf, transitionOptionsOf } from './mirror-table.ts'
-import { TableWriter, type WriterContext } from './table-writer.ts'
+import { type EndingLoad, TableWriter, type WriterContext } from './table-writer.ts'
 
 /** What the writer derives from one state of the table. */
 interface View {
@@ -44,6 +56,7 @@ export class MirrorWriter extends TableWriter {
   #view: View
   #buffer: Buffered[] = []
   #bufferedBytes = 0
+  #ending: { readonly metadata: TableMetadata; readonly loads: EndingLoad[] } | undefined
 
   constructor(table: Table, context: WriterContext) {
     super(table, context)
@@ -51,7 +64,24 @@ export class MirrorWriter extends TableWriter {
     const { branch } = tableSettings(config, table.name)
     const index = new KeyIndex(table, indexBudget)
     this.#delta = { table, branch, config, lister: new FileLister(table), index }
-    this.#view = this.#viewOf(table.metadata)
+    this.#view = this.#viewOf(this.#metadata)
+  }
+
+  override get endingLoads(): readonly EndingLoad[] {
+    const { metadata } = this.table
+    if (this.#ending?.metadata !== metadata) {
+      const loads = readState(metadata.properties, this.#delta.branch).sources.flatMap((it) => {
+        const load = endingLoad(it)
+        return load === undefined ? [] : { topic: it.topic, source: it.table, load }
+      })
+      this.#ending = { metadata, loads }
+    }
+    return this.#ending.loads
+  }
+
+  override async completeLoad(load: EndingLoad): Promise<void> {
+    const options = { name: this.table.name, branch: this.#delta.branch }
+    await this.#transit(() => planCompletion(this.table.metadata, load, options))
   }
 
   async prepare(record: SinkRecord, batch: unknown): Promise<() => void> {
@@ -81,7 +111,8 @@ export class MirrorWriter extends TableWriter {
     const { table } = this
     const delta = new RowDelta(this.#delta)
     let net: { view: View; changes: NetChanges } | undefined
-    await table.update(async (metadata) => {
+    await table.update(async () => {
+      const metadata = this.#metadata
       const state = this.offsets.stateOf(metadata.properties, ranges)
       if (state !== 'pending') {
         await delta.writer.abandon()
@@ -92,7 +123,8 @@ export class MirrorWriter extends TableWriter {
       if (net?.view !== view) net = { view, changes: collapse(this.#currentChanges()) }
       const properties = this.offsets.advance(metadata.properties, ranges)
       const change = { requirements: schemaRequirements(metadata), updates: [] }
-      const content = { ...net, shaper: view.shaper, backfills: [], properties, change }
+      const finish = this.#redirection(readState(metadata.properties, this.#delta.branch))
+      const content = { ...net, shaper: view.shaper, backfills: [], properties, change, finish }
       return delta.attempt(metadata, content, view.id).catch(asFailure)
     })
     this.#release()
@@ -131,35 +163,48 @@ export class MirrorWriter extends TableWriter {
   /** Applies the table-wide change that an event needs, in a snapshot of its own. */
   async #follow(event: RowEvent, batch: unknown): Promise<void> {
     await this.refreshOnce(batch)
-    if (this.#plan(event) !== undefined) {
-      let delta = new RowDelta(this.#delta)
-      // Whatever the outcome of a commit, the next attempt finds out whether the change is there.
-      await this.table.update(async (metadata) => {
-        // A snapshot that is in the table must keep its files, even if another one is needed.
-        if (delta.writer.isIn(metadata)) delta = new RowDelta(this.#delta)
-        const transition = this.#plan(event)
-        if (transition === undefined) await delta.writer.abandon()
-        else if (await this.#apply(delta, metadata, transition, event))
-          delta = new RowDelta(this.#delta)
-        return transition === undefined
-      })
-    }
+    if (this.#plan(event) !== undefined) await this.#transit(() => this.#plan(event), event)
     this.#refreshView()
     this.#markReady(event)
   }
 
-  async #apply(delta: RowDelta, metadata: TableMetadata, transition: Transition, event: RowEvent) {
+  async #transit(plan: () => Transition | undefined, event?: RowEvent): Promise<void> {
+    let delta = new RowDelta(this.#delta)
+    // Whatever the outcome of a commit, the next attempt finds out whether the change is there.
+    await this.table.update(async (metadata) => {
+      // A snapshot that is in the table must keep its files, even if another one is needed.
+      if (delta.writer.isIn(metadata)) delta = new RowDelta(this.#delta)
+      const transition = plan()
+      if (transition === undefined) await delta.writer.abandon()
+      else if (await this.#apply(delta, transition, event)) delta = new RowDelta(this.#delta)
+      return transition === undefined
+    })
+  }
+
+  /** The table as of its last refresh, or its draft. */
+  get #metadata(): TableMetadata {
+    return withDraft(this.table.metadata, this.#delta.branch)
+  }
+
+  #redirection({ draft }: MirrorState): (change: TableChange) => TableChange {
+    const { metadata } = this.table
+    return (change) => redirect(metadata, this.#delta.branch, draft, change)
+  }
+
+  async #apply(delta: RowDelta, transition: Transition, event: RowEvent | undefined) {
+    const metadata = this.#metadata
     const { state, evolution, clears, backfills } = transition
     const schema = evolution?.schema ?? currentSchema(metadata)
     const definition = { schema, spec: defaultSpec(metadata), properties: metadata.properties }
     const shaper = new RowShaper(new Layout(definition, this.context.config), state)
     // An invalid record must not leave columns behind, unless its version vouches for them.
-    if (event.version === undefined) shaper.shape(event, { bytes: 0 })
+    if (event && event.version === undefined) shaper.shape(event, { bytes: 0 })
     const properties = { [stateProperty(this.#delta.branch)]: JSON.stringify(state) }
     const change = evolution?.change ?? { requirements: schemaRequirements(metadata), updates: [] }
-    const content = { shaper, changes: { clears, byKey: new Map() }, backfills, properties, change }
+    const [changes, finish] = [{ clears, byKey: new Map() }, this.#redirection(state)]
+    const content = { shaper, changes, backfills, properties, change, finish }
     const scope = hash('sha256', JSON.stringify([schema, definition.spec, backfills]))
-    if (clears || backfills.length > 0) {
+    if ((clears && !state.draft) || backfills.length > 0) {
       const { name: table, context } = this.table
       const columns = backfills.map(({ name }) => name).join()
       context.logger.info(clears ? 'iceberg-table-clearing' : 'iceberg-backfilling', {
@@ -173,7 +218,7 @@ export class MirrorWriter extends TableWriter {
   #plan(event: RowEvent): Transition | undefined {
     const { name, metadata } = this.table
     const options = transitionOptionsOf(name, metadata.properties, this.context.config)
-    return planTransition(metadata, event, options)
+    return planTransition(this.#metadata, event, options)
   }
 
   /** Without a version, only the order of a single partition says which rows are older. */
@@ -215,7 +260,7 @@ export class MirrorWriter extends TableWriter {
   }
 
   #refreshView(): View {
-    const { metadata } = this.table
+    const metadata = this.#metadata
     if (this.#viewId(metadata) !== this.#view.id) this.#view = this.#viewOf(metadata)
     return this.#view
   }

@@ -23,9 +23,11 @@ const typedValue = (type: string, number: number): Value =>
 /** A table and its source connector, as TABLE-VERSIONS.md describes them. */
 class Source {
   rows: SourceRow[] = []
+  /** The ids of the rows that have been deleted or truncated at some time. */
+  readonly removed = new Set<unknown>()
   columns: Record<string, DataSchema> = { id: { type: 'int32' }, alt: { type: 'int32' } }
   #key = 'id'
-  #version = { version: 1, cleared: 0, rewritten: 0, reloaded: 0 }
+  #version = { version: 1, cleared: 0, rewritten: 0, reloaded: 0, replaced: 0, loaded: 0 }
   /** The rows that the current reload has yet to send. */
   #unsent: SourceRow[] = []
   #names = new Set<string>()
@@ -46,12 +48,17 @@ class Source {
   reload(count: number): void {
     for (const row of this.#unsent.splice(0, count))
       if (this.rows.includes(row)) this.#emit('r', row)
+    const { version, reloaded, loaded } = this.#version
+    if (this.#unsent.length > 0 || loaded === reloaded) return
+    Object.assign(this.#version, { version: version + 1, loaded: reloaded })
+    this.#emit(this.rows.length > 0 ? 'r' : 'd', this.rows[0] ?? { id: 99, alt: 99 })
   }
 
   #change(): void {
     const id = this.#below(12)
     const old = this.rows.find((row) => row['id'] === id)
     if (old !== undefined && this.#below(3) === 0) {
+      this.removed.add(id)
       this.rows = this.rows.filter((row) => row !== old)
       // Compaction of the topic may leave only the tombstone.
       if (this.#below(2) === 0) this.#emit('d', old)
@@ -83,11 +90,12 @@ class Source {
     }
     raise()
     if (action === 0) {
+      for (const row of this.rows) this.removed.add(row['id'])
       this.rows = []
       raise('cleared')
     } else if (action === 1) {
       this.#key = this.#key === 'id' ? 'alt' : 'id'
-      raise('cleared', 'rewritten', 'reloaded')
+      raise('replaced', 'rewritten', 'reloaded')
     } else if (column === undefined) {
       const initial = this.#below(3) === 0 ? null : this.#below(1000)
       this.columns[name] = { type: 'int32', optional: true, default: initial }
@@ -119,6 +127,17 @@ class Source {
   #emit(op: Parameters<MirrorHarness['emit']>[1], row: Record<string, Value | undefined>): void {
     const origin = { columns: this.columns, key: [this.#key], version: this.#version }
     this.#harness.emit(origin, op, row, Number(row[this.#key] ?? this.#below(3)) % 3)
+  }
+}
+
+/** Returns a check that no row has left the table unless it has left the source. */
+function readerOf(harness: MirrorHarness, source: Source): () => Promise<void> {
+  let seen: unknown[] = []
+  return async () => {
+    if (!harness.catalog.tables.has('db.t')) return
+    const ids = (await harness.rows()).map(({ id }) => id)
+    expect(seen.filter((id) => !ids.includes(id) && !source.removed.has(id))).toEqual([])
+    seen = ids
   }
 }
 
@@ -158,10 +177,9 @@ async function simulate(seed: number): Promise<void> {
   const maintain = async () => {
     if (!catalog.tables.get('db.t')?.refs['main']) return
     await attempt(undefined, () => harness.compact())
-    const ids = catalog
-      .metadataOf('db.t')
-      .snapshots.slice(0, -1)
-      .map((it) => it['snapshot-id'])
+    const { snapshots, refs } = catalog.metadataOf('db.t')
+    const heads = Object.values(refs).map((it) => it['snapshot-id'])
+    const ids = snapshots.map((it) => it['snapshot-id']).filter((id) => !heads.includes(id))
     const update = { action: 'remove-snapshots', 'snapshot-ids': ids } as const
     if (below(2) === 0) catalog.apply('db.t', { requirements: [], updates: [update] })
   }
@@ -172,6 +190,7 @@ async function simulate(seed: number): Promise<void> {
     if (below(15) === 0) await maintain()
     return commitFaults[below(6 * commitFaults.length)]
   }
+  const checkReader = readerOf(harness, source)
   for (let step = 0; step < 100; step++) {
     source.step()
     clock.timeMs += below(700)
@@ -185,6 +204,7 @@ async function simulate(seed: number): Promise<void> {
       if (below(2) === 0) await attempt(task, task.close)
     } else if (action <= 5) await attempt(task, task.commitOffsets)
     await pollOne()
+    await attempt(undefined, checkReader)
   }
   source.reload(Infinity)
   catalog.storeFails = () => false

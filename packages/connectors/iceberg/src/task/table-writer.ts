@@ -15,6 +15,13 @@ export interface WriterContext
 /** Adds a record that is known to fit to the next commit. */
 export type PreparedWrite = () => Promise<void> | void
 
+/** A load of a source table whose records are all in its topic. */
+export interface EndingLoad {
+  readonly topic: string
+  readonly source: string
+  readonly load: number
+}
+
 interface Progress {
   /** The offset that the table stores, as far as this writer knows. */
   stored: bigint | undefined
@@ -79,6 +86,13 @@ export abstract class TableWriter implements AsyncDisposable {
    * Frees memory without a commit, if that is possible, until the task's usage is at most `bytes`.
    */
   async spill(_bytes: number): Promise<void> {}
+
+  get endingLoads(): readonly EndingLoad[] {
+    return []
+  }
+
+  /** Shows readers the result of a load, once all tasks have stored its records. */
+  async completeLoad(_load: EndingLoad): Promise<void> {}
 
   async commit(): Promise<void> {
     const ranges: OffsetRange[] = [...this.#progress].flatMap(([source, { stored, last }]) =>

@@ -62,6 +62,7 @@ export class Harness {
 
   async start(partitions = [...this.logs.keys()], connectorName = 'sink') {
     const { catalog, clock, random, logs, committed, failures } = this
+    const waits = new Map<string, { ends: number[]; action: () => Promise<void> }>()
     const task = await IcebergTask.start({
       config: configure(icebergSink, this.#config),
       connectorName,
@@ -76,6 +77,9 @@ export class Harness {
       setAside: failures && ((failure) => void failures.push(failure)),
       reportDropped: (_, reason) => void this.dropped.push(reason),
       partitionCount: async () => logs.length,
+      afterBacklog: (_, id, action) => {
+        if (!waits.has(id)) waits.set(id, { ends: logs.map(({ length }) => length), action })
+      },
       topicId: async () => this.topicId,
       checkOffset: async ({ offset, history = this.history }) => {
         if (offset > 0n && history < this.history) throw new Error(`Offset ${offset} was lost`)
@@ -101,6 +105,11 @@ export class Harness {
         const consumed = [...positions].map(([partition, offset]) => ({ topic, partition, offset }))
         for (const { partition, offset } of await task.preCommit(consumed))
           committed[partition] = offset
+        for (const [id, { ends, action }] of waits) {
+          if (ends.some((end, partition) => (committed[partition] as bigint) < end)) continue
+          await action()
+          waits.delete(id)
+        }
       },
       close: () => task.close(assigned),
     }

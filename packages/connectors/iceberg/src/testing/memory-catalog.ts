@@ -182,6 +182,10 @@ function applyUpdate(table: TableMetadata, update: Update): TableMetadata {
       const { action: _, 'ref-name': name, ...ref } = update
       return { ...table, refs: { ...table.refs, [name]: ref } }
     }
+    case 'remove-snapshot-ref': {
+      const { [update['ref-name']]: _, ...refs } = table.refs
+      return { ...table, refs }
+    }
     case 'remove-snapshots': {
       const isKept = (each: { 'snapshot-id': number | bigint }) =>
         !update['snapshot-ids'].includes(each['snapshot-id'])

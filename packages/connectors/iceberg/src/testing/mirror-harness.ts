@@ -10,7 +10,7 @@ import { icebergSink } from '../iceberg-sink.ts'
 import { writeRows } from '../mirror/file-output.ts'
 import { FileLister } from '../read/live-files.ts'
 import { scanTable } from '../read/scan.ts'
-import { currentSchema, defaultSpec, headOf } from '../spec/metadata.ts'
+import { currentSchema, defaultSpec, headOf, type TableChange } from '../spec/metadata.ts'
 import type { Row } from '../spec/partitioning.ts'
 import { Layout } from '../task/layout.ts'
 import { Harness } from './harness.ts'
@@ -29,6 +29,15 @@ const structOf = (columns: Columns, names = Object.keys(columns)): DataSchema =>
   type: 'struct',
   fields: names.map((name) => ({ name, schema: columns[name] as DataSchema })),
 })
+
+function asReplace({ requirements, updates }: TableChange): TableChange {
+  const relabeled = updates.map((each) => {
+    if (each.action !== 'add-snapshot') return each
+    const summary = { ...each.snapshot.summary, operation: 'replace' }
+    return { ...each, snapshot: { ...each.snapshot, summary } }
+  })
+  return { requirements, updates: relabeled }
+}
 
 export class MirrorHarness extends Harness {
   constructor(config: RawConfig = {}, seed = 1) {
@@ -78,6 +87,7 @@ export class MirrorHarness extends Harness {
     await task.close()
     this.clock.timeMs += 10_000
     await task.poll(0)
+    await task.commitOffsets()
   }
 
   /** The table as another engine has it. */
@@ -106,7 +116,13 @@ export class MirrorHarness extends Harness {
     const { data: removed } = await new FileLister(table).list(headOf(metadata, 'main'), [])
     const files = await writeRows(table, layout, config, scanTable(table, 'main'))
     const added = [{ format: layout.manifestFormat, files }]
-    const draft = { schemaId: schema['schema-id'], added, removed, properties: {} }
+    const draft = {
+      schemaId: schema['schema-id'],
+      added,
+      removed,
+      properties: {},
+      finish: asReplace,
+    }
     await new SnapshotWriter(table, 'main').attempt(metadata, draft)
   }
 
