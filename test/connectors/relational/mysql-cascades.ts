@@ -143,6 +143,19 @@ export function cascadeScenarios(createDatabase: () => Promise<TestDatabase>): v
     expect(await check()).toHaveLength(1)
   })
 
+  it('needs no reload for the actions during its snapshot', async () => {
+    await using db = await createDatabase()
+    const { source, reloads, write, snapshot, catchUp, settle, check } = await start(db)
+    await write(0, 40)
+    await source.next()
+    await write(1, 60)
+    await snapshot()
+    await catchUp()
+    await settle()
+    await check()
+    expect(reloads).toEqual([])
+  })
+
   it('reloads a child once for the actions from while it was stopped', async () => {
     await using db = await createDatabase()
     const { source, reloads, write, snapshot, catchUp, settle, check } = await start(db)

@@ -73,7 +73,7 @@ export async function openChunkSession(
 }
 
 /** Returns a check that the log has delivered all that is visible now. Writes nothing. */
-export function highWatermark(session: Session, cursor: LogCursor) {
+export function highWatermark(session: Session, cursor: Progress) {
   const hasGtids = binlogPosition(cursor.position).gtids !== undefined
   return (hasGtids ? gtidWatermarks : lockWatermarks)(session, cursor).watermark()
 }
@@ -83,8 +83,10 @@ export async function selectRows({ connection }: Session, sql: string): Promise<
   return (await connection.promise().query(options))[0] as unknown[][]
 }
 
+type Progress = Pick<LogCursor, 'position' | 'offset'>
+
 /** A GTID is owned while its transaction commits, and executed once its rows are visible. */
-function gtidWatermarks(session: Session, cursor: LogCursor): Watermarks {
+function gtidWatermarks(session: Session, cursor: Progress): Watermarks {
   const gtids = () => binlogPosition(cursor.position).gtids
   const select = async (expression: string, ...values: unknown[]) =>
     String((await session.query(`SELECT ${expression} AS value`, values))[0]?.['value'])
@@ -125,7 +127,7 @@ function rowWatermarks({ config }: SourceContext, session: Session, cursor: LogC
 }
 
 /** A transaction keeps its row locks until it is visible, so a locking read misses no change. */
-function lockWatermarks(session: Session, cursor: LogCursor): Watermarks {
+function lockWatermarks(session: Session, cursor: Progress): Watermarks {
   const [clause, isLocked] = session.isMariaDb
     ? ['LOCK IN SHARE MODE', lockWaitTimeout]
     : ['FOR SHARE', lockNowait]
@@ -155,7 +157,7 @@ function lockWatermarks(session: Session, cursor: LogCursor): Watermarks {
   }
 }
 
-function hasReached(cursor: LogCursor, end: BinlogPosition): boolean {
+function hasReached(cursor: Progress, end: BinlogPosition): boolean {
   const numberOf = (file: string) => Number(file.split('.').at(-1))
   const { file, pos } = binlogPosition(cursor.position)
   return file === end.file ? pos >= end.pos : numberOf(file) > numberOf(end.file)

@@ -11,6 +11,7 @@ import {
 import type { Session } from '../connection.ts'
 import { lostBinlogHint } from '../errors.ts'
 import { binlogPosition, currentPosition, findMissing, serverIdentity } from './binlog-position.ts'
+import { SnapshotView } from './cascades/snapshot-view.ts'
 import { Catalog, qualifiedName } from './catalog.ts'
 import { openChunkSession } from './chunk-session.ts'
 import { openLog } from './open-log.ts'
@@ -31,6 +32,7 @@ export class MySqlDatabase implements ChangeSource<unknown> {
   readonly #session: Session
   /** Whether the server stores the names of databases and tables in lower case. */
   readonly #foldsNames: boolean
+  #view: SnapshotView | undefined
 
   static async connect(context: SourceContext): Promise<MySqlDatabase> {
     const session = await openSession(context)
@@ -76,8 +78,10 @@ export class MySqlDatabase implements ChangeSource<unknown> {
     return currentPosition(this.#session)
   }
 
-  snapshot(): Promise<Snapshot<unknown>> {
-    return takeSnapshot(this.#context, this.#session)
+  async snapshot(): Promise<Snapshot<unknown>> {
+    const readsLog = this.#context.config['snapshot.mode'] !== 'initial_only'
+    if (readsLog) this.#view = await SnapshotView.connect(this.#context)
+    return takeSnapshot(this.#context, this.#session, this.#view)
   }
 
   async listTables(): Promise<string[]> {
@@ -88,7 +92,7 @@ export class MySqlDatabase implements ChangeSource<unknown> {
     // An offset that was set by hand, or that has GTIDs, may name no server or another one.
     const origin = await serverIdentity(this.#session)
     log.cursor.advance({ ...log.cursor.position, origin })
-    return openLog(this.#context, this.#session, log, this.#foldsNames)
+    return openLog(this.#context, this.#session, log, this.#foldsNames, this.#view)
   }
 
   openChunks(cursor: LogCursor): Promise<ChunkSession<unknown>> {

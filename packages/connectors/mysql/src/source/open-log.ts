@@ -5,6 +5,7 @@ import { binlogPosition } from './binlog-position.ts'
 import { BinlogReader } from './binlog-reader.ts'
 import { Binlog } from './binlog-stream.ts'
 import { Cascades } from './cascades/cascades.ts'
+import type { SnapshotView } from './cascades/snapshot-view.ts'
 import { CommittedEvents } from './committed-events.ts'
 import { createLookups } from './lookups.ts'
 import type { SourceContext } from './source-config.ts'
@@ -15,12 +16,13 @@ export function openLog(
   session: Session,
   log: LogState,
   foldsNames: boolean,
+  view: SnapshotView | undefined,
 ): ChangeLog {
   const { cursor } = log
   const binlog = new Binlog(context, session)
   const lookups = createLookups(context, session, binlog, cursor.position, foldsNames)
   const committed = new CommittedEvents(binlog, (error) => context.reportError(error))
-  const cascades = new Cascades(context, session, lookups, log)
+  const cascades = new Cascades(context, session, lookups, log, view?.follow(cursor))
   const reader = new BinlogReader(context, lookups, log, cascades)
   const events = committed.filter(binlog.follow(binlogPosition(cursor.position)))
   return { batches: explained(reader.read(events)) }

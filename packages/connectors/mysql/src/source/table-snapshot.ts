@@ -8,6 +8,7 @@ import {
 } from '@naru/relational'
 import { noTimeout, type Session } from '../connection.ts'
 import { streamRows } from '../query-stream.ts'
+import type { SnapshotView } from './cascades/snapshot-view.ts'
 import { Catalog, quoteTable } from './catalog.ts'
 import { factsOf } from './ddl-follower.ts'
 import { eventSource } from './event-source.ts'
@@ -20,6 +21,7 @@ import { openSession, type SourceContext } from './source-config.ts'
 export async function takeSnapshot(
   context: SourceContext,
   control: Session,
+  view: SnapshotView | undefined,
 ): Promise<Snapshot<unknown>> {
   const { config, clock } = context
   const resources = context.resources.use(new DisposableStack())
@@ -28,6 +30,7 @@ export async function takeSnapshot(
   await reader.query(`SET net_write_timeout = 2147483 ${noTimeout}`)
   await reader.query('SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ')
   const { names, position, monitor } = await startSnapshot(context, control, reader, resources)
+  await view?.begin(control, position)
   const tables: SnapshotTable<unknown>[] = []
   const schemaChanges: ConnectRecord[] = []
   for (const name of names) {

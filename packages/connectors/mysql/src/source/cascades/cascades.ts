@@ -14,7 +14,7 @@ import { type Action, actionsOf, changeOf, effectsOn, type RowChange } from './a
 import { type Budget, findChildren, fullBudget, type Select } from './find-children.ts'
 import { type LinkedTable, type Links, readLinks } from './foreign-keys.ts'
 import { MissedActions } from './missed-actions.ts'
-import { ReadViews, type Watermark } from './read-views.ts'
+import { type OpenView, ReadViews, type Watermark } from './read-views.ts'
 import { pick } from './recent-rows.ts'
 
 export interface CascadedChange extends RowChange {
@@ -50,13 +50,16 @@ export class Cascades {
   #hasUsedLinks = false
   /** The generation of the views at which nothing was last waiting for a reload. */
   #flushedAt = 0
+  #firstView: OpenView | undefined
 
   constructor(
     context: SourceContext,
     session: Session,
     lookups: Pick<Lookups, 'catalog' | 'tables'>,
     log: LogState,
+    firstView: OpenView | undefined,
   ) {
+    this.#firstView = firstView
     this.#context = context
     this.#lookups = lookups
     this.#log = log
@@ -75,6 +78,9 @@ export class Cascades {
     const views = this.#views
     await this.#refresh()
     const hasLinks = this.#links.tables.size > 0
+    if (hasLinks && this.#firstView) await views.adopt(this.#firstView)
+    else this.#firstView?.session.connection.destroy()
+    this.#firstView = undefined
     if (hasLinks) await views.renew()
     const isOverdue = views.generation > this.#flushedAt + maxInexactViews
     if (!this.#missed.isEmpty && hasLinks && !views.isExact && !isOverdue) return

@@ -7,9 +7,12 @@ import { RecentRows } from './recent-rows.ts'
 /** Tells whether the log has delivered all that was visible when it was taken. */
 export type Watermark = () => Promise<boolean>
 
-interface View {
+export interface OpenView {
   readonly session: Session
   readonly isReached: Watermark
+}
+
+interface View extends OpenView {
   readonly generation: number
   /** Whether `recent` has every change that the log has delivered since the view was opened. */
   isComplete: boolean
@@ -42,6 +45,17 @@ export class ReadViews {
   /** Whether the active view and `recent` are known to add up to the tables. */
   get isExact(): boolean {
     return this.#active?.isComplete === true
+  }
+
+  /** Takes a view that was opened at or after the log's position, before any other is. */
+  async adopt(view: OpenView): Promise<void> {
+    try {
+      await view.session.query(`SET wait_timeout = ${idleTimeoutSeconds}`)
+      this.#next = { ...view, generation: ++this.generation, isComplete: true }
+    } catch {
+      // The server has ended the view, so actions are missed until the next one.
+      view.session.connection.destroy()
+    }
   }
 
   /** Opens the next view if that is due. */
@@ -99,12 +113,8 @@ export class ReadViews {
     const reused = this.#idle.pop()
     const session = reused ?? (await openSession(this.#context))
     try {
-      if (reused === undefined) {
-        await session.query(`SET lock_wait_timeout = 1, wait_timeout = ${idleTimeoutSeconds}`)
-        await session.query('SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ')
-      }
-      await session.query('START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY')
-      await session.query('SAVEPOINT unlocked')
+      if (reused === undefined) await prepareView(session)
+      await beginView(session)
       return session
     } catch (error) {
       if (reused === undefined) throw error
@@ -119,4 +129,14 @@ export class ReadViews {
       () => view.session.connection.destroy(),
     )
   }
+}
+
+export async function prepareView(session: Session, idleSeconds = idleTimeoutSeconds) {
+  await session.query(`SET lock_wait_timeout = 1, wait_timeout = ${idleSeconds}`)
+  await session.query('SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ')
+}
+
+export async function beginView(session: Session): Promise<void> {
+  await session.query('START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY')
+  await session.query('SAVEPOINT unlocked')
 }
