@@ -232,7 +232,9 @@ export class CapturedTable<Raw> {
       this.#valueColumns.map((it) => [it.field, byField.get(it.field) ?? absentValue(it)]),
     )
     const key = { schema: this.#keySchema.of(value), value }
-    this.#appendDelete(out, key, before, source, [...this.#common, rereadHeader('absent')])
+    const headers = [...this.#common, rereadHeader('absent')]
+    // A consumer of a table that only grows may reject tombstones.
+    out.push(this.#event('d', key, before, null, source, headers))
   }
 
   /** The worker removes the header, and makes it the key if a compacted topic requires one. */
