@@ -208,6 +208,8 @@ class SinkRunner {
     this.#discardPending(partitions)
     this.#tables.close(partitions)
     return this.#calls.run(async () => {
+      // Again, because a queued `open` may have added them since.
+      this.#tables.close(partitions)
       this.#waits.close(partitions)
       const open = partitions.filter((partition) =>
         this.#consumed.delete(formatPartition(partition)),

@@ -23,7 +23,7 @@ interface Omission {
   /** The version of the last omitted event, which the reload must exceed. */
   readonly version: number
   readonly problem: TableProblem
-  /** The first rows at fault, as far as a query can find them. */
+  /** The latest rows at fault, as far as a query can find them. */
   readonly keys: readonly RowKey[]
 }
 
@@ -144,7 +144,7 @@ export class TableHealth {
     const keyText = formatRowKey(key?.value ?? null)?.slice(0, limits.keyLength)
     const { reason, remedy } = problemOf(error)
     const problem = { reason: `Cannot process a row: ${reason}`, remedy, key: keyText, column }
-    const keys = kept.slice(0, limits.keys).map((text) => JSON.parse(text))
+    const keys = kept.slice(-limits.keys).map((text) => JSON.parse(text))
     this.#omissions.set(table, { version: state.version, problem, keys })
     this.#recent.add(table)
     this.#context.reportDropped(`an event of ${table}`, 'the table is set aside until a reload')
