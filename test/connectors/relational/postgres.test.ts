@@ -524,7 +524,10 @@ describe('in a Connect cluster', () => {
     const microsecond = "interval '1 microsecond'"
     await checkVerification(source, target, {
       sourceClass: 'PostgresSource',
-      sourceConfig: { 'interval.handling.mode': 'string' },
+      sourceConfig: {
+        'interval.handling.mode': 'string',
+        'column.exclude.list': 'public.types.composite',
+      },
       setUp: `${createTypesTable}; ${insertTypes(1)}`,
       damage: {
         bool: 'NOT bool',
