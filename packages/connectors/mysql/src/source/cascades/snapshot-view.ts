@@ -17,7 +17,7 @@ export class SnapshotView {
   #cursor = new LogCursor({})
   #view: OpenView | undefined
 
-  /** Connects in advance, because an action between the snapshot's position and `begin` is missed. */
+  /** Connects early, because an action between the snapshot's position and `begin` is missed. */
   static async connect(context: SourceContext): Promise<SnapshotView> {
     const session = await openSession(context)
     await prepareView(session, idleTimeoutSeconds)
