@@ -6,7 +6,8 @@ import { TestEngine } from '../../packages/apps/sql/src/testing/test-engine.ts'
 import { TaskSimulator } from '../../packages/sdk/streams/src/testing/task-simulator.ts'
 
 const sources = (type: string) => `
-  CREATE STREAM s (id INT KEY, g INT, a ${type}) WITH (KAFKA_TOPIC = 's');
+  CREATE STREAM s (id INT KEY, g INT, a ${type}, WATERMARK FOR ROWTIME AS ROWTIME)
+    WITH (KAFKA_TOPIC = 's');
   CREATE TABLE t (id INT PRIMARY KEY, g INT, a ${type}) WITH (KAFKA_TOPIC = 't');`
 const alter = (type: string) =>
   `ALTER STREAM s ALTER COLUMN a TYPE ${type}; ALTER TABLE t ALTER a TYPE ${type}`
@@ -99,7 +100,8 @@ it('the target of INSERT INTO is widened before its source', async () => {
   const engine = await TestEngine.of(`${sources('INT')}
     CREATE STREAM u (id INT KEY, g INT, a INT) WITH (KAFKA_TOPIC = 'u');
     INSERT INTO u SELECT * FROM s`)
-  const replace = `CREATE OR REPLACE STREAM s (id INT KEY, g INT, a BIGINT) WITH (KAFKA_TOPIC = 's')`
+  const replace = `CREATE OR REPLACE STREAM s (id INT KEY, g INT, a BIGINT,
+    WATERMARK FOR ROWTIME AS ROWTIME) WITH (KAFKA_TOPIC = 's')`
   expect((await engine.rejection(replace)).hint).toContain('Widen the column of U first')
   const plan = await engine.execute(`ALTER STREAM u ALTER a TYPE BIGINT; ${replace}`)
   expect(plan!.message).toBe('Stream created. Updated INSERTQUERY_0')
