@@ -140,10 +140,13 @@ export class Pipelines {
 
   async waitForSinks(isExcused?: Excuse): Promise<void> {
     for (const topic of await this.#ends.update()) this.#moved.add(topic)
-    await this.#waitFor('sink', async ({ name, config, ids }) => {
+    await this.#waitFor('sink', async ({ name, config, ids, copies }) => {
       if (isExcused?.(name) || ids.size === 0) return true
       const pattern = new RegExp(`^${config([...ids])['topics.regex']}$`)
-      return (await this.#ends.unconsumed(`connect-${name}`, pattern)).length === 0
+      // A sink commits nothing beyond the record for which it has set a table aside.
+      const isSetAside = (topic: string) =>
+        copies.some((it) => this.#setAside.has(it) && it.generated.seed === seedIn(topic))
+      return (await this.#ends.unconsumed(`connect-${name}`, pattern)).every(isSetAside)
     })
   }
 
