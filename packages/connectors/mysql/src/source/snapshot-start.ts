@@ -56,7 +56,7 @@ export async function startSnapshot(
     if (isDeepStrictEqual(names, await catalog.capturedTables()))
       return { names, position, monitor }
   } catch (error) {
-    if (errnoOf(error) !== noSuchTable) throw error
+    if (errnoOf(error) !== noSuchTable) monitor.rethrow(error)
   }
   throw new RetriableError('A table was created or dropped while the snapshot started')
 }

@@ -8,6 +8,7 @@ import {
 } from '@naru/relational'
 import { noTimeout, type Session } from '../connection.ts'
 import { streamRows } from '../query-stream.ts'
+import type { BinlogPosition } from './binlog-position.ts'
 import type { SnapshotView } from './cascades/snapshot-view.ts'
 import { Catalog, quoteTable } from './catalog.ts'
 import { factsOf } from './ddl-follower.ts'
@@ -16,6 +17,7 @@ import { schemaChange } from './schema-changes.ts'
 import { selectAll } from './select-all.ts'
 import { startSnapshot } from './snapshot-start.ts'
 import { openSession, type SourceContext } from './source-config.ts'
+import type { TableName } from './statement.ts'
 
 /** `control` must be idle until the snapshot is released. */
 export async function takeSnapshot(
@@ -23,14 +25,24 @@ export async function takeSnapshot(
   control: Session,
   view: SnapshotView | undefined,
 ): Promise<Snapshot<unknown>> {
-  const { config, clock } = context
   const resources = context.resources.use(new DisposableStack())
   const reader = resources.adopt(await openSession(context), (it) => it.connection.destroy())
-  const catalog = new Catalog(context, reader)
   await reader.query(`SET net_write_timeout = 2147483 ${noTimeout}`)
   await reader.query('SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ')
   const { names, position, monitor } = await startSnapshot(context, control, reader, resources)
   await view?.begin(control, position)
+  const described = await describeTables(context, reader, names, position).catch(monitor.rethrow)
+  return { ...described, position, monitor, release: async () => resources.dispose() }
+}
+
+async function describeTables(
+  context: SourceContext,
+  reader: Session,
+  names: readonly TableName[],
+  position: BinlogPosition,
+) {
+  const { config, clock } = context
+  const catalog = new Catalog(context, reader)
   const tables: SnapshotTable<unknown>[] = []
   const schemaChanges: ConnectRecord[] = []
   for (const name of names) {
@@ -58,7 +70,7 @@ export async function takeSnapshot(
     context,
     names.map(({ db, name }) => `${db}.${name}`),
   )
-  return { position, tables, schemaChanges, monitor, release: async () => resources.dispose() }
+  return { tables, schemaChanges }
 }
 
 async function columnsOf({ connection }: Session, from: string): Promise<Set<string>> {

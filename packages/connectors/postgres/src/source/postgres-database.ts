@@ -133,7 +133,8 @@ export class PostgresDatabase implements ChangeSource<string> {
     disconnect(exporter)
     const lsn = parseLsn(created.consistent_point)
     const monitor = await this.#monitorLocks(reader)
-    const tables = await snapshotTables(this.#context, reader, this.#catalog.on(reader), lsn)
+    const catalog = this.#catalog.on(reader)
+    const tables = await snapshotTables(this.#context, reader, catalog, lsn).catch(monitor.rethrow)
     const release = async () => {
       monitor[Symbol.dispose]()
       disconnect(reader)

@@ -24,6 +24,11 @@ const minIntervalMs = 100
 const intervalsPerCheck = 10
 const maxIntervalMs = 500
 
+const interruption = (subject: string) =>
+  new RetriableError(`${subject} ended because it blocked a statement`, {
+    hint: 'The snapshot starts again. To let it complete, postpone DDL on the captured tables.',
+  })
+
 /** Terminates a session that blocks another, until it is disposed of. */
 export class LockMonitor implements Disposable {
   readonly #disposal = new AbortController()
@@ -39,6 +44,11 @@ export class LockMonitor implements Disposable {
   get hasTerminated(): boolean {
     return this.#hasTerminated
   }
+
+  /** Throws an error of the session, or the reason why the monitor has caused that error. */
+  readonly rethrow = (error: unknown): never => {
+    throw this.#hasTerminated ? interruption('The snapshot') : error
+  };
 
   [Symbol.dispose](): void {
     this.#disposal.abort()
@@ -82,11 +92,7 @@ export function interruptibleTables<Raw>(
       if (!monitor.hasTerminated) throw error
     }
     const { name } = from.table
-    if (!canReload(from)) {
-      throw new RetriableError(`The snapshot of ${name} ended because it blocked a statement`, {
-        hint: 'The snapshot starts again. To let it complete, postpone DDL on the captured tables.',
-      })
-    }
+    if (!canReload(from)) throw interruption(`The snapshot of ${name}`)
     unread.add(name)
   }
   return tables
