@@ -213,7 +213,10 @@ function sqlCase(
         rowDifference(names, print, original?.rows ?? [], rows)
       )
     },
-    isIncomplete: async (sink) => isIncomplete(...(await read(storeOf(sink)))),
+    async isIncomplete(sink) {
+      const [original, copy] = await read(storeOf(sink))
+      return isIncomplete(original, copy)
+    },
     async findDamage(sink, wasComplete) {
       past ??= replay()
       const { reached, ...rest } = await past
