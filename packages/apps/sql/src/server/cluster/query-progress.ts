@@ -10,7 +10,7 @@ export interface QuerySource extends Pick<Source, 'name' | 'kind' | 'topic' | 'w
   readonly hasUpstream: boolean
 }
 
-interface Explanation {
+export interface Explanation {
   readonly cause: 'backlog' | 'silence' | 'table' | 'stream' | 'upstream'
   /** The cause in plain words. */
   readonly reason: string
