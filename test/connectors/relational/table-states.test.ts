@@ -225,6 +225,27 @@ it('a source sets aside a table with a row that it cannot send, also across a re
   await expectSetAside(source.name)
 })
 
+it("a source sets aside a table with a row that fits its topic but not the producer's buffer", async () => {
+  await using copy = await startSource(
+    'Postgres',
+    'CREATE TABLE good (id int PRIMARY KEY); CREATE TABLE pages (id int PRIMARY KEY, body text)',
+    { 'producer.override.compression.type': 'zstd' },
+  )
+  const { source } = copy
+  await copy.startSink()
+  await source.sql(
+    "INSERT INTO pages VALUES (1, repeat('x', 17000000)); INSERT INTO good VALUES (1)",
+  )
+  await expectSetAside(source.name, 'pages')
+  await copy.expectEqual('good')
+
+  const { pages } = await setAsideIn(source.name)
+  const [, key = '', value] = /^Set (\S+)=(\d+)/.exec(pages.remedy) ?? []
+  await cluster.call(`PATCH /connectors/${source.name}/config`, { [key]: value })
+  await copy.expectEqual('pages', 'id, md5(body) AS digest')
+  await expectSetAside(source.name)
+})
+
 it('a sink that cannot see the beginning of a table gets a reload', async () => {
   await using copy = await startSource(
     'Postgres',

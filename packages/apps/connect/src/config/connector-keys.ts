@@ -117,7 +117,7 @@ export const sourceKeys = {
   'producer.override.buffer.memory': int('16777216', 1, 'The unacknowledged bytes of a task.'),
   'producer.override.transaction.timeout.ms': int('15m', 1, 'A longer transaction is aborted.'),
   ...ignoredKeys(
-    "Only a topic's `max.message.bytes` limits the size of a record.",
+    "The buffer and a topic's `max.message.bytes` limit the size of a record.",
     'producer.override.max.request.size',
   ),
   ...ignoredKeys(

@@ -10,11 +10,13 @@ type Encode = (records: readonly ConnectRecord[]) => Promise<ProducerRecord[]>
 const minCheckedBytes = 16 << 10
 /** The header of a batch, and the lengths in a record. */
 const overheadBytes = 128
+/** The producer's buffer reserves more for each record header than its encoded size. */
+const bufferMarginBytes = 1024
 const limitMaxAgeMs = 5000
 
 /**
- * Finds the records of a source that a broker would reject for their size. The broker's own error
- * comes too late to set a table aside: later records and offsets have been sent by then.
+ * Finds the records of a source that the producer or a broker would reject for their size. That
+ * error comes too late to set a table aside: later records and offsets have been sent by then.
  */
 export class RecordSizes {
   readonly #run: TaskRun<SourcePlan>
@@ -51,14 +53,23 @@ export class RecordSizes {
 
   async #check(records: readonly ProducerRecord[]): Promise<DataError | undefined> {
     const compression = this.#run.plan.settings['producer.override.compression.type']
+    const bufferBytes = this.#run.plan.settings['producer.override.buffer.memory']
     for (const { topic, key, value, headers } of records) {
       if ((key?.length ?? 0) + (value?.length ?? 0) < minCheckedBytes) continue
       const listed = Array.isArray(headers) ? headers.flatMap((it) => [it.key, it.value]) : []
       const parts = [key, value, ...listed].map((it) =>
         Buffer.isBuffer(it) ? it : Buffer.from(it ?? ''),
       )
+      const rawBytes = parts.reduce((sum, part) => sum + part.length, overheadBytes)
+      const reservedBytes = rawBytes + bufferMarginBytes
+      if (reservedBytes > bufferBytes) {
+        const message = `A record for ${topic} must be at most ${bufferBytes} bytes before compression, got ${reservedBytes}`
+        return new DataError(message, {
+          hint: `Set producer.override.buffer.memory=${2 * reservedBytes}, or omit the column with column.exclude.list.`,
+        })
+      }
       const limit = await this.#limitOf(topic)
-      if (parts.reduce((sum, part) => sum + part.length, overheadBytes) <= limit) continue
+      if (rawBytes <= limit) continue
       const bytes = compress(compression, Buffer.concat(parts)).length + overheadBytes
       if (bytes <= limit) continue
       return new DataError(`A record for ${topic} must be at most ${limit} bytes, got ${bytes}`, {
