@@ -246,6 +246,24 @@ it("a source sets aside a table with a row that fits its topic but not the produ
   await expectSetAside(source.name)
 })
 
+it('verify compares the other tables while the reload of one is set aside', async () => {
+  await using copy = await startSource(
+    'Postgres',
+    'CREATE TABLE good (id int PRIMARY KEY); INSERT INTO good VALUES (1)',
+  )
+  await copy.startSink()
+  await copy.expectEqual('good')
+  await copy.source.sql(
+    "CREATE TABLE rates (id int PRIMARY KEY, rate numeric); INSERT INTO rates VALUES (1, 'NaN')",
+  )
+  await expectSetAside(copy.source.name, 'rates')
+  expect(await copy.verify()).toMatchObject({
+    code: 10,
+    good: 'equal: ',
+    rates: expect.stringMatching(/^incomplete.*aside/),
+  })
+})
+
 it('a sink that cannot see the beginning of a table gets a reload', async () => {
   await using copy = await startSource(
     'Postgres',

@@ -19,14 +19,15 @@ export interface SourceTables {
   open(name: string): Promise<SourceTable>
   /**
    * Returns a test of the connector's committed offsets. It passes once the topics have every
-   * change that a read can see now, and no snapshot is pending.
+   * change that a read can see now, and no snapshot is pending. Without `table`, the test ignores
+   * the reloads of the tables in `setAside`, which cannot complete.
    * @param table Its DDL must have been followed too. The reloads of other tables do not matter.
    * @param resendId The id of a `ResendRequest` that must be complete.
    */
   watermark(
     table?: string,
     resendId?: string,
-  ): Promise<(offsets: readonly SourceOffset[]) => Promise<boolean>>
+  ): Promise<(offsets: readonly SourceOffset[], setAside?: readonly string[]) => Promise<boolean>>
 }
 
 /** A table that was requested, and of which no copy can be complete. */

@@ -14,6 +14,7 @@ import type { Api } from '../http/requests.ts'
 import { configRecords, type StoredConnector } from '../storage/config-state.ts'
 import { hasRecords } from '../tasks/backlog-waits.ts'
 import { RecordPipeline, skippingInvalid } from '../tasks/record-pipeline.ts'
+import type { TableSummary } from '../tasks/table-statuses.ts'
 import { sinkGroupOf } from '../tasks/task.ts'
 
 export interface Planned<Plan extends ConnectorPlan = ConnectorPlan> {
@@ -61,9 +62,7 @@ export class Pipeline {
       if (current.targetState !== 'STARTED') throw fail(`is ${current.targetState.toLowerCase()}`)
       const { tasks } = await connectors.status(current)
       if (tasks.some(({ state }) => state === 'FAILED')) throw fail('has failed')
-      const aside = tasks
-        .flatMap(({ tables = [] }) => tables)
-        .find((it) => it.table === table && it.state === 'SET_ASIDE')
+      const aside = setAsideIn(tasks).find((it) => it.table === table)
       if (aside === undefined) continue
       throw new TableSetAside(`Connector ${stored.name} has set the table aside: ${aside.reason}`)
     }
@@ -86,7 +85,9 @@ export class Pipeline {
       async () => {
         // Read first, because the other request may replace this one just after it is complete.
         const isReplaced = api.configs.state.resendRequest(name)?.id !== resendId
-        if (await hasPassed(await api.offsetAdmin.list(name, signal))) return true
+        const { tasks } = await api.connectors.status(this.#source.stored)
+        const setAside = setAsideIn(tasks).map((it) => it.table)
+        if (await hasPassed(await api.offsetAdmin.list(name, signal), setAside)) return true
         if (resendId === undefined || !isReplaced) return false
         throw new ConnectError(`Another repair is using connector ${name}`)
       },
@@ -182,6 +183,10 @@ export class Pipeline {
       signal.throwIfAborted()
     }
   }
+}
+
+function setAsideIn(tasks: readonly TableSummary[]) {
+  return tasks.flatMap(({ tables = [] }) => tables).filter((it) => it.state === 'SET_ASIDE')
 }
 
 function split(keys: readonly RowKey[]): RowKey[][] {

@@ -117,8 +117,10 @@ export class CapturedTables<Raw> implements SourceTables {
     const hasPassed = await this.#run(this.#reader.watermark())
     const { config } = this.#context
     // A table that has left the filters keeps its state, whose reload never completes.
-    const awaited = table === undefined ? await this.list() : [table]
-    return async (offsets) => {
+    const captured = table === undefined ? await this.list() : []
+    return async (offsets, setAside = []) => {
+      const awaited =
+        table === undefined ? captured.filter((it) => !setAside.includes(it)) : [table]
       const own = offsets.filter(({ partition }) => partition['server'] === config['topic.prefix'])
       const states = new Map(own.map(({ partition, offset }) => [partition['table'], offset]))
       const offset = states.get(undefined)
