@@ -126,7 +126,7 @@ function sqlCase(
 
   /** In its own kind of database, the server renders both sides, and so compares every type. */
   async function read(store: Store) {
-    if (store !== alike) return [await source.read(table.name), await store.read(id)]
+    if (store !== alike) return [await source.read(table.name), await store.read(id)] as const
     const renderer = (isCopy: boolean) => (name: string) => {
       const column = table.copied.find((each) => each.name === name)
       const { render = options.render, renderCopy = render } = column?.type ?? {}
@@ -134,7 +134,8 @@ function sqlCase(
     }
     const original = await source.read(table.name, renderer(false))
     // No event has the types of an empty table, so its copy may have earlier ones.
-    return [original, await alike.read(id, original?.rows.length ? renderer(true) : undefined)]
+    const copy = await alike.read(id, original?.rows.length ? renderer(true) : undefined)
+    return [original, copy] as const
   }
 
   /** Runs the history again, and reads the table after each statement. */
