@@ -86,7 +86,7 @@ it.each(['CONNECT.md', 'DATABASE-COPY.md'])('the examples of %s work', async (gu
     const interruption = expected.includes('^C') ? () => cluster.waitForValues(topic, 2) : undefined
     let result = await shell(command, interruption)
     // The effects of earlier commands take a moment to show.
-    if (/ (status|list)\b|^curl -s \S+$|pg_drop_replication_slot/.test(command)) {
+    if (/ (status|list)\b|^curl -s \S+$/.test(command)) {
       await eventually(command, async () => {
         if (pattern.test(compact(result.output))) return true
         result = await shell(command)
