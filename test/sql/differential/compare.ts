@@ -103,7 +103,9 @@ function isDecidable(
   const reads = query.reads.filter((each) => each === source).length
   switch (anomaly) {
     case 'straggler':
-      return reads === 1 && query.deadlines <= 1 && !query.needsRecentRows
+      return (
+        reads === 1 && query.deadlines <= 1 && !query.needsRecentRows && !query.hasPartialMatches
+      )
     case 'slow clock':
       return reads === 1 && !query.needsRecentRows
     case 'fast clock':

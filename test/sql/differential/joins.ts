@@ -31,7 +31,7 @@ export function joinStreams(
   const pairs = anyPairs(generation, left, right.columns)
   if (pairs === undefined) return undefined
   const type = random.pick(joinTypes)
-  if (type === 'INNER') generation.uses('inner join WITHIN', 'deadline')
+  if (type === 'INNER') generation.uses('inner join WITHIN', 'deadline', 'partial matches')
   else generation.uses('outer join WITHIN', 'deadline', 'closing')
   const withinMs = random.pick([500, 2000])
   const [x, y] = [left.times!.record, right.times!.record]
@@ -59,7 +59,7 @@ export function joinInterval(
   const pairs = anyPairs(generation, left, right.columns)
   if (!pairs || !x || !y || x.type !== y.type) return undefined
   const type = random.pick(joinTypes)
-  if (type === 'INNER') generation.uses('inner interval join', 'deadline')
+  if (type === 'INNER') generation.uses('inner interval join', 'deadline', 'partial matches')
   else generation.uses('outer interval join', 'deadline', 'closing')
   const shifted = (millis: number) =>
     millis === 0 ? x : sql`${x} ${millis < 0 ? '-' : '+'} ${durationOf(Math.abs(millis), x)}`

@@ -37,6 +37,7 @@ export interface Query {
   readonly deadlines: number
   /** Whether the oracle assumes that no row is older than the snapshots. */
   readonly needsRecentRows: boolean
+  readonly hasPartialMatches?: boolean
   readonly joinsChangingTable?: boolean
   readonly features: ReadonlySet<string>
   /** Other statements that must have the same result. */
@@ -79,6 +80,7 @@ function queryOf(generation: Generation): Query {
     waitsForWindows: needs.includes('closing'),
     deadlines: needs.filter((need) => need === 'deadline').length,
     needsRecentRows: needs.includes('recent rows'),
+    hasPartialMatches: needs.includes('partial matches'),
     joinsChangingTable: needs.includes('versions'),
     features: new Set(features),
   }

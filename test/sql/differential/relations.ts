@@ -73,6 +73,8 @@ type Need =
   | 'closing'
   /** An operator can find a row late. */
   | 'deadline'
+  /** A row that is reported as late still gets those of its matches that are stored. */
+  | 'partial matches'
   /** A row that is far behind has no result that the oracle knows. */
   | 'recent rows'
   /** A row joins a table that can change afterwards. */

@@ -77,7 +77,7 @@ function windowed(generation: Generation, input: Relation, windows: Windows) {
   }
   generation.uses(type)
   // A row can be late for some of its windows.
-  if (type === 'HOP') generation.needs.push('deadline')
+  if (type === 'HOP') generation.needs.push('deadline', 'recent rows')
   return {
     ...operand,
     text: sql`${from} AS ${alias}`,
@@ -152,6 +152,7 @@ export function joinWindows(
   if (!left || !right || !pairs) return undefined
   const type = generation.random.pick(joinTypes)
   generation.uses(`${type === 'INNER' ? 'inner' : 'outer'} join of windows`, 'deadline', 'closing')
+  if (type === 'INNER') generation.needs.push('partial matches')
   const condition = conditionOf([
     [left.start, right.start],
     [left.end, right.end],
