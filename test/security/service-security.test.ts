@@ -476,24 +476,6 @@ describe('SQL', () => {
     expect(await run('bob', "PRINT 'hidden';", '/query')).toBe(403)
   })
 
-  it('checks the topics behind a view', async () => {
-    const views = 'CREATE VIEW pay AS SELECT * FROM salaries; CREATE VIEW w AS SELECT * FROM pay;'
-    expect([await run('bob', views), await run('owner', views)]).toEqual([403, 200])
-    for (const ksql of [
-      'SELECT * FROM w;',
-      'SELECT missing FROM w EMIT CHANGES;',
-      'CREATE TABLE x AS SELECT missing FROM w;',
-      'CREATE VIEW x AS SELECT missing FROM w;',
-      'EXPLAIN SELECT missing FROM w;',
-      'DESCRIBE w;',
-      'DROP VIEW w;',
-    ])
-      expect(await run('bob', ksql, ksql.startsWith('SELECT') ? '/query' : '/ksql'), ksql).toBe(403)
-    const { body } = await call('sql', 'bob', 'POST /ksql', { ksql: 'SHOW VIEWS;' })
-    expect(body).toMatchObject([{ views: [] }])
-    expect(await run('owner', 'DROP VIEW w; DROP VIEW pay;')).toBe(200)
-  })
-
   it("registers no schema under an alias's target that the caller may not write", async () => {
     await call('registry', 'owner', 'PUT /config/aliased-value', { alias: 'secret-value' })
     const options = "KAFKA_TOPIC='aliased', PARTITIONS=1, VALUE_FORMAT='AVRO'"
@@ -599,6 +581,25 @@ describe('SQL', () => {
 
   it('audits its statements instead of its routes', async () => {
     expect(await unauditedRoutes(services.get('sql')!, 'owner')).toEqual([])
+  })
+
+  // Follows the tests of the audit log, which keeps only 20 denials of a caller in 10 s.
+  it('checks the topics behind a view', async () => {
+    const views = 'CREATE VIEW pay AS SELECT * FROM salaries; CREATE VIEW w AS SELECT * FROM pay;'
+    expect([await run('bob', views), await run('owner', views)]).toEqual([403, 200])
+    for (const ksql of [
+      'SELECT * FROM w;',
+      'SELECT missing FROM w EMIT CHANGES;',
+      'CREATE TABLE x AS SELECT missing FROM w;',
+      'CREATE VIEW x AS SELECT missing FROM w;',
+      'EXPLAIN SELECT missing FROM w;',
+      'DESCRIBE w;',
+      'DROP VIEW w;',
+    ])
+      expect(await run('bob', ksql, ksql.startsWith('SELECT') ? '/query' : '/ksql'), ksql).toBe(403)
+    const { body } = await call('sql', 'bob', 'POST /ksql', { ksql: 'SHOW VIEWS;' })
+    expect(body).toMatchObject([{ views: [] }])
+    expect(await run('owner', 'DROP VIEW w; DROP VIEW pay;')).toBe(200)
   })
 
   it('a batch query sees and reads a table only with the permissions of its user', async () => {
