@@ -96,7 +96,10 @@ it("keeps a copy equal through MariaDB's own forms of DDL", async () => {
   ]) {
     await db.sql(statement)
     const expected = JSON.stringify(await db.sql(rows))
-    while (JSON.stringify(await copy.sql(rows)) !== expected) await sink.put(await source.read(1))
+    while (JSON.stringify(await copy.sql(rows)) !== expected) {
+      await sink.put(await source.read(1))
+      await sink.commit()
+    }
   }
   const polled = copy.jdbcSource({
     mode: 'incrementing',
