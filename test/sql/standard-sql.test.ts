@@ -189,8 +189,7 @@ describe('joins', () => {
     'SELECT l.id, l.n, r.v FROM users l JOIN users r ON l.id = r.id',
     'SELECT l.id, l.n, r.id rid, r.n m FROM users l LEFT JOIN wide r ON l.id = r.id',
     `SELECT COALESCE(l.a, r.a, -1) k, COUNT(l.n) lefts, COUNT(r.n) rights, COUNT(*) total
-       FROM pairs l FULL JOIN (SELECT * FROM flipped WHERE a IS NOT NULL AND b IS NOT NULL) r
-       ON ${pair} GROUP BY COALESCE(l.a, r.a, -1)`,
+       FROM pairs l FULL JOIN flipped r ON ${pair} GROUP BY COALESCE(l.a, r.a, -1)`,
   ])('of tables: %s', table)
 })
 

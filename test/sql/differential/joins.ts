@@ -95,8 +95,7 @@ export function joinUnbounded(
   const streams = [a, b].filter(({ isTable }) => !isTable).length
   const sides = ['tables', 'a stream and a table', 'streams'][streams]
   generation.uses(`unbounded ${type === 'INNER' ? 'inner' : 'outer'} join of ${sides}`)
-  const other = streams === 0 ? withPresentKey(type, right) : right
-  const clauses = standardJoin(generation, type, [left, other], conditionOf(pairs))
+  const clauses = standardJoin(generation, type, [left, right], conditionOf(pairs))
   const isTable = streams < 2 || type !== 'INNER'
   const origin = originOf(a, b)
   const needsTtl = origin.needsTtl || streams > 0
@@ -164,23 +163,24 @@ export function joinTables(generation: Generation, a: Relation, b: Relation): Re
   if (pairs === undefined) return undefined
   generation.uses(isOnKeys ? 'join of tables' : 'foreign-key join')
   const type = random.pick<JoinType>(isOnKeys ? joinTypes : ['INNER', 'LEFT'])
-  const from = sql`${left.text} ${type} JOIN ${withPresentKey(type, right).text} ON ${conditionOf(pairs)}`
-  const key = isOnKeys ? keyOf(type, pairs) : left.key
+  const marked = sql`(SELECT *, TRUE AS PRESENT FROM ${right.text}) AS ${right.alias}`
+  const other = type === 'FULL' ? differently(right.text, marked) : right.text
+  const from = sql`${left.text} ${type} JOIN ${other} ON ${conditionOf(pairs)}`
+  const key = isOnKeys
+    ? keyOf(type, pairs).concat(type === 'FULL' ? keyFlagOf(right) : [])
+    : left.key
   const selected = select(generation, { from, sides: [left, right], key })
   return { ...selected, ...originOf(a, b), isTable: true }
 }
 
-/**
- * In a full join of tables, a right row with a NULL key fails, since a left row can have the same
- * key in the result. Both engines therefore get a query that excludes such rows.
- */
-function withPresentKey(type: JoinType, right: Operand): Operand {
-  if (type !== 'FULL') return right
-  const isPresent = joined(
-    right.key.map((column) => sql`${column} IS NOT NULL`),
-    ' AND ',
+/** The last key column of a full join of tables. Like ROWKEY, DuckDB has to compute it. */
+function keyFlagOf({ key, alias }: Operand): Expression {
+  const hasNull = joined(
+    key.map((column) => sql`${column} IS NULL`),
+    ' OR ',
   )
-  return { ...right, text: sql`(SELECT * FROM ${right.text} WHERE ${isPresent}) AS ${right.alias}` }
+  const batch = sql`CAST(${alias}.PRESENT IS NOT NULL AND (${hasNull}) AS INT)`
+  return { ...differently(sql`ROWKEY_${key.length}`, batch), kind: 'integer' }
 }
 
 /** Writes a join with ON or with a comma, and may add a condition that is no equality. */

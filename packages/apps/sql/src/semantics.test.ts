@@ -1,6 +1,10 @@
+import { TopologyTestDriver } from '@naru/streams'
 import { describe, expect, it } from 'vitest'
 import { formatColumns } from './catalog/source.ts'
+import { compilePushQuery } from './engine/compile-query.ts'
 import { sourceSerdes } from './formats/row-serde.ts'
+import type { StatementOf } from './parser/ast.ts'
+import { parseStatement } from './parser/parse.ts'
 import { explain } from './plan/explain.ts'
 import { allSemantics, type Semantics } from './semantics.ts'
 import { memoryRegistry } from './testing/memory-registry.ts'
@@ -233,5 +237,71 @@ describe('a stream that joins a table on its key', () => {
     expect(message).toContain('requires STATE_TTL or FOR SYSTEM_TIME')
     const statement = `CREATE TABLE out WITH (STATE_TTL = '1 DAY') ${join(totals)}`
     expect((await engine.run(statement, inputs)).at(-1)).toBe('{ID:1,ROWKEY:1} {N:2}')
+  })
+})
+
+describe('a full join of tables that both have the key NULL', () => {
+  const sums = (filter: string) => `(SELECT g, SUM(n) AS n FROM t WHERE ${filter} GROUP BY g)`
+  const from = `${sums('id < 10')} l FULL JOIN ${sums('id >= 10')} r`
+  const rows: Input[] = [
+    ['t', 1, { n: 1 }],
+    ['t', 10, { n: 1 }],
+    ['t', 2, { g: 'a', n: 2 }],
+    ['t', 20, { g: 'a', n: 2 }],
+  ]
+
+  it.each(['l.g = r.g', 'l.g = r.g AND l.n >= r.n', 'l.n = r.n AND l.n + r.n > 2'])(
+    'keeps and deletes each of the two rows: ON %s',
+    async (on) => {
+      const rowsAfter = async (...more: Input[]) => {
+        const statement = `CREATE TABLE out AS SELECT l.n, r.n FROM ${from} ON ${on}`
+        const output = await (await engineWith('standard')).run(statement, [...rows, ...more])
+        const latest = Object.fromEntries(output.map((line) => line.split(' ')))
+        return Object.values(latest)
+          .filter((value) => value !== 'null')
+          .sort()
+      }
+      const [left, pair, right] = ['{L_N:1,R_N:null}', '{L_N:2,R_N:2}', '{L_N:null,R_N:1}']
+      expect(await rowsAfter()).toEqual([left, pair, right])
+      expect(await rowsAfter(['t', 1, null])).toEqual([pair, right])
+      expect(await rowsAfter(['t', 10, null])).toEqual([left, pair])
+    },
+  )
+
+  it("omits the right row only with ksqlDB's semantics, whose key has no flag", async () => {
+    const script = ['l', 'r'].map(
+      (name) => `CREATE TABLE ${name} (a INT PRIMARY KEY, b INT PRIMARY KEY, n INT)
+        WITH (KAFKA_TOPIC = '${name}');`,
+    )
+    const statement = `${script.join('')} CREATE TABLE out AS
+      SELECT ROWKEY, ROWKEY_1, l.n, r.n FROM l FULL JOIN r ON l.a = r.a AND l.b = r.b`
+    const inputs = ['l', 'r'].map((topic, n): Input => [topic, { a: 7 }, { n }])
+    expect(await resultsOf(statement, inputs)).toEqual([
+      { '7,null,0': '0,null', '7,null,1': 'null,1' },
+      { '7,null': '0,null' },
+    ])
+  })
+
+  it('has the join key alone after GROUP BY ROWKEY', async () => {
+    const statement = `CREATE TABLE out AS SELECT ROWKEY, MAX(l.n) AS x, MAX(r.n) AS y
+      FROM ${from} ON l.g = r.g GROUP BY ROWKEY`
+    expect((await resultsOf(statement, rows))[0]).toEqual({ null: '1,1', a: '2,2' })
+  })
+
+  it('keeps both rows in each window', async () => {
+    const engine = await engineWith('standard')
+    await engine.execute(`CREATE TABLE w AS SELECT g, COUNT(*) AS n FROM s
+      WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY g`)
+    const text = 'SELECT l.n, r.n FROM w l FULL JOIN w r ON l.g = r.g EMIT CHANGES'
+    const { query } = parseStatement(text) as StatementOf<'select'>
+    const { catalog, runtime } = engine
+    const output = new Set<string>()
+    const { topology } = compilePushQuery(query, catalog, runtime, (row) => output.add(`${row}`))
+    using driver = new TopologyTestDriver(topology)
+    const key = { key: [null], window: { start: 0, end: 1000 } }
+    await driver
+      .input('W', sourceSerdes(catalog.sources.get('W')!, undefined))
+      .pipe({ key, value: [1n] })
+    expect(output).toEqual(new Set(['1,', ',1']))
   })
 })

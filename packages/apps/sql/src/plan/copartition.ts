@@ -2,7 +2,7 @@
 import type { Typed } from '../analyzer/typed.ts'
 import { hashesAlike } from '../formats/capabilities.ts'
 import type { Join } from '../parser/ast.ts'
-import { BOOLEAN, sameType } from '../types/sql-type.ts'
+import { BOOLEAN, INTEGER, sameType } from '../types/sql-type.ts'
 import { filter } from './filters.ts'
 import { invalidJoin } from './join-condition.ts'
 import * as steps from './steps.ts'
@@ -63,6 +63,16 @@ export function copartition(
     left: align(left, 'left', type === 'LEFT' || type === 'OUTER'),
     right: align(right, 'right', type === 'RIGHT' || type === 'OUTER'),
   }
+}
+
+/** Repartitions two tables by their primary keys and the flag that `needsKeyFlag` describes. */
+export function copartitionFlagged(left: JoinInput, right: JoinInput, name: string) {
+  const align = ({ step, positions }: JoinInput, flaggedSide: 'left' | 'right'): Step => {
+    const key = steps.internalKey([...typesOf(left), INTEGER], step.key.window)
+    const flagged = { ...steps.convertKey(step, key, positions as number[]), flaggedSide }
+    return { ...steps.repartition(flagged, key, `${name}-${flaggedSide}`, true), isTable: true }
+  }
+  return { left: align(left, 'left'), right: align(right, 'right') }
 }
 
 /** The table that a foreign key refers to. The requests for its rows come to it. */

@@ -4,7 +4,7 @@ import type { KeyWindow } from '../catalog/source.ts'
 import type { Span } from '../errors.ts'
 import type { Join } from '../parser/ast.ts'
 import type { Semantics } from '../semantics.ts'
-import { copartition, type JoinInput, referencedTable } from './copartition.ts'
+import { copartition, copartitionFlagged, type JoinInput, referencedTable } from './copartition.ts'
 import { filter } from './filters.ts'
 import { type Equality, equalitiesOf, invalidJoin, residualOf, shifted } from './join-condition.ts'
 import type { Planning } from './planning.ts'
@@ -70,17 +70,32 @@ export function planJoin(left: Side, right: Side, written: Join, context: JoinCo
     }
     return sideOf(step, left.keys)
   }
-  const inputs = copartition(leftInput, rightInput, join, name)
-  const types = [...rowTypes, ...leftKeys.map(({ type }) => type)]
+  const hasKeyFlag = needsKeyFlag(left, right, join, context)
+  const inputs = hasKeyFlag
+    ? copartitionFlagged(leftInput, rightInput, name)
+    : copartition(leftInput, rightInput, join, name)
+  const types = [...rowTypes, ...inputs.left.key.columns.map(({ type }) => type)]
   const step: JoinStep = {
     ...common,
     ...inputs,
     foreignKey: undefined,
+    hasKeyFlag,
     key: inputs.left.key,
     types,
   }
-  return sideOf(step, resultKeys(left, key, join, context.semantics))
+  return sideOf(step, resultKeys(left, key, join, context.semantics).concat(hasKeyFlag ? [[]] : []))
 }
+
+/**
+ * Whether the key of the result ends with a flag, 0 or 1, which is 1 only for an unmatched right
+ * row with a NULL in its primary key.
+ *
+ * Any table can have such a row, since GROUP BY has a group for NULL. If both sides of a full join
+ * have that group, the two rows do not match, and both belong to the result. Without the flag, both
+ * would have the key NULL, of which a table holds one row.
+ */
+export const needsKeyFlag = (left: Side, right: Side, { type }: Join, { semantics }: Planning) =>
+  semantics === 'standard' && type === 'OUTER' && left.step.isTable && right.step.isTable
 
 /**
  * Without any lag, a join keeps ksqlDB's grace of about a day. An outer join would then emit a row

@@ -5,12 +5,19 @@ import type { Typed } from '../analyzer/typed.ts'
 import { SqlError } from '../errors.ts'
 import type { Expression, Join } from '../parser/ast.ts'
 import { conjunctsOf } from '../parser/queries.ts'
-import { BIGINT } from '../types/sql-type.ts'
+import { BIGINT, INTEGER } from '../types/sql-type.ts'
 import { copartition } from './copartition.ts'
 import * as filters from './filters.ts'
 import { type Interval, intervalOf } from './join-bounds.ts'
 import { type Equality, equalitiesOf, invalidJoin, residualOf, shifted } from './join-condition.ts'
-import { denotes, type JoinContext, positionsOf, resultKeys, type Side } from './joins.ts'
+import {
+  denotes,
+  type JoinContext,
+  needsKeyFlag,
+  positionsOf,
+  resultKeys,
+  type Side,
+} from './joins.ts'
 import * as steps from './steps.ts'
 import { isLookedUpByDefault, isTemporal } from './table-lookup.ts'
 import { graceOf } from './watermarks.ts'
@@ -223,6 +230,8 @@ function joinUpdating(operands: Operands, ttlMs: number | undefined): Side {
     width,
   )
   const keyTypes = [...leftKeys.map(({ type }) => type), ...a.types, ...b.types]
+  const hasKeyFlag = needsKeyFlag(left, right, join, context)
+  if (hasKeyFlag) keyTypes.push(INTEGER)
   const step: steps.UpdatingJoinStep = {
     kind: 'updatingJoin',
     name: context.names.numbered('join'),
@@ -230,6 +239,7 @@ function joinUpdating(operands: Operands, ttlMs: number | undefined): Side {
     left: left.step,
     right: right.step,
     sides: [a.side, b.side],
+    hasKeyFlag,
     condition: residual,
     ttlMs,
     isTable: true,
@@ -237,5 +247,6 @@ function joinUpdating(operands: Operands, ttlMs: number | undefined): Side {
     types: [...left.step.types, ...right.step.types, ...keyTypes],
   }
   const keys = [...resultKeys(left, equalities, join, 'standard'), ...a.candidates, ...b.candidates]
+  if (hasKeyFlag) keys.push([])
   return { step, columns: [...left.columns, ...right.columns], keys }
 }

@@ -73,6 +73,8 @@ export interface ConvertKeyStep extends Output {
   readonly input: Step
   /** For each column of the new key, its position in the old one. */
   readonly positions: readonly number[]
+  /** The side of a full join that this is, if the key ends with a flag. See `needsKeyFlag`. */
+  readonly flaggedSide?: 'left' | 'right'
 }
 
 /** Moves records to the partition of their key. */
@@ -101,6 +103,8 @@ export interface JoinStep extends Output {
   readonly lookup?: TableLookup | undefined
   /** For two tables, the key of the right row, if that is not the key of the left row. */
   readonly foreignKey: readonly Typed[] | undefined
+  /** See `needsKeyFlag`. */
+  readonly hasKeyFlag?: boolean
   /** In an outer join, what a joined row must satisfy to count as a match. */
   readonly condition: Typed | undefined
   /** Whether `within` comes from the condition or from `ttlMs`, rather than from WITHIN. */
@@ -126,6 +130,8 @@ export interface UpdatingJoinStep extends Output {
   readonly left: Step
   readonly right: Step
   readonly sides: readonly [UpdatingJoinSide, UpdatingJoinSide]
+  /** See `needsKeyFlag`. */
+  readonly hasKeyFlag: boolean
   /** What a joined row must satisfy to count as a match. */
   readonly condition: Typed | undefined
   /** How long the row of a stream takes part. */
@@ -306,7 +312,11 @@ export function project(input: Step, columns: readonly Typed[]): ProjectStep {
   return { ...outputOf(input), kind: 'project', input, columns, types }
 }
 
-export function convertKey(input: Step, key: KeyLayout, positions: readonly number[]): Step {
+export function convertKey(
+  input: Step,
+  key: KeyLayout,
+  positions: readonly number[],
+): ConvertKeyStep {
   return { kind: 'convertKey', input, positions, key, isTable: false, types: input.types }
 }
 

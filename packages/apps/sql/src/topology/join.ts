@@ -33,7 +33,8 @@ export function buildJoin(
   const isVersioned = step.lookup?.asOf === 'eventTime'
   const other = isVersioned ? (withEveryRow(second) ?? unstored(second)) : second
   const sides: Sides = [build(first), build(other)]
-  const [a, b] = type === 'OUTER' ? withoutNullKeys(step, sides, context) : sides
+  const [a, b] =
+    type === 'OUTER' && !step.hasKeyFlag ? withoutNullKeys(step, sides, context) : sides
   if (within !== undefined) {
     const { beforeMs, afterMs, graceMs = Math.max(0, millisPerDay - beforeMs - afterMs) } = within
     const joined = (a as Stream)[methods[type] as 'outerJoin'](b as Stream, joinSides, {
@@ -138,7 +139,7 @@ const hasNull = (key: Key | null) => key !== null && valuesOf(key).includes(null
 
 /**
  * Keeps the keys with a NULL from matching each other in a full join. Such a row of a stream goes
- * around the join. A table has one result per key, so only its left row can stay.
+ * around the join. A table has one result per key, so with ksqlDB's key only its left row can stay.
  */
 function withoutNullKeys(step: JoinStep, [left, right]: Sides, context: BuildContext): Sides {
   if (!step.isTable)

@@ -58,6 +58,7 @@ export function buildConvertKey(
   const keyOf = (key: Key | null): Key | null => {
     if (key === null || readers.length === 0) return null
     const values = readers.map((read) => read(valuesOf(key)))
+    if (step.flaggedSide) values.push(step.flaggedSide === 'right' && values.includes(null) ? 1 : 0)
     const window = windowOf(key)
     return window === undefined ? values : { key: values, window }
   }

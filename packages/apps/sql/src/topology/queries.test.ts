@@ -188,10 +188,10 @@ describe('a join', () => {
     expect(await table(select, ...rows)).toEqual(['ada {COUNTRY:NO}', 'ada null'])
   })
 
-  it('that is full has the key ROWKEY', async () => {
+  it('that is full has the key ROWKEY, and a flag', async () => {
     const select = 'SELECT ROWKEY, name, country FROM customers FULL JOIN cities ON name = id'
     expect(await table(select, ['cities', 'Oslo', { country: 'NO' }])).toEqual([
-      'Oslo {NAME:null,COUNTRY:NO}',
+      '{ROWKEY:Oslo,ROWKEY_1:0} {NAME:null,COUNTRY:NO}',
     ])
   })
 

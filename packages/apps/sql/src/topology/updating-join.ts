@@ -147,10 +147,11 @@ class JoinedRows {
   /** The pairs that satisfied the condition, which need not give the same result twice. */
   readonly #pairs: KeyValueStore<string, Row>
   readonly #condition: ((row: Row) => unknown) | undefined
+  readonly #hasKeyFlag: boolean
   readonly #context: BuildContext
 
   constructor(
-    { condition }: UpdatingJoinStep,
+    { condition, hasKeyFlag }: UpdatingJoinStep,
     sides: readonly [Side, Side],
     task: Task,
     counts: KeyValueStore<string, Row>,
@@ -163,6 +164,7 @@ class JoinedRows {
     this.#counts = counts
     this.#pairs = pairs
     this.#condition = condition && compile(condition, context)
+    this.#hasKeyFlag = hasKeyFlag
     this.#context = context
   }
 
@@ -241,6 +243,7 @@ class JoinedRows {
     const [a, b] = this.#sides
     const rightKey = b.keyOf(right?.id)
     if (
+      !this.#hasKeyFlag &&
       left === undefined &&
       a.isPreserved &&
       a.input.isTable &&
@@ -252,6 +255,7 @@ class JoinedRows {
       return
     }
     const key = joinKey.concat(a.keyOf(left?.id), rightKey)
+    if (this.#hasKeyFlag) key.push(left === undefined && rightKey.includes(null) ? 1 : 0)
     const value = isPresent
       ? (left?.row ?? a.missingRow).concat(right?.row ?? b.missingRow, key)
       : null
