@@ -7,8 +7,9 @@ import { bindCall, compileRow, type EvaluationContext } from '../expressions/com
 import { internalSerde } from '../formats/internal.ts'
 import { type Key, valuesOf, windowOf } from '../formats/row-serde.ts'
 import type { AggregateOverload } from '../functions/definition.ts'
-import { type AggregateStep, isDistinct } from '../plan/steps.ts'
+import { type AggregateStep, isDistinct, type Step } from '../plan/steps.ts'
 import { graceOf, watermarkLagOf } from '../plan/watermarks.ts'
+import { semanticsOf } from '../semantics.ts'
 import { millisPerDay, type Row, type SqlValue } from '../types/value.ts'
 import { distinctFold } from './distinct-fold.ts'
 import { type DistinctSets, distinctSetsOf } from './distinct-sets.ts'
@@ -140,11 +141,11 @@ function localRows(
  * stores of its own. The pairs go straight to the aggregator, and are never serialized.
  */
 function withSets(
-  { name }: AggregateStep,
+  { name, input }: AggregateStep,
   rows: KStream<Key | null, Row>,
   windows: WindowOptions | undefined,
 ): typeof rows {
-  const { store, open } = distinctSetsOf(name, windows && lifetimeOf(windows))
+  const { store, open } = distinctSetsOf(name, windows && lifetimeOf(windows, input))
   const pair: ProcessorSupplier<Key | null, Row, Key | null, unknown> = (task) => {
     const sets = open(task)
     return {
@@ -158,10 +159,16 @@ function withSets(
   return rows.processValues(pair, { ...inTime, stores: [store] }) as typeof rows
 }
 
-/** A row can extend a closed session while that is retained, if the result is still open. */
-function lifetimeOf(windows: WindowOptions): number {
+/**
+ * Without a watermark, a row can extend a closed session while that is retained, if the result is
+ * still open. With one, such a row is late, so the retention only serves pull queries.
+ */
+function lifetimeOf(windows: WindowOptions, input: Step): number {
   const { graceMs = 0, retentionMs = 0 } = windows
-  if (windows.type === 'session') return retentionMs + graceMs + 2 * windows.gapMs
+  if (windows.type === 'session') {
+    const reachableMs = watermarkLagOf(input) === undefined ? retentionMs : windows.gapMs + graceMs
+    return reachableMs + graceMs + 2 * windows.gapMs
+  }
   return ('sizeMs' in windows ? windows.sizeMs : 0) + graceMs
 }
 
@@ -177,9 +184,12 @@ function windowsOf(step: AggregateStep, context: BuildContext): WindowOptions | 
     ? 0
     : Math.max(0, Math.min(millisPerDay, retentionMs ?? Infinity) - sizeMs)
   const { graceMs = watermarkLagOf(input) === undefined ? defaultGraceMs : graceOf(input) } = window
-  // Pull queries see only final results, which must therefore outlast their windows.
-  const hidesOpenWindows = emitsFinal && context.queriedStore === step.name
-  const defaultRetentionMs = hidesOpenWindows ? sizeMs + graceMs + millisPerDay : 0
+  const isQueried = context.queriedStore === step.name
+  const hidesOpenWindows = emitsFinal && isQueried
+  // A watermark can close a window seconds after its end, before any pull query has read it. Keep
+  // it for a day from its end, or for a final result from when it closes and becomes visible.
+  const isKept = isQueried && (emitsFinal || semanticsOf(context.properties) === 'standard')
+  const defaultRetentionMs = isKept ? sizeMs + (emitsFinal ? graceMs : 0) + millisPerDay : 0
   const options = {
     graceMs,
     hidesOpenWindows,

@@ -18,6 +18,26 @@ it('the store of EMIT FINAL shows the windows that have closed, and no others', 
   expect(windows.map(({ key }) => key.window.start).sort()).toEqual([0, 10_000])
 })
 
+it.each([
+  ['standard', 'TUMBLING (SIZE 10 SECONDS)', 23, true],
+  ['standard', 'TUMBLING (SIZE 10 SECONDS)', 25, false],
+  ['standard', 'TUMBLING (SIZE 2 DAYS)', 71, true],
+  ['standard', 'SESSION (10 SECONDS)', 23, true],
+  ['standard', 'TUMBLING (SIZE 10 SECONDS, RETENTION 1 HOUR)', 2, false],
+  ['ksqldb', 'TUMBLING (SIZE 10 SECONDS)', 1, false],
+] as const)(
+  'with %s semantics, a closed window %s can be read after %d hours: %s',
+  async (semantics, window, hours, isKept) => {
+    const engine = await TestEngine.of(timed('a'))
+    engine.setSemantics(semantics)
+    const statement = `CREATE TABLE counts AS SELECT k, COUNT(*) FROM a WINDOW ${window} GROUP BY k`
+    const started = await engine.start(statement, rows('a', 0, hours * 3_600_000))
+    using driver = started.driver
+    const windows = await Array.fromAsync(driver.store(started.materialization!.store).fetchAll())
+    expect(windows.some(({ key }) => key.window.start === 0)).toBe(isKept)
+  },
+)
+
 describe('WATERMARK FOR', () => {
   const times = [1000, 13_999, 2000, 14_000, 3000]
 
