@@ -26,6 +26,13 @@ it.each([
   expect(engine.catalog.sources.get('OUT')?.columns[0]?.name).toBe('ROWKEY')
 })
 
+it('has no row until a row is aggregated, unlike a batch query', async () => {
+  const engine = await TestEngine.of(schema)
+  expect(
+    await engine.run('CREATE TABLE out AS SELECT COUNT(*) FROM s WHERE n > 9', inputs),
+  ).toEqual([])
+})
+
 it('a selected column does not become the key of the group', async () => {
   const engine = await TestEngine.of(schema)
   const { message } = await engine.rejection('CREATE TABLE out AS SELECT k, COUNT(*) FROM s')
