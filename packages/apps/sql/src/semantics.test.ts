@@ -60,6 +60,22 @@ it.each([
   expect(await resultsOf(statement, [['s', 1, {}]])).toEqual([{ 1: standard }, { 1: ksqldb }])
 })
 
+it.each([
+  ["CAST(TIME '12:30:15.25' AS STRING)", '12:30:15.250', '12:30:15'],
+  ["CAST(TIME '12:00' AS STRING)", '12:00:00', '12:00'],
+  ['CAST(g::TIME AS STRING)', '01:02:00.003', '01:02'],
+  ['CAST(ARRAY[g::TIME] AS STRING)', '[01:02:00.003]', '[01:02]'],
+  ['CAST(ARRAY[g::TIME] AS ARRAY<STRING>)', '[01:02:00.003]', '[01:02]'],
+  ['ARRAY_JOIN(ARRAY[g::TIME])', '01:02:00.003', '01:02'],
+  [`REPLACE(TO_JSON_STRING(STRUCT(a := g::TIME)), '"', '')`, '{A:01:02:00.003}', '{A:01:02}'],
+])('the text %s is %s, and in ksqlDB %s', async (expression, ...texts) => {
+  const statement = `CREATE STREAM out AS SELECT id, ${expression} AS x FROM s`
+  const outputs = await Array.fromAsync(allSemantics, async (semantics) =>
+    (await engineWith(semantics)).run(statement, [['s', 1, { g: '01:02:00.003' }]]),
+  )
+  expect(outputs).toEqual(texts.map((text) => [`1 {X:${text}}`]))
+})
+
 describe('GROUP BY', () => {
   it.each([
     [0, 1],

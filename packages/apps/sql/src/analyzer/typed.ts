@@ -66,6 +66,9 @@ export function callOf(operands: readonly Typed[]): Call {
   }
 }
 
+/** The text of a TIME depends on the semantics, so it is left to the evaluator. */
+const isFoldable = ({ type }: Typed) => type.kind !== 'TIME'
+
 /** An explicit `CAST`. */
 export function cast(operand: Typed, type: SqlType, syntax = operand.syntax): Typed {
   if (sameType(operand.type, type)) return { ...operand, syntax }
@@ -74,7 +77,8 @@ export function cast(operand: Typed, type: SqlType, syntax = operand.syntax): Ty
     throw new SqlError('INVALID_CAST', message, { at: syntax.at })
   }
   try {
-    if (operand.kind === 'constant') return { ...convert(operand, type), syntax }
+    if (operand.kind === 'constant' && isFoldable(operand))
+      return { ...convert(operand, type), syntax }
   } catch (error) {
     // Like any failing cast, it yields NULL and an entry in the processing log for each row.
     if (!(error instanceof SqlError)) throw error
@@ -84,7 +88,7 @@ export function cast(operand: Typed, type: SqlType, syntax = operand.syntax): Ty
 
 /** An implicit conversion. A literal that cannot be converted is an error in the statement. */
 export function convert(operand: Typed, type: SqlType): Typed {
-  if (operand.kind !== 'constant') return cast(operand, type)
+  if (operand.kind !== 'constant' || !isFoldable(operand)) return cast(operand, type)
   try {
     const value = castBetween(operand.type, type)?.(operand.value)
     return value === undefined ? cast(operand, type) : constant(type, value, operand.syntax)

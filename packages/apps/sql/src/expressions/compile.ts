@@ -4,7 +4,7 @@ import { EvaluationError, locate } from '../errors.ts'
 import type { BoundCall, ScalarOverload, TableOverload } from '../functions/definition.ts'
 import { checkpoint } from '../functions/limits.ts'
 import { pairsOf } from '../parser/expressions.ts'
-import { semanticsOf } from '../semantics.ts'
+import { type Semantics, semanticsOf } from '../semantics.ts'
 import { type Converter, castBetween } from '../types/cast.ts'
 import { valuesEqual } from '../types/compare.ts'
 import type { SqlType } from '../types/sql-type.ts'
@@ -106,9 +106,9 @@ function evaluatorOf(node: Typed, context: EvaluationContext, cells: readonly Ce
       )
     default: {
       const operands = node.operands.map((operand) => evaluatorOf(operand, context, cells))
-      if (semanticsOf(context.properties) === 'standard') return operator(node, operands, null)
-      const rejectsNull = node.kind === 'arithmetic' && cells.length > 0
-      return operator(node, rejectsNull ? operands.map(rejectingNull) : operands, false)
+      const semantics = semanticsOf(context.properties)
+      const rejectsNull = semantics === 'ksqldb' && node.kind === 'arithmetic' && cells.length > 0
+      return operator(node, rejectsNull ? operands.map(rejectingNull) : operands, semantics)
     }
   }
 }
@@ -152,13 +152,14 @@ function binary<A, B>(
   }
 }
 
-/** @param unknown The result of a comparison that a NULL leaves open: false in ksqlDB. */
-function operator(node: Typed, operands: Evaluator[], unknown: false | null): Evaluator {
+function operator(node: Typed, operands: Evaluator[], semantics: Semantics): Evaluator {
+  /** The result of a comparison that a NULL leaves open. */
+  const unknown = semantics === 'ksqldb' ? false : null
   const [a, b, c] = operands as [Evaluator, Evaluator, Evaluator]
   const operandType = node.operands[0]?.type as SqlType
   switch (node.kind) {
     case 'cast':
-      return unary(a, castBetween(operandType, node.type) as Converter)
+      return unary(a, castBetween(operandType, node.type, semantics) as Converter)
     case 'field':
       return unary(a, (struct: Row) => struct[node.index] ?? null)
     case 'subscript':

@@ -1,4 +1,5 @@
 import { EvaluationError } from '../errors.ts'
+import type { Semantics } from '../semantics.ts'
 import { type DecimalType, type SqlType, type StructType, sameType } from './sql-type.ts'
 import * as text from './text.ts'
 import {
@@ -56,27 +57,35 @@ const conversions: Readonly<Record<string, Conversion>> = {
 }
 
 /** The implementation of `CAST`, or undefined if there is none between the types. */
-export function castBetween(from: SqlType, to: SqlType): Converter | undefined {
+export function castBetween(
+  from: SqlType,
+  to: SqlType,
+  semantics?: Semantics,
+): Converter | undefined {
   if (from.kind === 'NULL' || sameType(from, to)) return identity
-  const convert = conversionBetween(from, to)
+  const convert = conversionBetween(from, to, semantics)
   return convert && ((value) => (value === null ? null : convert(value as never)))
 }
 
-function conversionBetween(from: SqlType, to: SqlType): Conversion | undefined {
+function conversionBetween(
+  from: SqlType,
+  to: SqlType,
+  semantics?: Semantics,
+): Conversion | undefined {
   if (to.kind === 'STRING') {
-    return from.kind === 'BYTES' ? undefined : (value) => text.formatValue(value, from)
+    return from.kind === 'BYTES' ? undefined : (value) => text.formatValue(value, from, semantics)
   }
   if (to.kind === 'DECIMAL') return toDecimal(from, to)
   if (from.kind === 'ARRAY' && to.kind === 'ARRAY') {
-    const item = castBetween(from.item, to.item)
+    const item = castBetween(from.item, to.item, semantics)
     return item && ((items: Row) => items.map(item))
   }
   if (from.kind === 'MAP' && to.kind === 'MAP') {
-    const key = castBetween(from.key, to.key)
-    const value = castBetween(from.value, to.value)
+    const key = castBetween(from.key, to.key, semantics)
+    const value = castBetween(from.value, to.value, semantics)
     return key && value && ((map: SqlMap) => new Map([...map].map(([k, v]) => [key(k), value(v)])))
   }
-  if (from.kind === 'STRUCT' && to.kind === 'STRUCT') return toStruct(from, to)
+  if (from.kind === 'STRUCT' && to.kind === 'STRUCT') return toStruct(from, to, semantics)
   return conversions[`${from.kind} ${to.kind}`]
 }
 
@@ -91,12 +100,12 @@ function toDecimal({ kind }: SqlType, to: DecimalType): Conversion | undefined {
 }
 
 /** Fields are matched by name. Those that the source lacks become NULL. */
-function toStruct(from: StructType, to: StructType): Conversion | undefined {
+function toStruct(from: StructType, to: StructType, semantics?: Semantics): Conversion | undefined {
   const readers: ((struct: Row) => SqlValue)[] = []
   for (const { name, type } of to.fields) {
     const index = from.fields.findIndex((field) => field.name === name)
     const source = from.fields[index]
-    const convert = source === undefined ? identity : castBetween(source.type, type)
+    const convert = source === undefined ? identity : castBetween(source.type, type, semantics)
     if (convert === undefined) return undefined
     readers.push((struct) => convert(struct[index] ?? null))
   }

@@ -1,10 +1,11 @@
 /** Conversions between values and their text, as in `CAST`. */
 import { EvaluationError } from '../errors.ts'
+import type { Semantics } from '../semantics.ts'
 import type { SqlType } from './sql-type.ts'
 import { Decimal, millisPerDay, type Row, type SqlMap, type SqlValue } from './value.ts'
 
-/** The text of `CAST(value AS STRING)`. */
-export function formatValue(value: SqlValue, type: SqlType): string {
+/** The text of `CAST(value AS STRING)`, by default with standard semantics. */
+export function formatValue(value: SqlValue, type: SqlType, semantics?: Semantics): string {
   if (value === null) return 'null'
   switch (type.kind) {
     case 'DOUBLE':
@@ -16,21 +17,22 @@ export function formatValue(value: SqlValue, type: SqlType): string {
     case 'DATE':
       return formatDate(value as number)
     case 'TIME':
-      return formatTime(value as number)
+      return formatTime(value as number, semantics)
     case 'TIMESTAMP':
       return formatTimestamp(value as number)
     case 'ARRAY':
-      return `[${(value as Row).map((item) => formatValue(item, type.item)).join(', ')}]`
+      return `[${(value as Row).map((item) => formatValue(item, type.item, semantics)).join(', ')}]`
     case 'MAP': {
       const entries = [...(value as SqlMap)].map(
-        ([key, item]) => `${formatValue(key, type.key)}=${formatValue(item, type.value)}`,
+        ([key, item]) =>
+          `${formatValue(key, type.key, semantics)}=${formatValue(item, type.value, semantics)}`,
       )
       return `{${entries.join(', ')}}`
     }
     case 'STRUCT': {
       const fields = type.fields.flatMap((field, index) => {
         const item = (value as Row)[index] ?? null
-        return item === null ? [] : `${field.name}=${formatValue(item, field.type)}`
+        return item === null ? [] : `${field.name}=${formatValue(item, field.type, semantics)}`
       })
       return `Struct{${fields.join(',')}}`
     }
@@ -58,9 +60,11 @@ export function formatTimestamp(millis: number): string {
 
 export const formatDate = (days: number) => formatTimestamp(days * millisPerDay).slice(0, -13)
 
-/** `12:30:15`, or `12:30` on a full minute. */
-export const formatTime = (millis: number) =>
-  formatTimestamp(millis).slice(-12, -4).replace(/:00$/, '')
+/** `12:30:15.250` or `12:30:00`. ksqlDB omits any fraction, and the seconds of a full minute. */
+function formatTime(millis: number, semantics: Semantics | undefined): string {
+  const omitted = semantics === 'ksqldb' ? /(:00)?\.\d+$/ : /\.000$/
+  return formatTimestamp(millis).slice(-12).replace(omitted, '')
+}
 
 export function invalid(text: string, expected: string): EvaluationError {
   return new EvaluationError(`'${text.slice(0, 100)}' is not ${expected}`)

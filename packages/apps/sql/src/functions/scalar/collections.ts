@@ -1,4 +1,5 @@
 import { EvaluationError } from '../../errors.ts'
+import { semanticsOf } from '../../semantics.ts'
 import { type Comparator, fingerprint, valuesEqual } from '../../types/compare.ts'
 import {
   type ArrayType,
@@ -24,7 +25,13 @@ import {
   V,
   withKsqldb,
 } from '../builders.ts'
-import { arrayLike, type Call, mapLike, type ScalarOverload } from '../definition.ts'
+import {
+  arrayLike,
+  type BoundCall,
+  type Call,
+  mapLike,
+  type ScalarOverload,
+} from '../definition.ts'
 import { checkArrayLength } from '../limits.ts'
 import { join } from './strings.ts'
 
@@ -105,9 +112,10 @@ const contains = fixed([array, T], BOOLEAN, (items: Row | null, value: SqlValue)
 )
 
 function joining(acceptsNull: boolean): ScalarOverload[] {
-  const create = (call: Call) => {
+  const create = (call: BoundCall) => {
+    const semantics = semanticsOf(call.properties)
     const textOf = (item: SqlValue) =>
-      item === null && !acceptsNull ? null : formatValue(item, itemTypeOf(call))
+      item === null && !acceptsNull ? null : formatValue(item, itemTypeOf(call), semantics)
     return (items: Row | null, separator: string | null = ',') =>
       items && join(items.map(textOf), separator ?? '')
   }

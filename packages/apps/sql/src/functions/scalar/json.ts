@@ -1,4 +1,5 @@
 import { EvaluationError } from '../../errors.ts'
+import { semanticsOf } from '../../semantics.ts'
 import { formatJson } from '../../types/json-text.ts'
 import { arrayOf, BOOLEAN, INTEGER, mapOf, type SqlType, STRING } from '../../types/sql-type.ts'
 import { Decimal, type SqlValue } from '../../types/value.ts'
@@ -73,9 +74,10 @@ function arrayContains(text: string | null, value: SqlValue): boolean {
   return Array.isArray(items) && items.some(matches)
 }
 
-function createWriter({ types }: BoundCall) {
+function createWriter({ types, properties }: BoundCall) {
+  const semantics = semanticsOf(properties)
   return (value: SqlValue) => {
-    const text = formatJson(value, types[0] as SqlType)
+    const text = formatJson(value, types[0] as SqlType, semantics)
     checkStringLength(text.length)
     return text
   }

@@ -2,6 +2,7 @@
 
 import type { TimeSlicer } from '@naru/base'
 import { type Column, formatColumns } from '../../catalog/source.ts'
+import { type Semantics, semanticsOf } from '../../semantics.ts'
 import { formatJson } from '../../types/json-text.ts'
 import { formatType, quoteName } from '../../types/sql-type.ts'
 import type {
@@ -60,8 +61,13 @@ export const resultFormats = {
   },
 } as const satisfies Record<ResultFormatName, ResultFormat>
 
-function formatRow(format: ResultFormat, columns: readonly Column[], row: ResultRow): string {
-  const text = `[${columns.map(({ type }, i) => formatJson(row.values[i] ?? null, type))}]`
+function formatRow(
+  format: ResultFormat,
+  columns: readonly Column[],
+  row: ResultRow,
+  semantics: Semantics,
+): string {
+  const text = `[${columns.map(({ type }, i) => formatJson(row.values[i] ?? null, type, semantics))}]`
   return row.isTombstone ? format.tombstone(text) : format.row(text)
 }
 
@@ -70,9 +76,10 @@ export function formatResult(
   columns: readonly Column[],
   rows: readonly ResultRow[],
   job: Pick<SelectJob, 'id' | 'format'>,
+  semantics: Semantics,
 ): string {
   const format: ResultFormat = resultFormats[job.format]
-  const body = rows.map((row) => formatRow(format, columns, row)).join('')
+  const body = rows.map((row) => formatRow(format, columns, row, semantics)).join('')
   return format.header(job.id, columns) + body + format.end(undefined)
 }
 
@@ -82,12 +89,13 @@ const chunkLength = 16_384
 /** Emits all but the last part of a response, which it returns. */
 export async function writeResult(
   result: QueryResult,
-  { id, format: formatName, sentCount, marksTombstones }: Omit<SelectJob, 'properties'>,
+  { id, format: formatName, sentCount, marksTombstones, properties }: SelectJob,
   { emit, signal }: Call<Chunk>,
   slicer: TimeSlicer,
 ): Promise<string> {
   const { columns, isContinuous, limit = Infinity } = result
   const format = resultFormats[formatName]
+  const semantics = semanticsOf(properties)
   let text = sentCount === undefined ? format.header(id, columns) : ''
   let count = sentCount ?? 0
   let hasBegun = sentCount !== undefined
@@ -105,7 +113,7 @@ export async function writeResult(
     for await (const rows of count < limit ? result.batches : []) {
       for (const row of rows) {
         if (row.isTombstone && !marksTombstones) continue
-        text += formatRow(format, columns, row)
+        text += formatRow(format, columns, row, semantics)
         if (row.cursor !== undefined) cursors.set(row.cursor.partition, row.cursor)
         if (++count === limit || signal.aborted) break
         if (text.length >= chunkLength) await flush()

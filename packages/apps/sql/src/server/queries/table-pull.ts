@@ -39,7 +39,8 @@ export async function lookUp(
   if (lookup === undefined) return undefined
   const row = await localRow(executor, job.applicationId, lookup.key)
   const { columns, limit } = resultOf(lookup, [])
-  return formatResult(columns, row === null || limit === 0 ? [] : rowsOf(lookup.query, row), job)
+  const rows = row === null || limit === 0 ? [] : rowsOf(lookup.query, row)
+  return formatResult(columns, rows, job, semanticsOf(executor.context.config))
 }
 
 /**
@@ -81,7 +82,7 @@ export async function pullTable(
     }
   }
   const result = resultOf({ statement, query }, batches())
-  return { text: await writeResult(result, job, call, slicer), isLookup }
+  return { text: await writeResult(result, { ...job, properties }, call, slicer), isLookup }
 }
 
 const rowsOf = ({ apply }: RowQuery, row: ResultRow['values']) =>
