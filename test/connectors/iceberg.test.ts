@@ -6,9 +6,12 @@ import type { DataSchema, Value } from '@naru/data'
 import { noVersions, tableVersionHeader, type Versions } from '@naru/relational'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { ConnectCluster, longTimeouts } from './connect-cluster.ts'
 import { checkSinkContract } from './contract.ts'
 import { type Lake, type Peer, startLake } from './lake.ts'
+import { createPostgresDatabase } from './relational/test-database.ts'
 import { fromMaven } from './servers/install.ts'
+import { startPostgres } from './servers/postgres.ts'
 import { smallJvm } from './servers/server.ts'
 
 const [icebergSink] = connectors
@@ -326,6 +329,39 @@ it('other engines read the old rows and columns of a mirror until a reload is co
     await expectRows(next)
     rows = next
   }
+})
+
+it('a mirror that was dropped gets a reload', async () => {
+  await using postgres = await startPostgres()
+  await using source = await createPostgresDatabase(postgres.connection)
+  await using cluster = await ConnectCluster.start({ settings: longTimeouts })
+  await source.sql('CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (0), (1)')
+  await cluster.put('source', {
+    ...source.dialect.sourceConfig,
+    'connector.class': 'PostgresSource',
+  })
+  await cluster.put('lake', {
+    ...config,
+    'connector.class': 'IcebergSink',
+    topics: source.topic('t'),
+    'iceberg.tables': 'db.dropped',
+    'iceberg.tables.upsert-mode-enabled': 'true',
+    'iceberg.tables.auto-create-enabled': 'true',
+    'iceberg.control.commit.interval-ms': '0',
+  })
+  await eventually('the commit of the snapshot', async () => {
+    const [committed] = await cluster.client.admin.groups.offsets('connect-lake')
+    return committed?.offset === 2n || undefined
+  })
+  const url = `${lake.server.catalogUrl}/v1/lake/namespaces/db/tables/dropped`
+  expect(await fetch(url, { method: 'DELETE' })).toMatchObject({ ok: true })
+  await source.sql('INSERT INTO t VALUES (2)')
+  await expect
+    .poll(async () => idsOf(await pyiceberg('scan', 'db.dropped')), {
+      timeout: 60_000,
+      interval: 500,
+    })
+    .toEqual([0, 1, 2])
 })
 
 it("Iceberg's Java library reads a mirror, and its compaction cannot undo a delete", async () => {

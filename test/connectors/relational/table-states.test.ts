@@ -91,6 +91,17 @@ async function startSource(kind: 'MySql' | 'Postgres', setUp: string, config: Co
   }
 }
 
+const fiftyRowsIn = (table: string) =>
+  `CREATE TABLE ${table} (id int PRIMARY KEY); INSERT INTO ${table} SELECT generate_series(1, 50)`
+
+async function stop(sink: string): Promise<void> {
+  await cluster.call(`PUT /connectors/${sink}/stop`)
+  await until(async () => {
+    const group = await cluster.client.admin.groups.describe(`connect-${sink}`)
+    expect(group.members).toEqual([])
+  })
+}
+
 async function countRereads(topic: string): Promise<number> {
   const records = await cluster.records(topic)
   return records.filter(({ headers }) => headers.some(({ key }) => key === '__naru.reread')).length
@@ -282,6 +293,46 @@ it('a sink that cannot see the beginning of a table gets a reload', async () => 
   await copy.source.sql('INSERT INTO t SELECT generate_series(3, 50)')
   await copy.expectEqual('t')
   expect(await copy.verify()).toEqual({ code: 0, t: 'equal: ' })
+})
+
+it('a copy that was dropped gets a reload, whether or not the sink was running', async () => {
+  const tables = ['running', 'stopped', 'expired']
+  await using copy = await startSource('Postgres', tables.map(fiftyRowsIn).join(';'), {
+    'topic.creation.default.partitions': '3',
+  })
+  const { source, target } = copy
+  await copy.startSink({ 'tasks.max': '2' })
+  expect(await copy.verify()).toMatchObject({ code: 0 })
+  for (const table of tables) expect(await countRereads(copy.topicOf(table))).toBe(0)
+  await target.sql('DROP TABLE running')
+  await source.sql('INSERT INTO running VALUES (51)')
+  await copy.expectEqual('running')
+
+  await stop(target.name)
+  await target.sql('DROP TABLE stopped, expired, naru_table_versions')
+  const topic = copy.topicOf('expired')
+  await cluster.client.admin.deleteRecords(topic, await cluster.client.offsets(topic, 'latest'))
+  await source.sql('DELETE FROM stopped WHERE id = 1; INSERT INTO expired VALUES (51)')
+  await cluster.call(`PUT /connectors/${target.name}/resume`)
+  for (const table of tables) await copy.expectEqual(table)
+})
+
+it('a dropped copy that no reload can fill is set aside until the offsets are reset', async () => {
+  await using copy = await startSource('Postgres', fiftyRowsIn('t'), { 'skipped.operations': 't' })
+  const { source, target } = copy
+  await copy.startSink()
+  await copy.expectEqual('t')
+  await target.sql('DROP TABLE t')
+  await source.sql('INSERT INTO t VALUES (51)')
+  await expectSetAside(target.name, 't')
+  expect(await setAsideIn(target.name)).toMatchObject({
+    t: { remedy: expect.stringContaining('reset its offsets') },
+  })
+  await stop(target.name)
+  await cluster.call(`DELETE /connectors/${target.name}/offsets`)
+  await cluster.call(`PUT /connectors/${target.name}/resume`)
+  await copy.expectEqual('t')
+  await expectSetAside(target.name)
 })
 
 it('verify reports a missing table or column as incomplete', async () => {

@@ -49,7 +49,13 @@ export { overrideOf, reportUnusedOverrides, widenRows } from './capture/select-o
 export type { SnapshotTable } from './capture/snapshot-events.ts'
 export { type LockHolder, LockMonitor } from './capture/snapshot-locks.ts'
 export { tablesIn } from './capture/stored-tables.ts'
-export { isPermanent, revisionOf, withoutAdvice, withVersionOf } from './capture/table-revision.ts'
+export {
+  isPermanent,
+  requireBaseline,
+  revisionOf,
+  withoutAdvice,
+  withVersionOf,
+} from './capture/table-revision.ts'
 export type { TableChange, TableShape } from './capture/table-state.ts'
 export {
   lacksRows,

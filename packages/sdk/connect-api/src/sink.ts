@@ -59,6 +59,16 @@ export interface SinkTaskContext<Keys> extends TaskContext<Keys> {
    */
   readonly setAside?: ((failure: TableFailure) => void) | undefined
   /**
+   * Call it before a copy gets its first record of a source table. If the sink has already passed
+   * records that the copy needs, as after the copy was dropped, the copy would be partial.
+   * @param isNeeded Whether the copy needs an earlier record of the same topic.
+   * @throws ConnectError in that case. If the task passes that error to `setAside`, the worker
+   * requests a reload.
+   */
+  readonly checkNewCopy?:
+    | ((record: SinkRecord, isNeeded: (earlier: SinkRecord) => boolean) => Promise<void>)
+    | undefined
+  /**
    * Writes what the target system responded to a record to `reporter.result.topic.name`, and
    * resolves when that is durable. Undefined unless the connector has `reportsResults` and the
    * topic is enabled.

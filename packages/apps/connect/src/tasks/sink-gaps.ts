@@ -1,5 +1,5 @@
 import type { Logger } from '@naru/base'
-import { formatPartition } from '@naru/client'
+import { type Client, formatPartition, NaruError } from '@naru/client'
 import { ConnectError, type PartitionOffset } from '@naru/connect-api'
 import type { SinkPlan } from '../config/planner.ts'
 
@@ -21,6 +21,15 @@ export function gapError(position: PartitionOffset, nextOffset: bigint): Connect
   )
 }
 
+/** A copy would begin after records that it needs. Only a reload or a replay can supply them. */
+export class PartialCopyError extends ConnectError {
+  constructor(topic: string) {
+    super(`The copy was dropped or is new, and lacks the earlier records of ${topic}`, {
+      hint: `Stop the sink, reset its offsets and resume it. To continue without those records instead, set ${resetKey}=earliest.`,
+    })
+  }
+}
+
 /**
  * A sink's position is out of range, and it would continue at `nextOffset`. Returns whether it
  * requires the records in between, and otherwise logs the gap.
@@ -35,4 +44,15 @@ export function isLoss(
   if (nextOffset > offset + 1n && requiresAllRecords(plan)) return true
   logger.warn('sink-offset-reset', { partition, from: String(offset), to: String(nextOffset) })
   return false
+}
+
+/** Whether the topic has the last record of each key, wherever its log starts. */
+export async function keepsEveryKey({ admin }: Client, name: string): Promise<boolean> {
+  const [policy] = await admin.configs
+    .describe({ kind: 'topic', name }, ['cleanup.policy'])
+    .catch((error) => {
+      if (!NaruError.is(error)) throw error
+      return []
+    })
+  return policy?.value === 'compact'
 }

@@ -107,6 +107,7 @@ class SinkRunner {
       call: (operation) => this.#call(operation),
       discardFetched: (partition) => this.#discardPending([partition]),
       failedTopics: () => this.#waits.failures,
+      consumed: () => [...this.#consumed.values()],
       setConsumed: (position) => this.#consumed.set(formatPartition(position), position),
     })
   }
@@ -121,6 +122,7 @@ class SinkRunner {
       reportResult: reporter.result,
       reportError: (record, error) => this.#reportError(record, error, reporter.error),
       setAside: host.origins && ((failure) => this.#setAside(failure)),
+      checkNewCopy: (record, isNeeded) => this.#tables.checkNewCopy(record, isNeeded),
       reportDropped: (record, reason) =>
         this.#errors.drop(describeRecord(positionOf(record)), reason),
       topicId: async (topic) => (await this.#run.client.admin.findTopic(topic))?.topicId,

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { assert } from '@naru/base'
 import type { SinkRecord, SourceTableState, TableFailure, TableRevision } from '@naru/connect-api'
 import type { DataSchema } from '@naru/data'
+import { PartialCopyError } from './sink-gaps.ts'
 
 /**
  * - `resume`: a reload begins at `offset`, and replaces the records before it.
@@ -110,7 +111,8 @@ export class StoppedPartition {
     if (origin.baseline > this.#version) {
       return origin.isLoading ? { action: 'await' } : { action: 'skip', offset: this.position }
     }
-    const isCured = isGap || this.isRowCured || this.#hasLostField
+    const lacksRecords = isGap || this.failure.error instanceof PartialCopyError
+    const isCured = lacksRecords || this.isRowCured || this.#hasLostField
     const isPossible = origin.canReload && origin.version >= this.#version
     return isCured && isPossible
       ? { action: 'request', version: this.#version }

@@ -11,6 +11,7 @@ import {
   type ConnectError,
   DataError,
   type PartitionOffset,
+  type SinkRecord,
   type SinkTask,
   type TableFailure,
   type TableStatus,
@@ -20,8 +21,15 @@ import { SchemaRegistryError } from '@naru/serdes'
 import type { SinkPlan } from '../config/planner.ts'
 import { isSubscribed } from '../verify/routing.ts'
 import { trialBackoff } from './failures.ts'
+import { findPassedRecords } from './passed-records.ts'
 import { RecordPipeline, skippingInvalid } from './record-pipeline.ts'
-import { gapError, isLoss, requiresAllRecords } from './sink-gaps.ts'
+import {
+  gapError,
+  isLoss,
+  keepsEveryKey,
+  PartialCopyError,
+  requiresAllRecords,
+} from './sink-gaps.ts'
 import { type Recovery, StoppedPartition } from './stopped-partition.ts'
 import { tableStates } from './table-statuses.ts'
 import type { Origin, Origins, TaskRun } from './task.ts'
@@ -35,6 +43,8 @@ export interface SinkControl {
   discardFetched(partition: TopicPartition): void
   /** The topics whose reload the task has failed to complete. */
   failedTopics(): ReadonlyMap<string, ConnectError>
+  /** The positions after the last successful `put`. */
+  consumed(): readonly PartitionOffset[]
   /** Sets the offset that the next commit may store. */
   setConsumed(position: PartitionOffset): void
 }
@@ -66,11 +76,13 @@ const reloadGraceMs = 60_000
 export class TableRecovery {
   readonly #run: TaskRun<SinkPlan>
   readonly #control: SinkControl
-  /** By name, like the next two. */
+  /** By name, like the next three. */
   readonly #assigned = new Map<string, TopicPartition>()
   readonly #stops = new Map<string, Stop>()
   /** The partitions that have not reached their end since a snapshot or a reload began. */
   readonly #loading = new Set<string>()
+  /** The offset of the reload at which a partition has last continued. */
+  readonly #resumed = new Map<string, bigint>()
   #reported = new Map<string, TableStatus>()
   #decoder: RecordPipeline | undefined
 
@@ -111,7 +123,7 @@ export class TableRecovery {
       if (names.has(name)) continue
       this.#loading.add(name)
       if (offset === 0n || !requiresAllRecords(this.#run.plan)) continue
-      if (await this.#keepsEveryKey(topic)) continue
+      if (await keepsEveryKey(this.#run.client, topic)) continue
       // Without a committed offset, the next owner of the partition finds the same gap.
       this.#control.setConsumed({ topic, partition, offset: -1n })
       this.#stopAtGap({ topic, partition, offset: 0n }, offset)
@@ -120,7 +132,8 @@ export class TableRecovery {
 
   close(partitions: readonly TopicPartition[]): void {
     for (const name of partitions.map(formatPartition)) {
-      for (const each of [this.#assigned, this.#stops, this.#loading]) each.delete(name)
+      for (const each of [this.#assigned, this.#stops, this.#loading, this.#resumed])
+        each.delete(name)
     }
   }
 
@@ -141,6 +154,26 @@ export class TableRecovery {
       old.state.failure?.record.offset === record.offset &&
       old.error.message === error.message
     this.#stop(partition, isSame ? old.state : new StoppedPartition(offset, failure), error)
+  }
+
+  /** Implements `SinkTaskContext.checkNewCopy`. */
+  async checkNewCopy(record: SinkRecord, isNeeded: (earlier: SinkRecord) => boolean) {
+    const { host, plan } = this.#run
+    if (!requiresAllRecords(plan)) return
+    const topic = record.originalTopic
+    const own = this.#control.consumed().filter((it) => it.topic === topic)
+    const passed = await findPassedRecords(this.#run, topic, own, isNeeded)
+    if (passed === 'none') return
+    if (passed === 'unknown') {
+      // A reload that is about to be delivered replaces the deleted records.
+      const isAtReload = (it: PartitionOffset) =>
+        it.partition === record.partition &&
+        it.offset <= (this.#resumed.get(formatPartition(it)) ?? -Infinity)
+      // In a topic of several tables, every new table follows records of the others.
+      const tables = (await host.origins?.list())?.filter((it) => it.topic === topic) ?? []
+      if (own.some(isAtReload) || tables.length > 1) return
+    }
+    throw new PartialCopyError(topic)
   }
 
   /** The sink has made the records before these positions durable. */
@@ -216,6 +249,7 @@ export class TableRecovery {
       this.#run.logger.info('table-resumed-at-reload', { ...partition, offset: String(offset) })
       // A commit before the reload's first record is stored would let an earlier one complete.
       if (recovery.action === 'skip') this.#control.setConsumed({ ...partition, offset })
+      else this.#resumed.set(formatPartition(partition), offset)
       this.#stops.delete(formatPartition(partition))
       this.#loading.add(formatPartition(partition))
     } else if (state.failure && !isGone && this.#run.clock.monotonic() >= stop.trialDueMs) {
@@ -325,17 +359,6 @@ export class TableRecovery {
     if (origin === undefined || state.isShared) return false
     const isSettled = this.#run.clock.monotonic() - sinceMs > listingDelayMs
     return origin.isDropped || (origin.isUnlisted && isSettled)
-  }
-
-  async #keepsEveryKey(name: string): Promise<boolean> {
-    const { configs } = this.#run.client.admin
-    const [policy] = await configs
-      .describe({ kind: 'topic', name }, ['cleanup.policy'])
-      .catch((error) => {
-        if (!NaruError.is(error)) throw error
-        return []
-      })
-    return policy?.value === 'compact'
   }
 
   /** A table has the worst state of its partitions. */

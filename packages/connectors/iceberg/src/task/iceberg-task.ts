@@ -26,6 +26,7 @@ export type IcebergContext = TableContext &
     | 'resources'
     | 'reportError'
     | 'setAside'
+    | 'checkNewCopy'
     | 'reportDropped'
     | 'topicId'
     | 'checkOffset'

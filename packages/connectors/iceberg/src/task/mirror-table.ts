@@ -1,5 +1,6 @@
 /** What the config says about a mirrored table, and the table to create for a first event. */
 import { ConnectError, type SinkRecord } from '@naru/connect-api'
+import { requireBaseline } from '@naru/relational'
 import type { TableDefinition } from '../io/catalog.ts'
 import { type IcebergConfig, tableSettings } from '../keys.ts'
 import { type EventOptions, eventOf, fieldsOf } from '../mirror/events.ts'
@@ -16,6 +17,7 @@ import {
 import type { Properties, TableMetadata } from '../spec/metadata.ts'
 import { columnsOf } from '../spec/schema.ts'
 import { evolutionOptions, inferTable, Layout } from './layout.ts'
+import { routerOf } from './routing.ts'
 import type { WriterContext } from './table-writer.ts'
 
 export function eventOptionsOf(
@@ -41,6 +43,16 @@ export function transitionOptionsOf(
     ignoresUnknownFields: config['naru.iceberg.ignore-unknown-fields'],
     hasIdColumns: idColumns.length > 0,
   }
+}
+
+/** @throws ConnectError if a table that begins with this record would lack earlier rows. */
+export function checkFirstRecord(
+  name: string,
+  record: SinkRecord,
+  context: Pick<WriterContext, 'config' | 'checkNewCopy'>,
+): Promise<void> {
+  const route = routerOf(context.config)
+  return requireBaseline(context, record, ({ value }) => route(value.value).includes(name))
 }
 
 /**

@@ -11,7 +11,7 @@ import { type EventOptions, eventOf, type RowEvent } from '../mirror/events.ts'
 import { KeyIndex } from '../mirror/key-index.ts'
 import { type DeltaContext, RowDelta } from '../mirror/row-delta.ts'
 import { RowShaper } from '../mirror/row-shaper.ts'
-import { type MirrorState, readState, stateProperty } from '../mirror/state.ts'
+import { type MirrorState, readState, sourceOf, stateProperty } from '../mirror/state.ts'
 import {
   identifiersOf,
   planCompletion,
@@ -27,7 +27,7 @@ import {
   type TableMetadata,
 } from '../spec/metadata.ts'
 import { Layout } from './layout.ts'
-import { eventOptionsOf, transitionOptionsOf } from './mirror-table.ts'
+import { checkFirstRecord, eventOptionsOf, transitionOptionsOf } from './mirror-table.ts'
 import { type EndingLoad, TableWriter, type WriterContext } from './table-writer.ts'
 
 /** What the writer derives from one state of the table. */
@@ -87,7 +87,13 @@ export class MirrorWriter extends TableWriter {
   async prepare(record: SinkRecord, batch: unknown): Promise<() => void> {
     const event = eventOf(record, this.#view.eventOptions)
     if (typeof event === 'string') return () => this.context.reportDropped(record, event)
-    if (!this.#isReady(event)) await this.#follow(event, batch)
+    if (!this.#isReady(event)) {
+      await this.refreshOnce(batch)
+      const { name, metadata } = this.table
+      const source = sourceOf(readState(metadata.properties, this.#delta.branch), event)
+      if (source === undefined) await checkFirstRecord(name, record, this.context)
+      await this.#follow(event, batch)
+    }
     if (event.op === 'truncate' && event.version === undefined) await this.#checkTruncation(event)
     const meter = { bytes: 0 }
     let change: Change

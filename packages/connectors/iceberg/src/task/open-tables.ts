@@ -4,7 +4,7 @@ import { isMirror, tableSettings } from '../keys.ts'
 import { AppendWriter } from './append-writer.ts'
 import type { MemoryUsage } from './data-file-writer.ts'
 import { defineTable } from './layout.ts'
-import { defineMirror } from './mirror-table.ts'
+import { checkFirstRecord, defineMirror } from './mirror-table.ts'
 import { MirrorWriter } from './mirror-writer.ts'
 import type { TableWriter, WriterContext } from './table-writer.ts'
 
@@ -70,6 +70,7 @@ export class OpenTables implements AsyncDisposable {
       ? await defineMirror(name, record, this.#context)
       : defineTable(record.value, tableSettings(config, name).partitionBy, config)
     if (definition === undefined) return undefined
+    if (isMirror(config)) await checkFirstRecord(name, record, this.#context)
     logger.info('iceberg-table-creating', { table: name })
     await catalog.create(name, definition)
     // Another task may have created the table first, with other columns.

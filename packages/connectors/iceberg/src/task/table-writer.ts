@@ -7,7 +7,10 @@ import type { MemoryUsage } from './data-file-writer.ts'
 
 /** What the writers of a task share. */
 export interface WriterContext
-  extends Pick<SinkTaskContext<typeof icebergKeys>, 'config' | 'reportDropped' | 'partitionCount'> {
+  extends Pick<
+    SinkTaskContext<typeof icebergKeys>,
+    'config' | 'reportDropped' | 'partitionCount' | 'checkNewCopy'
+  > {
   readonly usage: MemoryUsage
   readonly indexBudget: IndexBudget
 }

@@ -5,6 +5,7 @@ import {
   DataError,
   RetriableError,
   type SinkRecord,
+  type SinkTaskContext,
   type TableRevision,
 } from '@naru/connect-api'
 import { tableVersionHeader, tableVersionOf, type Versions } from './table-version.ts'
@@ -40,6 +41,30 @@ export function withVersionOf(failed: SinkRecord, later: SinkRecord): SinkRecord
   const version = tableVersionOf(failed.headers)
   const headers = [...(later.headers ?? []), ...(version ? [tableVersionHeader(version)] : [])]
   return { ...later, offset: failed.offset, headers }
+}
+
+/**
+ * Checks that a copy which begins with `record` will get all records since the table's baseline.
+ * @param reachesCopy Whether the config sends a record to that copy.
+ * @throws ConnectError
+ */
+export async function requireBaseline(
+  { checkNewCopy }: Pick<SinkTaskContext<unknown>, 'checkNewCopy'>,
+  record: SinkRecord,
+  reachesCopy: (earlier: SinkRecord) => boolean,
+): Promise<void> {
+  const revision = revisionOf(record)
+  if (revision === undefined) return
+  await checkNewCopy?.(record, (earlier) => {
+    const { server, table, version = 0 } = revisionOf(earlier) ?? {}
+    if (server !== revision.server || table !== revision.table) return false
+    try {
+      return version >= revision.baseline && reachesCopy(earlier)
+    } catch (error) {
+      if (isPermanent(error)) return false
+      throw error
+    }
+  })
 }
 
 /** Whether an error is expected, and would recur after a restart of the task. */

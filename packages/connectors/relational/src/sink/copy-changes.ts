@@ -2,11 +2,13 @@
  * Applies table-wide changes to a copy, under its exclusive lock. MySQL commits DDL by itself, so a
  * change first stores a state that names the DDL, and `recover` then runs that.
  */
-import type { ConnectError, Logger, SinkRecord } from '@naru/connect-api'
+import type { ConnectError, Logger, SinkRecord, SinkTaskContext } from '@naru/connect-api'
+import { requireBaseline } from '../capture/table-revision.ts'
 import { withLoadVersions } from '../copy/protocol.ts'
 import { type Alteration, alter, combine, isApplied, planAlteration } from './alteration.ts'
 import {
   type CopyState,
+  keepsEarlierRows,
   namesOf,
   othersOf,
   stateOf,
@@ -15,13 +17,14 @@ import {
   transition,
 } from './copy-state.ts'
 import { LoadTable } from './load-table.ts'
-import { isSelected, type RowChange } from './row-change.ts'
+import { isSelected, type RowChange, rowChange } from './row-change.ts'
 import type { Policy, SinkConfig } from './sink-config.ts'
 import { quoteTable, type SinkDatabase } from './sink-database.ts'
 import { findColumn, type SinkTables, type Table } from './sink-tables.ts'
 import { type Copy, readCopy, type StoredState } from './state-table.ts'
+import { tableNameOf } from './table-name.ts'
 
-interface Context {
+interface Context extends Pick<SinkTaskContext<unknown>, 'checkNewCopy'> {
   readonly database: SinkDatabase
   readonly tables: SinkTables
   readonly config: SinkConfig
@@ -72,14 +75,15 @@ export class CopyChanges {
   ): Promise<ConnectError | undefined> {
     const { database, tables, config, policy } = this.#context
     const follows = policy.mirrors && change.version !== undefined
+    const old = stateOf(copy.states, record, change)
     let table = await this.#describe()
+    if (follows && old === undefined) await this.#requireBaseline(copy, table, record)
     if (follows && table.columns.length === 0 && change.fields) {
       const others = change.fields.filter((it) => !change.key.some(({ name }) => name === it.name))
       await tables.create(table, change.key, others)
       table = await this.#describe()
     }
     const exists = table.columns.length > 0
-    const old = stateOf(copy.states, record, change)
     return database.atomically(async () => {
       // In MySQL, two tasks that locked the same gap and then inserted into it would deadlock.
       if (copy.states.length > 0) await copy.store.read([copy.table], 'FOR UPDATE')
@@ -105,6 +109,16 @@ export class CopyChanges {
       if (old !== undefined) await copy.store.write(copy.table, { ...old, awaited })
       return plan.rejection
     })
+  }
+
+  /** A copy with rows from before its first state was filled in another way, and is accepted. */
+  async #requireBaseline({ states }: Copy, table: Table, record: SinkRecord): Promise<void> {
+    const { config } = this.#context
+    if (table.columns.length > 0 && keepsEarlierRows(states, await this.#hasRows(table))) return
+    const reachesCopy = (earlier: SinkRecord) =>
+      typeof rowChange(earlier, config) !== 'string' &&
+      tableNameOf(config['table.name.format'], earlier) === this.#name
+    await requireBaseline(this.#context, record, reachesCopy)
   }
 
   async #mayDraft(table: Table, { replacesValues, isShared }: Transition): Promise<boolean> {

@@ -232,7 +232,7 @@ export function stepTo(
   return advanceCopy(old, event, rowsOf(), policy)
 }
 
-function keepsEarlierRows(states: readonly CopyState[], hasRows: boolean): boolean {
+export function keepsEarlierRows(states: readonly CopyState[], hasRows: boolean): boolean {
   return states.length === 0 ? hasRows : states.some((it) => it.hasEarlierRows)
 }
 

@@ -10,6 +10,7 @@ import {
   type Logger,
   RetriableError,
   type SinkRecord,
+  type SinkTaskContext,
 } from '@naru/connect-api'
 import { isPermanent } from '../capture/table-revision.ts'
 import { endingLoad } from '../copy/protocol.ts'
@@ -26,10 +27,12 @@ import {
 import { loadTableName } from './load-table.ts'
 import { requireDistinctName, requireSafeTarget } from './mirror-checks.ts'
 import type { RowChange } from './row-change.ts'
-import { type Policy, policyOf, type SinkConfig } from './sink-config.ts'
+import { type Policy, policyOf, type SinkConfig, type sinkKeys } from './sink-config.ts'
 import type { SinkDatabase } from './sink-database.ts'
 import type { SinkTables } from './sink-tables.ts'
 import { type Copy, StateTable, type StoredState } from './state-table.ts'
+
+type Context = Pick<SinkTaskContext<typeof sinkKeys>, 'config' | 'logger' | 'checkNewCopy'>
 
 /** Another task has changed a table. Nothing was written, and the records must be decided again. */
 export class StaleCopy extends Error {}
@@ -46,6 +49,7 @@ export class TableCopies {
   readonly #tables: SinkTables
   readonly #config: SinkConfig
   readonly #logger: Logger
+  readonly #checkNewCopy: Context['checkNewCopy']
   readonly #policy: Policy
   /** By schema. */
   readonly #stores = new Map<string | undefined, StateTable>()
@@ -57,12 +61,13 @@ export class TableCopies {
   constructor(
     database: SinkDatabase,
     tables: SinkTables,
-    { config, logger }: { config: SinkConfig; logger: Logger },
+    { config, logger, checkNewCopy }: Context,
   ) {
     this.#database = database
     this.#tables = tables
     this.#config = config
     this.#logger = logger
+    this.#checkNewCopy = checkNewCopy
     this.#policy = policyOf(config)
   }
 
@@ -183,6 +188,7 @@ export class TableCopies {
     return this.#database.exclusively(lockOf(name), async () => {
       await this.#confirmStates([name], '')
       await this.#confirmStateless([name])
+      this.#refresh(await this.#droppedAmong([name]))
       return action()
     })
   }
@@ -204,8 +210,21 @@ export class TableCopies {
     } catch (error) {
       const isHandled = error instanceof DataError || error instanceof StaleCopy
       if (isHandled || isPermanent(error)) await this.#database.execute('ROLLBACK')
+      if (!isHandled && isPermanent(error)) {
+        for (const name of await this.#droppedAmong(names)) this.#forget(name)
+      }
       throw isHandled || !this.#policy.mirrors ? error : withRemedy(error)
     }
+  }
+
+  /** Only a transition may create such a copy again, because it checks for missed records. */
+  async #droppedAmong(names: readonly string[]): Promise<string[]> {
+    const dropped: string[] = []
+    for (const name of names) {
+      if (!this.#copies.get(name)?.states.some(({ columns }) => columns.fields.length > 0)) continue
+      if ((await this.#tables.describe(name)).columns.length === 0) dropped.push(name)
+    }
+    return dropped
   }
 
   async #confirmStates(names: readonly string[], lockClause: string): Promise<void> {
@@ -252,11 +271,12 @@ export class TableCopies {
       config: this.#config,
       policy: this.#policy,
       logger: this.#logger,
+      checkNewCopy: this.#checkNewCopy,
     }
   }
 }
 
-/** A restart alone would recreate a dropped table or column without its earlier values. */
+/** A restart alone would recreate a dropped column without its earlier values. */
 function withRemedy(error: unknown): unknown {
   if (!(error instanceof ConnectError) || error instanceof RetriableError || error.hint)
     return error

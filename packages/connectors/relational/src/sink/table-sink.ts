@@ -40,6 +40,7 @@ type Context = Pick<
   | 'partitionCount'
   | 'afterBacklog'
   | 'setAside'
+  | 'checkNewCopy'
 >
 
 /** The changes of a batch that are neither written nor reported yet, in order. */
