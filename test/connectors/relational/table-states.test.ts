@@ -180,6 +180,50 @@ it('a table whose cause was in the target continues without a reload', async () 
   await expectSetAside(target.name)
 })
 
+it('a record that a converter or a transform rejects sets only its table aside', async () => {
+  await using copy = await startSource(
+    'Postgres',
+    `${fiftyRowsIn('good')}; ${fiftyRowsIn('garbled')};
+    CREATE TABLE counts (id int PRIMARY KEY, n text); INSERT INTO counts VALUES (1, '1'), (2, 'two')`,
+  )
+  const { source, target } = copy
+  await cluster.waitForValues(copy.topicOf('garbled'), 50)
+  await cluster.client.producer().send({ topic: copy.topicOf('garbled'), value: Buffer.from('{') })
+  await copy.startSink({
+    'table.name.format': `\${topic}`,
+    transforms: 'name,unwrap,cast',
+    'transforms.name.type': 'org.apache.kafka.connect.transforms.RegexRouter',
+    'transforms.name.regex': '.*\\.(.*)',
+    'transforms.name.replacement': '$1',
+    'transforms.unwrap.type': 'io.debezium.transforms.ExtractNewRecordState',
+    'transforms.cast.type': 'org.apache.kafka.connect.transforms.Cast$Value',
+    'transforms.cast.spec': 'n:int32',
+  })
+  await source.sql("UPDATE counts SET n = 'deux' WHERE id = 2; INSERT INTO counts VALUES (3, '3')")
+  await expectSetAside(target.name, 'counts', 'garbled')
+  expect(await setAsideIn(target.name)).toMatchObject({
+    counts: { key: 'id=2', reason: expect.stringContaining('TRANSFORMATION') },
+    garbled: { reason: expect.stringContaining('VALUE_CONVERTER') },
+  })
+  await source.sql('INSERT INTO good VALUES (51)')
+  await copy.expectEqual('good')
+  expect(await countRereads(copy.topicOf('counts'))).toBe(0)
+  await source.sql("UPDATE counts SET n = '2' WHERE id = 2")
+  await copy.expectEqual('counts', 'id, n::int')
+  await expectSetAside(target.name, 'garbled')
+})
+
+it('a key that the target cannot index sets only its table aside', async () => {
+  await using target = await createMySqlDatabase(mysql.connection)
+  await using copy = await startSource(
+    'Postgres',
+    `CREATE TABLE lists (id int[] PRIMARY KEY); INSERT INTO lists VALUES ('{1}'); ${fiftyRowsIn('t')}`,
+  )
+  await copy.startSink({ ...target.dialect.sinkConfig, 'connector.class': 'MySqlSink' })
+  await expectSetAside(copy.target.name, 'lists')
+  expect(await copy.verify('public.t')).toEqual({ code: 0, t: 'equal: ' })
+})
+
 it('a second table of the same name is set aside until the source excludes it', async () => {
   await using copy = await startSource(
     'Postgres',

@@ -1,7 +1,7 @@
 /** The converters and transforms between a connector's records and Kafka's. */
 import type { ConsumedRecord, ProducerRecord } from '@naru/client'
 import type { ConnectHeader, ConnectRecord, SinkRecord } from '@naru/connect-api'
-import type { Converter } from '@naru/data'
+import { type Converter, nullData } from '@naru/data'
 import type { RecordPart } from '../config/converter-config.ts'
 import { isInvalidData } from '../plugins/invalid-data.ts'
 import { buildTransforms, type TransformStep } from '../transforms/index.ts'
@@ -90,6 +90,29 @@ export class RecordPipeline {
     }
     await Promise.all(deadLetters)
     return { records, consumed: inputs }
+  }
+
+  /**
+   * Returns what can be known of a record that `decode` rejects: its parts before any transform,
+   * with null for each that is invalid.
+   */
+  async salvage(record: ConsumedRecord): Promise<SinkRecord> {
+    const { topic, partition, offset } = record
+    const convert = async (part: RecordPart, bytes: ConsumedRecord['value']) => {
+      try {
+        const headers = part === 'header' ? undefined : record.headers
+        return await this.#stages[part].converter.deserialize(topic, bytes, headers)
+      } catch (error) {
+        if (isInvalidData(error)) return nullData
+        throw error
+      }
+    }
+    const headers: ConnectHeader[] = []
+    for (const { key, value } of record.headers) {
+      headers.push({ key, ...(await convert('header', value)) })
+    }
+    const [key, value] = [await convert('key', record.key), await convert('value', record.value)]
+    return { topic, originalTopic: topic, partition, offset, key, value, headers }
   }
 
   async #convertAll<In, Out>(

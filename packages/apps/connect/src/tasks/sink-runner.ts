@@ -269,17 +269,33 @@ class SinkRunner {
     for (const batch of batches) batch.processed()
   }
 
-  async #put(task: SinkTask): Promise<Decoded> {
-    const decoded = await this.#pipeline.decode(this.#delivering, (record, error) =>
+  /** After an invalid record whose table can be set aside, continues with the other partitions. */
+  async #decode(task: SinkTask, inputs: readonly ConsumedRecord[]): Promise<Decoded> {
+    const decoded = await this.#pipeline.decode(inputs, (record, error) =>
       this.#spans?.fail(record, error),
     )
     const { records, consumed, error } = decoded
     assert(
-      consumed.length === this.#delivering.length || error !== undefined,
-      `A sink must account for all ${this.#delivering.length} records of a put, got ${consumed.length}`,
+      consumed.length === inputs.length || error !== undefined,
+      `A sink must account for all ${inputs.length} records of a put, got ${consumed.length}`,
     )
+    const invalid = inputs[consumed.length]
+    if (!invalid || !(await this.#tables.setAsideInvalid(task, invalid, error))) return decoded
+    const others = inputs
+      .slice(consumed.length)
+      .filter(({ topic, partition }) => topic !== invalid.topic || partition !== invalid.partition)
+    const rest = await this.#decode(task, others)
+    return {
+      records: [...records, ...rest.records],
+      consumed: [...consumed, ...rest.consumed],
+      error: rest.error,
+    }
+  }
+
+  async #put(task: SinkTask): Promise<Decoded> {
+    const decoded = await this.#decode(task, this.#delivering)
     this.#isPutting = true
-    await task.put(records)
+    await task.put(decoded.records)
     this.#isPutting = false
     this.#lastPutMs = this.#run.clock.monotonic()
     return decoded

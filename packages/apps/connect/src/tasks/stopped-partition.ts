@@ -60,7 +60,7 @@ export class StoppedPartition {
     return record
   }
 
-  /** Accounts for a record that cannot be decoded, or that has no table version. */
+  /** Accounts for a record that has no table version. */
   observeForeign(): void {
     this.#isShared = true
   }
@@ -80,7 +80,8 @@ export class StoppedPartition {
     }
     const failed = this.failure?.record
     if (failed === undefined || record.offset <= failed.offset) return
-    if (isDeepStrictEqual(record.key.value, failed.key.value)) this.#laterRow = record
+    const key = record.key.value
+    if (key !== null && isDeepStrictEqual(key, failed.key.value)) this.#laterRow = record
     if (record.value.value === null || revision.version === this.#comparedVersion) return
     // A new version alone shows no cure: every reload ends with one, and would cause another.
     this.#comparedVersion = revision.version

@@ -17,10 +17,11 @@ import {
   type TableStatus,
 } from '@naru/connect-api'
 import { formatRowKey } from '@naru/connect-api/internal'
+import { nullData } from '@naru/data'
 import { SchemaRegistryError } from '@naru/serdes'
 import type { SinkPlan } from '../config/planner.ts'
 import { isSubscribed } from '../verify/routing.ts'
-import { trialBackoff } from './failures.ts'
+import { messageOf, trialBackoff } from './failures.ts'
 import { findPassedRecords } from './passed-records.ts'
 import { RecordPipeline, skippingInvalid } from './record-pipeline.ts'
 import {
@@ -64,6 +65,9 @@ interface Stop {
   action?: Recovery['action']
 }
 
+/** A converter or a transform has rejected a record, which the task has therefore not seen. */
+class ConversionError extends DataError {}
+
 const roundMs = 1000
 const idleRoundMs = 5000
 /** A long backlog of one partition must not delay the others. */
@@ -84,7 +88,7 @@ export class TableRecovery {
   /** The offset of the reload at which a partition has last continued. */
   readonly #resumed = new Map<string, bigint>()
   #reported = new Map<string, TableStatus>()
-  #decoder: RecordPipeline | undefined
+  #pipeline: RecordPipeline | undefined
 
   constructor(run: TaskRun<SinkPlan>, control: SinkControl) {
     this.#run = run
@@ -154,6 +158,25 @@ export class TableRecovery {
       old.state.failure?.record.offset === record.offset &&
       old.error.message === error.message
     this.#stop(partition, isSame ? old.state : new StoppedPartition(offset, failure), error)
+  }
+
+  /**
+   * Sets aside the table of a record that a converter or a transform has rejected. Resolves with
+   * false if the task must fail instead, because the record is not that of a mirrored table.
+   */
+  async setAsideInvalid(task: SinkTask, input: ConsumedRecord, cause: unknown): Promise<boolean> {
+    const { host, plan } = this.#run
+    if (!host.origins || !plan.connector.requiresAllRecords?.(plan.config)) return false
+    const record = await this.#decoder.salvage(input)
+    const { table } =
+      task.revisionOf?.(record) ??
+      (await host.origins.list()).find(({ topic }) => topic === input.topic) ??
+      {}
+    if (table === undefined) return false
+    const hint = "Correct the sink's converters or transforms, or the row in the source."
+    const error = new ConversionError(messageOf(cause), { cause, hint })
+    this.setAside({ table, error, record, offset: input.offset })
+    return true
   }
 
   /** Implements `SinkTaskContext.checkNewCopy`. */
@@ -308,14 +331,28 @@ export class TableRecovery {
   }
 
   async #observe(task: SinkTask, state: StoppedPartition, input: ConsumedRecord): Promise<void> {
-    this.#decoder ??= new RecordPipeline(this.#run, skippingInvalid)
-    const { records } = await this.#decoder.decode([input], () => state.observeForeign())
+    let isInvalid = false
+    let { records } = await this.#decoder.decode([input], () => {
+      isInvalid = true
+    })
+    if (isInvalid) {
+      // An invalid record shows its version, but is no evidence of a cure.
+      records = [{ ...(await this.#decoder.salvage(input)), key: nullData, value: nullData }]
+    } else if (state.failure?.error instanceof ConversionError) {
+      // The failed record has not been transformed either.
+      records = [await this.#decoder.salvage(input)]
+    }
     for (const record of records) {
       const revision = task.revisionOf?.(record)
       if (revision === undefined) state.observeForeign()
       else state.observe(record, revision)
     }
     state.position = input.offset + 1n
+  }
+
+  get #decoder(): RecordPipeline {
+    this.#pipeline ??= new RecordPipeline(this.#run, skippingInvalid)
+    return this.#pipeline
   }
 
   #stopAtGap({ topic, partition, offset }: PartitionOffset, nextOffset: bigint): void {
@@ -403,7 +440,7 @@ export class TableRecovery {
       return { state: 'LOADING' }
     const row = failure &&
       error instanceof DataError && {
-        reason: `Cannot process a row: ${error.message}`,
+        reason: `${error instanceof ConversionError ? '' : 'Cannot process a row: '}${error.message}`,
         key: formatRowKey(failure.record.key.value),
       }
     const isRequested = action === 'request' || action === 'await'
