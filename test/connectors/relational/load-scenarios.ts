@@ -6,8 +6,8 @@ import { at, evolving, stopped } from './copy-scenarios.ts'
 import { insertIds, range, type Struct, type TestDatabase } from './test-database.ts'
 
 /** Builds the events of a load, and those after its end. */
-function load(id: number, replaced = 0, keyField = 'id') {
-  const state = { rewritten: id, reloaded: id, replaced }
+function load(id: number, replaced = 0, keyField = 'id', server = 'p') {
+  const state = { server, rewritten: id, reloaded: id, replaced }
   return { during: at(id, state, keyField), after: at(id + 1, { ...state, loaded: id }, keyField) }
 }
 
@@ -27,6 +27,19 @@ async function start(db: TestDatabase) {
     expect(await db.sql(left)).toEqual([])
   }
   return { sink, expectRows, expectResult }
+}
+
+/** The trigger rejects the update of a row whose id is already in the table `audit`. */
+async function addTrigger(db: TestDatabase): Promise<void> {
+  const insert = 'INSERT INTO audit VALUES (NEW.id)'
+  const trigger = 'CREATE TRIGGER audited AFTER UPDATE ON test FOR EACH ROW'
+  await db.sql('CREATE TABLE audit (id int PRIMARY KEY)')
+  await db.sql(
+    db.dialect.namespace === 'public'
+      ? `CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN ${insert}; RETURN NEW; END';
+        ${trigger} EXECUTE FUNCTION note()`
+      : `${trigger} ${insert}`,
+  )
 }
 
 export function loadScenarios(createDatabase: () => Promise<TestDatabase>): void {
@@ -87,6 +100,57 @@ export function loadScenarios(createDatabase: () => Promise<TestDatabase>): void
     await expectResult(renamed)
     await db.sql(insertIds('child', [1]))
     await expect(db.sql(insertIds('child', [9]))).rejects.toThrow('foreign key')
+  })
+
+  it.each(['b', 'A'])(
+    'a shared copy keeps its values while two tables rename a to %s',
+    async (name) => {
+      await using db = await createDatabase()
+      const { sink, expectResult } = await start(db)
+      const all = [...first, { id: 9, a: 'x9' }]
+      const rowOf = ({ id, a }: Struct) => ({ id: id!, [name]: a! })
+      await sink.put([at(1, { server: 'q' })('c', all[3]!), load(10).during('c', rowOf(first[0]!))])
+      await sink.put([load(20, 0, 'id', 'q').after('c', rowOf(all[3]!))])
+      await sink.commit()
+      expect(await db.sql('SELECT id, a FROM test ORDER BY id')).toEqual(all)
+      await sink.put(first.map((row) => load(10).after('c', rowOf(row))))
+      await expectResult(name === 'A' ? all : all.map(rowOf))
+    },
+  )
+
+  it.each<[string, number, string, Struct]>([
+    ['a renamed column', 0, 'id', { id: 1, b: 'x1' }],
+    ['a column renamed in case', 0, 'id', { id: 1, A: 'x1' }],
+    ['a type without a cast', 0, 'id', { id: 1, a: 1 }],
+    ['a renamed key', 10, 'k', { k: 1, a: 'x1' }],
+    ['another table', 10, 'id', { id: 1, c: 1 }],
+  ])(
+    'a copy that may have no draft keeps its values, or stops, for %s',
+    async (_, replaced, key, row) => {
+      for (const isShared of [true, false]) {
+        await using db = await createDatabase()
+        const { sink } = await start(db)
+        if (isShared) await sink.put([at(1, { server: 'q' })('c', first[0]!)])
+        else await addTrigger(db)
+        await sink.put([load(10, replaced, key).during('c', row)]).catch((error) => {
+          expect(error).toMatchObject({ name: 'ConnectError', hint: expect.any(String) })
+        })
+        expect(await db.sql('SELECT id, a FROM test ORDER BY id')).toEqual(first)
+      }
+    },
+  )
+
+  it('a copy that gains a trigger during a reload keeps its values until it has the new ones', async () => {
+    await using db = await createDatabase()
+    const { sink, expectResult } = await start(db)
+    const renamed = first.map(({ id, a }) => ({ id, b: a }))
+    await sink.put(renamed.map((row) => load(10).after('c', row)))
+    await addTrigger(db)
+    await db.sql('INSERT INTO audit VALUES (1)')
+    await expect(sink.commit()).rejects.toThrow(/duplicate/i)
+    expect(await db.sql('SELECT id, a FROM test ORDER BY id')).toEqual(first)
+    await db.sql('DELETE FROM audit')
+    await expectResult(renamed)
   })
 
   it('a reload gives way to a truncation', async () => {

@@ -9,7 +9,7 @@ import { type Alteration, alter, combine, isApplied, planAlteration } from './al
 import {
   type CopyState,
   keepsEarlierRows,
-  namesOf,
+  neededNames,
   othersOf,
   stateOf,
   stepTo,
@@ -102,13 +102,28 @@ export class CopyChanges {
           ? await planAlteration(written, { ...step, ...wanted }, change, this.#context)
           : undefined
       if (plan?.rejection === undefined) {
-        await this.#store(copy, table, step, planState(old, step, plan?.alteration, mayDraft))
+        const state = planState(old, step, plan?.alteration, mayDraft)
+        await this.#store(copy, table, step, this.#holdingReleased(state, step, table, record))
         return undefined
       }
       const awaited = { state: step.state, alteration: plan.alteration }
       if (old !== undefined) await copy.store.write(copy.table, { ...old, awaited })
       return plan.rejection
     })
+  }
+
+  /**
+   * When two shards rename a column, the first to end its load must not drop the old one, which
+   * still has the values of the other. Each therefore defers the drop, and the last one runs it.
+   */
+  #holdingReleased(state: StoredState, step: Transition, table: Table, { topic }: SinkRecord) {
+    const { config, policy } = this.#context
+    const dropped = step.released
+      .filter((name) => isSelected(name, topic, config))
+      .flatMap((name) => findColumn(table, name)?.name ?? [])
+    const isInPlace = step.replacesValues && state.seenIn !== 'draft'
+    if (!policy.evolves || !isInPlace || dropped.length === 0) return state
+    return { ...state, deferred: combine(state.deferred, { ...unaltered, dropped }) }
   }
 
   /** A copy with rows from before its first state was filled in another way, and is accepted. */
@@ -235,7 +250,7 @@ function planState(
     alteration && dropped.length > 0
       ? {
           deferred: combine(deferred, { ...unaltered, dropped }),
-          pending: { ...alteration, dropped: [] },
+          pending: withoutDrops(alteration),
         }
       : { deferred, pending: alteration }
   // A truncation leaves nothing to sweep, and does not show the key that marks would need.
@@ -244,9 +259,20 @@ function planState(
   return { ...state, ...ddl, seenIn }
 }
 
+/** A column that is renamed only in case keeps its name, because both cannot exist at once. */
+function withoutDrops({ dropped, retyped, added, key }: Alteration): Alteration {
+  const kept = { columns: dropped.map((name) => ({ name })) }
+  const reused = added.flatMap((it) => {
+    const column = findColumn(kept, it.name)
+    return column === undefined ? [] : { ...it, name: column.name }
+  })
+  const fresh = added.filter(({ name }) => findColumn(kept, name) === undefined)
+  return { dropped: [], retyped: [...retyped, ...reused], added: fresh, key }
+}
+
 /** Keeps the columns that have come into use since the alteration was planned. */
 function withoutUsed(alteration: Alteration, table: Table, users: readonly CopyState[]) {
-  const used = users.flatMap((it) => [...namesOf(it)].map((name) => findColumn(table, name)?.name))
+  const used = users.flatMap((it) => neededNames(it).map((name) => findColumn(table, name)?.name))
   return {
     ...alteration,
     dropped: alteration.dropped.filter((name) => !used.includes(name)),

@@ -53,6 +53,8 @@ export interface Transition extends Pick<Step, 'clears' | 'resetsSeen'> {
   /** Whether the copy has values that a load is about to replace, and none of that load's. */
   readonly replacesValues: boolean
   readonly dropped: readonly string[]
+  /** The fields that the source has lost, and that only other source tables keep in the copy. */
+  readonly released: readonly string[]
   /** The fields with another type, or that enter or leave the key. The source sends them again. */
   readonly retyped: readonly string[]
   /** Set if the key has changed. `isEmpty` if no row with the old one is to stay. */
@@ -197,7 +199,7 @@ export function transition(
   const replacesValues = hasRows && !step.clears && isUnwritten
   const rows = { ...step, replacesValues, isShared: others.length > 0 }
   if (!policy.mirrors || change.version === undefined) {
-    return { ...rows, state: advanced, dropped: [], retyped: [] }
+    return { ...rows, state: advanced, dropped: [], released: [], retyped: [] }
   }
   const cleared = policy.truncates ? Math.max(event.cleared, event.replaced) : 0
   const refilled = Math.max(cleared, event.reloaded)
@@ -208,12 +210,32 @@ export function transition(
     key: follow(old.key, key, event.version, cleared),
     columns: follow(old.columns, columns, event.version, refilled),
   }
-  const isUsed = (name: string) => others.some((it) => it.table === '' || namesOf(it).has(name))
-  const dropped = [...namesOf(old)].filter((name) => !namesOf(state).has(name) && !isUsed(name))
   const names = old.key.fields.map(({ name }) => name)
   const hasNewKey = names.length > 0 && !haveSameNames(old.key.fields, state.key.fields)
   const oldKey = hasNewKey ? { names, isEmpty: cleared > old.key.version } : undefined
-  return { ...rows, state, dropped, retyped: retypedFields(old, state), oldKey }
+  return {
+    ...rows,
+    state,
+    ...lostFields(old, state, others),
+    retyped: retypedFields(old, state),
+    oldKey,
+  }
+}
+
+/** The fields of a source table, and the former ones that readers keep until its load ends. */
+export function neededNames(
+  state: CopyState & { readonly deferred?: Pick<Transition, 'dropped'> | undefined },
+): string[] {
+  return [...namesOf(state), ...(state.deferred?.dropped ?? [])]
+}
+
+function lostFields(old: CopyState, state: CopyState, others: readonly CopyState[]) {
+  // A writer without versions may use any column.
+  if (others.some(({ table }) => table === '')) return { dropped: [], released: [] }
+  const needed = new Set(others.flatMap(neededNames).map((name) => name.toLowerCase()))
+  const isNeeded = (name: string) => needed.has(name.toLowerCase())
+  const lost = [...namesOf(old)].filter((name) => !namesOf(state).has(name))
+  return { dropped: lost.filter((name) => !isNeeded(name)), released: lost.filter(isNeeded) }
 }
 
 /** What `event` does to the rows. `isDated` if those of its source table are known to be older. */

@@ -110,8 +110,13 @@ export class LoadTable {
     if (isRekeyed) await this.#database.execute(`DELETE FROM ${this.#quotedCopy}`)
     else if (sweeps) await this.sweep()
     const mayDiscard = !swapping && !isShared && this.#context.policy.truncates
-    await alter(this.#copy, alteration, this.#database, { mayDiscard })
+    // MySQL commits each step, so a renamed column stays until the new one has its values.
+    const last = swapping ? alteration.dropped.filter((name) => !findColumn(draft, name)) : []
+    const dropped = alteration.dropped.filter((name) => !last.includes(name))
+    await alter(this.#copy, { ...alteration, dropped }, this.#database, { mayDiscard })
     await this.#merge(draft, isShared)
+    const removal = { dropped: last, retyped: [], added: [] }
+    await alter(this.#copy, removal, this.#database, { mayDiscard })
   }
 
   async #merge(draft: Table, isShared: boolean): Promise<void> {
