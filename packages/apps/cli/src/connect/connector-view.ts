@@ -24,10 +24,13 @@ export function countTables(tasks: readonly TaskStatus[], state: string): number
   return tasks.reduce((sum, task) => sum + (task.table_counts?.[state] ?? 0), 0)
 }
 
-/** The REST API has only Kafka's states, in which a connector with such a table is running. */
+/** As in Kafka, the REST API reports a connector as running whatever its tasks and tables do. */
 export function stateOf({ connector, tasks }: ConnectorStatus): string {
-  const isDegraded = connector.state === 'RUNNING' && countTables(tasks, 'SET_ASIDE') > 0
-  return isDegraded ? 'DEGRADED' : connector.state
+  const states = new Set(tasks.map(({ state }) => state))
+  if (states.has('FAILED')) return 'FAILED'
+  if (connector.state !== 'RUNNING') return connector.state
+  if (states.has('RESTARTING')) return states.size === 1 ? 'RESTARTING' : 'DEGRADED'
+  return countTables(tasks, 'SET_ASIDE') > 0 ? 'DEGRADED' : 'RUNNING'
 }
 
 export const connectorView: View<ConnectorStatus> = {
