@@ -240,6 +240,7 @@ it('a second table of the same name is set aside until the source excludes it', 
   await copy.expectEqual('t')
   await cluster.call(`PATCH /connectors/${source.name}/config`, { 'schema.exclude.list': 'other' })
   await expectSetAside(target.name)
+  expect(await copy.verify()).toEqual({ code: 0, t: 'equal: ' })
 })
 
 it('a source sets aside a table with a row that it cannot send, also across a restart', async () => {

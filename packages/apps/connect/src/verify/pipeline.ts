@@ -112,6 +112,19 @@ export class Pipeline {
     })
   }
 
+  /**
+   * Whether the sink has stored no record of a topic whose tables have left their sources. That is
+   * what remains of a table that was set aside at its first record, and then dropped or excluded.
+   */
+  async isAbandoned(topic: string): Promise<boolean> {
+    const { api, context } = this.#environment
+    const { client } = context
+    const tables = (await api.origins.list()).filter((it) => it.topic === topic)
+    if (tables.length === 0 || tables.some((it) => !it.isDropped && !it.isUnlisted)) return false
+    const committed = await client.admin.groups.offsets(sinkGroupOf(this.#sink.plan.resolved))
+    return committed.every((it) => it.topic !== topic || it.offset <= 0n)
+  }
+
   /** Yields the records from `from` to the topic's present end, as the sink receives them. */
   async *read(topic: string, from: Position): AsyncGenerator<readonly SinkRecord[]> {
     const { context, api, signal } = this.#environment

@@ -180,6 +180,7 @@ export class Verification implements AsyncDisposable {
       for await (const records of pipeline.read(topic, new Map())) {
         const record = records.find(({ value }) => value.value !== null)
         if (record === undefined) continue
+        if (await pipeline.isAbandoned(topic)) break
         await this.#attempt(async () => {
           writers.push({
             name: `topic ${topic}`,
