@@ -380,6 +380,31 @@ it('a dropped copy that no reload can fill is set aside until the offsets are re
   await expectSetAside(target.name)
 })
 
+it.each(['Postgres', 'MySql'] as const)(
+  'the copy has the empty tables of %s, and follows their columns',
+  async (kind) => {
+    await using copy = await startSource(
+      kind,
+      `CREATE TABLE early (id int PRIMARY KEY); CREATE TABLE unread (id int PRIMARY KEY);
+    CREATE TABLE filled (id int PRIMARY KEY); INSERT INTO filled VALUES (1)`,
+    )
+    await copy.startSink({ 'topics.regex': `${copy.source.name}\\..*\\.(early|late|filled)` })
+    await copy.expectEqual('early')
+    await copy.source.sql('ALTER TABLE early ADD a int; CREATE TABLE late (id int PRIMARY KEY)')
+    expect(await copy.verify()).toEqual({
+      code: 0,
+      early: 'equal: ',
+      filled: 'equal: ',
+      late: 'equal: ',
+    })
+    await copy.expectEqual('early', 'a')
+    await copy.expectEqual('late')
+    expect(await countRereads(copy.topicOf('early'))).toBe(2)
+    expect(await countRereads(copy.topicOf('filled'))).toBe(0)
+    expect(await cluster.client.admin.findTopic(copy.topicOf('unread'))).toBeUndefined()
+  },
+)
+
 it('verify reports a missing table or column as incomplete', async () => {
   await using copy = await startSource(
     'Postgres',
@@ -391,6 +416,8 @@ it('verify reports a missing table or column as incomplete', async () => {
     { 'publication.autocreate.mode': 'disabled', 'column.exclude.list': 'public.accepted.area' },
   )
   await copy.startSink()
+  expect(await copy.verify('public.empty')).toEqual({ code: 0, empty: 'equal: ' })
+  await copy.target.sql('DROP TABLE empty')
   expect(await copy.verify()).toEqual({
     code: 10,
     accepted: 'equal: ',

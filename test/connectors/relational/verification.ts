@@ -95,6 +95,8 @@ export async function checkVerification(
   cleanup.defer(() => writer)
   cleanup.defer(() => writing.abort())
   const idle = `${source.dialect.namespace}.idle`
+  expect(await run(idle)).toMatchObject({ code: 0 })
+  await target.sql('DROP TABLE idle')
   expect(await run(idle)).toMatchObject({
     code: 10,
     stdout: expect.stringContaining('idle: not in the copy: id\n'),

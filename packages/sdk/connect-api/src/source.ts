@@ -71,6 +71,7 @@ export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
   /**
    * For a connector with `tablesIn`: the tables that sinks need again, each with the version that
    * its `baseline` must exceed. A request stays at least until the offsets show such a baseline.
+   * The version -1 asks only for a record of a table that `isUndescribed`.
    */
   reloadRequests?(): ReadonlyMap<string, number>
   /**

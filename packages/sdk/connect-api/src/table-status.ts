@@ -45,6 +45,8 @@ export interface SourceTableState extends TableRevision {
   readonly isLoading: boolean
   readonly isDropped: boolean
   readonly canReload: boolean
+  /** Whether the table is empty, and sends a record with its present columns only on request. */
+  readonly isUndescribed?: boolean
 }
 
 /** A permanent failure of a sink that concerns only one table. */

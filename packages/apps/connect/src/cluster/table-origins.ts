@@ -5,7 +5,7 @@ import { configRecords, type StoredConnector } from '../storage/config-state.ts'
 import type { ConfigStore } from '../storage/config-store.ts'
 import type { OffsetStore } from '../storage/offset-store.ts'
 import type { StatusStore } from '../storage/status-store.ts'
-import type { Origin, Origins } from '../tasks/task.ts'
+import { descriptionOnly, type Origin, type Origins } from '../tasks/task.ts'
 import { topicRouter } from '../verify/routing.ts'
 
 interface Dependencies {
@@ -52,6 +52,7 @@ export class TableOrigins implements Origins {
       const tables = new Map((await this.#tablesOf(stored)).map((it) => [it.table, it]))
       const isOpen = ([table, version]: [string, number]) => {
         const origin = tables.get(table)
+        if (version === descriptionOnly) return origin?.isUndescribed
         return origin?.canReload && !origin.isDropped && origin.baseline <= version
       }
       const derive = () => {
@@ -59,9 +60,11 @@ export class TableOrigins implements Origins {
         for (const [origin, wanted] of added) {
           // A record can claim any version, and no reload would exceed one from the future.
           const version = Math.min(wanted, origin.version)
-          all.set(origin.table, Math.max(version, all.get(origin.table) ?? 0))
+          all.set(origin.table, Math.max(version, all.get(origin.table) ?? version))
         }
-        const open = new Map([...all].filter(isOpen).slice(0, maxRequests))
+        // Reloads come first, so that many empty tables cannot keep one waiting.
+        const sorted = [...all].filter(isOpen).sort(([, a], [, b]) => Math.sign(b) - Math.sign(a))
+        const open = new Map(sorted.slice(0, maxRequests))
         const isKnown = isDeepStrictEqual(open, this.requestsFor(name))
         return isKnown || !configs.state.get(name) ? [] : [configRecords.reloads(name, open)]
       }

@@ -20,7 +20,7 @@ import { formatRowKey } from '@naru/connect-api/internal'
 import { nullData } from '@naru/data'
 import { SchemaRegistryError } from '@naru/serdes'
 import type { SinkPlan } from '../config/planner.ts'
-import { isSubscribed } from '../verify/routing.ts'
+import { awaitsDescription, isSubscribed } from '../verify/routing.ts'
 import { messageOf, trialBackoff } from './failures.ts'
 import { findPassedRecords } from './passed-records.ts'
 import { RecordPipeline, skippingInvalid } from './record-pipeline.ts'
@@ -33,7 +33,7 @@ import {
 } from './sink-gaps.ts'
 import { type Recovery, StoppedPartition } from './stopped-partition.ts'
 import { tableStates } from './table-statuses.ts'
-import type { Origin, Origins, TaskRun } from './task.ts'
+import { descriptionOnly, type Origin, type Origins, type TaskRun } from './task.ts'
 
 /** What the sink's runner provides. */
 export interface SinkControl {
@@ -238,7 +238,8 @@ export class TableRecovery {
   async #round(task: SinkTask, origins: Origins, signal: AbortSignal): Promise<void> {
     const { clock, plan } = this.#run
     const tables = await origins.list()
-    const requests = new Map<Origin, number>()
+    const undescribed = tables.filter((it) => awaitsDescription(plan, it))
+    const requests = new Map(undescribed.map((it): [Origin, number] => [it, descriptionOnly]))
     this.#report(tables)
     for (const stop of [...this.#stops.values()]) {
       const { partition, state } = stop

@@ -34,6 +34,9 @@ export interface Origin extends SourceTableState {
   readonly isUnlisted: boolean
 }
 
+/** Every baseline exceeds this version, so its request gets only a record with the columns. */
+export const descriptionOnly = -1
+
 /** Links the sinks of a cluster to the sources of their tables. */
 export interface Origins {
   list(): Promise<readonly Origin[]>

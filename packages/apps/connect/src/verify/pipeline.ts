@@ -16,6 +16,7 @@ import { hasRecords } from '../tasks/backlog-waits.ts'
 import { RecordPipeline, skippingInvalid } from '../tasks/record-pipeline.ts'
 import type { TableSummary } from '../tasks/table-statuses.ts'
 import { sinkGroupOf } from '../tasks/task.ts'
+import { awaitsDescription } from './routing.ts'
 
 export interface Planned<Plan extends ConnectorPlan = ConnectorPlan> {
   readonly stored: StoredConnector
@@ -164,20 +165,33 @@ export class Pipeline {
     }
   }
 
+  /** Resolves when the source has sent the record that the sink requests for an empty table. */
+  async awaitDescription(tables: SourceTables, table: string): Promise<void> {
+    const problem = `Connector ${this.#source.stored.name} has not described the empty table`
+    await this.awaitSource(tables, table)
+    await this.#waitFor(problem, table, async () => {
+      const origin = await this.#originOf(table)
+      return origin === undefined || !awaitsDescription(this.#sink.plan, origin)
+    })
+  }
+
   /** Resolves with true when the source has reloaded the table, and with false if it cannot. */
   async reload(tables: SourceTables, table: string): Promise<boolean> {
     const { api, signal } = this.#environment
     const { name } = this.#source.stored
-    const find = async () =>
-      (await api.origins.list()).find((it) => it.connector === name && it.table === table)
-    const origin = await find()
+    const origin = await this.#originOf(table)
     if (!origin?.canReload) return false
     await this.#waitFor(`Connector ${name} has not started a reload`, table, async () => {
       await api.origins.requestReloads(new Map([[origin, origin.version]]), signal)
-      return ((await find())?.baseline ?? 0) > origin.version
+      return ((await this.#originOf(table))?.baseline ?? 0) > origin.version
     })
     await this.awaitSource(tables, table)
     return true
+  }
+
+  async #originOf(table: string) {
+    const tables = await this.#environment.api.origins.list()
+    return tables.find((it) => it.connector === this.#source.stored.name && it.table === table)
   }
 
   async #waitFor(

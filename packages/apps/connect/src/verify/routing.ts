@@ -5,12 +5,21 @@ import type { SinkPlan, SourcePlan } from '../config/planner.ts'
 import { fullMatch } from '../config/worker-keys.ts'
 import { simpleName } from '../plugins/lookup.ts'
 import type { Plugins } from '../plugins/plugins.ts'
+import type { Origin } from '../tasks/task.ts'
 import { buildTransforms, type TransformStep } from '../transforms/index.ts'
 import { transformations } from '../transforms/transformations.ts'
 
 export function isSubscribed({ settings }: SinkPlan, topic: string): boolean {
   const { topics, 'topics.regex': pattern } = settings
   return topics.length > 0 ? topics.includes(topic) : fullMatch(pattern).test(topic)
+}
+
+/** Whether a sink asks for a record of an empty table, to create or alter its copy. */
+export function awaitsDescription(sink: SinkPlan, table: Origin): boolean {
+  if (!table.isUndescribed || table.isLoading || table.isUnlisted) return false
+  return (
+    sink.connector.requiresAllRecords?.(sink.config) === true && isSubscribed(sink, table.topic)
+  )
 }
 
 /** Where the rows of a table go. */

@@ -42,6 +42,7 @@ interface Subject {
   /** The end of the topic when it had all changes from before the verification. */
   start?: Position
   problem?: string | undefined
+  hasAwaitedDescription?: boolean
   /** Why the source does not capture the table, although its config selects it. */
   readonly loss?: string
 }
@@ -251,6 +252,12 @@ export class Verification implements AsyncDisposable {
     findings.rows = comparison.rows
     findings.losses = source.losses?.() ?? []
     if (copy.missingColumns.length > 0 && comparison.rows === 0) {
+      if (!subject.hasAwaitedDescription) {
+        await pipeline.awaitDescription(tables, subject.table)
+        subject.hasAwaitedDescription = true
+        subject.start = await pipeline.endOf(route.topic)
+        return this.#compare(subject, findings, repairs)
+      }
       // A reload describes the table to the sink even if it has no rows.
       if (repairs && (await pipeline.reload(tables, subject.table))) {
         findings.hasResent = true

@@ -141,7 +141,7 @@ async function* prepare<Raw>(
   health.report({ isSnapshot: true })
   const unread = new Set<string>()
   const tables = interruptibleTables(context, snapshot.tables, snapshot.monitor, unread)
-  for await (const records of snapshotEvents(tables))
+  for await (const records of snapshotEvents(tables, (name) => versions.onDescribed(name)))
     yield { records: await health.screen(records) }
   await abortable(snapshot.release(), signal)
   for (const name of loads) if (!unread.has(name) && versions.mayLoad(name)) versions.endLoad(name)

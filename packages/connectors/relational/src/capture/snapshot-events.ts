@@ -16,6 +16,7 @@ const maxRecords = 128
 /** Yields read events. Each row is held back until the next shows whether it is a last one. */
 export async function* snapshotEvents<Raw>(
   tables: readonly SnapshotTable<Raw>[],
+  onRows: (table: string) => void = () => {},
 ): AsyncGenerator<ConnectRecord[]> {
   let held: { from: SnapshotTable<Raw>; row: Row<Raw>; mark: string } | undefined
   const release = (out: ConnectRecord[], lastMark?: string) => {
@@ -28,6 +29,7 @@ export async function* snapshotEvents<Raw>(
   for (const table of tables) {
     const from = { ...table, source: { ...table.source, snapshot: 'true' } }
     for await (const rows of table.rows()) {
+      if (rows.length > 0) onRows(table.table.name)
       const records: ConnectRecord[] = []
       for (const row of rows) {
         const isSameTable = held?.from === from

@@ -4,7 +4,7 @@ import { changeTopic } from './names.ts'
 import { omissionsIn } from './table-health.ts'
 import { baselineOf } from './table-revision.ts'
 import type { TableState } from './table-state.ts'
-import { canReload, parseState } from './table-versions.ts'
+import { canReload, needsDescription, parseState } from './table-versions.ts'
 
 /** Sinks ask every few seconds, and most offsets have not changed by then. */
 const parsed = new WeakMap<object, TableState>()
@@ -31,6 +31,7 @@ export function tablesIn(
       isLoading: Boolean(log?.['snapshot']) || state.due?.rows === 'all' || omissions.has(table),
       isDropped: state.isDropped === true,
       canReload: canReload(config, state),
+      isUndescribed: !log?.['snapshot'] && needsDescription(config, state),
     }
   })
 }

@@ -16,7 +16,7 @@ import { changeEventOf } from './envelope.ts'
 import { ReloadPacing } from './reload-pacing.ts'
 import { baselineOf, revisionOf } from './table-revision.ts'
 import type { TableState } from './table-state.ts'
-import { canReload, type TableVersions } from './table-versions.ts'
+import { canReload, needsDescription, type TableVersions } from './table-versions.ts'
 
 /** The source has omitted events of a table, and owes its consumers a reload. */
 interface Omission {
@@ -116,6 +116,9 @@ export class TableHealth {
       // A reload in progress is not started over, because other sinks are waiting for its end.
       const isNeeded = state && baselineOf(state) <= version && state.due?.rows !== 'all'
       if (isNeeded && !this.#omissions.has(table) && this.#mayReload(table)) this.#reload(table)
+      else if (state && !state.due && needsDescription(this.#context.config, state)) {
+        this.#versions.setDue(table, { version: state.version, rows: 'one', isRequired: true })
+      }
     }
     this.report()
   }

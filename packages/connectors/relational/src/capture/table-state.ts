@@ -47,6 +47,8 @@ export interface TableState extends Versions {
   readonly shape?: TableShape | undefined
   readonly due?: Due | undefined
   readonly isDropped?: boolean | undefined
+  /** Set until a record has the columns of this version. An empty table sends none by itself. */
+  readonly isUndescribed?: boolean | undefined
 }
 
 /** What has happened to a table's rows without events, and what its events consist of now. */

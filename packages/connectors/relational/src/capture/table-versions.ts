@@ -99,7 +99,8 @@ export class TableVersions {
     // A first description changes nothing, and a commit for each table would slow down the start.
     const isFirst = change.shape && !previous?.shape && state.version === previous?.version
     this.#needsCommit ||= !isFirst
-    this.#store(state, facts)
+    const mayHaveNewColumns = state.version !== previous?.version && change.rows !== 'truncated'
+    this.#store(mayHaveNewColumns ? { ...state, isUndescribed: true } : state, facts)
     if (previous !== undefined) this.#log(previous, state)
   }
 
@@ -108,12 +109,14 @@ export class TableVersions {
     const { name, shape } = table
     this.#adopted = table
     const entry = this.#entries.get(name)
+    if (entry?.state.isUndescribed) this.onDescribed(name)
     if (entry !== undefined && entry.header === table.header) return this.#needsCommit
     this.update(name, { shape, facts: entry?.facts ?? facts })
     const state = this.stateOf(name) as TableState
     if (state.version !== entry?.state.version) this.unchecked.add(name)
     // The change itself announces the version.
     if (state.due?.rows === 'one' && !state.due.isRequired) this.setDue(name, undefined)
+    this.onDescribed(name)
     this.stamp(table)
     return this.#needsCommit
   }
@@ -135,6 +138,13 @@ export class TableVersions {
     this.#needsCommit = true
     // A load can end while the reader yields between adopting a change and sending it.
     if (this.#adopted?.name === name) this.stamp(this.#adopted)
+  }
+
+  /** A record has the present columns of the table. */
+  onDescribed(name: string): void {
+    const entry = this.#entries.get(name)
+    if (!entry?.state.isUndescribed) return
+    this.#store({ ...entry.state, isUndescribed: undefined }, entry.facts)
   }
 
   setDue(name: string, due: Due | undefined): void {
@@ -195,11 +205,23 @@ export function canReload(config: CaptureConfig, { table, shape }: TableState): 
   return isStreaming && mayDelete && mayReload(config, table) && shape?.isReadable !== false
 }
 
+/** See `SourceTableState.isUndescribed`. */
+export function needsDescription(config: CaptureConfig, state: TableState): boolean {
+  const { isUndescribed = false, isDropped, shape } = state
+  return isUndescribed && !isDropped && shape !== undefined && canReload(config, state)
+}
+
 const parseJson = (text: unknown) => (typeof text === 'string' ? JSON.parse(text) : undefined)
 
 function formatState(state: TableState, facts: unknown): SourcePosition {
   const { version, cleared, rewritten, reloaded, replaced, loaded, shape, due, isDropped } = state
-  const parts = Object.entries({ shape, due, facts, dropped: isDropped })
+  const parts = Object.entries({
+    shape,
+    due,
+    facts,
+    dropped: isDropped,
+    undescribed: state.isUndescribed,
+  })
   const texts = parts.flatMap(([name, part]) => (part ? [[name, JSON.stringify(part)]] : []))
   return { version, cleared, rewritten, reloaded, replaced, loaded, ...Object.fromEntries(texts) }
 }
@@ -217,5 +239,6 @@ export function parseState(table: string, offset: SourcePosition): TableState {
     shape: parseJson(offset['shape']),
     due: parseJson(offset['due']),
     isDropped: parseJson(offset['dropped']),
+    isUndescribed: parseJson(offset['undescribed']),
   }
 }

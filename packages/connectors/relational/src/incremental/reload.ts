@@ -58,6 +58,7 @@ export class Reload {
 
   advance(progress: Progress, isEmpty: boolean): void {
     this.#failures = 0
+    if (!isEmpty) this.#versions.onDescribed(this.table)
     if (this.#due.rows === 'one' && !isEmpty) this.complete()
     else this.#set({ ...this.#due, progress })
   }
@@ -65,6 +66,7 @@ export class Reload {
   complete(): void {
     const { table } = this
     if (this.#due.rows === 'one') {
+      if (this.#due.isRequired) this.#versions.onDescribed(table)
       this.#versions.setDue(table, undefined)
       return
     }
