@@ -2,7 +2,9 @@
 import type { TableReport } from '@naru/connect'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { naru } from '../../support/naru.ts'
+import { ServiceProcess } from '../../support/service-process.ts'
 import { ConnectCluster, longTimeouts, throwIfFailed } from '../connect-cluster.ts'
+import { startMariaDb } from '../servers/mariadb.ts'
 import { startMySql } from '../servers/mysql.ts'
 import { startPostgres } from '../servers/postgres.ts'
 import { type Config, createMySqlDatabase, createPostgresDatabase } from './test-database.ts'
@@ -35,6 +37,7 @@ async function setAsideIn(connector: string) {
 const expectSetAside = (connector: string, ...tables: string[]) =>
   until(async () => expect(Object.keys(await setAsideIn(connector)).sort()).toEqual(tables))
 
+/** `$db` in a value of `config` stands for the name of the new database. */
 async function startSource(kind: 'MySql' | 'Postgres', setUp: string, config: Config = {}) {
   const source = await (kind === 'MySql'
     ? createMySqlDatabase(mysql.connection)
@@ -46,7 +49,7 @@ async function startSource(kind: 'MySql' | 'Postgres', setUp: string, config: Co
     ...source.dialect.sourceConfig,
     'connector.class': `${kind}Source`,
     'topic.prefix': source.name,
-    ...config,
+    ...JSON.parse(JSON.stringify(config).replaceAll('$db', source.name)),
   })
   return {
     source,
@@ -300,6 +303,218 @@ it("a source sets aside a table with a row that fits its topic but not the produ
   await cluster.call(`PATCH /connectors/${source.name}/config`, { [key]: value })
   await copy.expectEqual('pages', 'id, md5(body) AS digest')
   await expectSetAside(source.name)
+})
+
+const tablesWithRow = (...names: string[]) =>
+  names
+    .map(
+      (it) => `CREATE TABLE ${it} (id int PRIMARY KEY, v text); INSERT INTO ${it} VALUES (1, '1');`,
+    )
+    .join('')
+const incomplete = (reason: string) => expect.stringMatching(`^incomplete.*${reason}`)
+
+it('a PostgreSQL source sets aside the tables that its first snapshot may not read', async () => {
+  const failing = ['denied', 'filtered', 'partly']
+  await using copy = await startSource(
+    'Postgres',
+    `${tablesWithRow(...failing, 'good')} CREATE USER reader REPLICATION PASSWORD 'secret';
+    GRANT SELECT ON good, filtered TO reader; GRANT SELECT (id) ON partly TO reader;
+    ALTER TABLE filtered ENABLE ROW LEVEL SECURITY; ${tablesWithRow('zlast')}
+    GRANT SELECT ON zlast TO reader; CREATE PUBLICATION dbz_publication FOR ALL TABLES`,
+    { 'database.user': 'reader', 'database.password': 'secret' },
+  )
+  const { source } = copy
+  await copy.startSink()
+  await copy.expectEqual('zlast')
+  await expectSetAside(source.name, ...failing)
+  expect(await copy.verify()).toMatchObject({
+    code: 10,
+    good: 'equal: ',
+    denied: incomplete('permission denied'),
+    filtered: incomplete('row-level security'),
+    partly: incomplete('permission denied'),
+  })
+  await cluster.call(`POST /connectors/${source.name}/restart`)
+  await source.sql('GRANT pg_read_all_data TO reader; ALTER USER reader BYPASSRLS')
+  for (const table of failing) await copy.expectEqual(table)
+  await expectSetAside(source.name)
+})
+
+it('a MySQL source sets aside the tables that it may not read, or not even see', async () => {
+  const failing = ['denied', 'hidden', 'named']
+  await using copy = await startSource(
+    'MySql',
+    `${tablesWithRow(...failing, 'good')} CREATE USER reader IDENTIFIED BY 'secret';
+    GRANT RELOAD, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO reader;
+    GRANT SELECT ON good TO reader; GRANT INSERT ON denied TO reader`,
+    {
+      'database.user': 'reader',
+      'database.password': 'secret',
+      'table.include.list': '$db.named,$db.(good|denied|hidden)',
+    },
+  )
+  const { source } = copy
+  await copy.startSink()
+  await copy.expectEqual('good')
+  await expectSetAside(source.name, 'denied', 'named')
+  await source.sql('INSERT INTO hidden (id) VALUES (2); ALTER TABLE good RENAME COLUMN v TO w')
+  await expectSetAside(source.name, ...failing)
+  await copy.expectEqual('good')
+  const results = Object.fromEntries(failing.map((it) => [it, incomplete('SELECT command denied')]))
+  expect(await copy.verify()).toEqual({ code: 10, good: 'equal: ', ...results })
+  for (const table of failing) await source.sql(`GRANT SELECT ON ${table} TO reader`)
+  for (const table of failing) await copy.expectEqual(table)
+  await expectSetAside(source.name)
+})
+
+it('a source sets aside a table whose record a transform rejects', async () => {
+  await using copy = await startSource('Postgres', tablesWithRow('good', 'bad'), {
+    transforms: 'unwrap,cast',
+    'transforms.unwrap.type': 'io.debezium.transforms.ExtractNewRecordState',
+    'transforms.cast.type': 'org.apache.kafka.connect.transforms.Cast$Value',
+    'transforms.cast.spec': 'v:int32',
+  })
+  const { source } = copy
+  await cluster.waitForValues(copy.topicOf('good'), 1)
+  await source.sql("INSERT INTO bad VALUES (2, 'two'); INSERT INTO good VALUES (2, '2')")
+  await cluster.waitForValues(copy.topicOf('good'), 2)
+  await expectSetAside(source.name, 'bad')
+  const { bad } = await setAsideIn(source.name)
+  expect(bad).toMatchObject({ key: 'id=2', reason: expect.stringContaining('Cannot cast "two"') })
+  expect(bad.remedy).not.toContain('errors.tolerance')
+  await source.sql("UPDATE bad SET v = '2' WHERE id = 2")
+  await expectSetAside(source.name)
+  await until(async () => expect(await countRereads(copy.topicOf('bad'))).toBeGreaterThan(1))
+})
+
+it('a source sets aside a table whose schema the registry rejects, and loads it once that passes', async () => {
+  const registry = await ServiceProcess.start('registry', cluster.brokers.bootstrap, [])
+  resources.defer(async () => void (await registry.terminate('SIGKILL')))
+  await using copy = await startSource('MySql', tablesWithRow('good', 'bad'), {
+    'value.converter': 'io.confluent.connect.avro.AvroConverter',
+    'value.converter.schema.registry.url': registry.url,
+  })
+  const { source } = copy
+  await cluster.waitForValues(copy.topicOf('good'), 1)
+  const setCompatibility = (compatibility: string) =>
+    fetch(`${registry.url}/config/${copy.topicOf('bad')}-value`, {
+      method: 'PUT',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ compatibility }),
+    })
+  await setCompatibility('BACKWARD')
+  await source.sql(`ALTER TABLE bad MODIFY v int; INSERT INTO bad VALUES (2, 2);
+    INSERT INTO good VALUES (2, '2')`)
+  await cluster.waitForValues(copy.topicOf('good'), 2)
+  await expectSetAside(source.name, 'bad')
+  await setCompatibility('NONE')
+  await expectSetAside(source.name)
+  await cluster.waitForValues(copy.topicOf('bad'), 3)
+})
+
+it('a source sets aside a table with a key of an unsupported type, until the type or the config changes', async () => {
+  const create = (name: string) =>
+    `CREATE TABLE ${name} (id pg_lsn PRIMARY KEY, n int); INSERT INTO ${name} VALUES ('0/1', 1);`
+  await using copy = await startSource('Postgres', tablesWithRow('good') + create('early'), {
+    'publication.autocreate.mode': '',
+  })
+  const { source } = copy
+  await copy.startSink()
+  await copy.expectEqual('good')
+  await source.sql(`${create('late')} TRUNCATE early; INSERT INTO early VALUES ('0/2', 2);
+    INSERT INTO good VALUES (2)`)
+  await expectSetAside(source.name, 'early', 'late')
+  const unsupported = incomplete('unsupported type')
+  expect(await copy.verify()).toEqual({
+    code: 10,
+    good: 'equal: ',
+    early: unsupported,
+    late: unsupported,
+  })
+  await source.sql('ALTER TABLE early ALTER id TYPE text')
+  await copy.expectEqual('early')
+  await cluster.call(`PATCH /connectors/${source.name}/config`, {
+    'include.unknown.datatypes': 'true',
+  })
+  await copy.expectEqual('late', 'n')
+  await expectSetAside(source.name)
+})
+
+it('a source sets aside a keyless table with an invalid row, and reloads it once it has a key', async () => {
+  await using copy = await startSource(
+    'MySql',
+    `SET sql_mode = 'ALLOW_INVALID_DATES'; ${tablesWithRow('good')} CREATE TABLE log (id int, day date)`,
+  )
+  const { source } = copy
+  await copy.startSink()
+  await copy.expectEqual('good')
+  await source.sql("INSERT INTO log VALUES (1, '2026-02-31'); INSERT INTO good (id) VALUES (2)")
+  await copy.expectEqual('good')
+  await expectSetAside(source.name, 'log')
+  expect((await setAsideIn(source.name))['log'].remedy).toContain('needs a primary key')
+  await source.sql('UPDATE log SET day = NULL; ALTER TABLE log ADD PRIMARY KEY (id)')
+  await copy.expectEqual('log')
+  await expectSetAside(source.name)
+})
+
+it('a MariaDB source sets aside a system-versioned table and a sequence', async () => {
+  await using server = await startMariaDb()
+  await using source = await createMySqlDatabase(server.connection, 'mariadb')
+  await source.sql(
+    `${tablesWithRow('good', 'versioned')} ALTER TABLE versioned ADD SYSTEM VERSIONING`,
+  )
+  await cluster.put(source.name, {
+    ...source.dialect.sourceConfig,
+    'connector.class': 'MariaDbSource',
+  })
+  await cluster.waitForValues(source.topic('good'), 1)
+  await source.sql(`UPDATE versioned SET v = '2'; CREATE SEQUENCE ids START WITH 2;
+    INSERT INTO good (id) VALUES (NEXTVAL(ids))`)
+  await cluster.waitForValues(source.topic('good'), 2)
+  await expectSetAside(source.name, 'ids', 'versioned')
+  expect(await cluster.records(source.topic('versioned'))).toEqual([])
+  await cluster.call(`DELETE /connectors/${source.name}`)
+})
+
+it('an invalid event of an outbox fails the task, which sends it after a correction', async () => {
+  await using copy = await startSource(
+    'Postgres',
+    `CREATE TABLE outbox (id text PRIMARY KEY, aggregatetype text, aggregateid text, payload text);
+    INSERT INTO outbox VALUES ('1', 'order', 'order', 'first')`,
+    { transforms: 'route', 'transforms.route.type': 'io.debezium.transforms.outbox.EventRouter' },
+  )
+  const { source } = copy
+  await cluster.waitForValues('outbox.event.order', 1)
+  await source.sql("INSERT INTO outbox VALUES ('2', NULL, 'late', 'second'); DELETE FROM outbox")
+  await cluster.waitForState(source.name, 'FAILED')
+  await cluster.call(`PATCH /connectors/${source.name}/config`, {
+    'transforms.route.route.by.field': 'aggregateid',
+  })
+  expect(await cluster.waitForValues('outbox.event.late', 1)).toEqual([
+    expect.stringContaining('second'),
+  ])
+})
+
+it('consumers get the delete of a row whose old values cannot be sent', async () => {
+  await using copy = await startSource(
+    'Postgres',
+    `CREATE TABLE t (id int PRIMARY KEY, rate numeric, body text NOT NULL DEFAULT '');
+    ALTER TABLE t REPLICA IDENTITY FULL; INSERT INTO t SELECT generate_series(1, 4)`,
+    { 'producer.override.compression.type': 'none' },
+  )
+  await copy.startSink()
+  await copy.expectEqual('t', 'id')
+  // Row 4 stays invalid, so no reload follows.
+  await copy.source.sql(`UPDATE t SET rate = 'NaN' WHERE id <> 2;
+    UPDATE t SET body = repeat('x', 1200000) WHERE id = 2;
+    DELETE FROM t WHERE id = 1; DELETE FROM t WHERE id = 2; UPDATE t SET id = 5 WHERE id = 3`)
+  await cluster.waitForValues(copy.topicOf('t'), 10)
+  const payloadOf = (bytes: unknown) => JSON.parse(String(bytes))?.payload
+  const events = (await cluster.records(copy.topicOf('t'))).map(
+    ({ key, value }) => `${payloadOf(value)?.op ?? '-'}${payloadOf(key).id}`,
+  )
+  expect(events.slice(4)).toEqual(['d1', '-1', 'd2', '-2', 'd3', '-3'])
+  await until(async () => expect(await copy.target.sql('SELECT id FROM t')).toEqual([{ id: 4 }]))
 })
 
 it('verify compares the other tables while the reload of one is set aside', async () => {

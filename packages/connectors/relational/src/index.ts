@@ -36,6 +36,7 @@ export {
 export {
   anchored,
   type FilteredTable,
+  literalNames,
   nameFilter,
   reportUnmatchedFilters,
   splitPatterns,

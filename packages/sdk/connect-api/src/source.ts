@@ -75,11 +75,12 @@ export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
    */
   reloadRequests?(): ReadonlyMap<string, number>
   /**
-   * Returns the records that are too large for their topics, and would fail the task. A batch that
-   * has the same, unchanged array is not encoded again. Undefined where the task must not set a
-   * table aside: outside of a cluster of workers, and for an outbox, which no reload restores.
+   * Returns the records that would fail the task, because a transform or a converter rejects them,
+   * or because they are too large for their topics. A batch that has the same, unchanged array is
+   * not encoded again. Undefined where the task must not set a table aside: outside of a cluster
+   * of workers, and for an outbox, which no reload restores.
    */
-  readonly findOversized?:
+  readonly findRejected?:
     | ((records: readonly ConnectRecord[]) => Promise<ReadonlyMap<ConnectRecord, DataError>>)
     | undefined
 }

@@ -6,8 +6,8 @@ import type { SourceBatch } from '@naru/connect-api'
 import type { SourcePlan } from '../config/planner.ts'
 import type { ConnectorOffsets } from '../storage/offset-store.ts'
 import { ErrorHandler } from './error-handler.ts'
+import { RecordChecks } from './record-checks.ts'
 import { RecordPipeline } from './record-pipeline.ts'
-import { RecordSizes } from './record-sizes.ts'
 import { SourceMarks } from './source-marks.ts'
 import { SourceWriter } from './source-writer.ts'
 import { type TaskRun, transactionalIdOf } from './task.ts'
@@ -66,7 +66,7 @@ class SourceRunner {
   readonly #writer: SourceWriter
   readonly #errors: ErrorHandler
   readonly #pipeline: RecordPipeline
-  readonly #sizes: RecordSizes
+  readonly #checks: RecordChecks
   readonly #partitions: PartitionCheck
   readonly #knownTopics = new Set<string>()
   /** Reset by each commit, so that the connector reads what it has committed. */
@@ -100,7 +100,7 @@ class SourceRunner {
         isCompactedTopic(run.client, topic, plan.topicCreation.settingsOf?.(topic)),
       drop: (subject, reason) => this.#errors.drop(subject, reason),
     }
-    this.#sizes = new RecordSizes(run, (records) => encodeWritable(records, encoder))
+    this.#checks = new RecordChecks(run, (records) => encodeWritable(records, encoder))
     this.#commitDueMs = clock.monotonic() + commitIntervalMs(run)
   }
 
@@ -148,8 +148,8 @@ class SourceRunner {
       readTopic: topicReader(this.#run, signal),
       resendRequest: () => host.resendRequest?.(spec),
       reloadRequests: () => host.origins?.requestsFor(spec.connector) ?? new Map(),
-      findOversized:
-        host.origins && !this.#pipeline.isOutbox ? this.#sizes.findOversized : undefined,
+      findRejected:
+        host.origins && !this.#pipeline.isOutbox ? this.#checks.findRejected : undefined,
       reportDropped: (subject, reason) => this.#errors.drop(subject, reason),
     })
     return batches[Symbol.asyncIterator]()
@@ -174,7 +174,7 @@ class SourceRunner {
       if (done) return
       isCommitDue ||= this.#isCommitRequested
       this.#isCommitRequested = false
-      const records = await this.#sizes.encode(batch.records)
+      const records = await this.#checks.encode(batch.records)
       await this.#send(records, batch)
       // A source that never waits must not starve the heartbeats or the other tasks.
       await new Promise<void>((resolve) => clock.setImmediate(resolve))

@@ -7,6 +7,7 @@ import {
   type RowKey,
   type SinkRecord,
   type SourceTables,
+  type UncapturedTable,
 } from '@naru/connect-api'
 import type { ConnectorPlan, SinkPlan, SourcePlan } from '../config/planner.ts'
 import type { WorkerContext } from '../config/worker-keys.ts'
@@ -67,6 +68,19 @@ export class Pipeline {
       if (aside === undefined) continue
       throw new TableSetAside(`Connector ${stored.name} has set the table aside: ${aside.reason}`)
     }
+  }
+
+  /** The tables of the source's offsets that it has set aside. */
+  async setAsideInSource(): Promise<UncapturedTable[]> {
+    const { api, signal } = this.#environment
+    const { stored, plan } = this.#source
+    const { tasks } = await api.connectors.status(stored)
+    const reasons = new Map(setAsideIn(tasks).map(({ table, reason }) => [table, reason]))
+    const offsets = await api.offsetAdmin.list(stored.name, signal)
+    return (plan.connector.tablesIn?.(offsets, plan.config) ?? []).flatMap(({ table, topic }) => {
+      const reason = `Connector ${stored.name} has set the table aside: ${reasons.get(table)}`
+      return reasons.has(table) ? { table, topic, reason } : []
+    })
   }
 
   async endOf(topic: string): Promise<Position> {

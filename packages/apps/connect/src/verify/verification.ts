@@ -139,7 +139,8 @@ export class Verification implements AsyncDisposable {
       const lag = await this.#attempt(async () =>
         source.pipeline.awaitSource(await source.connections.tables),
       )
-      for (const table of await (await source.connections.tables).list()) {
+      const captured = await (await source.connections.tables).list()
+      for (const table of captured) {
         const subject: Subject = { source, table }
         const problem = await this.#attempt(async () => {
           const opened = await (await source.connections.tables).open(table)
@@ -154,7 +155,12 @@ export class Verification implements AsyncDisposable {
         if (subject.copy !== undefined || problem !== undefined) subjects.push(subject)
       }
       const uncaptured = (await (await source.connections.tables).listUncaptured?.()) ?? []
-      for (const { table, topic: original, reason: loss } of uncaptured) {
+      // A catalog may hide the tables on which the user has no privilege.
+      const listed = new Set([...captured, ...uncaptured.map(({ table }) => table)])
+      const hidden = (await source.pipeline.setAsideInSource()).filter(
+        (it) => !listed.has(it.table),
+      )
+      for (const { table, topic: original, reason: loss } of [...uncaptured, ...hidden]) {
         const topic = source.routeTopic(original)
         if (isSubscribed(this.#sink.plan, topic)) subjects.push({ source, table, topic, loss })
       }

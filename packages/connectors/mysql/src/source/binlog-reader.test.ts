@@ -43,7 +43,13 @@ function setUp(log: readonly object[], tables = ['t']) {
   const lookups = { catalog, laterDdl, parse, tables: { cached: () => captured } }
   const cursor = { position: { file: 'f', pos: 0 }, begin: ignore, advance: ignore }
   const metadata = { begin: ignore, end: ignore, flush: () => [] }
-  const versions = { names: [], unchecked: new Set(), adopt: () => false }
+  const versions = {
+    names: [],
+    unchecked: new Set(),
+    adopt: () => false,
+    load: ignore,
+    stateOf: ignore,
+  }
   const state = { cursor, transactions: metadata, versions }
   const cascades = new Proxy({}, { get: (_, name) => (name === 'state' ? undefined : ignore) })
   const reader = new BinlogReader(context, lookups as never, state as never, cascades as never)

@@ -19,7 +19,6 @@ import { GtidSet } from './binlog/gtid-set.ts'
 import { RowImages } from './binlog/rows.ts'
 import { binlogPosition } from './binlog-position.ts'
 import type { Cascades } from './cascades/cascades.ts'
-import { qualifiedName } from './catalog.ts'
 import { DdlFollower } from './ddl-follower.ts'
 import { eventSource } from './event-source.ts'
 import type { LoggedTable } from './logged-tables.ts'
@@ -79,6 +78,8 @@ export class BinlogReader {
   }
 
   async *read(batches: AsyncIterable<BinlogEvent[]>): AsyncGenerator<ConnectRecord[]> {
+    for (const table of await this.#lookups.catalog.unlistedTables())
+      await this.#ddl.discover(table)
     yield* this.#pollCascades()
     for await (const events of batches) {
       for (const event of events) {
@@ -123,7 +124,9 @@ export class BinlogReader {
 
   async #load(tableMap: Buffer, header: EventHeader): Promise<LoggedTable> {
     const table = await this.#lookups.tables.load(tableMap, this.#startOf(header))
-    if (table.capture !== undefined) await this.#versions.load(qualifiedName(table))
+    const { capture } = table
+    if (capture !== undefined && !(capture instanceof DataError))
+      await this.#ddl.discover(table, capture.table.shape)
     return table
   }
 

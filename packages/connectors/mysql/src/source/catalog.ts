@@ -1,8 +1,9 @@
-import { ConnectError, sleep } from '@naru/connect-api'
+import { ConnectError, sleep, type TableProblem } from '@naru/connect-api'
 import {
   CapturedTable,
   isSignalTable,
   isSinkTable,
+  literalNames,
   nameFilter,
   reportUnmatchedFilters,
 } from '@naru/relational'
@@ -20,11 +21,19 @@ import type { TableName, Write } from './statement.ts'
 export interface Description {
   readonly columns: readonly ColumnDefinition[]
   readonly primaryKey: readonly string[]
+  /** Why the table cannot be captured. */
+  readonly problem?: TableProblem | undefined
 }
 
 export const quoteTable = ({ db, name }: TableName) => `${quote(db)}.${quote(name)}`
 
 export const qualifiedName = ({ db, name }: TableName) => `${db}.${name}`
+
+/** Assumes that the name of the database has no dot. */
+export function parseName(qualified: string): TableName {
+  const [db = '', ...rest] = qualified.split('.')
+  return { db, name: rest.join('.') }
+}
 
 const systemDatabases = ['mysql', 'sys', 'information_schema', 'performance_schema']
 const noSuchTableErrors = [1049, 1146]
@@ -109,6 +118,30 @@ export class Catalog {
     return tables.filter((table) => this.isCaptured(table))
   }
 
+  /** The tables that `table.include.list` spells out, and that are absent or hidden. */
+  async unlistedTables(): Promise<TableName[]> {
+    const named = literalNames(this.#context.config['table.include.list'])
+    if (named.length === 0) return []
+    const listed = new Set(
+      (await this.capturedTables()).map((it) => qualifiedName(it).toLowerCase()),
+    )
+    const unlisted = named.filter((name) => !listed.has(name.toLowerCase()))
+    return unlisted.map(parseName).filter((table) => this.isCaptured(table))
+  }
+
+  /** Returns an error if the user may not read a table. Unlike a query, PREPARE keeps no lock. */
+  async checkAccess(table: TableName): Promise<ConnectError | undefined> {
+    try {
+      await this.#query('PREPARE naru_access FROM ?', [`SELECT 1 FROM ${quoteTable(table)}`])
+      return undefined
+    } catch (cause) {
+      // Any other error says nothing about privileges, and is left to the statement that reads.
+      if (!privilegeErrors.includes((cause as { errno: number }).errno)) return undefined
+      const hint = `Grant SELECT on ${qualifiedName(table)} to the connector's user, or exclude the table.`
+      return new ConnectError((cause as Error).message, { cause, hint })
+    }
+  }
+
   async reportUnmatchedFilters(): Promise<void> {
     const { config } = this.#context
     const tables = await this.#query<TableName[]>(tablesQuery)
@@ -160,10 +193,11 @@ export class Catalog {
     if (!this.isMariaDb) return { columns, primaryKey }
     // The log has their history or their cache as rows, which no query returns.
     const [special] = await this.#query(specialTableQuery, [table.db, table.name])
-    if (special === undefined) return { columns: columns.map(fromMariaDb), primaryKey }
-    throw new ConnectError(`Cannot capture the ${special['type']} table ${qualifiedName(table)}`, {
-      hint: 'Omit it with table.exclude.list.',
-    })
+    const problem = special && {
+      reason: `Cannot capture the ${special['type']} table ${qualifiedName(table)}`,
+      remedy: 'Omit it with table.exclude.list.',
+    }
+    return { columns: columns.map(fromMariaDb), primaryKey, problem }
   }
 
   get isMariaDb(): boolean {
@@ -203,11 +237,15 @@ export class Catalog {
       .map((part) => part['Column_name'] as string)
   }
 
-  tableOf({ db, name }: TableName, { columns, primaryKey }: Description): CapturedTable<unknown> {
+  tableOf(
+    { db, name }: TableName,
+    { columns, primaryKey, problem }: Description,
+  ): CapturedTable<unknown> {
     return new CapturedTable(this.#context, {
       name: `${db}.${name}`,
       columns: columns.map((column) => mapColumn(this.#context.config, column)),
       primaryKey,
+      problem,
       sourceSchema: eventSourceSchemas[this.#context.config['connector.adapter']],
     })
   }

@@ -4,7 +4,7 @@ import mysql from 'mysql2'
 import { noTimeout, quote, type Session } from '../connection.ts'
 import { streamRows } from '../query-stream.ts'
 import { type BinlogPosition, binlogPosition, currentPosition } from './binlog-position.ts'
-import { Catalog, type Description, quoteTable } from './catalog.ts'
+import { Catalog, type Description, parseName, quoteTable } from './catalog.ts'
 import type { ColumnDefinition } from './column-definition.ts'
 import { eventSource } from './event-source.ts'
 import { castsOf, exactExpression, exactValues, selectItem } from './select-all.ts'
@@ -41,6 +41,10 @@ export async function openChunkSession(
       const tables = await catalog.capturedTables()
       names = new Map(tables.map((table) => [`${table.db}.${table.name}`, table]))
       return [...names.keys()].map((name) => ({ name, capturedAs: name }))
+    },
+    async requireAccess(qualified) {
+      const error = await catalog.checkAccess(parseName(qualified))
+      if (error !== undefined) throw error
     },
     async begin(qualified) {
       const name = names.get(qualified) as TableName

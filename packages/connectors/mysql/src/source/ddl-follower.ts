@@ -1,4 +1,4 @@
-import type { TableUpdate, TableVersions } from '@naru/relational'
+import type { TableShape, TableUpdate, TableVersions } from '@naru/relational'
 import { type Alteration, keepsValues, type StoredType } from './alterations.ts'
 import type { FilePosition } from './binlog/events.ts'
 import { type Description, qualifiedName } from './catalog.ts'
@@ -65,6 +65,21 @@ export class DdlFollower {
     }
     await this.#describe(changed, end)
     return emptied
+  }
+
+  /**
+   * Loads the state of a table that the log or the config names. The catalog hides a table on which
+   * the user has no privilege, so the snapshot has missed its rows, although the log has its
+   * changes. Such a table is set aside until a reload can read it.
+   */
+  async discover(table: TableName, shape?: TableShape): Promise<void> {
+    const name = qualifiedName(table)
+    await this.#versions.load(name)
+    if (this.#versions.stateOf(name) !== undefined) return
+    const error = await this.#lookups.catalog.checkAccess(table)
+    if (error === undefined) return
+    this.#versions.update(name, { shape })
+    this.#versions.onMissingRows(name, error)
   }
 
   /** Describes the unchecked tables, for a log that has been read up to `at`. */

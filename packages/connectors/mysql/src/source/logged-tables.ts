@@ -102,14 +102,13 @@ export class LoggedTables {
     const described: [TableName, Description][] = []
     for (const table of tables) {
       await this.#catalog.awaitDdl(table)
-      const { columns, primaryKey } = await this.#catalog.describe(table)
+      const { columns, ...rest } = await this.#catalog.describe(table)
       const added = this.#history.added(table)
       const withAdded = (column: ColumnDefinition) => ({
         ...column,
         added: addedTo(column, added?.get(column.name.toLowerCase())),
       })
-      if (columns.length > 0)
-        described.push([table, { columns: columns.map(withAdded), primaryKey }])
+      if (columns.length > 0) described.push([table, { ...rest, columns: columns.map(withAdded) }])
     }
     const later = described.length === 0 ? [] : await this.#laterDdl.all(at)
     return described.filter(([table]) => !later.some((definition) => redefines(definition, table)))
@@ -127,7 +126,9 @@ export class LoggedTables {
       const hint = 'The server must write with binlog_row_metadata=FULL.'
       return new DataError(`${subject} lacks its column names`, { hint })
     }
-    const defaultOf = await this.#defaults(map, at)
+    await this.#catalog.awaitDdl(map)
+    const current = await this.#catalog.describe(map)
+    const defaultOf = await this.#defaults(map, current, at)
     const columns: ColumnDefinition[] = []
     const decoders: ValueDecoder[] = []
     for (const column of logged.columns) {
@@ -137,13 +138,11 @@ export class LoggedTables {
         columns.push({ ...defaultOf(name), name, type, optional })
       decoders.push(decode)
     }
-    const table = this.#catalog.tableOf(map, { columns, primaryKey: logged.primaryKey })
+    const table = this.#catalog.tableOf(map, { ...current, columns, primaryKey: logged.primaryKey })
     return { table, decoders }
   }
 
-  async #defaults(table: TableName, at: FilePosition) {
-    await this.#catalog.awaitDdl(table)
-    const { columns } = await this.#catalog.describe(table)
+  async #defaults(table: TableName, { columns }: Description, at: FilePosition) {
     const later = await this.#laterDdl.of(table, at)
     const addedColumns = this.#history.publish(table)
     return (name: string): Pick<ColumnDefinition, 'default' | 'isComputed' | 'added'> => {

@@ -9,8 +9,10 @@ import { Catalog, quoteTable } from './catalog.ts'
 import { openSession, type SourceContext } from './source-config.ts'
 import type { TableName } from './statement.ts'
 
-interface Start {
+export interface Start {
   readonly names: readonly TableName[]
+  /** The tables that the user may not read, which remain unlocked. */
+  readonly denied: ReadonlyMap<TableName, ConnectError>
   readonly position: BinlogPosition
   readonly monitor: LockMonitor
 }
@@ -45,16 +47,23 @@ export async function startSnapshot(
     await session.query('SET lock_wait_timeout = ?', [timeoutSeconds])
   const catalog = new Catalog(context, control)
   const names = await catalog.capturedTables()
+  const denied = new Map<TableName, ConnectError>()
+  const access = new Catalog(context, locker)
+  for (const name of names) {
+    const error = await access.checkAccess(name)
+    if (error !== undefined) denied.set(name, error)
+  }
+  const readable = names.filter((name) => !denied.has(name))
   const sessions = { reader, locker }
-  const holder = await lockHolder(context, { ...sessions, control, probe }, names)
+  const holder = await lockHolder(context, { ...sessions, control, probe }, readable)
   const monitor = resources.use(new LockMonitor(context, holder))
   try {
     const position =
-      (await beginWithoutLock(context, sessions, names)) ??
-      (await beginUnderLock(context, sessions, names))
+      (await beginWithoutLock(context, sessions, readable)) ??
+      (await beginUnderLock(context, sessions, readable))
     // Neither the read nor the log would have the first rows of a table that was just created.
     if (isDeepStrictEqual(names, await catalog.capturedTables()))
-      return { names, position, monitor }
+      return { names, denied, position, monitor }
   } catch (error) {
     if (errnoOf(error) !== noSuchTable) monitor.rethrow(error)
   }

@@ -8,16 +8,14 @@ import {
 } from '@naru/relational'
 import { noTimeout, type Session } from '../connection.ts'
 import { streamRows } from '../query-stream.ts'
-import type { BinlogPosition } from './binlog-position.ts'
 import type { SnapshotView } from './cascades/snapshot-view.ts'
 import { Catalog, quoteTable } from './catalog.ts'
 import { factsOf } from './ddl-follower.ts'
 import { eventSource } from './event-source.ts'
 import { schemaChange } from './schema-changes.ts'
 import { selectAll } from './select-all.ts'
-import { startSnapshot } from './snapshot-start.ts'
+import { type Start, startSnapshot } from './snapshot-start.ts'
 import { openSession, type SourceContext } from './source-config.ts'
-import type { TableName } from './statement.ts'
 
 /** `control` must be idle until the snapshot is released. */
 export async function takeSnapshot(
@@ -29,17 +27,17 @@ export async function takeSnapshot(
   const reader = resources.adopt(await openSession(context), (it) => it.connection.destroy())
   await reader.query(`SET net_write_timeout = 2147483 ${noTimeout}`)
   await reader.query('SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ')
-  const { names, position, monitor } = await startSnapshot(context, control, reader, resources)
+  const start = await startSnapshot(context, control, reader, resources)
+  const { position, monitor } = start
   await view?.begin(control, position)
-  const described = await describeTables(context, reader, names, position).catch(monitor.rethrow)
+  const described = await describeTables(context, reader, start).catch(monitor.rethrow)
   return { ...described, position, monitor, release: async () => resources.dispose() }
 }
 
 async function describeTables(
   context: SourceContext,
   reader: Session,
-  names: readonly TableName[],
-  position: BinlogPosition,
+  { names, denied, position }: Start,
 ) {
   const { config, clock } = context
   const catalog = new Catalog(context, reader)
@@ -57,9 +55,12 @@ async function describeTables(
       table: catalog.tableOf(name, description),
       source,
       facts: factsOf(description),
-      rows: () => widenRows(streamRows(context, reader, select), selected, columns),
+      rows() {
+        if (denied.has(name)) throw denied.get(name)
+        return widenRows(streamRows(context, reader, select), selected, columns)
+      },
     })
-    if (!config['include.schema.changes']) continue
+    if (!config['include.schema.changes'] || denied.has(name)) continue
     const [definition] = await reader.query(`SHOW CREATE TABLE ${quoteTable(name)}`)
     const ddl = definition?.['Create Table'] as string
     const change = { type: 'CREATE', table: name } as const

@@ -22,7 +22,11 @@ export async function snapshotTables(
   lsn: bigint,
 ): Promise<SnapshotTable<string>[]> {
   const names = await catalog.capturedTables()
-  if (names.length > 0) await preventChanges(client, names)
+  const denied = await lockTables(client, names)
+  await requireUnchanged(
+    client,
+    names.filter((name) => !denied.has(name)),
+  )
   const tables: SnapshotTable<string>[] = []
   const read = new Set<string>()
   const oids = names.flatMap(({ oid, ancestors }) => [oid, ...ancestors.map((it) => it.oid)])
@@ -44,9 +48,19 @@ export async function snapshotTables(
       table,
       facts: facts.get(name.oid),
       source: snapshotSource(context, name, lsn),
-      rows: () => widenRows(streamRows(context, client, select), selected, columns),
+      async *rows() {
+        if (denied.has(listed)) throw denied.get(listed)
+        try {
+          yield* widenRows(streamRows(context, client, select), selected, columns)
+        } catch (error) {
+          if (error instanceof pg.DatabaseError) await client.query('ROLLBACK TO reading')
+          throw error
+        }
+      },
     })
   }
+  // An error aborts the transaction. Returning here keeps its snapshot and its locks.
+  await client.query('SAVEPOINT reading')
   reportUnusedOverrides(context, [...read])
   return tables
 }
@@ -68,17 +82,33 @@ export function snapshotSource(
 /**
  * DDL ignores snapshots: a rewritten table would seem empty, and a column's name may no longer lead
  * to it. The locks prevent further DDL, and do not block writes.
+ * Returns the errors of the tables that the user may not read, which remain unlocked.
  */
-async function preventChanges(client: pg.Client, names: readonly ListedTable[]): Promise<void> {
+async function lockTables(
+  client: pg.Client,
+  names: readonly ListedTable[],
+): Promise<Map<ListedTable, unknown>> {
   // Unlike LOCK, a query takes the lock for a user who may read only some of the columns.
-  await client
-    .query(names.map((name) => `SELECT FROM ${fromItem(name)} LIMIT 0`).join(';'))
-    .catch((cause) => {
-      if (cause.code !== '42P01') throw cause
+  const selects = names.map((name) => `SELECT FROM ${fromItem(name)} LIMIT 0;`)
+  try {
+    await client.query(`SAVEPOINT locking; ${selects.join('')} RELEASE locking`)
+    return new Map()
+  } catch (cause) {
+    const { code } = cause as pg.DatabaseError
+    if (code === '42P01')
       throw new RetriableError('A table was dropped or renamed while the snapshot started', {
         cause,
       })
-    })
+    if (code !== '42501') throw cause
+    await client.query('ROLLBACK TO locking; RELEASE locking')
+    if (names.length === 1) return new Map(names.map((name) => [name, cause]))
+    const denied = []
+    for (const name of names) denied.push(...(await lockTables(client, [name])))
+    return new Map(denied)
+  }
+}
+
+async function requireUnchanged(client: pg.Client, names: readonly ListedTable[]): Promise<void> {
   // The catalog's rows are read as of the snapshot, and the functions return the current state.
   const { rows } = await client.query(
     `SELECT relname FROM pg_class c WHERE oid = ANY (

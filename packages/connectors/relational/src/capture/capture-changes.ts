@@ -17,6 +17,7 @@ import { overrideOf } from './select-overrides.ts'
 import { type SnapshotTable, snapshotEvents } from './snapshot-events.ts'
 import { interruptibleTables, type LockMonitor } from './snapshot-locks.ts'
 import { TableHealth } from './table-health.ts'
+import { isPermanent } from './table-revision.ts'
 import { TableVersions } from './table-versions.ts'
 import { TransactionMetadata } from './transaction-metadata.ts'
 
@@ -61,6 +62,11 @@ export interface ChangeSource<Raw> {
   execute(statement: string): Promise<unknown>
 }
 
+interface Tables {
+  readonly versions: TableVersions
+  readonly health: TableHealth
+}
+
 /** Limits the commits for positions that carry no records. */
 const idleOffsetIntervalMs = 1000
 
@@ -75,7 +81,7 @@ export async function* captureChanges<Raw>(
     const serverMs = await abortable(source.now(), context.signal)
     const versions = new TableVersions(context, Math.max(0, serverMs - context.clock.now()))
     const health = new TableHealth(context, versions, await context.offset(partitionOf(context)))
-    const offset = yield* prepare(context, source, versions, health)
+    const offset = yield* prepare(context, source, { versions, health }, explain)
     if (context.config['snapshot.mode'] !== 'initial_only')
       yield* stream(context, source, { versions, health }, offset, explain)
   } catch (error) {
@@ -99,8 +105,8 @@ function offsetsOf(
 async function* prepare<Raw>(
   context: CaptureContext,
   source: ChangeSource<Raw>,
-  versions: TableVersions,
-  health: TableHealth,
+  { versions, health }: Tables,
+  explain: (error: unknown) => unknown,
 ): AsyncGenerator<SourceBatch, SourcePosition> {
   const { config, logger, signal } = context
   const mode = config['snapshot.mode']
@@ -141,7 +147,13 @@ async function* prepare<Raw>(
   health.report({ isSnapshot: true })
   const unread = new Set<string>()
   const tables = interruptibleTables(context, snapshot.tables, snapshot.monitor, unread)
-  for await (const records of snapshotEvents(tables, (name) => versions.onDescribed(name)))
+  const onFailure = (name: string, cause: unknown) => {
+    const error = explain(cause)
+    if (!isPermanent(error) || !versions.onMissingRows(name, error)) throw cause
+    unread.add(name)
+  }
+  const readable = tables.map((it) => isolated(it, onFailure))
+  for await (const records of snapshotEvents(readable, (name) => versions.onDescribed(name)))
     yield { records: await health.screen(records) }
   await abortable(snapshot.release(), signal)
   for (const name of loads) if (!unread.has(name) && versions.mayLoad(name)) versions.endLoad(name)
@@ -152,6 +164,21 @@ async function* prepare<Raw>(
   health.report()
   logger.info('snapshot-completed')
   return offset
+}
+
+/** Returns a table whose rows end at an error, unless `onFailure` throws. */
+function isolated<Raw>(
+  from: SnapshotTable<Raw>,
+  onFailure: (table: string, error: unknown) => void,
+): SnapshotTable<Raw> {
+  async function* rows() {
+    try {
+      if (from.table.shape.problem === undefined) yield* from.rows()
+    } catch (error) {
+      onFailure(from.table.name, error)
+    }
+  }
+  return { ...from, rows }
 }
 
 /** Gives the tables of a snapshot their versions, and returns those for which it is a load. */
@@ -197,7 +224,7 @@ async function* commit(
 async function* stream<Raw>(
   context: CaptureContext,
   source: ChangeSource<Raw>,
-  { versions, health }: { readonly versions: TableVersions; readonly health: TableHealth },
+  { versions, health }: Tables,
   start: SourcePosition,
   explain: (error: unknown) => unknown,
 ): AsyncGenerator<SourceBatch> {

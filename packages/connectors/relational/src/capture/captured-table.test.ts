@@ -7,6 +7,7 @@ import { CapturedTable, type Column, type Row } from './captured-table.ts'
 import { primitiveTypes } from './column-types.ts'
 import { reportUnmatchedFilters } from './filters.ts'
 import { initialValueOf } from './initial-value.ts'
+import { TableVersions } from './table-versions.ts'
 import { dateType } from './temporal-types.ts'
 import { isPlaceholder, unavailableFields, unavailableValue } from './unavailable.ts'
 
@@ -36,6 +37,9 @@ function capture(
   const sourceSchema = { type: 'struct', fields: [] } as const
   const definition = { name: 's.1t', columns, primaryKey: ['id'], sourceSchema }
   const table = new CapturedTable(context, definition)
+  new TableVersions({ ...context, offset: async () => undefined }).update(table.name, {
+    shape: table.shape,
+  })
   return (op: 'c' | 'u' | 'd', before: Row<string> | null, after: Row<string> | null) => {
     const records: ConnectRecord[] = []
     table.change(records, op, before, after, {})

@@ -1,9 +1,9 @@
 import {
-  ConnectError,
   type ConnectHeader,
   type ConnectRecord,
   DataError,
   type SourceTaskContext,
+  type TableProblem,
 } from '@naru/connect-api'
 import {
   type DataSchema,
@@ -13,10 +13,10 @@ import {
   type Value,
 } from '@naru/data'
 import { setOwn } from '@naru/data/internal'
-import { type CaptureConfig, type captureKeys, isSignalTable } from './capture-config.ts'
+import { type captureKeys, isSignalTable } from './capture-config.ts'
 import type { ColumnType } from './column-types.ts'
 import { type EventSource, envelopeSchema, zeroOf } from './envelope.ts'
-import { nameFilter, parseKeyColumns } from './filters.ts'
+import { nameFilter } from './filters.ts'
 import {
   formatInitialValue,
   type InitialValue,
@@ -25,6 +25,7 @@ import {
   unknownValue,
   withInitialValue,
 } from './initial-value.ts'
+import { selectKey } from './key-columns.ts'
 import { formatKeyTraits, KeySchema, keepsNull } from './key-schema.ts'
 import { adjustName, changeTopic } from './names.ts'
 import { rereadHeader } from './reread.ts'
@@ -58,6 +59,8 @@ export interface TableDefinition<Raw> {
   /** The columns whose old values are in the log. Default: all. */
   readonly identity?: readonly string[] | undefined
   readonly sourceSchema: DataSchema
+  /** Why the table can have no events, if the database's catalog shows a reason. */
+  readonly problem?: TableProblem | undefined
 }
 
 /** A row for which no event can be sent. */
@@ -120,20 +123,13 @@ export class CapturedTable<Raw> {
       const field = adjustName(column.name, config['field.name.adjustment.mode'])
       return { ...column, type, index, field, schema }
     })
-    this.#keyColumns = keyNames(config, definition).map((name) => {
-      const column = columns.find((candidate) => candidate.name === name)
-      if (column !== undefined) return column
-      throw new ConnectError(`Key column ${name} of ${definition.name} has an unsupported type`, {
-        hint: 'Choose another key with message.key.columns, or exclude the table.',
-      })
-    })
     const hasSignals = isSignalTable(config, definition.name)
     this.#valueColumns = columns.filter(
       ({ name }) => hasSignals || isIncluded(`${definition.name}.${name}`),
     )
     this.#skipped = config['skipped.operations'].filter((op) => !hasSignals || op !== 'c')
-    requireDistinctFields(definition.name, this.#keyColumns)
-    requireDistinctFields(definition.name, this.#valueColumns)
+    const { key, problem } = selectKey(config, definition, columns, this.#valueColumns)
+    this.#keyColumns = key
     for (const { name } of this.#keyColumns) {
       if (definition.identity?.includes(name) !== false) continue
       logger.warn('key-outside-replica-identity', { table: definition.name, column: name })
@@ -147,7 +143,8 @@ export class CapturedTable<Raw> {
       key: definition.isKeyLocal ? undefined : this.#keyColumns.map(({ name }) => name),
       primaryKey: definition.primaryKey,
       omitted: definition.columns.map(({ name }) => name).filter((name) => !this.includes(name)),
-      isReadable: this.primaryKeyFields !== undefined,
+      isReadable: problem === undefined && this.primaryKeyFields !== undefined,
+      ...(problem && { problem }),
     }
   }
 
@@ -207,7 +204,7 @@ export class CapturedTable<Raw> {
 
   /** A row of the snapshot. */
   read(out: ConnectRecord[], row: Row<Raw>, source: EventSource): void {
-    this.#append(out, 'r', null, row, source)
+    if (this.shape.problem === undefined) this.#append(out, 'r', null, row, source)
   }
 
   /** `before` is null for an insert and if the log omits it. `after` is null for a delete. */
@@ -218,7 +215,7 @@ export class CapturedTable<Raw> {
     after: Row<Raw> | null,
     source: EventSource,
   ): void {
-    if (this.#skipped.includes(op)) return
+    if (this.#skipped.includes(op) || this.shape.problem !== undefined) return
     if (op === 't') out.push(this.#event(op, absent, null, null, source, this.#truncateHeaders()))
     else this.#append(out, op, before, after, source)
   }
@@ -274,16 +271,41 @@ export class CapturedTable<Raw> {
       }
     } catch (error) {
       if (!(error instanceof DataError)) throw error
-      this.#reject({ table: this.name, error, key, column: this.#invalidColumn })
+      const column = this.#invalidColumn
+      try {
+        this.#context.reportError(error)
+      } catch (failure) {
+        if (!this.onInvalidRow?.({ table: this.name, error, key, column })) throw failure
+        if (before !== null && (after === null || this.#hasKey(after)))
+          this.#appendKeyDelete(out, before, after && key, source)
+      }
+      this.#invalidColumn = undefined
     }
   }
 
-  #reject(row: InvalidRow): void {
-    this.#invalidColumn = undefined
+  /** If an omitted change has removed a key, sends its delete, which no reload would repeat. */
+  #appendKeyDelete(
+    out: ConnectRecord[],
+    before: Row<Raw>,
+    newKey: SchemaAndValue | null | undefined,
+    source: EventSource,
+  ): void {
+    const isKey = (at: number) => this.#keyColumns.some(({ index }) => index === at)
+    const row = before.map((raw, at) => (isKey(at) ? raw : undefined))
     try {
-      this.#context.reportError(row.error)
-    } catch (failure) {
-      if (!this.onInvalidRow?.(row)) throw failure
+      const key = this.#key(row)
+      if (key === absent || stringifyJson(key.value) === stringifyJson(newKey?.value ?? null))
+        return
+      this.#appendDelete(
+        out,
+        key,
+        this.#struct(this.#valueColumns, row),
+        source,
+        this.#headers(row),
+      )
+    } catch (error) {
+      // The old key itself is invalid or unknown.
+      if (!(error instanceof DataError)) throw error
     }
   }
 
@@ -433,16 +455,6 @@ function typeText(schema: DataSchema): string {
   return schema.name ?? schema.type
 }
 
-function requireDistinctFields<Raw>(table: string, columns: readonly MappedColumn<Raw>[]): void {
-  for (const [field, same] of Map.groupBy(columns, (column) => column.field)) {
-    if (same.length === 1) continue
-    const names = same.map(({ name }) => name).join(' and ')
-    throw new ConnectError(`Columns ${names} of ${table} would both be named ${field}`, {
-      hint: 'Set field.name.adjustment.mode=avro_unicode, or exclude one of them.',
-    })
-  }
-}
-
 /** What Debezium puts in a field without a value. The event's header names those omitted. */
 function absentValue<Raw>({ schema, type }: MappedColumn<Raw>): Value {
   return schema.optional ? null : (schema.default ?? type.zero ?? zeroOf(schema))
@@ -453,17 +465,4 @@ function unlikelyValue<Raw>({ schema, zero }: ColumnType<Raw>): Value {
   if (schema.name === 'io.debezium.data.Uuid') return '00000000-0000-0000-0000-000000000000'
   const lowest: Record<string, Value> = { int16: -32_768, int32: -(2 ** 31), int64: -(2n ** 31n) }
   return (schema.name === undefined ? lowest[schema.type] : undefined) ?? zero ?? zeroOf(schema)
-}
-
-function keyNames<Raw>(config: CaptureConfig, table: TableDefinition<Raw>): readonly string[] {
-  const overrides = parseKeyColumns(config['message.key.columns'])
-  const override = overrides.find((entry) => entry.table.test(table.name))
-  if (override === undefined) return table.primaryKey
-  return override.columns.flatMap((pattern) => {
-    const names = table.columns.map(({ name }) => name).filter((name) => pattern.test(name))
-    if (names.length > 0) return names
-    throw new ConnectError(`No column of ${table.name} matches ${pattern.source}`, {
-      hint: 'Correct message.key.columns.',
-    })
-  })
 }

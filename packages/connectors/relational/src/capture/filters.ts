@@ -8,6 +8,12 @@ export function splitPatterns(list: string): string[] {
     .filter((pattern) => pattern !== '')
 }
 
+/** The patterns that spell out one qualified name, as `shop.orders` and `shop\.orders` do. */
+export function literalNames(list: string): string[] {
+  const names = splitPatterns(list).map((pattern) => pattern.replace('\\.', '.'))
+  return names.filter((name) => /^[\w-]+\.[\w-]+$/.test(name))
+}
+
 /** Debezium matches the whole name and ignores case. */
 export function anchored(pattern: string): RegExp {
   return new RegExp(`^(?:${pattern})$`, 'i')

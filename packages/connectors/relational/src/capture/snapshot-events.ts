@@ -7,6 +7,7 @@ export interface SnapshotTable<Raw> {
   readonly source: EventSource
   /** What the log's reader will compare the catalog with. */
   readonly facts?: unknown
+  /** After an error that concerns only this table, the other tables must remain readable. */
   rows(): AsyncIterable<readonly Row<Raw>[]>
 }
 

@@ -13,10 +13,11 @@ import { keyTextOf } from '../verify/canonical.ts'
 import type { CaptureContext } from './capture-config.ts'
 import type { InvalidRow } from './captured-table.ts'
 import { changeEventOf } from './envelope.ts'
+import { asKeyDelete } from './key-delete.ts'
 import { ReloadPacing } from './reload-pacing.ts'
 import { baselineOf, revisionOf } from './table-revision.ts'
 import type { TableState } from './table-state.ts'
-import { canReload, needsDescription, type TableVersions } from './table-versions.ts'
+import { allowsReload, canReload, needsDescription, type TableVersions } from './table-versions.ts'
 
 /** The source has omitted events of a table, and owes its consumers a reload. */
 interface Omission {
@@ -37,6 +38,7 @@ export type RowReader = (
 const limits = { tables: 64, keys: 8, keyLength: 256, textLength: 512 }
 const pollIntervalMs = 1000
 const retryIntervalMs = { min: 2000, max: 30_000 }
+const keyRemedy = 'The table also needs a primary key, without which it cannot be reloaded.'
 const loading: TableStatus = { state: 'LOADING' }
 const following: TableStatus = { state: 'FOLLOWING' }
 
@@ -66,6 +68,9 @@ export class TableHealth {
     this.#versions = versions
     this.#omissions = omissionsIn(stored)
     versions.onInvalidRow = (row) => this.#omit(row)
+    versions.onMissingRows = (table, error) => this.#onMissingRows(table, error)
+    // A new config may have corrected the shape of a table that has no further change.
+    for (const table of this.#omissions.keys()) versions.unchecked.add(table)
     // A reload that has omitted a row must not end, because copies would then delete that row.
     versions.mayLoad = (table) =>
       !this.#owesReload(table) && (!this.#unreadable.has(table) || this.#isRetryDue(table))
@@ -75,22 +80,35 @@ export class TableHealth {
     return this.#omissions.size === 0 ? {} : { set_aside: JSON.stringify([...this.#omissions]) }
   }
 
-  /** Returns the records that their topics can take, and sets the tables of the others aside. */
+  /** Returns the records that can be sent, and sets the tables of the others aside. */
   async screen(records: ConnectRecord[]): Promise<ConnectRecord[]> {
-    const oversized = records.length > 0 ? await this.#context.findOversized?.(records) : undefined
-    if (!oversized?.size) return records
-    for (const [record, error] of oversized) {
+    const rejected = records.length > 0 ? await this.#context.findRejected?.(records) : undefined
+    if (!rejected?.size) return records
+    const deletes = new Map<ConnectRecord, ConnectRecord>()
+    for (const [record, error] of rejected) {
       const table = revisionOf(record)?.table ?? ''
-      if (!this.#omit({ table, error, key: record.key, column: largestField(record) })) throw error
+      // An error with a cause is that of a transform or a converter, and not about the size.
+      const column = error.cause === undefined ? largestField(record) : undefined
+      if (!this.#omit({ table, error, key: record.key, column })) throw error
+      const reduced = asKeyDelete(record)
+      if (reduced !== undefined) deletes.set(record, reduced)
     }
-    return records.filter((record) => !oversized.has(record))
+    const stillRejected = await this.#context.findRejected?.([...deletes.values()])
+    return records
+      .map((record) => deletes.get(record) ?? record)
+      .filter((record) => !rejected.has(record) && !stillRejected?.has(record))
+  }
+
+  isUnreadable(table: string): boolean {
+    return this.#unreadable.has(table)
   }
 
   /** @throws `error` if no status would show it. */
   onUnreadable(table: string, error: ConnectError): void {
-    if (this.#context.findOversized === undefined) throw error
+    if (this.#context.findRejected === undefined) throw error
     this.#unreadable.set(table, problemOf(error))
     this.#postpone(table)
+    this.#versions.requeue(table)
   }
 
   onRead(table: string): void {
@@ -135,22 +153,47 @@ export class TableHealth {
     }
   }
 
-  /** Returns false if the task must fail instead, because no reload could make up for the event. */
+  /** False if the task must fail instead, because no reload could make up for what is omitted. */
+  #maySetAside(table: string): boolean {
+    const { config, findRejected } = this.#context
+    const isKnown = this.#versions.stateOf(table) !== undefined
+    return findRejected !== undefined && isKnown && allowsReload(config, table)
+  }
+
+  /** A reload stays due until it can read the table. Without a key, none can be due yet. */
+  #onMissingRows(table: string, error: ConnectError): boolean {
+    if (!this.#maySetAside(table)) return false
+    if (this.#versions.stateOf(table)?.shape?.isReadable === false)
+      return this.#addOmission(table, problemOf(error), [])
+    this.#versions.update(table, { rows: 'replaced' })
+    this.onUnreadable(table, error)
+    this.#context.reportTable(table, { state: 'SET_ASIDE', ...problemOf(error) })
+    return true
+  }
+
+  /** Returns false if the task must fail instead. */
   #omit({ table, error, key, column }: InvalidRow): boolean {
-    const { config, findOversized } = this.#context
-    const [state, old] = [this.#versions.stateOf(table), this.#omissions.get(table)]
-    if (findOversized === undefined || state === undefined || !canReload(config, state))
-      return false
-    if (old === undefined && this.#omissions.size >= limits.tables) return false
-    const texts = [...(old?.keys ?? []), ...rowKeysOf(key)].map((it) => JSON.stringify(it))
-    const kept = [...new Set(texts)].filter(({ length }) => length <= limits.keyLength)
+    if (!this.#maySetAside(table)) return false
     const keyText = formatRowKey(key?.value ?? null)?.slice(0, limits.keyLength)
-    const { reason, remedy } = problemOf(error)
-    const problem = { reason: `Cannot process a row: ${reason}`, remedy, key: keyText, column }
-    const keys = kept.slice(-limits.keys).map((text) => JSON.parse(text))
-    this.#omissions.set(table, { version: state.version, problem, keys })
-    this.#recent.add(table)
+    const { reason: text, remedy } = problemOf(error)
+    const reason = text.startsWith('Cannot process') ? text : `Cannot process a row: ${text}`
+    if (!this.#addOmission(table, { reason, remedy, key: keyText, column }, rowKeysOf(key)))
+      return false
     this.#context.reportDropped(`an event of ${table}`, 'the table is set aside until a reload')
+    return true
+  }
+
+  #addOmission(table: string, cause: TableProblem, rows: readonly RowKey[]): boolean {
+    const old = this.#omissions.get(table)
+    if (old === undefined && this.#omissions.size >= limits.tables) return false
+    const { version, shape } = this.#versions.stateOf(table) as TableState
+    const needsKey = shape?.isReadable === false && shape.problem === undefined
+    const problem = needsKey ? { ...cause, remedy: `${cause.remedy} ${keyRemedy}` } : cause
+    const texts = [...(old?.keys ?? []), ...rows].map((it) => JSON.stringify(it))
+    const kept = [...new Set(texts)].filter(({ length }) => length <= limits.keyLength)
+    const keys = kept.slice(-limits.keys).map((text) => JSON.parse(text))
+    this.#omissions.set(table, { version, problem, keys })
+    this.#recent.add(table)
     if (old === undefined) this.#context.reportTable(table, { state: 'SET_ASIDE', ...problem })
     return true
   }

@@ -1,5 +1,6 @@
 /** Decides what a change of a table means for its version. See TABLE-VERSIONS.md. */
 import { isDeepStrictEqual } from 'node:util'
+import type { TableProblem } from '@naru/connect-api'
 import type { Progress } from '../incremental/snapshot-queue.ts'
 import type { Reread } from './reread.ts'
 import { noVersions, type Versions } from './table-version.ts'
@@ -25,6 +26,8 @@ export interface TableShape {
   readonly omitted: readonly string[]
   /** Whether an incremental snapshot can read the table. */
   readonly isReadable: boolean
+  /** Why the table has no events at all, such as a key of an unsupported type. */
+  readonly problem?: TableProblem
 }
 
 /** What the source still has to send for a change. */
@@ -97,7 +100,8 @@ export function nextState(
   const version = Math.max(old.version + 1, Math.floor(nowMs))
   if (change.rows === 'dropped') return { ...old, due: undefined, isDropped: true }
   const isBack = old.isDropped && change.rows !== 'truncated' && change.rows !== 'recreated'
-  const rows = isBack && change.rows !== 'snapshot' ? 'replaced' : change.rows
+  const isCorrected = old.shape?.problem && change.shape && !change.shape.problem
+  const rows = (isBack || isCorrected) && change.rows !== 'snapshot' ? 'replaced' : change.rows
   const isEmpty = mayClear && (rows === 'truncated' || rows === 'recreated')
   const before = isEmpty && rows === 'recreated' ? undefined : old.shape
   const shape = change.shape ? mergeShapes(before, change.shape) : before

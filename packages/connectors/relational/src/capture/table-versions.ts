@@ -1,5 +1,10 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { ConnectHeader, SourceOffset, SourcePosition } from '@naru/connect-api'
+import {
+  ConnectError,
+  type ConnectHeader,
+  type SourceOffset,
+  type SourcePosition,
+} from '@naru/connect-api'
 import { type CaptureConfig, type CaptureContext, takesSnapshots } from './capture-config.ts'
 import type { CapturedTable } from './captured-table.ts'
 import { overrideOf } from './select-overrides.ts'
@@ -43,6 +48,8 @@ export class TableVersions {
   unlogged: ReadonlySet<string> = new Set()
   /** Passed on to each table that gets a version. */
   onInvalidRow: Table['onInvalidRow']
+  /** Gets a table whose rows cannot be read or sent. Returns whether it has been set aside. */
+  onMissingRows = (_table: string, _error: ConnectError) => false
   /** Whether the rows that are due may be sent now. */
   mayLoad = (_table: string) => true
   #needsCommit = false
@@ -70,6 +77,11 @@ export class TableVersions {
     return table === undefined ? undefined : { ...(this.stateOf(table)?.due as Due), table }
   }
 
+  /** Moves a table behind the others that are due, so that its retries cannot interrupt them. */
+  requeue(name: string): void {
+    if (this.#due.delete(name)) this.#due.add(name)
+  }
+
   /** Must precede every other use of a name. */
   async load(name: string): Promise<void> {
     if (this.#entries.has(name)) return
@@ -86,7 +98,17 @@ export class TableVersions {
     return this.#entries.get(name)?.facts as Facts | undefined
   }
 
-  update(name: string, { facts = this.factsOf(name), ...change }: TableUpdate): void {
+  /** @throws ConnectError if the new shape has a problem, and the table cannot be set aside. */
+  update(name: string, update: TableUpdate): void {
+    this.#apply(name, update)
+    const { shape, isDropped } = this.stateOf(name) as TableState
+    if (shape?.problem === undefined || isDropped) return
+    // Repeated for each version, because a truncation would otherwise bring the table back.
+    const error = new ConnectError(shape.problem.reason, { hint: shape.problem.remedy })
+    if (!this.onMissingRows(name, error) && update.shape !== undefined) throw error
+  }
+
+  #apply(name: string, { facts = this.factsOf(name), ...change }: TableUpdate): void {
     const { clock, config } = this.#context
     const previous = this.stateOf(name)
     const state = nextState(name, previous, change, {
@@ -200,9 +222,14 @@ function mayReload(config: CaptureConfig, table: string): boolean {
 
 /** Whether a reload can make a copy equal the table, whatever events the copy has missed. */
 export function canReload(config: CaptureConfig, { table, shape }: TableState): boolean {
+  return allowsReload(config, table) && shape?.isReadable !== false
+}
+
+/** Like `canReload`, provided that the table has a usable key, or gets one. */
+export function allowsReload(config: CaptureConfig, table: string): boolean {
   const isStreaming = config['snapshot.mode'] !== 'initial_only'
   const mayDelete = !config['skipped.operations'].includes('t')
-  return isStreaming && mayDelete && mayReload(config, table) && shape?.isReadable !== false
+  return isStreaming && mayDelete && mayReload(config, table)
 }
 
 /** See `SourceTableState.isUndescribed`. */

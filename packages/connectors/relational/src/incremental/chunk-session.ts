@@ -34,6 +34,8 @@ export interface ChunkSession<Raw> {
   readonly comparesRows: boolean
   /** Starts a request. The log must have the changes of these tables from now on. */
   listTables(): Promise<readonly QueuedTable[]>
+  /** Rejects if `listTables` may lack a table merely because the user has no privilege on it. */
+  requireAccess?(table: string): Promise<void>
   /** Receives the `source` block of each change that the log delivers during a request. */
   observe?(source: EventSource): void
   /**

@@ -144,10 +144,14 @@ export class IncrementalSnapshots<Raw> {
     const reload = this.#reload
     if (reload !== undefined) {
       return this.#stepReload(reload).catch((error) => {
-        const failure = reload.fail(this.#source.explain(error))
-        if (failure !== undefined) this.#health.onUnreadable(reload.table, failure)
+        const isSetAside = this.#health.isUnreadable(reload.table)
+        const failure = reload.fail(this.#source.explain(error), isSetAside)
         this.#run = undefined
-        this.#retryDueMs = clock.monotonic() + reloadRetryIntervalMs
+        if (failure === undefined) {
+          this.#retryDueMs = clock.monotonic() + reloadRetryIntervalMs
+          return undefined
+        }
+        this.#health.onUnreadable(reload.table, failure)
         return undefined
       })
     }
@@ -181,8 +185,11 @@ export class IncrementalSnapshots<Raw> {
     this.#session ??= await this.#source.open()
     if (this.#run === undefined) {
       const steps = reload.plan(await this.#session.listTables())
-      // The log has yet to show what became of the table.
-      if (steps === undefined) return void this.#postpone([`the table ${reload.table}`])
+      if (steps === undefined) {
+        await this.#session.requireAccess?.(reload.table)
+        // The log has yet to show what became of the table.
+        return void this.#postpone([`the table ${reload.table}`])
+      }
       this.#run = { session: this.#session, steps }
     }
     const run = this.#run

@@ -74,11 +74,14 @@ export class Reload {
     this.#context.logger.info('table-reload-completed', { table })
   }
 
-  /** Returns the failure once it has persisted. The reload stays due, or a copy would lack rows. */
-  fail(error: unknown): ConnectError | undefined {
+  /**
+   * Returns the failure once it has persisted. The reload stays due, or a copy would lack rows.
+   * A table that `isSetAside` gets one attempt, because the other reloads wait meanwhile.
+   */
+  fail(error: unknown, isSetAside: boolean): ConnectError | undefined {
     if (error instanceof RetriableError || !(error instanceof ConnectError)) throw error
-    if (++this.#failures < maxAttempts) return undefined
-    return new ConnectError(`Cannot reload ${this.table} after a change: ${error.message}`, {
+    if (++this.#failures < maxAttempts && !isSetAside) return undefined
+    return new ConnectError(`Cannot reload ${this.table}: ${error.message}`, {
       cause: error,
       hint: `${error.hint ?? 'Correct the cause.'} The reload then continues.`,
     })

@@ -1,6 +1,7 @@
 /** Reads the captured tables beside the source's task, in short transactions. */
 import {
   abortable,
+  ConnectError,
   type ConnectRecord,
   RetriableError,
   type RowKey,
@@ -98,6 +99,8 @@ export class CapturedTables<Raw> implements SourceTables {
       first ??= from
     }
     if (first === undefined) throw new RetriableError(`Table ${name} is no longer captured`)
+    const { problem } = first.table.shape
+    if (problem !== undefined) throw new ConnectError(problem.reason, { hint: problem.remedy })
     const sample = sampleOf(first)
     const shape = shapeOf(sample)
     const omittedColumns = [...first.table.shape.omitted, ...(first.unlogged ?? [])]

@@ -1,5 +1,5 @@
 /** The foreign keys whose actions can reach a captured table. */
-import { ConnectError, type Logger } from '@naru/connect-api'
+import type { Logger } from '@naru/connect-api'
 import type { CapturedTable } from '@naru/relational'
 import { splitList } from '../added-columns.ts'
 import { type Catalog, type Description, qualifiedName, quoteTable } from '../catalog.ts'
@@ -97,10 +97,8 @@ export async function readLinks(catalog: Catalog, logger: Logger): Promise<Links
     if (declarations.has(quoteTable(name))) continue
     const keys = await readKeys(name)
     if (at < roots && keys?.length === 0) continue
-    const description = await catalog.describe(name).catch((error) => {
-      if (error instanceof ConnectError) return undefined
-      throw error
-    })
+    const found = await catalog.describe(name)
+    const description = found.problem === undefined ? found : undefined
     if (keys === undefined || description?.columns.length === 0) {
       logger.warn('foreign-keys-unreadable', { table: qualifiedName(name) })
     }

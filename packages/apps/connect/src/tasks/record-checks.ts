@@ -1,6 +1,7 @@
 import { NaruError, type ProducerRecord } from '@naru/client'
 import { compress } from '@naru/client/internal'
 import { type ConnectRecord, DataError } from '@naru/connect-api'
+import { SchemaRegistryError } from '@naru/serdes'
 import type { SourcePlan } from '../config/planner.ts'
 import type { TaskRun } from './task.ts'
 
@@ -13,12 +14,15 @@ const overheadBytes = 128
 /** The producer's buffer reserves more for each record header than its encoded size. */
 const bufferMarginBytes = 1024
 const limitMaxAgeMs = 5000
+const encodingHint =
+  'Correct the row, or the transform, converter or registry subject that rejects it.'
 
 /**
- * Finds the records of a source that the producer or a broker would reject for their size. That
- * error comes too late to set a table aside: later records and offsets have been sent by then.
+ * Finds the records of a source that cannot be encoded, or that the producer or a broker would
+ * reject for their size. Once the source has yielded a batch, such an error comes too late to set a
+ * table aside: the offsets of that batch are already past the record.
  */
-export class RecordSizes {
+export class RecordChecks {
   readonly #run: TaskRun<SourcePlan>
   readonly #encode: Encode
   readonly #encoded = new WeakMap<readonly ConnectRecord[], ProducerRecord[]>()
@@ -29,29 +33,53 @@ export class RecordSizes {
     this.#encode = encode
   }
 
-  /** Reuses the work of `findOversized`. */
+  /** Reuses the work of `findRejected`. */
   async encode(records: readonly ConnectRecord[]): Promise<ProducerRecord[]> {
     const encoded = this.#encoded.get(records)
     this.#encoded.delete(records)
     return encoded ?? this.#encode(records)
   }
 
-  /** Implements `SourceTaskContext.findOversized`. */
-  readonly findOversized = async (records: readonly ConnectRecord[]) => {
-    const oversized = new Map<ConnectRecord, DataError>()
-    const encoded = await this.#encode(records)
-    if ((await this.#check(encoded)) === undefined) {
+  /** Implements `SourceTaskContext.findRejected`. */
+  readonly findRejected = async (records: readonly ConnectRecord[]) => {
+    const rejected = new Map<ConnectRecord, DataError>()
+    const encoded = await this.#tryEncode(records)
+    if (!(encoded instanceof DataError)) {
       this.#encoded.set(records, encoded)
-      return oversized
+      return rejected
     }
+    // A request to the registry for each row of one table would hold up the other tables.
+    const bySchema = new Map<unknown, DataError>()
     for (const record of records) {
-      const error = await this.#check(await this.#encode([record]))
-      if (error !== undefined) oversized.set(record, error)
+      const { schema } = record.value
+      const result = bySchema.get(schema) ?? (await this.#tryEncode([record]))
+      if (!(result instanceof DataError)) continue
+      rejected.set(record, result)
+      if (schema !== null && result.cause instanceof SchemaRegistryError)
+        bySchema.set(schema, result)
     }
-    return oversized
+    return rejected
   }
 
-  async #check(records: readonly ProducerRecord[]): Promise<DataError | undefined> {
+  async #tryEncode(records: readonly ConnectRecord[]): Promise<ProducerRecord[] | DataError> {
+    try {
+      const encoded = await this.#encode(records)
+      return (await this.#checkSizes(encoded)) ?? encoded
+    } catch (error) {
+      // No tolerance skips a schema that its subject rejects, but that concerns only one table.
+      if (error instanceof SchemaRegistryError && error.status === 409) {
+        const hint = "Relax the subject's compatibility, or undo the change of the table."
+        return new DataError(error.message, { cause: error, hint })
+      }
+      if (!(error instanceof DataError)) throw error
+      // Replaces the advice to skip the record, which would damage a copy.
+      const { message, cause } = error
+      const { hint = encodingHint } = (cause ?? {}) as Partial<DataError>
+      return new DataError(message, { cause, hint })
+    }
+  }
+
+  async #checkSizes(records: readonly ProducerRecord[]): Promise<DataError | undefined> {
     const compression = this.#run.plan.settings['producer.override.compression.type']
     const bufferBytes = this.#run.plan.settings['producer.override.buffer.memory']
     for (const { topic, key, value, headers } of records) {

@@ -1,0 +1,68 @@
+import { ConnectError, type TableProblem } from '@naru/connect-api'
+import type { CaptureConfig } from './capture-config.ts'
+import { parseKeyColumns } from './filters.ts'
+
+interface Definition {
+  readonly name: string
+  readonly columns: readonly { readonly name: string }[]
+  readonly primaryKey: readonly string[]
+  readonly problem?: TableProblem | undefined
+}
+
+interface NamedColumn {
+  readonly name: string
+  /** The column's name in events. */
+  readonly field: string
+}
+
+/**
+ * Selects the columns of the record key among those of a `supported` type. A table that can have no
+ * events gets no key, and a `problem`.
+ * @throws ConnectError if the config is at fault, and no reload could follow its correction.
+ */
+export function selectKey<Column extends NamedColumn>(
+  config: CaptureConfig,
+  table: Definition,
+  supported: readonly Column[],
+  valueColumns: readonly Column[],
+): { key: readonly Column[]; problem?: TableProblem } {
+  if (table.problem !== undefined) return { key: [], problem: table.problem }
+  try {
+    const key = keyNames(config, table).map((name) => {
+      const column = supported.find((candidate) => candidate.name === name)
+      if (column !== undefined) return column
+      throw new ConnectError(`Key column ${name} of ${table.name} has an unsupported type`, {
+        hint: 'Change the key or its type, or exclude the table. For PostgreSQL, you can set include.unknown.datatypes=true instead.',
+      })
+    })
+    requireDistinctFields(table.name, key)
+    requireDistinctFields(table.name, valueColumns)
+    return { key }
+  } catch (error) {
+    if (!(error instanceof ConnectError) || table.primaryKey.length === 0) throw error
+    return { key: [], problem: { reason: error.message, remedy: error.hint as string } }
+  }
+}
+
+function keyNames(config: CaptureConfig, table: Definition): readonly string[] {
+  const overrides = parseKeyColumns(config['message.key.columns'])
+  const override = overrides.find((entry) => entry.table.test(table.name))
+  if (override === undefined) return table.primaryKey
+  return override.columns.flatMap((pattern) => {
+    const names = table.columns.map(({ name }) => name).filter((name) => pattern.test(name))
+    if (names.length > 0) return names
+    throw new ConnectError(`No column of ${table.name} matches ${pattern.source}`, {
+      hint: 'Correct message.key.columns.',
+    })
+  })
+}
+
+function requireDistinctFields(table: string, columns: readonly NamedColumn[]): void {
+  for (const [field, same] of Map.groupBy(columns, (column) => column.field)) {
+    if (same.length === 1) continue
+    const names = same.map(({ name }) => name).join(' and ')
+    throw new ConnectError(`Columns ${names} of ${table} would both be named ${field}`, {
+      hint: 'Set field.name.adjustment.mode=avro_unicode, or exclude one of them.',
+    })
+  }
+}
