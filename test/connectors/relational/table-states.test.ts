@@ -517,6 +517,34 @@ it('consumers get the delete of a row whose old values cannot be sent', async ()
   await until(async () => expect(await copy.target.sql('SELECT id FROM t')).toEqual([{ id: 4 }]))
 })
 
+it.each(['', 'all_tables'])(
+  'status and verify show an unlogged table, which is loaded once it is logged (mode "%s")',
+  async (mode) => {
+    await using copy = await startSource(
+      'Postgres',
+      `${tablesWithRow('t_good')} CREATE VIEW named AS SELECT 1; CREATE VIEW t_view AS SELECT 1;
+    CREATE UNLOGGED TABLE unwanted (id int)`,
+      { 'publication.autocreate.mode': mode, 'table.include.list': 'public.t_.*,public.named' },
+    )
+    const { source } = copy
+    await copy.startSink()
+    await expectSetAside(source.name, 'named')
+    await source.sql(
+      'CREATE UNLOGGED TABLE t_fast (id int PRIMARY KEY); INSERT INTO t_fast VALUES (1)',
+    )
+    await expectSetAside(source.name, 'named', 't_fast')
+    expect(await copy.verify()).toEqual({
+      code: 10,
+      named: incomplete('a view'),
+      t_fast: incomplete('unlogged.*SET LOGGED'),
+      t_good: 'equal: ',
+    })
+    await source.sql((await setAsideIn(source.name))['t_fast'].remedy.replace(/.*run: /, ''))
+    await copy.expectEqual('t_fast')
+    await expectSetAside(source.name, 'named')
+  },
+)
+
 it('verify compares the other tables while the reload of one is set aside', async () => {
   await using copy = await startSource(
     'Postgres',

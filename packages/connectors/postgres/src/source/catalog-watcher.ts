@@ -133,8 +133,12 @@ export class CatalogWatcher {
   async #read(digest: string): Promise<void> {
     const { versions } = this.#log
     const publication = await updatePublication(this.#context, this.#client)
-    this.#reportUnpublished(publication.problems)
     const readings = await this.#readAll(publication.tables)
+    // With a publication of all tables, nothing else shows that a table was unlogged until now.
+    for (const name of this.#unpublished.keys()) {
+      if (readings.has(name) && !publication.problems.has(name)) this.#arrived.add(name)
+    }
+    this.#reportUnpublished(publication.problems)
     const tables = new Map<string, Reading | undefined>()
     for (const name of readings.keys()) await versions.load(name)
     const late = await this.#findLateArrivals([...readings].map(([name, it]) => [name, it.facts]))

@@ -11,6 +11,7 @@ import {
   qualifiedName,
   quoteTable,
   tableFilter,
+  unloggedTables,
   unpublishedTables,
 } from './table-list.ts'
 
@@ -97,6 +98,8 @@ export async function updatePublication(
 ): Promise<PublicationUpdate> {
   const { config } = context
   const name = config['publication.name']
+  // Read first, so that a table that becomes logged meanwhile is in at least one of the lists.
+  const problems = await unloggedTables(config, client)
   const before = await listTables(config, client)
   const publication = await readPublication(context, client)
   const { removals, additions } = planPublication(config, before, publication)
@@ -118,7 +121,6 @@ export async function updatePublication(
   const filter = tableFilter(config)
   const planned = new Set(additions.flat().map(({ oid }) => oid))
   const known = new Set(before.map(({ oid }) => oid))
-  const problems = new Map<string, TableProblem>()
   for (const table of unpublishedTables(config, tables).filter(({ oid }) => known.has(oid))) {
     const isPlanned = [table, ...table.ancestors].some(({ oid }) => planned.has(oid))
     const target = qualifiedName(filter(table, table.ancestors) ?? table)

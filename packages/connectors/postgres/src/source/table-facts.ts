@@ -53,6 +53,9 @@ const digestQuery = `
     (SELECT sum(hashtextextended(concat_ws(' ', c.oid, c.xmin, relfilenode, n.xmin), 0))
       FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
       WHERE relpersistence = 'p' AND relkind IN ('r', 'p')),
+    (SELECT sum(hashtextextended(concat_ws(' ', oid, relnamespace::regnamespace, relname), 0))
+      FROM pg_class WHERE oid >= 16384 AND (relpersistence = 'u' AND relkind = 'r'
+        OR relpersistence = 'p' AND relkind IN ('f', 'm', 'v'))),
     (SELECT sum(a.xmin::text::bigint) FROM pg_class c JOIN pg_attribute a ON attrelid = c.oid
       WHERE relpersistence = 'p' AND relkind IN ('r', 'p') AND c.oid >= 16384 AND attnum > 0),
     (SELECT sum(xmin::text::bigint) FROM pg_index WHERE indisprimary OR indisreplident),

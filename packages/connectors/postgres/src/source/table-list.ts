@@ -1,5 +1,12 @@
 /** Which tables are captured, and under which names. */
-import { isSignalTable, isSinkTable, nameFilter, reportUnmatchedFilters } from '@naru/relational'
+import type { TableProblem } from '@naru/connect-api'
+import {
+  isSignalTable,
+  isSinkTable,
+  literalNames,
+  nameFilter,
+  reportUnmatchedFilters,
+} from '@naru/relational'
 import pg from 'pg'
 import type { SourceConfig, SourceContext } from './source-config.ts'
 
@@ -117,4 +124,36 @@ export function unpublishedTables(
       filter(table, table.ancestors) &&
       ![table, ...table.ancestors].some(({ oid }) => captured.has(oid)),
   )
+}
+
+const unloggedQuery = `
+  SELECT c.oid, nspname AS schema, relname AS name, relkind AS kind,
+    ${ancestorsExpression} AS ancestors
+  FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+  WHERE relkind = 'r' AND relpersistence = 'u'
+    OR relkind IN ('f', 'm', 'v') AND lower(nspname || '.' || relname) = ANY ($1)
+  ORDER BY 2, 3`
+
+/**
+ * The requested tables whose changes PostgreSQL does not log, by their names in events. A view or a
+ * foreign table counts only if `table.include.list` spells out its name.
+ */
+export async function unloggedTables(
+  config: SourceConfig,
+  client: pg.Client,
+): Promise<Map<string, TableProblem>> {
+  const filter = tableFilter(config)
+  const named = literalNames(config['table.include.list'].toLowerCase())
+  const problems = new Map<string, TableProblem>()
+  for (const table of (await client.query(unloggedQuery, [named])).rows) {
+    const target = filter(table, table.ancestors)
+    if (target === undefined) continue
+    const [kind, remedy] =
+      table.kind === 'r'
+        ? ['unlogged', `Exclude the table, or run: ALTER TABLE ${quoteTable(table)} SET LOGGED`]
+        : ['a view or a foreign table', 'Remove it from table.include.list.']
+    const reason = `${qualifiedName(table)} is ${kind}, so the log lacks its changes`
+    problems.set(qualifiedName(target), { reason, remedy })
+  }
+  return problems
 }

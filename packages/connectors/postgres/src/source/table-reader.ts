@@ -7,7 +7,13 @@ import { lsnOf } from './lsn.ts'
 import { openSession } from './postgres-database.ts'
 import type { sourceKeys } from './source-config.ts'
 import { readFacts } from './table-facts.ts'
-import { listTables, qualifiedName, tableFilter, unpublishedTables } from './table-list.ts'
+import {
+  listTables,
+  qualifiedName,
+  tableFilter,
+  unloggedTables,
+  unpublishedTables,
+} from './table-list.ts'
 import { readWatermark } from './visibility.ts'
 
 const estimateQuery = `
@@ -29,10 +35,15 @@ export async function openTables(task: TaskContext<typeof sourceKeys>): Promise<
       const tables = await listTables(config, client)
       const filter = tableFilter(config)
       const reason = `The table is not in publication ${config['publication.name']}`
-      return unpublishedTables(config, tables).map((it) => ({
+      const unpublished = unpublishedTables(config, tables).map((it) => ({
         table: qualifiedName(filter(it, it.ancestors) ?? it),
         reason,
       }))
+      const unlogged = [...(await unloggedTables(config, client))].map(([table, it]) => ({
+        table,
+        reason: `${it.reason}. ${it.remedy}`,
+      }))
+      return [...unpublished, ...unlogged]
     },
     async estimateRows({ from }) {
       const { rows } = await client.query(estimateQuery, [from.replace(/^ONLY /, '')])
