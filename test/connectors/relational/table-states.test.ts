@@ -1,4 +1,5 @@
 /** Copies into PostgreSQL with the configs of DATABASE-COPY.md, in which single tables fail. */
+import { readFile } from 'node:fs/promises'
 import type { TableReport } from '@naru/connect'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { naru } from '../../support/naru.ts'
@@ -544,6 +545,33 @@ it.each(['', 'all_tables'])(
     await expectSetAside(source.name, 'named')
   },
 )
+
+it('a source without event triggers warns in its status, until a superuser installs them', async () => {
+  await using copy = await startSource(
+    'Postgres',
+    `${tablesWithRow('t')} CREATE USER app REPLICATION PASSWORD 'secret'; ALTER TABLE t OWNER TO app;
+    DO $$BEGIN EXECUTE format('GRANT CREATE ON DATABASE %I TO app', current_database()); END$$`,
+    { 'database.user': 'app', 'database.password': 'secret', 'publication.autocreate.mode': '' },
+  )
+  const { source } = copy
+  await expectSetAside(source.name)
+  expect(await cli('status', source.name)).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('Warning: No event trigger guards publication'),
+  })
+  const path = '../../../docs/reference/connectors/postgres-guard.sql'
+  const script = await readFile(new URL(path, import.meta.url), 'utf8')
+  const asOwner = (sql: string) => source.sql(`SET LOCAL ROLE app; ${sql}`)
+  const migration = 'ALTER TABLE t DROP CONSTRAINT t_pkey; DELETE FROM t'
+  await expect(asOwner(migration)).rejects.toThrow('does not have a replica identity')
+  await expect(asOwner(script)).rejects.toThrow('permission denied to create event trigger')
+  await source.sql(script)
+  await until(async () =>
+    expect((await cluster.tasks(source.name))[0]).not.toHaveProperty('warning'),
+  )
+  await asOwner(migration)
+  await expectSetAside(source.name, 't')
+})
 
 it('verify compares the other tables while the reload of one is set aside', async () => {
   await using copy = await startSource(

@@ -44,4 +44,10 @@ export interface TaskContext<Keys> {
    * @param status Undefined if the table no longer concerns the task, as after it was dropped.
    */
   reportTable(table: string, status: TableStatus | undefined): void
+  /**
+   * Shows a risk in the task's status, until the next call or the end of the task. The connector
+   * stays healthy. Everyone who may read the status sees the text, so it must not quote a record.
+   * @param warning Undefined if the risk is gone.
+   */
+  reportWarning?(warning: string | undefined): void
 }

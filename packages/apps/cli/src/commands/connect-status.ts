@@ -12,6 +12,7 @@ const view: View<TaskStatus> = {
     { name: 'state', type: 'string', value: ({ state }) => state },
     { name: 'worker', type: 'string', value: ({ worker_id }) => worker_id },
     { name: 'trace', type: 'string', in: 'json', value: ({ trace }) => trace },
+    { name: 'warning', type: 'string', in: 'json', value: ({ warning }) => warning },
     { name: 'tables', type: 'object[]', in: 'json', value: ({ tables = [] }) => tables },
   ],
 }
@@ -48,8 +49,11 @@ command.action(async (name, options) => {
   const traces = tasks.flatMap(({ id, trace }) =>
     trace === undefined ? [] : `\nTask ${id}: ${escapeIndented(trace)}\n`,
   )
+  const warnings = tasks.flatMap(({ warning }) =>
+    warning ? `\nWarning: ${escapeLine(warning)}\n` : [],
+  )
   const text = () =>
-    `${escapeLine(name)} (${type}): ${stateOf(status)}\n\n${table(view, tasks, format)}${traces.join('')}${describeTables(tasks)}`
+    `${escapeLine(name)} (${type}): ${stateOf(status)}\n\n${table(view, tasks, format)}${[...traces, ...warnings].join('')}${describeTables(tasks)}`
   const healthy =
     tasks.every(({ state }) => state !== 'FAILED') && countTables(tasks, 'SET_ASIDE') === 0
   await printRows(view, tasks, { format, text, document: { healthy } })

@@ -61,9 +61,16 @@ export class Connectors {
     const tasks = Array.from({ length: taskCount }, (_, id): TaskState => {
       const status = live.get(id)
       if (status?.version !== version) return { id, state: 'UNASSIGNED', worker_id: null }
-      const { state, worker_id, trace, tables, table_counts } = status
+      const { state, worker_id, trace, tables, table_counts, warning } = status
       const summary = tables && table_counts && { tables, table_counts }
-      return { id, state, worker_id, ...(trace !== null && { trace }), ...summary }
+      return {
+        id,
+        state,
+        worker_id,
+        ...(trace !== null && { trace }),
+        ...summary,
+        ...(warning && { warning }),
+      }
     })
     const isRunning =
       targetState === 'STARTED' || (targetState === 'STOPPED' && this.hasTasks(name))

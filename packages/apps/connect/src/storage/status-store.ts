@@ -28,6 +28,7 @@ const statusShape = Type.Object({
   version: Type.Optional(Type.Integer()),
   tables: Type.Optional(Type.Array(tableShape)),
   table_counts: Type.Optional(Type.Record(Type.String(), Type.Integer())),
+  warning: optionalText,
 })
 const parseStatus = compileParser(statusShape)
 

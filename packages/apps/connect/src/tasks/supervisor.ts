@@ -134,6 +134,7 @@ export class Supervisor {
       resources,
       resolvePath: this.#resolvePath,
       reportTable: this.#tables.report,
+      reportWarning: this.#tables.warn,
     }
     const signal = AbortSignal.any([this.#stopping.signal, reload.signal])
     const run = { host, spec, client, clock, logger, signal, context }

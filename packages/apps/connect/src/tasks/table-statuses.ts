@@ -10,12 +10,14 @@ export interface ListedTable extends Partial<TableProblem> {
   readonly state: string
 }
 
-/** The fields that the tables add to a task's status. Both are absent if it has no tables. */
+/** The fields that a task adds to its status. Those of the tables are absent if it has none. */
 export interface TableSummary {
   /** May omit tables, beginning with those that need no attention. */
   readonly tables?: readonly ListedTable[]
   /** The number of all tables, by state. */
   readonly table_counts?: Readonly<Record<string, number>>
+  /** A risk that does not affect the connector's health. */
+  readonly warning?: string
 }
 
 const maxTextLength = 1024
@@ -27,6 +29,7 @@ export class TableStatuses {
   readonly #logger: Logger
   readonly #redact: (text: string) => string
   readonly #statuses = new Map<string, TableStatus>()
+  #warning: string | undefined
   #summary: TableSummary | undefined = {}
 
   constructor(logger: Logger, redact: (text: string) => string) {
@@ -35,7 +38,7 @@ export class TableStatuses {
   }
 
   get summary(): TableSummary {
-    this.#summary ??= this.#summarize()
+    this.#summary ??= { ...this.#summarize(), ...(this.#warning && { warning: this.#warning }) }
     return this.#summary
   }
 
@@ -53,6 +56,13 @@ export class TableStatuses {
     } else if (previous?.state === 'SET_ASIDE') {
       this.#logger.info('table-no-longer-set-aside', { table })
     }
+  }
+
+  /** Implements `TaskContext.reportWarning`. */
+  readonly warn = (text: string | undefined): void => {
+    const warning = text && this.#redact(text).slice(0, maxTextLength)
+    if (warning !== this.#warning) this.#summary = undefined
+    this.#warning = warning
   }
 
   #bounded({ reason, remedy, key, column }: TableProblem): TableStatus {

@@ -3,7 +3,7 @@ import { ConnectError, type TableProblem } from '@naru/connect-api'
 import { takesSnapshots } from '@naru/relational'
 import pg from 'pg'
 import { type PublicationState, planPublication } from './publication-plan.ts'
-import { installGuard, withoutIdentityQuery } from './replica-identity.ts'
+import { activeGuardQuery, installGuard, withoutIdentityQuery } from './replica-identity.ts'
 import type { SourceContext } from './source-config.ts'
 import {
   type ListedTable,
@@ -21,6 +21,7 @@ const marker = 'Managed by Naru Connect'
 const stateQuery = (name: string) => `
   SELECT to_json(p) AS settings, obj_description(p.oid, 'pg_publication') AS comment,
     ARRAY(SELECT prrelid FROM pg_publication_rel WHERE prpubid = p.oid) AS members,
+    EXISTS (${activeGuardQuery(name)}) AS "isGuarded",
     ARRAY(${withoutIdentityQuery(name)}) AS "withoutIdentity",
     ARRAY(SELECT indrelid FROM pg_index JOIN pg_partitioned_table ON partrelid = indrelid
       WHERE indisprimary AND indimmediate AND indisvalid) AS "keyedParents",
@@ -33,6 +34,7 @@ interface Publication extends PublicationState {
   readonly settings: Readonly<Record<string, unknown>> | null
   /** The tables that the config and the privileges let the source add and remove. */
   readonly alterable: ReadonlySet<number>
+  readonly isGuarded: boolean
 }
 
 /**
@@ -102,6 +104,7 @@ export async function updatePublication(
   const problems = await unloggedTables(config, client)
   const before = await listTables(config, client)
   const publication = await readPublication(context, client)
+  context.reportWarning?.(riskOf(name, publication))
   const { removals, additions } = planPublication(config, before, publication)
   const changes = [
     ...removals.map((table) => ({ action: 'DROP' as const, group: [table] })),
@@ -128,6 +131,16 @@ export async function updatePublication(
     problems.set(target, problemOf(name, table, isPlanned, publication))
   }
   return { tables, problems, isComplete }
+}
+
+/** Undefined unless the publication can make PostgreSQL reject statements of the application. */
+function riskOf(name: string, { settings, isGuarded }: Publication): string | undefined {
+  if (!settings?.['pubupdate'] && !settings?.['pubdelete']) return undefined
+  const reference = 'as described under "The publication" in the PostgreSQL connector reference'
+  if (settings['puballtables'])
+    return `Publication ${name} has all tables, so PostgreSQL rejects the updates and deletes of any table without a key. Replace it, ${reference}.`
+  if (isGuarded) return undefined
+  return `No event trigger guards publication ${name}. If a table loses its key, PostgreSQL rejects its updates and deletes until it is unpublished. Have a superuser install the triggers, ${reference}.`
 }
 
 function problemOf(
@@ -165,6 +178,7 @@ async function readPublication({ config }: SourceContext, client: pg.Client): Pr
   return {
     settings,
     isMarked,
+    isGuarded: row.isGuarded,
     isViaRoot: settings?.pubviaroot ?? config['publish.via.partition.root'],
     members: new Set(row.members),
     withoutIdentity: new Set(row.withoutIdentity),

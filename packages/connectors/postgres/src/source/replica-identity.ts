@@ -55,35 +55,47 @@ const guardBody = (publication: string) => `
     RAISE WARNING 'Cannot remove a table from publication ${publication}: %', SQLERRM;
   END`
 
+const guardSchema = (publication: string) => `naru_guard_${publication}`.slice(0, 57)
+
+/** Returns a query that has a row if the guard of a publication is installed and enabled. */
+export const activeGuardQuery = (publication: string) => `SELECT FROM pg_event_trigger
+  WHERE evtname = lower('${guardSchema(publication)}_end') AND evtenabled IN ('O', 'A')`
+
+/**
+ * The function runs with the privileges of its creator, so its schema must be a new one: the owner
+ * of an existing schema could replace it. The reference has these statements for an administrator.
+ */
+export function guardStatements(publication: string): string {
+  const schema = guardSchema(publication)
+  const trigger = (event: string, tags: readonly string[]) => `
+    CREATE EVENT TRIGGER ${schema}_${event} ON ddl_command_${event}
+      WHEN TAG IN (${tags.map(pg.escapeLiteral).join(', ')})
+      EXECUTE FUNCTION ${schema}.unpublish();
+    ALTER EVENT TRIGGER ${schema}_${event} ENABLE ALWAYS;`
+  return `CREATE SCHEMA ${schema};
+    CREATE FUNCTION ${schema}.unpublish() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER
+      SET search_path = pg_catalog, pg_temp SET standard_conforming_strings = on SET jit = off
+      AS $$${guardBody(publication)}$$;
+    ${trigger('start', ['ALTER TABLE'])}
+    ${trigger('end', ['ALTER TABLE', 'CREATE TABLE', ...dropTags.map((it) => `DROP ${it}`)])}`
+}
+
 /**
  * Installs event triggers that unpublish a table in the statement that removes its identity. A
  * migration may drop a primary key and update the table in one transaction, which no other session
  * can see in time. Event triggers take a superuser. Without them, the task unpublishes the table at
  * its next reading of the catalog.
- *
- * The function runs with the privileges of the connector's user, so its schema must be a new one:
- * the owner of an existing schema could replace it.
  */
 export async function installGuard(
   { config, logger }: SourceContext,
   client: pg.Client,
 ): Promise<void> {
   const publication = config['publication.name']
-  const schema = `naru_guard_${publication}`.slice(0, 57)
   const installed = 'SELECT FROM pg_event_trigger WHERE evtname = $1'
-  if ((await client.query(installed, [`${schema}_end`])).rowCount !== 0) return
-  const trigger = (event: string, tags: readonly string[]) => `
-    CREATE EVENT TRIGGER ${schema}_${event} ON ddl_command_${event}
-      WHEN TAG IN (${tags.map(pg.escapeLiteral)}) EXECUTE FUNCTION ${schema}.unpublish();
-    ALTER EVENT TRIGGER ${schema}_${event} ENABLE ALWAYS;`
+  if ((await client.query(installed, [`${guardSchema(publication)}_end`])).rowCount !== 0) return
   try {
     // The statements of one query form a transaction.
-    await client.query(`CREATE SCHEMA ${schema};
-      CREATE FUNCTION ${schema}.unpublish() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER
-        SET search_path = pg_catalog, pg_temp SET standard_conforming_strings = on SET jit = off
-        AS $$${guardBody(publication)}$$;
-      ${trigger('start', ['ALTER TABLE'])}
-      ${trigger('end', ['ALTER TABLE', 'CREATE TABLE', ...dropTags.map((it) => `DROP ${it}`)])}`)
+    await client.query(guardStatements(publication))
   } catch (error) {
     if (!(error instanceof pg.DatabaseError)) throw error
     logger.warn('publication-not-guarded', { publication, reason: error.message })

@@ -62,6 +62,7 @@ const digestQuery = `
     (SELECT sum(xmin::text::bigint) FROM pg_inherits),
     (SELECT sum(xmin::text::bigint) FROM pg_enum),
     (SELECT sum(xmin::text::bigint) FROM pg_auth_members),
+    (SELECT sum(xmin::text::bigint) FROM pg_event_trigger),
     (SELECT sum(xmin::text::bigint) FROM pg_publication),
     (SELECT sum(xmin::text::bigint) FROM pg_publication_rel)) AS digest`
 

@@ -14,6 +14,7 @@ export interface Task {
   readonly state: string
   readonly worker_id: string | null
   readonly trace?: string
+  readonly warning?: string
   readonly tables?: readonly TaskTable[]
   readonly table_counts?: Readonly<Record<string, number>>
 }

@@ -19,6 +19,7 @@ export function ConnectorTables({ tasks }: { tasks: readonly Task[] }) {
   const rows = tasks.flatMap(({ id, tables = [] }) => tables.map((it) => ({ ...it, task: id })))
   if (rows.length === 0) return null
   const problems = new Set(rows.filter(({ state }) => state === 'SET_ASIDE').map(problemOf))
+  for (const { warning } of tasks) if (warning) problems.add(warning)
   return (
     <>
       <h3>Tables</h3>
