@@ -113,6 +113,7 @@ async function measure(engine: Engine, workload: Workload, rounds: number, signa
     })
     const after = await settled(client, workload, pid, signal)
     rates.push(Math.round(records / (after.cpuS - before)))
+    printHint(`Round ${round + 1} of ${rounds}: ${rates.at(-1)} records per CPU second`)
     results = Number(after.results)
     rssMb = Math.max(rssMb, await residentMb(pid))
   }
