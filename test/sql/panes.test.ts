@@ -34,3 +34,20 @@ it.each([
   expect(JSON.parse(`${simulator.records('OUT').at(-1)?.value}`)).toEqual({ N: result })
   expect(simulator.metrics.processedRecords < 1.5 * rowCount).toBe(isCombined)
 })
+
+it.each([
+  ['no key', null],
+  ['a key that producers partition differently', Buffer.from('"a"')],
+])('gives one result for the rows with %s, although it groups by the key', async (_title, key) => {
+  const engine = await TestEngine.of(`CREATE STREAM s (g STRING KEY, ts TIMESTAMP,
+    WATERMARK FOR ts AS ts) WITH (KAFKA_TOPIC = 's')`)
+  const { topology, driver } = await engine.start(tumbling('COUNT(*)'), [])
+  using _ = driver
+  using simulator = new TaskSimulator(topology, { seed: 1, partitions: 4 })
+  for (const ts of [0, 60_000]) {
+    const record = { topic: 's', key, value: Buffer.from(JSON.stringify({ ts })), timestamp: ts }
+    simulator.produce([0, 1, 2, 3].map((partition) => ({ ...record, partition })))
+  }
+  await simulator.run()
+  expect(simulator.records('OUT').map(({ value }) => JSON.parse(`${value}`))).toEqual([{ N: 4 }])
+})
