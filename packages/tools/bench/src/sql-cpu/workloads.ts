@@ -96,6 +96,11 @@ export const workloads: Readonly<Record<string, Workload>> = {
   projection: { ...orders, select: 'SELECT k, id, product, price * quantity AS total FROM orders' },
   tumbling: { ...orders, select: grouped('k', windows('TUMBLE', 'orders', 60), totals) },
   hopping: { ...orders, select: grouped('k', windows('HOP', 'orders', 20, 60), totals) },
+  latest: {
+    ...orders,
+    key: 'k',
+    select: 'SELECT k, LATEST_BY_OFFSET(product) AS product FROM orders GROUP BY k',
+  },
   q1: { ...bids, select: 'SELECT auction, bidder, 0.908 * price AS euros, ts, extra FROM bid' },
   q3: {
     needsTtl: true,
