@@ -114,7 +114,13 @@ export class InputMerge {
       time: input.time < 0 ? undefined : input.time,
       isCatchingUp: input instanceof SourceInput && input.isInRound,
       awaitedTopics: head && awaitedTopic ? this.layout.inputsBefore(awaitedTopic) : [],
+      slowestUpstreamTopic: this.#slowestUpstreamTopicOf(input),
     }))
+  }
+
+  #slowestUpstreamTopicOf({ topic, time }: Input): string | undefined {
+    const slowest = this.#idleness.ends?.lookups?.get(topic)?.slowestSource
+    return slowest !== undefined && slowest.time <= time ? slowest.topic : undefined
   }
 
   setEndOffsets(ends: EndOffsets): void {

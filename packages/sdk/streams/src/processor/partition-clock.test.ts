@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { type Consumed, StreamsBuilder } from '../index.ts'
 import { TaskHarness } from '../testing/task-harness.ts'
-import type { Lookup, TaskOptions } from './ports.ts'
+import type { EndOffsets, TaskOptions } from './ports.ts'
 import { WriterInputs } from './writer-inputs.ts'
 
 /** One task, with the times that the other tasks have committed, and the ends of its partitions. */
@@ -17,7 +17,10 @@ function start(define: (builder: StreamsBuilder) => void, options: Partial<TaskO
   const { task } = harness
   for (const topic of subtopology.sourceTopics) harness.add(topic)
   /** Returns the time of each input after `durationMs` and a lookup. */
-  async function wait(durationMs: number, found: (now: number) => Partial<Lookup> = () => ({})) {
+  async function wait(
+    durationMs: number,
+    found: (now: number) => Partial<EndOffsets> = () => ({}),
+  ) {
     task.process()
     harness.now += durationMs
     const { now } = harness
@@ -171,6 +174,28 @@ describe('an unordered partition', () => {
   it('gives a stream of its writer the idle watermark lag to deliver a first record', async () => {
     const timeAfter = readerOf(['x', 'y'], { reader: 1500 })
     for (const time of [undefined, undefined, 900]) expect(await timeAfter(['x', 900])).toBe(time)
+  })
+
+  it('names the stream of its writer that limits its time', async () => {
+    const { harness, wait } = start(counting({ isUnordered: true }))
+    const topicAt = async (time: number) => {
+      const slowestSource = { topic: 'y', time }
+      await wait(1000, (now) => ({
+        lookups: new Map([['a', { requestedAt: now, wallClockTime: now, slowestSource }]]),
+      }))
+      return harness.task.inputs[0]?.slowestUpstreamTopic
+    }
+    harness.add('a', ['k', '1', 900])
+    expect([await topicAt(-1), await topicAt(100), await topicAt(950)]).toEqual([
+      'y',
+      'y',
+      undefined,
+    ])
+  })
+
+  it('never passes the records that its writer is still sorting', async () => {
+    const timeAfter = readerOf(['x'])
+    for (let round = 0; round < 3; round++) expect(await timeAfter(['x', '900 sorting=7'])).toBe(7)
   })
 
   it('never passes the results that its writer has yet to release', async () => {

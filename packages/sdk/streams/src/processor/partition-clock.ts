@@ -138,9 +138,10 @@ export class PartitionClock {
     const dueAt = sample.takenAt + Math.max(this.#idleness.timeoutMs, minIntervalMs)
     const found = this.#idleness.hasReached(dueAt) ? this.#lookupSince(dueAt) : undefined
     if (found === undefined) return
-    const { heldTime = Infinity, slowestSourceTime = Infinity, writerInputs = [] } = found.lookup
+    const { heldTime = Infinity, slowestSource, writerInputs = [] } = found.lookup
     let limit = found.lookup.sortingTime ?? Infinity
-    if (this.#timing.feedsDeadline) limit = Math.min(limit, heldTime, slowestSourceTime)
+    if (this.#timing.feedsDeadline)
+      limit = Math.min(limit, heldTime, slowestSource?.time ?? Infinity)
     // Unordered writers do not merge their inputs, so one that still advances can be far behind.
     for (const { time, advancedAt } of this.#isUnordered ? writerInputs : [])
       if (advancedAt > sample.takenAt) limit = Math.min(limit, time)

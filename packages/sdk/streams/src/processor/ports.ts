@@ -68,8 +68,8 @@ export interface Lookup {
   readonly heldTime?: number
   /** The earliest record that they have read but are still sorting, which is a backlog too. */
   readonly sortingTime?: number
-  /** The time of the slowest stream that an upstream application combines with another. */
-  readonly slowestSourceTime?: number
+  /** The slowest stream that an upstream application combines with another. */
+  readonly slowestSource?: { readonly topic: string; readonly time: number } | undefined
   readonly writerInputs?: readonly WriterInput[]
   /** The event time before which an upstream application may have skipped versions of a table. */
   readonly versionsSince?: number
@@ -156,6 +156,8 @@ export interface InputStatus {
   readonly isCatchingUp: boolean
   /** The input topics that its next record waits for. */
   readonly awaitedTopics: readonly string[]
+  /** The input of an upstream application that limits its time, such as one side of a union. */
+  readonly slowestUpstreamTopic?: string | undefined
 }
 
 /** A record that arrived too late for an operator, by the position of its input. */

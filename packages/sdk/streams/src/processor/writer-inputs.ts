@@ -12,7 +12,7 @@ type Start = Pick<Lookup, 'requestedAt' | 'wallClockTime'>
 
 export type WriterProgress = Pick<
   Lookup,
-  'heldTime' | 'sortingTime' | 'slowestSourceTime' | 'writerInputs'
+  'heldTime' | 'sortingTime' | 'slowestSource' | 'writerInputs'
 >
 
 /** Follows the event time of each partition of the `streamTopics` of upstream applications. */
@@ -53,7 +53,8 @@ export class WriterInputs {
   }
 
   #limitsOf(applications: readonly UpstreamApplication[], [first, last]: Span, start: Start) {
-    let [heldTime, slowestSourceTime] = [Infinity, Infinity]
+    let heldTime = Infinity
+    let slowestSource: Lookup['slowestSource']
     for (const application of applications) {
       const { applicationId, streamTopics } = application
       // The time of an application that only fills a table says nothing about that of a stream.
@@ -67,13 +68,13 @@ export class WriterInputs {
           at.topic === topic ? partitionTimeOf(at.metadata ?? '') : -1,
         )
         const time = Math.max(this.#wallTimeOf(application, topic, start), ...times)
-        slowestSourceTime = Math.min(slowestSourceTime, time)
+        if (time < (slowestSource?.time ?? Infinity)) slowestSource = { topic, time }
       }
     }
     const sortingTime = [...first.values(), ...last.values()]
       .flat()
       .reduce((time, { metadata }) => Math.min(time, sortingTimeOf(metadata ?? '')), Infinity)
-    return { heldTime, sortingTime, slowestSourceTime }
+    return { heldTime, sortingTime, slowestSource }
   }
 
   /**

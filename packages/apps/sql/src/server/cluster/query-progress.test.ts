@@ -52,6 +52,7 @@ it.each<[string, Partial<InputStatus>]>([
   ['waiting for the stream PAYMENTS', { lag: 7, awaitedTopics: ['payments'] }],
   ['waiting for the query that writes DERIVED', { lag: 7, awaitedTopics: ['derived'] }],
   ['waiting for the query that writes DERIVED', { topic: 'derived' }],
+  ['waiting for the topic z, which feeds DERIVED', { topic: 'derived', slowestUpstreamTopic: 'z' }],
   ['no newer rows, following the other partitions', { isCatchingUp: true }],
 ])('gives the reason "%s" for %j', (reason, input) => {
   expect(progressOf([task(0, input)], 1, sources).heldBackBy?.reason).toBe(reason)

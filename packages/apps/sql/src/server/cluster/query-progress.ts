@@ -104,12 +104,13 @@ function explain(input: Input, source: QuerySource, sources: readonly QuerySourc
     const place = input.topic === source.topic ? '' : ' after repartitioning'
     return { cause: 'backlog', reason: `backlog of ${input.lag}${place}` }
   }
-  if (source.hasUpstream) return waitingForUpstream(source)
+  if (source.hasUpstream) return waitingForUpstream(source, input.slowestUpstreamTopic)
   if (input.isCatchingUp)
     return { cause: 'silence', reason: 'no newer rows, following the other partitions' }
   return { cause: 'silence', reason: input.time === undefined ? 'no rows yet' : 'no newer rows' }
 }
 
-function waitingForUpstream({ name }: QuerySource): Explanation {
-  return { cause: 'upstream', reason: `waiting for the query that writes ${name}` }
+function waitingForUpstream({ name }: QuerySource, topic?: string): Explanation {
+  const awaited = topic === undefined ? 'the query that writes' : `the topic ${topic}, which feeds`
+  return { cause: 'upstream', reason: `waiting for ${awaited} ${name}` }
 }
