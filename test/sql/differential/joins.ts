@@ -130,6 +130,9 @@ export function joinStreamWithTable(
   else generation.uses(`join with ${table} ${syntax}`.trim(), 'deadline')
   if (syntax !== 'PROCTIME' && !isVersioned) generation.needs.push('recent rows')
   if (isVersioned && !b.isSnapshot) generation.needs.push('versions')
+  // Rows expire from such a table, so a lookup waits for the watermarks of its streams.
+  const hasUnboundedJoin = generation.features.some((feature) => feature.startsWith('unbounded'))
+  if (syntax !== 'PROCTIME' && b.needsTtl && hasUnboundedJoin) generation.needs.push('closing')
   const type = random.pick<JoinType>(['INNER', 'LEFT'])
   const start = sql`${left.text} ${type} JOIN`
   const on = sql`AS ${right.alias} ON ${conditionOf(pairs)}`
