@@ -1,3 +1,6 @@
+import { BulkGroups } from './bulk/bulk-groups.ts'
+import { BulkTopics } from './bulk/bulk-topics.ts'
+import { type BulkOptions, Dispatcher } from './bulk/dispatcher.ts'
 import type { Cluster } from './cluster.ts'
 import {
   BatchConsumer,
@@ -18,7 +21,7 @@ import { checkOptions, is } from './validation.ts'
 /** The key of a client's {@link BatchApi}: `client[batchApi]`. */
 export const batchApi: unique symbol = Symbol('batchApi')
 
-/** Reads and writes encoded record batches, for the services and the gRPC API. */
+/** Encoded record batches and batched admin requests, for the services and the gRPC API. */
 export class BatchApi {
   readonly #cluster: Cluster
 
@@ -46,6 +49,16 @@ export class BatchApi {
    */
   batchConsumer(options: FetchOptions = {}): BatchConsumer {
     return new BatchConsumer(this.#cluster, options)
+  }
+
+  /** Admin operations on many topics at once. */
+  topics(options: BulkOptions = {}): BulkTopics {
+    return new BulkTopics(new Dispatcher(this.#cluster, options))
+  }
+
+  /** Admin operations on many groups at once. */
+  groups(options: BulkOptions = {}): BulkGroups {
+    return new BulkGroups(new Dispatcher(this.#cluster, options))
   }
 
   /** Opens a reader with a resumable cursor, which the caller must dispose of. */

@@ -184,6 +184,11 @@ export class Cluster {
       : send(await this.#respondingBroker())
   }
 
+  /** The highest version of an API that this client shares with one of the brokers. */
+  versionOf<Q, R>(api: Api<Q, R>): Promise<number> {
+    return this.#state.onAnyBroker(async (connection) => connection.versionOf(api))
+  }
+
   /** A connection to a broker that has just responded. An idle one may lead to a dead host. */
   #respondingBroker(): Promise<Connection> {
     return this.#state.onAnyBroker(async (connection) => {
@@ -254,8 +259,18 @@ export class Cluster {
     const [result] = (await this.metadata([name])).topics
     const unknown = kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.code
     if (result === undefined || result.errorCode === unknown) return undefined
+    return this.cache(name, result)
+  }
+
+  /** Caches a topic of a Metadata response, or throws its error. */
+  cache(name: string, result: MetadataResponse['topics'][number]): TopicView {
     checkErrorCode(result.errorCode, `fetch metadata for topic ${name}`)
     return this.#state.cacheTopic(name, result)
+  }
+
+  /** Returns cached topic metadata of any age, without refreshing it. */
+  peek(name: string): TopicView | undefined {
+    return this.#state.topics.get(name)?.view
   }
 
   /**

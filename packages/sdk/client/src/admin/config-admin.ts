@@ -7,7 +7,7 @@ import { checkErrorCode } from '../errors.ts'
 import { checkArguments, checkOptions, checkValue, is, isPlainObject } from '../validation.ts'
 
 /** Indexed by Kafka's ConfigSource id. */
-const sources = [
+export const sources = [
   undefined,
   'topic',
   'broker',
@@ -131,11 +131,7 @@ export class ConfigAdmin {
       options: is.options,
     })
     const { validateOnly = false } = checkOptions('alter', options, { validateOnly: is.boolean })
-    const configs = Object.entries(changes).map(([name, value]) => {
-      if (value !== undefined) checkValue(name, value, is.secret(is.string))
-      const configOperation = operations[value === undefined ? 'delete' : 'set']
-      return { name, configOperation, value: value ?? null }
-    })
+    const configs = alterationsOf(changes)
     const response = await this.#send(resource, apis.incrementalAlterConfigs, {
       resources: [{ ...toRequestResource(resource), configs }],
       validateOnly,
@@ -152,6 +148,14 @@ export class ConfigAdmin {
     const connection = await this.#cluster.refreshedBroker(Number(name))
     return connection.request(api, request)
   }
+}
+
+export function alterationsOf(changes: Readonly<Record<string, string | undefined>>) {
+  return Object.entries(changes).map(([name, value]) => {
+    if (value !== undefined) checkValue(name, value, is.secret(is.string))
+    const configOperation = operations[value === undefined ? 'delete' : 'set']
+    return { name, configOperation, value: value ?? null }
+  })
 }
 
 function toRequestResource({ kind, name }: ConfigResource) {

@@ -1,7 +1,7 @@
 /** The requests that read, move and delete the start offsets of a share group (KIP-932). */
 import { max, min } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
-import { apis } from '@naru/protocol'
+import { apis, type ResponseOf } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import type { Connection } from '../connection/connection.ts'
 import { checkErrorCode } from '../errors.ts'
@@ -30,8 +30,15 @@ export function fetchStartOffsets(
 export async function startOffsetsOn(connection: Connection, groupId: string) {
   const request = { groups: [{ groupId, topics: null, details: { countsDelayed: false } }] }
   const [group] = (await connection.request(apis.describeShareGroupOffsets, request)).groups
+  return startOffsetsIn(group, groupId, connection)
+}
+
+export function startOffsetsIn(
+  group: ResponseOf<typeof apis.describeShareGroupOffsets>['groups'][number] | undefined,
+  groupId: string,
+  { address }: Connection,
+) {
   const operation = `describe the offsets of share group ${groupId}`
-  const { address } = connection
   checkErrorCode(group?.errorCode ?? -1, operation, { message: group?.errorMessage, address })
   return (group?.topics ?? []).flatMap(({ topicName: topic, partitions }) =>
     partitions.flatMap(({ partitionIndex: partition, startOffset: offset, lag, ...result }) => {
@@ -69,24 +76,32 @@ export async function alterStartOffsets(
   offsets: readonly StartOffset[],
 ): Promise<void> {
   if (offsets.length === 0) return
+  await withCoordinator(cluster, groupId, (connection) =>
+    alterStartOffsetsOn(connection, groupId, offsets),
+  )
+}
+
+export async function alterStartOffsetsOn(
+  connection: Connection,
+  groupId: string,
+  offsets: readonly StartOffset[],
+): Promise<void> {
   const topics = byTopic(offsets).map(([topicName, entries]) => ({
     topicName,
     partitions: entries.map(({ partition, offset }) => {
       return { partitionIndex: partition, startOffset: offset }
     }),
   }))
-  await withCoordinator(cluster, groupId, async (connection) => {
-    const response = await connection.request(apis.alterShareGroupOffsets, { groupId, topics })
-    const operation = `reset offsets of share group ${groupId}`
-    const { address } = connection
-    checkErrorCode(response.errorCode, operation, { message: response.errorMessage, address })
-    for (const { topicName: topic, partitions } of response.responses) {
-      for (const { partitionIndex: partition, errorCode, errorMessage: message } of partitions) {
-        const subject = `${operation} in ${formatPartition({ topic, partition })}`
-        checkErrorCode(errorCode, subject, { message, address })
-      }
+  const response = await connection.request(apis.alterShareGroupOffsets, { groupId, topics })
+  const operation = `reset offsets of share group ${groupId}`
+  const { address } = connection
+  checkErrorCode(response.errorCode, operation, { message: response.errorMessage, address })
+  for (const { topicName: topic, partitions } of response.responses) {
+    for (const { partitionIndex: partition, errorCode, errorMessage: message } of partitions) {
+      const subject = `${operation} in ${formatPartition({ topic, partition })}`
+      checkErrorCode(errorCode, subject, { message, address })
     }
-  })
+  }
 }
 
 export function deleteStartOffsets(

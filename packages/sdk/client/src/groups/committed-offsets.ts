@@ -1,7 +1,7 @@
 /** Reads and commits offsets of a group at its coordinator. */
 
 import { isError, kafkaErrors, zeroTopicId } from '@naru/model'
-import { apis } from '@naru/protocol'
+import { apis, type ResponseOf } from '@naru/protocol'
 import type { Connection } from '../connection/connection.ts'
 import { checkErrorCode, NaruError } from '../errors.ts'
 import type { ConsumerGroupMetadata } from '../group-metadata.ts'
@@ -41,7 +41,7 @@ export const isOffsetList = is.arrayOf(
 )
 
 /** Later versions have topic ids instead of names. */
-const maxVersionWithTopicNames = 9
+export const maxVersionWithTopicNames = 9
 
 /**
  * Fetches committed offsets for `partitions`, or all if null. Uncommitted partitions are omitted.
@@ -69,7 +69,15 @@ export async function fetchOffsets(
   const response = await connection.request(apis.offsetFetch, request, {
     maxVersion: maxVersionWithTopicNames,
   })
-  const group = response.groups[0] ?? response
+  return offsetsIn(response.groups[0] ?? response, groupId, connection)
+}
+
+/** The offsets of one group in a response. Throws its first error. */
+export function offsetsIn(
+  group: Pick<ResponseOf<typeof apis.offsetFetch>, 'errorCode' | 'topics'>,
+  groupId: string,
+  connection: Connection,
+): CommittedOffset[] {
   const operation = `read the offsets of group ${groupId}`
   checkErrorCode(group.errorCode, operation, { address: connection.address })
   return group.topics.flatMap(({ name: topic, partitions: results }) =>

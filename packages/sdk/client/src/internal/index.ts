@@ -2,6 +2,7 @@
 
 export { compress } from '@naru/records'
 export { type BatchApi, batchApi } from '../batch-api.ts'
+export { asError, type BulkOptions, type Result } from '../bulk/dispatcher.ts'
 export { Client } from '../client.ts'
 export { Cluster } from '../cluster.ts'
 export { createClient, parseAddresses, resolveOptions } from '../connect.ts'
