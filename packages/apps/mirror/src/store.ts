@@ -94,6 +94,17 @@ const syncErrorsShape = Type.Object({
   warnings: Type.Optional(Type.Array(Type.String())),
 })
 
+/** Milliseconds since the epoch, or null for never. */
+const syncTimeShape = Type.Union([Type.Number(), Type.Null()])
+
+/** When the source had the group offsets that the target has now. */
+const offsetTimesShape = Type.Object({
+  /** The time of every group that is not in `behind`. */
+  syncedAtMs: syncTimeShape,
+  behind: Type.Array(Type.Tuple([Type.String(), syncTimeShape])),
+})
+
+export type OffsetTimes = Static<typeof offsetTimesShape>
 export type Link = Static<typeof linkShape>
 export type PromotedPartition = Static<typeof promotedPartitionShape>
 export type StoredPromotion = Static<typeof promotionShape>
@@ -173,6 +184,8 @@ export class Store {
   readonly syncErrors = new Table('sync', syncErrorsShape)
   /** By `MIRROR/GROUP`: the offsets that were last copied, by {@link partitionKey}. */
   readonly copiedOffsets = new Table('group', Type.Record(Type.String(), Type.Integer()))
+  /** By mirror id. */
+  readonly offsetTimes = new Table('offset-times', offsetTimesShape)
   /** By `MIRROR_ID/RESOURCE/KEY`: the ACLs and quotas that the mirror has written. */
   readonly copiedSettings = copiedSettingTable()
   /** Holds `mirrors`, `links`, `promotions` and `demotions`, which change only through `writer`. */
@@ -208,6 +221,7 @@ export class Store {
       audits,
       syncErrors,
       copiedOffsets,
+      store.offsetTimes,
       copiedSettings,
     ])
     const barrier = { key: 'barrier', value: '' }

@@ -1,0 +1,99 @@
+/** The comparison of a mirror's clusters, which drives synchronization, status and promotion. */
+import { type Definition, selectsGroup, selectsTopic, targetTopicOf } from '../definition.ts'
+import { linksOf, type Mirror } from '../mirror.ts'
+import { configTopic, linkTable, readTables } from '../store.ts'
+import { compareGroups, type GroupComparison } from './group-comparison.ts'
+import { known, required, settle } from './result.ts'
+import { type ClusterSnapshot, readCluster, unreachableCluster } from './snapshot.ts'
+import { compareTopics, type Lineage, type TopicComparison } from './topic-comparison.ts'
+
+export interface Comparison {
+  /** The definition by which topics and groups were selected. */
+  readonly definition: Definition
+  /** When the reading of the source began, in milliseconds since the epoch. */
+  readonly readAtMs: number
+  readonly source: ClusterSnapshot
+  readonly target: ClusterSnapshot
+  readonly topics: readonly TopicComparison[]
+  readonly groups: readonly GroupComparison[]
+  /** What the mirror leaves out, as sentences. */
+  readonly omissions: readonly string[]
+}
+
+export interface ComparisonOptions {
+  /** The time for each cluster, after which the parts that have not been read are errors. */
+  readonly timeoutMs?: number
+  /** Waits for transactions that are committing group offsets. */
+  readonly requireStable?: boolean
+  /** Also compares the groups that the mirror does not select. */
+  readonly allGroups?: boolean
+}
+
+const defaultTimeoutMs = 60_000
+
+/**
+ * Rejects only if `signal` aborts. The target is read after the source, so that it usually has the
+ * records to which the source's group offsets refer. Under traffic, a copy may therefore end
+ * beyond the end that was read from the source.
+ */
+export async function compareClusters(
+  mirror: Mirror,
+  signal: AbortSignal,
+  { timeoutMs = defaultTimeoutMs, requireStable, allGroups = false }: ComparisonOptions = {},
+): Promise<Comparison> {
+  const { definition, context } = mirror
+  const { store, clock } = context
+  using timers = new DisposableStack()
+  const deadlineOf = (cluster: string) => {
+    const timeout = new AbortController()
+    const abort = () =>
+      timeout.abort(new Error(`The ${cluster} did not respond in ${timeoutMs} ms`))
+    timers.adopt(clock.setTimer(timeoutMs, abort), (timer) => timer.cancel())
+    return AbortSignal.any([signal, timeout.signal])
+  }
+  const links = linksOf(store, definition)
+  const byTopic = new Map(links.map((link) => [link.topic, link]))
+  const isCompared = (topic: string) => byTopic.has(topic) || selectsTopic(definition, topic)
+  const isRead = (groupId: string) => allGroups || selectsGroup(definition, groupId)
+  const groups = allGroups || definition.groups.length > 0 ? isRead : undefined
+  const selection = { groups, resources: definition.include ?? [], requireStable }
+
+  const readAtMs = clock.now()
+  const sourceSignal = deadlineOf('source')
+  const client = await settle(mirror.source(), sourceSignal)
+  const source =
+    client instanceof Error
+      ? unreachableCluster(client)
+      : await readCluster(client, { ...selection, topics: isCompared, signal: sourceSignal })
+  const originals = [...(known(source.topics)?.keys() ?? [])]
+  const names = [...originals, ...byTopic.keys(), ...definition.topics]
+  const copies = new Set(names.map((topic) => targetTopicOf(definition, topic)))
+  const needsLineage = originals.some((topic) => byTopic.get(topic)?.isPromoted !== false)
+  const [target, lineage] = await Promise.all([
+    readCluster(context.target, {
+      ...selection,
+      topics: (topic) => copies.has(topic),
+      signal: deadlineOf('target'),
+    }),
+    needsLineage ? settle(readLineage(mirror, source), sourceSignal) : undefined,
+  ])
+  signal.throwIfAborted()
+
+  const observation = { definition, links, store, source, target, lineage, nowMs: clock.now() }
+  const { topics, omissions } = compareTopics(observation)
+  const compared = { topics, groups: compareGroups(observation, topics), omissions }
+  return { definition, readAtMs, source, target, ...compared }
+}
+
+export async function readLineage(mirror: Mirror, snapshot: ClusterSnapshot): Promise<Lineage> {
+  const client = await mirror.source()
+  const table = linkTable()
+  const hasWorkers = required(snapshot.topicNames).includes(configTopic)
+  const [source, target] = await Promise.all([
+    client.admin.cluster.describe(),
+    mirror.context.target.admin.cluster.describe(),
+    hasWorkers && readTables(client, configTopic, [table]),
+  ])
+  const links = Map.groupBy(table.values(), ({ targetTopic }) => targetTopic)
+  return { sourceId: source.clusterId, targetId: target.clusterId, links }
+}

@@ -1,0 +1,180 @@
+/** Reads the state of one cluster, in a number of round trips that does not depend on its size. */
+import type {
+  Client,
+  CommittedOffset,
+  GroupListing,
+  GroupMemberView,
+  TopicConfigEntry,
+  TopicPartition,
+  TopicView,
+} from '@naru/client'
+import { type BulkOptions, batchApi } from '@naru/client/internal'
+import type { Acl, ClientQuota } from '@naru/model'
+import type { Resource } from '../definition.ts'
+import { known, type Result, required, settle, zip } from './result.ts'
+
+export interface LogBounds {
+  readonly start: bigint
+  /** The last stable offset. No transaction that is open at `end` begins below it. */
+  readonly stableEnd: bigint
+  /** The high watermark. */
+  readonly end: bigint
+}
+
+export interface TopicSnapshot {
+  readonly name: string
+  readonly topicId: string
+  /** Indexed by partition. */
+  readonly partitions: readonly Result<LogBounds>[]
+  /** Read after `partitions`: if the state is `mirroring`, the logs had only copied records. */
+  readonly configs: Result<readonly TopicConfigEntry[]>
+}
+
+export interface GroupSnapshot extends GroupListing {
+  readonly isQueue: boolean
+  readonly members: Result<readonly GroupMemberView[]>
+  /** The committed offsets in all topics, or the start offsets of a queue. */
+  readonly offsets: Result<readonly CommittedOffset[]>
+}
+
+export interface ClusterSnapshot {
+  /** All topics that the client may describe, including those that are not selected. */
+  readonly topicNames: Result<readonly string[]>
+  readonly topics: Result<ReadonlyMap<string, TopicSnapshot>>
+  readonly groups: Result<ReadonlyMap<string, GroupSnapshot>>
+  /** The configs that are set on groups, which need not exist. A missing group has none. */
+  readonly groupConfigs: Result<ReadonlyMap<string, Result<Readonly<Record<string, string>>>>>
+  /** Undefined unless `acls` are selected. Without an authorizer, SECURITY_DISABLED. */
+  readonly acls: Result<readonly Acl[]> | undefined
+  /** The names of the SCRAM users. Undefined unless `acls` are selected. */
+  readonly users: Result<readonly string[]> | undefined
+  /** Undefined unless `quotas` are selected. */
+  readonly quotas: Result<readonly ClientQuota[]> | undefined
+  /** The IP addresses with quotas, null for the default. Undefined unless `quotas` are selected. */
+  readonly quotaAddresses: Result<readonly (string | null)[]> | undefined
+}
+
+/** What to read. By default, nothing is selected. */
+export interface Selection {
+  readonly topics?: (name: string) => boolean
+  readonly groups?: ((groupId: string) => boolean) | undefined
+  readonly resources?: readonly Resource[]
+  /** Waits for transactions that are committing group offsets. */
+  readonly requireStable?: boolean | undefined
+  /** Makes the parts that have not been read yet fail with its reason. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** Covers a change of leader, but keeps one offline partition from delaying everything else. */
+const retryTimeoutMs = 500
+
+/** Groups of these protocol types have no offsets. */
+const skippedProtocolTypes = ['connect', 'mirror']
+
+/** Never rejects: a part that cannot be read holds its error. */
+export async function readCluster(client: Client, selection: Selection): Promise<ClusterSnapshot> {
+  const { signal, resources = [], topics: selectsTopic = () => false } = selection
+  const scoped = signal === undefined ? client : client.withSignal(signal)
+  const { admin } = scoped
+  const read = <T>(resource: Resource, list: () => Promise<T>) =>
+    resources.includes(resource) ? settle(list(), signal) : undefined
+  const listing = settle(admin.listTopics(), signal)
+  const readSelected = async () => {
+    const views = required(await listing).filter(({ name }) => selectsTopic(name))
+    return readTopics(scoped, views, { signal, retryTimeoutMs })
+  }
+  const [views, topics, groups, acls, users, quotas, quotaAddresses] = await Promise.all([
+    listing,
+    settle(readSelected()),
+    readGroups(scoped, selection),
+    read('acls', () => admin.acls.list()),
+    read('acls', async () => (await admin.users.list()).map(({ name }) => name)),
+    read('quotas', () => admin.quotas.list()),
+    read('quotas', () => admin.quotas.listAddresses()),
+  ])
+  const topicNames = views instanceof Error ? views : views.map(({ name }) => name)
+  return { topicNames, topics, ...groups, acls, users, quotas, quotaAddresses }
+}
+
+/** The snapshot of a cluster to which there is no connection. */
+export function unreachableCluster(error: Error): ClusterSnapshot {
+  const settings = { acls: error, users: error, quotas: error, quotaAddresses: error }
+  return { topicNames: error, topics: error, groups: error, groupConfigs: error, ...settings }
+}
+
+/** The bounds of each partition, in their order. Takes two round trips. */
+export async function readLogs(
+  client: Client,
+  partitions: readonly TopicPartition[],
+  options: BulkOptions = {},
+): Promise<Result<LogBounds>[]> {
+  const topics = client[batchApi].topics(options)
+  const [starts, stableEnds] = await Promise.all([
+    topics.offsets(partitions, 'start'),
+    topics.offsets(partitions, 'stableEnd'),
+  ])
+  const lower = zip(partitions, zip(starts, stableEnds))
+  const online = lower.flatMap(([at, [, stableEnd]]) => (stableEnd instanceof Error ? [] : at))
+  const ends = new Map(zip(online, await topics.offsets(online, 'end')))
+  return lower.map(([at, [start, stableEnd]]) => {
+    if (start instanceof Error) return start
+    if (stableEnd instanceof Error) return stableEnd
+    const end = ends.get(at) as Result<bigint>
+    return end instanceof Error ? end : { start, stableEnd, end }
+  })
+}
+
+async function readTopics(client: Client, views: readonly TopicView[], options: BulkOptions) {
+  const all = views.flatMap(({ name: topic, partitions }) =>
+    partitions.map(({ partition }) => ({ topic, partition })),
+  )
+  const logs = Map.groupBy(zip(all, await readLogs(client, all, options)), ([{ topic }]) => topic)
+  const described = await client[batchApi].topics(options).configs(views.map(({ name }) => name))
+  return new Map(
+    zip(views, described).map(([{ name, topicId }, configs]): [string, TopicSnapshot] => {
+      const partitions = (logs.get(name) ?? []).map(([, bounds]) => bounds)
+      return [name, { name, topicId, partitions, configs }]
+    }),
+  )
+}
+
+async function readGroups(
+  client: Client,
+  { groups: selectsGroup, requireStable = false, signal }: Selection,
+): Promise<Pick<ClusterSnapshot, 'groups' | 'groupConfigs'>> {
+  if (selectsGroup === undefined) return { groups: new Map(), groupConfigs: new Map() }
+  const bulk = client[batchApi].groups(requireStable ? { signal } : { signal, retryTimeoutMs })
+  const [all, configured] = await Promise.all([
+    settle(bulk.list(), signal),
+    settle(client.admin.configs.list('group'), signal),
+  ])
+  if (all instanceof Error) return { groups: all, groupConfigs: all }
+  const listed = all.filter(
+    ({ groupId, protocolType }) =>
+      selectsGroup(groupId) && !skippedProtocolTypes.includes(protocolType),
+  )
+  const isQueue = ({ protocolType }: GroupListing) => protocolType === 'share'
+  const [queues, consumers] = [listed.filter(isQueue), listed.filter((group) => !isQueue(group))]
+  // Listing the configured groups requires Kafka 4.1, and a permission on the cluster.
+  const configIds = known(configured)?.filter(selectsGroup) ?? listed.map(({ groupId }) => groupId)
+  // Members come first, so the offsets of an empty group include the commit of its last member.
+  const [members, configs] = await Promise.all([bulk.members(listed), bulk.configs(configIds)])
+  const [committed, starts] = await Promise.all([
+    bulk.offsets(consumers, { requireStable }),
+    bulk.startOffsets(queues),
+  ])
+  const positions = starts.map((result) =>
+    result instanceof Error ? result : result.map(asCommitted),
+  )
+  const byGroup = new Map([...zip(consumers, committed), ...zip(queues, positions)])
+  const groups = zip(listed, members).map(([group, members]): [string, GroupSnapshot] => {
+    const offsets = byGroup.get(group) as GroupSnapshot['offsets']
+    return [group.groupId, { ...group, isQueue: isQueue(group), members, offsets }]
+  })
+  return { groups: new Map(groups), groupConfigs: new Map(zip(configIds, configs)) }
+}
+
+function asCommitted(start: TopicPartition & { readonly offset: bigint }): CommittedOffset {
+  const { topic, partition, offset } = start
+  return { topic, partition, offset, leaderEpoch: -1, metadata: '' }
+}
