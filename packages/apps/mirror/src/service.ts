@@ -6,9 +6,9 @@ import {
   defineService,
   type ServiceConfig,
 } from '@naru/service-kit'
-import { Counter, Gauge, type Registry } from 'prom-client'
 import { type Definition, mirrorRequest, modes } from './definition.ts'
 import { messageOf } from './errors.ts'
+import { addMetrics } from './metrics.ts'
 import type { WorkerContext } from './mirror.ts'
 import { createMirror, defineMirror } from './operations/definitions.ts'
 import { addRoutes } from './routes.ts'
@@ -108,39 +108,5 @@ function initialMirror(
   } catch (error) {
     const hint = 'Set mirror.name, mirror.source and mirror.topics'
     throw new ConfigError('NARU-CFG-003', { message: messageOf(error), where: 'mirror.*', hint })
-  }
-}
-
-/** Each worker reports its own partitions. */
-function addMetrics(registry: Registry, worker: Worker, label: 'name' | 'id'): void {
-  const table = [
-    [Gauge, 'lag', 'lag_records', 'Source offsets that are not fetched yet.'],
-    [
-      Gauge,
-      'failedPartitions',
-      'failed_partitions',
-      'Partitions that have stopped or are failing.',
-    ],
-    [Gauge, 'syncErrors', 'sync_errors', 'Errors in copying topics, configs and group offsets.'],
-    [Counter, 'copiedBytes', 'copied_bytes_total', 'Bytes of the source batches that were copied.'],
-    [
-      Counter,
-      'skippedOffsets',
-      'skipped_offsets_total',
-      'Offsets deleted before they were copied.',
-    ],
-  ] as const
-  for (const [Metric, field, suffix, help] of table) {
-    const metric: Pick<Counter, 'reset' | 'inc'> = new Metric({
-      name: `naru_mirror_${suffix}`,
-      help,
-      labelNames: ['mirror'],
-      registers: [registry],
-      collect() {
-        metric.reset()
-        for (const { mirror, copier } of worker.running)
-          metric.inc({ mirror: mirror.definition[label] }, copier[field])
-      },
-    })
   }
 }

@@ -92,6 +92,8 @@ const syncErrorsShape = Type.Object({
   topics: Type.Record(Type.String(), Type.String()),
   /** What the mirror leaves out. */
   warnings: Type.Optional(Type.Array(Type.String())),
+  /** The offsets of promoted topics that only the source has. Unset if it was unreachable. */
+  lateWrites: Type.Optional(Type.Integer()),
 })
 
 /** Milliseconds since the epoch, or null for never. */
@@ -102,6 +104,10 @@ const offsetTimesShape = Type.Object({
   /** The time of every group that is not in `behind`. */
   syncedAtMs: syncTimeShape,
   behind: Type.Array(Type.Tuple([Type.String(), syncTimeShape])),
+  /** The earliest time of a group without members on the target. */
+  oldestAtMs: Type.Optional(Type.Number()),
+  /** The target has every record that the source had at this time. */
+  copiedAtMs: Type.Optional(Type.Number()),
 })
 
 export type OffsetTimes = Static<typeof offsetTimesShape>

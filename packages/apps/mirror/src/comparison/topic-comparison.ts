@@ -103,6 +103,12 @@ export function originsOf(
   return origins.includes(targetId) ? undefined : [...origins, sourceId]
 }
 
+/** The offsets of a promoted topic that only the source is known to have. */
+export function lateWritesOf({ phase, partitions }: TopicComparison): number {
+  if (phase !== 'promoted') return 0
+  return partitions.reduce((sum, { lag = 0n }) => sum + Number(lag), 0)
+}
+
 function compareTopic(observation: Observation, topic: string, link?: Link): TopicComparison {
   const targetTopic = targetTopicOf(observation.definition, topic)
   const source = lookUp(observation.source.topics, topic)

@@ -71,13 +71,6 @@ export class Copier {
     return [...this.#tasks.values().filter(hasFailed)].length
   }
 
-  /** The number of synchronization errors of the whole mirror, in its last pass. */
-  get syncErrors(): number {
-    const { definition, context } = this.#mirror
-    const { mirror, topics = {} } = context.store.syncErrors.get(definition.id) ?? {}
-    return Object.keys(topics).length + (mirror === undefined ? 0 : 1)
-  }
-
   /** Runs until the mirror is disposed of. */
   async run(): Promise<void> {
     const { signal, context } = this.#mirror

@@ -8,8 +8,9 @@ import { promote } from './promote.ts'
 
 vi.mock('../deleted-keys.ts', { spy: true })
 vi.mock('../sync/group-sync.ts', () => ({ shareGroupWarnings: async () => [] }))
-vi.mock('../sync/topic-sync.ts', () => ({
-  TopicSync: { begin: async () => ({ selectedTopics: [], warnings: [], sync() {} }) },
+vi.mock('../sync/topic-sync.ts', () => ({ syncTopics: async () => ({}) }))
+vi.mock('../comparison/comparison.ts', () => ({
+  compareClusters: async () => ({ topics: [], omissions: [] }),
 }))
 vi.mock('../sync/topic-configs.ts', () => ({ mirrorStateOf: async () => 'mirroring' }))
 vi.mock('../sync/resource-sync.ts', () => ({ syncResources: async () => [] }))

@@ -4,6 +4,7 @@ import { abortable } from '@naru/async'
 import { sleep } from '@naru/base'
 import { mirrorStateConfig } from '@naru/model'
 import { HttpError } from '@naru/service-kit'
+import { compareClusters } from '../comparison/comparison.ts'
 import { isRequested, matches } from '../definition.ts'
 import { deletedKeysOf, describeDeletedKeys } from '../deleted-keys.ts'
 import { deletedError, messageOf } from '../errors.ts'
@@ -21,7 +22,7 @@ import {
 import { shareGroupWarnings } from '../sync/group-sync.ts'
 import { syncResources } from '../sync/resource-sync.ts'
 import { mirrorStateOf } from '../sync/topic-configs.ts'
-import { TopicSync } from '../sync/topic-sync.ts'
+import { syncTopics } from '../sync/topic-sync.ts'
 
 export interface Promotion {
   readonly topic: string
@@ -151,15 +152,16 @@ async function stateOf({ context: { target } }: Mirror, link: Link): Promise<str
 
 /** Rejects if `links` lack a requested topic or partition of the source. Returns warnings. */
 async function finishSync(mirror: Mirror, links: readonly Link[], patterns: readonly string[]) {
-  const sync = await TopicSync.begin(mirror)
+  const comparison = await compareClusters(mirror, mirror.signal)
   const known = new Map(links.map(({ topic, partitions }) => [topic, partitions]))
-  const requested = sync.selectedTopics.filter((topic) => isRequested(patterns, topic))
-  for (const topic of new Set([...known.keys(), ...requested])) await sync.sync(topic)
+  const requested = comparison.topics.filter(({ topic }) => isRequested(patterns, topic))
+  const [error] = Object.values(await syncTopics(mirror, comparison, requested))
+  if (error !== undefined) throw new Error(error)
   const added = mirror.activeLinks.find(
     ({ topic, partitions }) => isRequested(patterns, topic) && known.get(topic) !== partitions,
   )
   if (added !== undefined) throw new Error(`Topic ${added.topic} has new partitions; try again`)
-  return sync.warnings
+  return comparison.omissions
 }
 
 /** Runs the pending audits itself, because a worker may rest for long between two of them. */

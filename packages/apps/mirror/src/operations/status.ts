@@ -1,19 +1,21 @@
-/** Computes a mirror's status from both clusters and the store. */
-
-import { abortable } from '@naru/async'
-import type { Client } from '@naru/client'
-import { type Definition, type Resource, selectsTopic, targetTopicOf } from '../definition.ts'
+/** Presents a comparison of a mirror's clusters, with the errors that its workers have stored. */
+import { pluralize } from '@naru/base'
+import { type Comparison, compareClusters } from '../comparison/comparison.ts'
+import type { GroupComparison } from '../comparison/group-comparison.ts'
+import { known } from '../comparison/result.ts'
+import { lateWritesOf, type TopicComparison } from '../comparison/topic-comparison.ts'
+import type { Definition, Resource } from '../definition.ts'
 import { describeDeletedKeys } from '../deleted-keys.ts'
-import { copiedUpTo, type Offsets } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
-import { type Link, partitionKey } from '../store.ts'
+import { partitionKey, type Store } from '../store.ts'
 
-/** Offsets are the source's. A value is null if its cluster did not respond. */
+/** Offsets are the source's. A value is null if it is unknown. */
 export interface PartitionStatus {
   readonly partition: number
-  /** The next offset to copy. */
+  /** The next offset to copy. After a promotion, the offset at which copying ended. */
   readonly position: number | null
   readonly sourceEnd: number | null
+  /** The offsets that only the source has. */
   readonly lag: number | null
   readonly error: string | null
 }
@@ -22,54 +24,126 @@ export interface TopicStatus {
   readonly topic: string
   readonly targetTopic: string
   readonly state: 'starting' | 'mirroring' | 'failed' | 'removed' | 'promoted'
+  /** Also null once a promoted topic is copied back, because that makes the source grow. */
   readonly lag: number | null
   /** The error of the topic, or else of its first failed partition. */
   readonly error: string | null
   readonly partitions: readonly PartitionStatus[]
 }
 
+/** A selected group that reads the mirror's topics. A value is null if it is unknown. */
+export interface GroupStatus {
+  readonly group: string
+  readonly type: 'consumer' | 'queue'
+  readonly sourceMembers: number | null
+  readonly targetMembers: number | null
+  /** The time since the source had the copied offsets. Null unless offsets are being copied. */
+  readonly offsetAgeMs: number | null
+}
+
 export interface MirrorStatus
   extends Pick<Definition, 'id' | 'name' | 'mode' | 'source' | 'groups'> {
   readonly patterns: readonly string[]
   readonly include: readonly Resource[]
+  /** The lag of the topics that are neither promoted nor removed. */
   readonly lag: number | null
   readonly error: string | null
-  /** What the mirror cannot copy, or may have missed. */
+  /** What the mirror cannot copy or read, or may have missed. */
   readonly warnings: readonly string[]
   readonly topics: readonly TopicStatus[]
+  readonly groupStatuses: readonly GroupStatus[]
 }
 
-const timeoutMs = 4000
+/** Short, because the status is needed most when the source is down. */
+const baseTimeoutMs = 4000
+const timeoutPerTopicMs = 10
 
 export async function statusOf(mirror: Mirror): Promise<MirrorStatus> {
-  const { definition, context, links } = mirror
-  const { id, name, mode, source, groups, topics: patterns, include = [] } = definition
-  const errors = context.store.syncErrors.get(id)
+  const { store } = mirror.context
+  const timeoutMs = baseTimeoutMs + timeoutPerTopicMs * mirror.links.length
+  const comparison = await compareClusters(mirror, mirror.signal, { timeoutMs })
+  const { id, name, mode, source, groups, topics: patterns, include = [] } = comparison.definition
+  const errors = store.syncErrors.get(id)
   const topicErrors = new Map(Object.entries(errors?.topics ?? {}))
-  const named = patterns.filter((pattern) => !pattern.includes('*'))
-  const selected = [...named, ...topicErrors.keys()].filter((t) => selectsTopic(definition, t))
-  const byTopic = new Map(links.map((link) => [link.topic, link]))
-  const signal = AbortSignal.timeout(timeoutMs)
-  const topics = await Promise.all(
-    [...new Set([...selected, ...byTopic.keys()])].sort().map(async (topic) => {
-      const link = byTopic.get(topic)
-      const identity = { topic, targetTopic: targetTopicOf(definition, topic) }
-      if (link?.isPromoted || !selectsTopic(definition, topic)) {
-        const state = link?.isPromoted ? 'promoted' : 'removed'
-        return { ...identity, state, lag: 0, error: null, partitions: [] } as const
-      }
-      const partitions = link === undefined ? [] : await partitionStatuses(mirror, link, signal)
-      const error = topicErrors.get(topic) ?? partitions.find(({ error }) => error)?.error ?? null
-      const state = error !== null ? 'failed' : link === undefined ? 'starting' : 'mirroring'
-      const lag = link === undefined ? null : totalLag(partitions)
-      return { ...identity, state, lag, error, partitions } as const
-    }),
-  )
-  // Before the first pass, the topics that match a wildcard are unknown.
-  const lag = errors === undefined ? null : totalLag(topics)
-  const error = errors?.mirror ?? null
-  const warnings = [...(errors?.warnings ?? []), ...pendingAudits(mirror)]
-  return { id, name, mode, source, patterns, groups, include, lag, error, warnings, topics }
+  const topics = comparison.topics.map((t) => topicStatus(store, t, topicErrors.get(t.topic)))
+  const copying = topics.filter(({ state }) => state !== 'promoted' && state !== 'removed')
+  const names = new Set(copying.map(({ topic }) => topic))
+  const groupStatuses = comparison.groups.map((group) => groupStatus(group, names))
+  const outage = [comparison.source.topics, comparison.target.topics].find(isError)
+  // Until the first pass has ended, the mirror has not copied its ACLs, quotas and schemas.
+  const lag = errors === undefined || outage !== undefined ? null : totalLag(copying)
+  const error = errors?.mirror ?? outage?.message ?? null
+  const warnings = new Set([
+    ...comparison.omissions,
+    ...(errors?.warnings ?? []),
+    ...pendingAudits(mirror),
+    ...comparison.topics.flatMap(lateWriteWarning),
+    ...(outage === undefined ? unreadableLogWarning(comparison) : []),
+  ])
+  const definition = { id, name, mode, source, patterns, groups, include }
+  return { ...definition, lag, error, warnings: [...warnings], topics, groupStatuses }
+}
+
+function topicStatus(store: Store, compared: TopicComparison, syncError?: string): TopicStatus {
+  const { topic, targetTopic, phase, link } = compared
+  const partitions = compared.partitions.map(({ partition, position, sourceEnd, lag }) => ({
+    partition,
+    position: numberOf(position),
+    sourceEnd: numberOf(sourceEnd),
+    lag: numberOf(lag),
+    error: partitionError(store, compared, partition),
+  }))
+  const lag = link === undefined ? null : totalLag(partitions)
+  const common = { topic, targetTopic, lag, partitions }
+  if (phase !== 'new' && phase !== 'active')
+    return { ...common, state: phase === 'removed' ? phase : 'promoted', error: null }
+  const error = syncError ?? partitions.find(({ error }) => error)?.error ?? null
+  const state = error !== null ? 'failed' : phase === 'new' ? 'starting' : 'mirroring'
+  return { ...common, state, error }
+}
+
+function partitionError(store: Store, { link, phase }: TopicComparison, partition: number) {
+  if (link === undefined || phase !== 'active') return null
+  const key = partitionKey(link, partition)
+  const { deletedKeys } = store.audits.get(key) ?? {}
+  const failure = store.failures.get(key)
+  return failure?.message ?? (deletedKeys ? describeDeletedKeys(deletedKeys, link) : null)
+}
+
+function groupStatus(group: GroupComparison, copying: ReadonlySet<string>): GroupStatus {
+  const { groupId, isQueue, source, target, topics, offsetAgeMs = null } = group
+  const countMembers = (side: GroupComparison['source']) =>
+    side === undefined ? 0 : (known(known(side)?.members)?.length ?? null)
+  const isCopied = source !== undefined && topics.some((topic) => copying.has(topic))
+  return {
+    group: groupId,
+    type: isQueue ? 'queue' : 'consumer',
+    sourceMembers: countMembers(source),
+    targetMembers: countMembers(target),
+    offsetAgeMs: isCopied ? offsetAgeMs : null,
+  }
+}
+
+function lateWriteWarning(topic: TopicComparison): string[] {
+  const count = lateWritesOf(topic)
+  if (count === 0) return []
+  return [
+    `Topic ${topic.topic} is promoted, but the source has ${pluralize(count, 'offset')} that the target lacks; stop its producers there`,
+  ]
+}
+
+/** Not an error, because every change of leader makes a log unreadable for a moment. */
+function unreadableLogWarning({ topics }: Comparison): string[] {
+  const errors = topics
+    .filter(
+      ({ error, phase }) => error === undefined && (phase === 'active' || phase === 'promoted'),
+    )
+    .flatMap(({ partitions, link }) => partitions.slice(0, link?.partitions))
+    .flatMap(
+      ({ source, target, lag }) => (lag === undefined && [source, target].find(isError)) || [],
+    )
+  if (errors[0] === undefined) return []
+  return [`Cannot read ${pluralize(errors.length, 'partition')}: ${errors[0].message}`]
 }
 
 function pendingAudits({ activeLinks, context }: Mirror): string[] {
@@ -80,39 +154,12 @@ function pendingAudits({ activeLinks, context }: Mirror): string[] {
   })
 }
 
-async function partitionStatuses(
-  mirror: Mirror,
-  link: Link,
-  signal: AbortSignal,
-): Promise<PartitionStatus[]> {
-  const { definition, context } = mirror
-  const orUnknown = (offsets: Promise<Offsets>) => abortable(offsets, signal).catch(() => undefined)
-  const fromSource = (read: (source: Client) => Promise<Offsets>) =>
-    orUnknown(mirror.source().then((source) => read(source.withSignal(signal))))
-  const isPrefixed = definition.mode === 'prefixed'
-  const isolation = isPrefixed ? 'read_committed' : 'read_uncommitted'
-  const positions = await orUnknown(copiedUpTo(mirror, link))
-  const [starts, ends] = await Promise.all([
-    fromSource((source) => source.offsets(link.topic, 'earliest', partitionsOf(link))),
-    fromSource((source) => source.offsets(link.topic, 'latest', partitionsOf(link), isolation)),
-  ])
-  return partitionsOf(link).map((partition) => {
-    const numberOf = (offsets?: Offsets) =>
-      offsets?.has(partition) ? Number(offsets.get(partition)) : null
-    const copied = numberOf(positions)
-    const start = numberOf(starts)
-    // A checkpoint advances only with a record, so it may be missing or below the log start.
-    const isAtStart = isPrefixed && positions !== undefined && (copied ?? -1) < (start ?? -1)
-    const position = isAtStart ? start : copied
-    const sourceEnd = numberOf(ends)
-    const lag = position === null || sourceEnd === null ? null : Math.max(0, sourceEnd - position)
-    const key = partitionKey(link, partition)
-    const { deletedKeys } = context.store.audits.get(key) ?? {}
-    const error =
-      context.store.failures.get(key)?.message ??
-      (deletedKeys ? describeDeletedKeys(deletedKeys, link) : null)
-    return { partition, position, sourceEnd, lag, error }
-  })
+function isError(result: unknown): result is Error {
+  return result instanceof Error
+}
+
+function numberOf(offset: bigint | undefined): number | null {
+  return offset === undefined ? null : Number(offset)
 }
 
 function totalLag(parts: readonly { readonly lag: number | null }[]): number | null {

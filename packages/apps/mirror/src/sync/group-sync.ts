@@ -1,13 +1,18 @@
 /** Copies the committed offsets of consumer groups to the target. */
 import { max, min } from '@naru/base'
 import { type Client, type CommittedOffset, formatPartition } from '@naru/client'
+import { batchApi } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
+import type { Comparison } from '../comparison/comparison.ts'
+import type { CopiedOffset, GroupComparison } from '../comparison/group-comparison.ts'
+import { known, type Result, required, zip } from '../comparison/result.ts'
 import { translate } from '../copy/offset-runs.ts'
 import { selectsGroup } from '../definition.ts'
 import { hasKafkaError, messageOf } from '../errors.ts'
 import { copiedUpTo, type Offsets } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
 import { type Link, partitionKey } from '../store.ts'
+import { runsOnTarget } from './freshness.ts'
 import { mirrorStateOf } from './topic-configs.ts'
 
 interface TopicProgress {
@@ -17,11 +22,7 @@ interface TopicProgress {
   readonly starts?: Offsets
 }
 
-/** An offset in the target's terms. */
-export interface CopiedOffset extends CommittedOffset {
-  /** See {@link partitionKey}. */
-  readonly key: string
-}
+export type { CopiedOffset }
 
 /** The progress of each source topic. */
 type Progress = ReadonlyMap<string, TopicProgress>
@@ -29,22 +30,77 @@ type Progress = ReadonlyMap<string, TopicProgress>
 /** Groups of these protocol types have no committed offsets. */
 const skippedProtocolTypes = ['connect', 'mirror', 'share']
 
-/** Skips groups that have members on the target. Tries the others before it rejects for one. */
-export async function syncGroups(mirror: Mirror, links: readonly Link[]): Promise<void> {
-  const { definition } = mirror
-  if (definition.groups.length === 0 || links.length === 0) return
-  const source = await mirror.source()
-  const progress = await progressOf(mirror, source, links)
-  let failure: Error | undefined
-  for (const groupId of await groupsOf(source)) {
-    if (!selectsGroup(definition, groupId)) continue
-    try {
-      await syncGroup(mirror, source, groupId, progress)
-    } catch (cause) {
-      failure ??= groupError(groupId, cause)
-    }
+export interface GroupSyncResult {
+  /** The groups whose offsets on the target are still behind the comparison's. */
+  readonly unfinished: ReadonlySet<string> | 'all'
+  /** The first failure. */
+  readonly error: Error | undefined
+}
+
+export interface GroupCommit {
+  readonly groupId: string
+  readonly offsets: readonly CopiedOffset[]
+}
+
+/** Applies a comparison to the groups that have no members on the target. */
+export async function syncGroups(mirror: Mirror, comparison: Comparison): Promise<GroupSyncResult> {
+  for (const { groups } of [comparison.source, comparison.target])
+    if (groups instanceof Error) return { unfinished: 'all', error: groups }
+  const active = new Set(mirror.activeLinks.map(({ targetTopic }) => targetTopic))
+  const unfinished = new Set<string>()
+  const commits: GroupCommit[] = []
+  let error: Error | undefined
+  for (const group of comparison.groups) {
+    const { groupId } = group
+    const changes = changesOf(group, lastCopiedOffsets(mirror, groupId))
+    const offsets = known(changes)?.filter(({ topic }) => active.has(topic))
+    if (offsets?.length === 0) continue
+    unfinished.add(groupId)
+    if (offsets === undefined) error ??= groupError(groupId, changes)
+    else if (!group.isQueue && !runsOnTarget(group)) commits.push({ groupId, offsets })
   }
-  if (failure !== undefined) throw failure
+  for (const [{ groupId }, result] of zip(commits, await commitGroups(mirror, commits))) {
+    // The coordinator rejects the commit if a member has joined since the comparison.
+    if (hasKafkaError(result, kafkaErrors.UNKNOWN_MEMBER_ID)) continue
+    if (result instanceof Error) error ??= groupError(groupId, result)
+    else unfinished.delete(groupId)
+  }
+  return { unfinished, error }
+}
+
+function changesOf(
+  { translated, target }: GroupComparison,
+  lastCopied: Readonly<Record<string, number>>,
+): Result<CopiedOffset[]> {
+  if (translated instanceof Error) return translated
+  if (translated.length === 0) return []
+  const existing = known(target)?.offsets ?? []
+  if (existing instanceof Error) return existing
+  const current = new Map(existing.map((entry) => [formatPartition(entry), entry.offset]))
+  return translated.filter((entry) => {
+    const offset = current.get(formatPartition(entry)) ?? -1n
+    // A rewind on the source is copied, unless it would undo the group's progress on the target.
+    return (
+      entry.offset > offset || (entry.offset < offset && Number(offset) === lastCopied[entry.key])
+    )
+  })
+}
+
+/** Commits offsets on the target, and stores that they are copies. Has a result for each group. */
+export async function commitGroups(
+  mirror: Mirror,
+  commits: readonly GroupCommit[],
+): Promise<Result<void>[]> {
+  const { target, store } = mirror.context
+  const results = await target.withSignal(mirror.signal)[batchApi].groups().commit(commits)
+  const records = zip(commits, results).flatMap(([{ groupId, offsets }, result]) => {
+    if (result instanceof Error) return []
+    const copied = Object.fromEntries(offsets.map(({ key, offset }) => [key, Number(offset)]))
+    const all = { ...lastCopiedOffsets(mirror, groupId), ...copied }
+    return store.copiedOffsets.record(`${mirror.definition.name}/${groupId}`, all)
+  })
+  await store.report(...records)
+  return results
 }
 
 /** The groups that may have committed offsets. */
@@ -100,30 +156,6 @@ export async function progressOf(mirror: Mirror, source: Client, links: readonly
   return progress
 }
 
-async function syncGroup(
-  mirror: Mirror,
-  source: Client,
-  groupId: string,
-  progress: Progress,
-): Promise<void> {
-  const { target } = mirror.context
-  const lastCopied = lastCopiedOffsets(mirror, groupId)
-  const committed = await source.admin.groups.offsets(groupId, { requireStable: false })
-  const translated = committed.flatMap((entry) => translateOffset(mirror, entry, progress) ?? [])
-  if (translated.length === 0) return
-  const existing = await target.admin.groups.offsets(groupId, { requireStable: false })
-  const current = new Map(existing.map((entry) => [formatPartition(entry), entry.offset]))
-  const changes = translated.filter((entry) => {
-    const offset = current.get(formatPartition(entry)) ?? -1n
-    // A rewind on the source is copied, unless it would undo the group's progress on the target.
-    return (
-      entry.offset > offset || (entry.offset < offset && Number(offset) === lastCopied[entry.key])
-    )
-  })
-  if (changes.length > 0 && !(await hasMembers(target, groupId)))
-    await commitCopies(mirror, groupId, changes)
-}
-
 /** By {@link partitionKey}. */
 export function lastCopiedOffsets(
   { definition, context }: Mirror,
@@ -137,11 +169,8 @@ export async function commitCopies(
   groupId: string,
   offsets: readonly CopiedOffset[],
 ): Promise<void> {
-  const { target, store } = mirror.context
-  await target.admin.groups.commit(groupId, offsets)
-  const copied = Object.fromEntries(offsets.map(({ key, offset }) => [key, Number(offset)]))
-  const all = { ...lastCopiedOffsets(mirror, groupId), ...copied }
-  await store.report(store.copiedOffsets.record(`${mirror.definition.name}/${groupId}`, all))
+  const [result] = await commitGroups(mirror, [{ groupId, offsets }])
+  required(result)
 }
 
 /** The result is never beyond what has been copied, so the group skips no record. */

@@ -1,42 +1,62 @@
 import { isDeepStrictEqual } from 'node:util'
 import { sleep } from '@naru/base'
-import { messageOf } from '../errors.ts'
+import { type Comparison, compareClusters } from '../comparison/comparison.ts'
+import { known, required, settle } from '../comparison/result.ts'
+import { lateWritesOf } from '../comparison/topic-comparison.ts'
 import type { Mirror } from '../mirror.ts'
 import type { SyncErrors } from '../store.ts'
+import { Freshness } from './freshness.ts'
 import { syncGroups } from './group-sync.ts'
 import { syncResources } from './resource-sync.ts'
-import { TopicSync } from './topic-sync.ts'
+import { syncTopics } from './topic-sync.ts'
 
 const tickMs = 250
 
 /** Copies a mirror's metadata periodically and after every change of its definition. */
 export async function synchronize(mirror: Mirror, isOwner: () => boolean): Promise<void> {
   const { clock, syncIntervalMs } = mirror.context
+  const freshness = new Freshness()
   let synced = mirror.definition
   let dueMs = 0
   while (!mirror.signal.aborted) {
     if (isOwner() && (clock.monotonic() >= dueMs || synced !== mirror.definition)) {
       synced = mirror.definition
-      await report(mirror, await syncOnce(mirror))
+      const pass = await settle(syncOnce(mirror, freshness))
+      await report(mirror, pass instanceof Error ? { topics: {}, mirror: pass.message } : pass)
       dueMs = clock.monotonic() + syncIntervalMs
     }
     await sleep(clock, tickMs, mirror.signal)
   }
 }
 
-async function syncOnce(mirror: Mirror): Promise<SyncErrors> {
-  let topics = {}
-  try {
-    await mirror.context.store.configs.catchUp()
-    const sync = await TopicSync.begin(mirror)
-    topics = await sync.syncAll()
-    const passes = [syncResources(mirror), syncGroups(mirror, mirror.activeLinks)] as const
-    await Promise.allSettled(passes)
-    const [warnings] = await Promise.all(passes)
-    return { topics, warnings: [...sync.warnings, ...warnings] }
-  } catch (error) {
-    return { topics, mirror: messageOf(error) }
+async function syncOnce(mirror: Mirror, freshness: Freshness): Promise<SyncErrors> {
+  await mirror.context.store.configs.catchUp()
+  const comparison = await compareClusters(mirror, mirror.signal)
+  required(comparison.source.topics)
+  required(comparison.target.topics)
+  const results = await Promise.all([
+    settle(syncTopics(mirror, comparison)),
+    settle(syncResources(mirror)),
+    settle(syncOffsets(mirror, comparison, freshness)),
+  ])
+  const [topics, warnings] = results
+  const error = results.find((result) => result instanceof Error)
+  return {
+    topics: known(topics) ?? {},
+    warnings: [...comparison.omissions, ...(known(warnings) ?? [])],
+    lateWrites: comparison.topics.reduce((sum, topic) => sum + lateWritesOf(topic), 0),
+    ...(error && { mirror: error.message }),
   }
+}
+
+/** Copies group offsets, and stores their age on the target, where it outlives the source. */
+async function syncOffsets(mirror: Mirror, comparison: Comparison, freshness: Freshness) {
+  const { store } = mirror.context
+  const { id } = comparison.definition
+  const { unfinished, error } = await syncGroups(mirror, comparison)
+  const times = freshness.next(store.offsetTimes.get(id), comparison, unfinished)
+  await store.report(store.offsetTimes.record(id, times))
+  if (error !== undefined) throw error
 }
 
 async function report({ definition, context, signal }: Mirror, errors: SyncErrors): Promise<void> {

@@ -1,207 +1,228 @@
-/** One pass that creates a mirror's target topics and updates their partitions and configs. */
-import type { Client, TopicConfigEntry, TopicView } from '@naru/client'
+/** Creates a mirror's target topics, and updates their partitions, configs and log starts. */
+import type { Client } from '@naru/client'
+import { asError, batchApi } from '@naru/client/internal'
 import { mirrorStateConfig, zeroTopicId } from '@naru/model'
+import { type Comparison, readLineage } from '../comparison/comparison.ts'
+import { known, type Result, required, settle, zip } from '../comparison/result.ts'
+import type { TopicSnapshot } from '../comparison/snapshot.ts'
+import { originsOf, type TopicComparison } from '../comparison/topic-comparison.ts'
 import { translate } from '../copy/offset-runs.ts'
-import { selectsTopic, targetTopicOf } from '../definition.ts'
-import { failbackGuide, messageOf, recreatedError } from '../errors.ts'
-import { type Mirror, partitionsOf } from '../mirror.ts'
-import { configTopic, type Link, linkKey, linkTable, partitionKey, readTables } from '../store.ts'
-import {
-  type ConfigPolicy,
-  configChanges,
-  configValue,
-  hasPolicy,
-  mirrorStateOf,
-} from './topic-configs.ts'
+import { selectsTopic } from '../definition.ts'
+import { failbackGuide } from '../errors.ts'
+import type { Mirror } from '../mirror.ts'
+import { type Link, linkKey, partitionKey } from '../store.ts'
+import { type ConfigPolicy, configChanges, configValue, hasPolicy } from './topic-configs.ts'
 
-/** The default topics of Connect and of the SQL server, whose names do not start with `_`. */
-const serviceTopics = /^connect-(configs|offsets|status)$|ksql_processing_log$/
+/** A source topic, and the link that it should have. */
+interface Plan {
+  readonly topic: string
+  readonly compared: TopicComparison
+  readonly original: TopicSnapshot
+  readonly link: Link
+}
 
-export class TopicSync {
-  /** The topics that this pass has skipped, and why. */
-  readonly warnings: string[] = []
+/** Applies a comparison to the new and active ones of `topics`. Returns the errors by topic. */
+export async function syncTopics(
+  mirror: Mirror,
+  comparison: Comparison,
+  topics = comparison.topics,
+): Promise<Record<string, string>> {
+  required(comparison.source.topics)
+  required(comparison.target.topics)
+  const policy = { mode: mirror.definition.mode, isNaruTarget: await isNaru(mirror.context.target) }
+  const sync = new TopicSync(mirror, comparison, policy)
+  await sync.run(topics.filter(({ phase }) => phase === 'new' || phase === 'active'))
+  return Object.fromEntries(sync.errors)
+}
+
+/** Each step handles all topics together, and passes on those that have not failed. */
+class TopicSync {
+  readonly errors = new Map<string, string>()
   readonly #mirror: Mirror
-  readonly #source: Client
-  readonly #target: Client
+  readonly #comparison: Comparison
   readonly #policy: ConfigPolicy
-  readonly #sourceTopics: ReadonlyMap<string, TopicView>
-  #sourceLinks: Promise<Link[]> | undefined
+  readonly #target
 
-  private constructor(mirror: Mirror, source: Client, topics: TopicView[], isNaruTarget: boolean) {
+  constructor(mirror: Mirror, comparison: Comparison, policy: ConfigPolicy) {
     this.#mirror = mirror
-    this.#source = source
-    this.#target = mirror.context.target
-    this.#policy = { mode: mirror.definition.mode, isNaruTarget }
-    this.#sourceTopics = new Map(topics.map((topic) => [topic.name, topic]))
+    this.#comparison = comparison
+    this.#policy = policy
+    this.#target = mirror.context.target.withSignal(mirror.signal)[batchApi].topics()
   }
 
-  static async begin(mirror: Mirror): Promise<TopicSync> {
-    const source = await mirror.source()
-    const topics = await source.admin.listTopics()
-    return new TopicSync(mirror, source, topics, await isNaru(mirror.context.target))
+  async run(topics: readonly TopicComparison[]): Promise<void> {
+    const hasCopy = ({ link, target }: TopicComparison) =>
+      link !== undefined && link.targetTopicId === known(target)?.topicId
+    const unlinked = await this.#planLinks(topics.filter((topic) => !hasCopy(topic)))
+    const linked = this.#map(topics.filter(hasCopy), (topic) => this.#planUpdate(topic))
+    const existing = [...linked, ...unlinked.filter(({ link }) => link.targetTopicId !== '')]
+    await this.#save(await this.#addPartitions(existing))
+    await this.#updateConfigs(existing.filter(({ topic }) => !this.errors.has(topic)))
+    const deletions = this.#map(linked, (plan) => this.#deletionsOf(plan))
+    const starts = deletions.map(({ start }) => start)
+    this.#succeeded(deletions, await this.#target.deleteRecords(starts))
+    await this.#create(unlinked.filter(({ link }) => link.targetTopicId === ''))
   }
 
-  /** The topics that the mirror names, and those of the source that match its wildcards. */
-  get selectedTopics(): string[] {
-    const { definition } = this.#mirror
-    const named = definition.topics.filter((pattern) => !pattern.includes('*'))
-    const candidates = new Set([...named, ...this.#sourceTopics.keys()])
-    return [...candidates].filter((topic) => selectsTopic(definition, topic))
+  #planUpdate(compared: TopicComparison): Plan[] {
+    const { topic, link, error, mirrorState, partitions } = compared
+    const original = known(compared.source)
+    if (error !== undefined || link === undefined || original === undefined) throw error
+    required(known(compared.target)?.configs)
+    if (this.#policy.mode === 'preserve' && mirrorState !== 'mirroring') return []
+    return [{ topic, compared, original, link: { ...link, partitions: partitions.length } }]
   }
 
-  /** Returns the errors by topic. */
-  async syncAll(): Promise<Record<string, string>> {
-    const { activeLinks, signal } = this.#mirror
-    const linked = new Set(activeLinks.map(({ topic }) => topic))
-    const unlinked = new Set(this.selectedTopics).difference(linked)
-    const errors: [string, string][] = []
-    for (const topic of [...unlinked, ...linked]) {
-      if (signal.aborted || !selectsTopic(this.#mirror.definition, topic)) continue
-      await this.sync(topic).catch((error: unknown) => errors.push([topic, messageOf(error)]))
-    }
-    return Object.fromEntries(errors)
-  }
-
-  async sync(topic: string): Promise<void> {
-    const { definition, context } = this.#mirror
-    const targetTopic = targetTopicOf(definition, topic)
-    const stored = context.store.links.get(linkKey({ mirror: definition.name, topic }))
-    const link = stored?.targetTopic === targetTopic ? stored : undefined
-    if (link?.isPromoted) return
-    const original = this.#sourceTopics.get(topic)
-    if (original === undefined)
-      throw new Error(`Source topic ${topic} does not exist, or may not be described`)
-    const copy = await this.#target.admin.findTopic(targetTopic)
-    if (link !== undefined && link.targetTopicId === copy?.topicId)
-      return this.#update(link, original, copy)
-    const isWildcard = link === undefined && !definition.topics.includes(topic)
-    if (isWildcard && copy?.name === topic && serviceTopics.test(topic)) {
-      this.warnings.push(
-        `Topic ${topic} is not copied, because the target's services have their own`,
-      )
-      return
-    }
-    const origins = await this.#originsOf(topic)
-    if (origins === undefined) {
-      if (!definition.topics.includes(topic)) return
-      throw new Error(`Source topic ${topic} is a copy of a topic of the target`)
-    }
-    const { topicId } = original
-    const names = { mirror: definition.name, topic, topicId, targetTopic }
-    const pending = { ...names, targetTopicId: '', partitions: 0, origins, isPromoted: false }
-    // A mirror in the opposite direction must find the origins as soon as the topic exists.
-    if (link === undefined && copy === undefined) await this.#save(pending)
-    const created = copy === undefined ? await this.#create(pending, original) : copy
-    if (created.topicId === zeroTopicId)
-      throw new Error('The target must support topic ids (KIP-516)')
-    // A new topic may already hold aborted records that were meant for its deleted predecessor.
-    if (copy !== undefined) await this.#requireUnused(copy)
-    await this.#update({ ...pending, targetTopicId: created.topicId }, original, created)
-  }
-
-  /** Returns undefined if copying the topic would return records to a cluster that has them. */
-  async #originsOf(topic: string): Promise<string[] | undefined> {
-    const { name, mode, topics } = this.#mirror.definition
-    const { clusterId } = await this.#source.admin.cluster.describe()
-    // Checking the prefix ends a loop even if it passes through another tool, such as MirrorMaker.
-    const hasPrefix = mode === 'prefixed' && topic.split('.').slice(0, -1).includes(name)
-    if (hasPrefix && !topics.includes(topic)) return undefined
-    this.#sourceLinks ??= this.#readSourceLinks()
-    const upstream = (await this.#sourceLinks).find(
-      ({ targetTopic, isPromoted }) => targetTopic === topic && !isPromoted,
-    )
-    const origins = upstream?.origins ?? []
-    const target = await this.#target.admin.cluster.describe()
-    return origins.includes(target.clusterId) ? undefined : [...origins, clusterId]
-  }
-
-  async #readSourceLinks(): Promise<Link[]> {
-    if (!this.#sourceTopics.has(configTopic)) return []
-    const links = linkTable()
-    await readTables(this.#source, configTopic, [links])
-    return [...links.values()]
-  }
-
-  async #create({ topic, targetTopic }: Link, { partitions }: TopicView): Promise<TopicView> {
-    const sourceConfigs = await this.#source.admin.describeTopicConfigs(topic)
-    const configs = configChanges(sourceConfigs, [], this.#policy) as Record<string, string>
-    if (this.#policy.mode === 'preserve') configs[mirrorStateConfig] = 'mirroring'
-    await this.#target.admin.createTopic(targetTopic, { partitions: partitions.length, configs })
-    return this.#target.admin.describeTopic(targetTopic)
+  async #planLinks(topics: readonly TopicComparison[]): Promise<Plan[]> {
+    if (topics.length === 0) return []
+    const { definition, source } = this.#comparison
+    const lineage = await settle(readLineage(this.#mirror, source))
+    return this.#map(topics, (compared) => {
+      const { topic, targetTopic } = compared
+      const [original, copy] = [known(compared.source), known(compared.target)]
+      if (original === undefined) throw compared.error
+      const origins = originsOf(definition, required(lineage), topic)
+      if (origins === undefined) {
+        if (!definition.topics.includes(topic)) return []
+        throw new Error(`Source topic ${topic} is a copy of a topic of the target`)
+      }
+      if (copy !== undefined) this.#requireUnused(copy)
+      const link = {
+        mirror: definition.name,
+        topic,
+        topicId: original.topicId,
+        targetTopic,
+        targetTopicId: copy?.topicId ?? '',
+        partitions: original.partitions.length,
+        origins,
+        isPromoted: false,
+      }
+      return [{ topic, compared, original, link }]
+    })
   }
 
   /** An existing topic is adopted only if it is empty, as after a crash during its creation. */
-  async #requireUnused({ name }: TopicView): Promise<void> {
-    const state = await mirrorStateOf(this.#target, name)
-    const ends = await this.#target.offsets(name, 'latest')
+  #requireUnused({ name, configs, partitions }: TopicSnapshot): void {
+    const state = configValue(required(configs), mirrorStateConfig)
     const isSuitable = (state === 'mirroring') === (this.#policy.mode === 'preserve')
-    if (isSuitable && ends.values().every((end) => end === 0n)) return
+    if (isSuitable && partitions.every((log) => required(log).end === 0n)) return
     throw new Error(
       `Topic ${name} already exists on the target; delete it to mirror it, or fail back to it as described in ${failbackGuide}`,
     )
   }
 
-  async #update(link: Link, original: TopicView, copy: TopicView): Promise<void> {
-    if (original.topicId !== link.topicId) throw recreatedError(link.topic)
-    const { admin } = this.#target
-    const targetConfigs = await admin.describeTopicConfigs(copy.name)
-    const isPreserving = this.#policy.mode === 'preserve'
-    if (isPreserving && configValue(targetConfigs, mirrorStateConfig) !== 'mirroring') return
-    const partitions = Math.max(link.partitions, original.partitions.length)
-    if (copy.partitions.length < partitions) await admin.createPartitions(copy.name, partitions)
-    if (partitions !== link.partitions) await this.#save({ ...link, partitions })
-    const sourceConfigs = await this.#source.admin.describeTopicConfigs(link.topic)
-    const changes = configChanges(sourceConfigs, targetConfigs, this.#policy)
-    if (Object.keys(changes).length > 0) await admin.alterTopicConfigs(copy.name, changes)
-    if (isPreserving) await this.#followLogStart({ ...link, partitions }, targetConfigs)
-    else await this.#followSizeLimit({ ...link, partitions }, sourceConfigs)
-  }
-
-  /** Deletes the prefixed copies of the records that the source's `retention.bytes` has deleted. */
-  async #followSizeLimit(link: Link, sourceConfigs: readonly TopicConfigEntry[]): Promise<void> {
-    const isLimited = Number(configValue(sourceConfigs, 'retention.bytes')) >= 0
-    if (!isLimited || !hasPolicy(sourceConfigs, 'delete')) return
-    const { checkpoints, failures } = this.#mirror.context.store
-    const running = partitionsOf(link).filter((p) => !failures.has(partitionKey(link, p)))
-    const sourceStarts = await this.#source.offsets(link.topic, 'earliest', running)
-    const starts = await this.#target.offsets(link.targetTopic, 'earliest', running)
-    const advanced = [...sourceStarts].flatMap(([partition, sourceStart]) => {
-      const runs = checkpoints.get(partitionKey(link, partition))?.runs ?? []
-      const start = BigInt(translate(runs, Number(sourceStart)))
-      return start > (starts.get(partition) ?? start) ? [[partition, start] as const] : []
+  async #create(plans: readonly Plan[]): Promise<void> {
+    const requests = this.#map(plans, (plan) => {
+      if (!selectsTopic(this.#mirror.definition, plan.topic)) return []
+      const changes = configChanges(required(plan.original.configs), [], this.#policy)
+      const configs = changes as Record<string, string>
+      if (this.#policy.mode === 'preserve') configs[mirrorStateConfig] = 'mirroring'
+      return [{ ...plan, name: plan.link.targetTopic, partitions: plan.link.partitions, configs }]
     })
-    if (advanced.length > 0)
-      await this.#target.admin.deleteRecords(link.targetTopic, new Map(advanced))
+    // A mirror in the opposite direction must find the origins as soon as the topic exists.
+    await this.#save(requests.filter(({ link }) => this.#stored(link) === undefined))
+    const created = this.#succeeded(requests, await this.#target.create(requests))
+    const views = await this.#target.describe(created.map(({ name }) => name))
+    const described = zip(created, views).map(([plan, view]) => ({ ...plan, view }))
+    await this.#save(
+      this.#map(described, ({ view, ...plan }) => [
+        { ...plan, link: { ...plan.link, targetTopicId: required(view).topicId } },
+      ]),
+    )
   }
 
-  /** Deletes the records that the source has deleted, in partitions that have copied them all. */
-  async #followLogStart(link: Link, configs: readonly TopicConfigEntry[]): Promise<void> {
-    if (configValue(configs, 'cleanup.policy') === 'compact') return
-    const { topic } = link
-    const { failures } = this.#mirror.context.store
-    // After a truncation, the copy has records that the source has lost.
-    const running = partitionsOf(link).filter((p) => !failures.has(partitionKey(link, p)))
-    const sourceStarts = await this.#source.offsets(topic, 'earliest', running)
-    const starts = await this.#target.offsets(topic, 'earliest', running)
-    const advanced = [...sourceStarts].filter(([key, start]) => start > (starts.get(key) ?? start))
-    if (advanced.length === 0) return
-    const ends = await this.#target.offsets(topic, 'latest', running)
-    const copied = advanced.filter(([key, start]) => start <= (ends.get(key) ?? 0n))
-    await this.#target.admin.deleteRecords(topic, new Map(copied))
+  /** Returns the plans whose links have to be saved. */
+  async #addPartitions(plans: readonly Plan[]): Promise<Plan[]> {
+    const requests = plans.flatMap(({ topic, compared, link: { targetTopic, partitions } }) => {
+      const count = known(compared.target)?.partitions.length ?? partitions
+      return count < partitions ? { topic, name: targetTopic, partitions } : []
+    })
+    this.#succeeded(requests, await this.#target.createPartitions(requests))
+    const isChanged = ({ link, compared: { link: before } }: Plan) =>
+      link.partitions !== before?.partitions || link.targetTopicId !== before.targetTopicId
+    return plans.filter((plan) => isChanged(plan) && !this.errors.has(plan.topic))
   }
 
-  #save(link: Link): Promise<void> {
-    const { links, writer } = this.#mirror.context.store
-    return writer.write(() => {
-      const key = linkKey(link)
-      const owner = links
-        .values()
-        .find((other) => other.targetTopicId === link.targetTopicId && linkKey(other) !== key)
-      if (owner !== undefined && link.targetTopicId !== '')
-        throw new Error(`Topic ${link.targetTopic} belongs to mirror ${owner.mirror}`)
-      const isStale =
-        links.get(key)?.isPromoted || !selectsTopic(this.#mirror.definition, link.topic)
-      return { records: isStale ? [] : [links.record(key, link)], result: undefined }
+  async #updateConfigs(plans: readonly Plan[]): Promise<void> {
+    const requests = this.#map(plans, ({ topic, compared, original, link }) => {
+      if (this.#stored(link)?.isPromoted) return []
+      const current = required(known(compared.target)?.configs ?? [])
+      const changes = configChanges(required(original.configs), current, this.#policy)
+      return Object.keys(changes).length > 0 ? [{ topic, name: link.targetTopic, changes }] : []
+    })
+    this.#succeeded(requests, await this.#target.alterConfigs(requests))
+  }
+
+  /**
+   * A preserving mirror deletes what the source has deleted, in partitions that have copied it all.
+   * A prefixed mirror does so only in place of the source's `retention.bytes`.
+   */
+  #deletionsOf({ topic, compared, original, link }: Plan) {
+    const { mode } = this.#policy
+    const { checkpoints, failures } = this.#mirror.context.store
+    const configs = required(original.configs)
+    const isLimited = mode === 'prefixed' && Number(configValue(configs, 'retention.bytes')) >= 0
+    if (!hasPolicy(configs, 'delete') || !(mode === 'preserve' || isLimited)) return []
+    if (this.errors.has(topic) || this.#stored(link)?.isPromoted) return []
+    return compared.partitions.flatMap(({ partition, source, target }) => {
+      const key = partitionKey(link, partition)
+      // After a truncation, the copy has records that the source has lost.
+      if (source instanceof Error || target instanceof Error || failures.has(key)) return []
+      const runs = checkpoints.get(key)?.runs ?? []
+      const offset = isLimited ? BigInt(translate(runs, Number(source.start))) : source.start
+      if (offset <= target.start || offset > target.end) return []
+      return { topic, start: { topic: link.targetTopic, partition, offset } }
+    })
+  }
+
+  /** Skips a link that a promotion, a reversal or another worker has changed in the meantime. */
+  async #save(plans: readonly Plan[]): Promise<void> {
+    if (plans.length === 0) return
+    const { store } = this.#mirror.context
+    await store.update(() => {
+      const owners = new Map(store.links.values().map((link) => [link.targetTopicId, link]))
+      return this.#map(plans, ({ topic, link, compared: { link: before } }) => {
+        if (link.targetTopicId === zeroTopicId)
+          throw new Error('The target must support topic ids (KIP-516)')
+        const owner = link.targetTopicId === '' ? undefined : owners.get(link.targetTopicId)
+        if (owner !== undefined && linkKey(owner) !== linkKey(link))
+          throw new Error(`Topic ${link.targetTopic} belongs to mirror ${owner.mirror}`)
+        const { targetTopicId = '', isPromoted, epoch } = this.#stored(link) ?? {}
+        const isSame = targetTopicId === (before?.targetTopicId ?? '') && epoch === before?.epoch
+        if (!isSame || isPromoted || !selectsTopic(this.#mirror.definition, topic)) return []
+        return [store.links.record(linkKey(link), link)]
+      })
+    })
+  }
+
+  /** Ignores the link of a deleted mirror of the same name, but of another mode. */
+  #stored(link: Link): Link | undefined {
+    const stored = this.#mirror.context.store.links.get(linkKey(link))
+    return stored?.targetTopic === link.targetTopic ? stored : undefined
+  }
+
+  /** Like `flatMap`, but what `step` throws becomes the error of the item's topic. */
+  #map<Item extends Pick<Plan, 'topic'>, T>(
+    items: readonly Item[],
+    step: (item: Item, at: number) => T[],
+  ): T[] {
+    return items.flatMap((item, at) => {
+      try {
+        return step(item, at)
+      } catch (error) {
+        if (!this.errors.has(item.topic)) this.errors.set(item.topic, asError(error).message)
+        return []
+      }
+    })
+  }
+
+  #succeeded<Item extends Pick<Plan, 'topic'>>(
+    items: readonly Item[],
+    results: Result<unknown>[],
+  ): Item[] {
+    return this.#map(items, (item, at) => {
+      required(results[at])
+      return [item]
     })
   }
 }
