@@ -3,8 +3,9 @@ import { escapeLine, exitCodes, printRows, table, type View, warn } from '@naru/
 import { duration, examples } from '@naru/cli-kit/program'
 import type { Difference, TableReport } from '@naru/connect'
 import { streamVerification } from '../connect/verify-call.ts'
-import { VerifyProgress } from '../connect/verify-progress.ts'
+import { progressLine } from '../connect/verify-progress.ts'
 import { connectCommand } from '../connect/worker-connection.ts'
+import { ProgressLine } from '../services/progress-line.ts'
 
 /** How many keys of a table the `table` format shows. */
 const maxShown = 20
@@ -77,13 +78,13 @@ command.action(async (sink, tables, options) => {
   const reports: TableReport[] = []
   const warnings: string[] = []
   {
-    using progress = new VerifyProgress()
+    using progress = new ProgressLine()
     for await (const event of streamVerification(options, sink, {
       tables,
       repair,
       wait_ms: wait,
     })) {
-      if (event.progress !== undefined) progress.show(event.progress)
+      if (event.progress !== undefined) progress.show(progressLine(event.progress))
       if (event.table !== undefined) reports.push(event.table)
       if (event.warning !== undefined) warnings.push(event.warning)
     }

@@ -1,24 +1,24 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { pluralize } from '@naru/base'
 import { escapeText, exitCodes, printRows, table, warn } from '@naru/cli-kit'
 import { examples, type OptionsOf } from '@naru/cli-kit/program'
 import type { MirrorStatus } from '@naru/mirror'
+import { CatchUp } from '../mirror/catch-up.ts'
 import { callMirror, mirrorCommand, mirrorPath } from '../mirror/mirror-connection.ts'
 import { topicView } from '../mirror/mirror-view.ts'
+import { ProgressLine } from '../services/progress-line.ts'
 
 export const command = mirrorCommand('status', topicView)
   .description('show the lag of each topic; exits with 10 if copying has failed')
   .argument('[name]')
-  .option('--wait', 'wait until the lag is 0 or copying has failed')
+  .option('--wait', 'wait until what the source has now is copied, or copying has failed')
   .addHelpText('after', examples('naru mirror status legacy --wait'))
 
 type Options = OptionsOf<typeof command>
 
 command.action(async (name, options) => {
   const { format, wait = false } = options
-  const isWaiting = (all: readonly MirrorStatus[]) =>
-    wait && all.some(({ lag }) => lag !== 0) && all.flatMap(errorsOf).length === 0
-  let mirrors = await fetchMirrors(name, options)
-  while (isWaiting(mirrors)) mirrors = await sleep(500).then(() => fetchMirrors(name, options))
+  const mirrors = await (wait ? waitForMirrors : fetchMirrors)(name, options)
   const rows = mirrors.flatMap(({ name: mirror, topics }) => topics.map((t) => ({ mirror, ...t })))
   const errors = mirrors.flatMap(errorsOf)
   const text = () =>
@@ -29,6 +29,20 @@ command.action(async (name, options) => {
   for (const warning of warnings) warn(warning)
   if (errors.length > 0) process.exitCode = exitCodes.unhealthy
 })
+
+async function waitForMirrors(name: string | undefined, options: Options): Promise<MirrorStatus[]> {
+  using progress = new ProgressLine()
+  const catchUp = new CatchUp()
+  while (true) {
+    const mirrors = await fetchMirrors(name, options)
+    const remaining = catchUp.remaining(mirrors)
+    if (remaining === 0 || mirrors.flatMap(errorsOf).length > 0) return mirrors
+    progress.show(
+      `waiting for ${remaining === null ? 'the lag of every topic' : pluralize(remaining, 'offset')}`,
+    )
+    await sleep(500)
+  }
+}
 
 async function fetchMirrors(name: string | undefined, options: Options): Promise<MirrorStatus[]> {
   if (name === undefined) return callMirror(options, 'list mirrors', { path: '/mirrors' })
