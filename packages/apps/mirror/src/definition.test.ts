@@ -23,7 +23,7 @@ it('matches patterns like the equivalent regular expression', () => {
   )
 })
 
-it('selects a topic that starts with an underscore only by name', () => {
+it('selects the topic of the schema registry only by name', () => {
   expect(selectsTopic(all, '_schemas')).toBe(false)
   expect(selectsTopic(withTopics(all, ['_schemas']), '_schemas')).toBe(true)
 })

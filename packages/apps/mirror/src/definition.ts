@@ -1,4 +1,5 @@
 /** What a mirror copies, and under which names. */
+import { isInternalTopic } from '@naru/model'
 import { type Static, Type } from '@naru/service-kit'
 
 export const modes = ['preserve', 'prefixed'] as const
@@ -60,17 +61,28 @@ export function matches(pattern: string, name: string): boolean {
   return name.startsWith(first) && name.endsWith(last) && position <= name.length - last.length
 }
 
-/** Wildcards skip topics that start with `_`, which hold the state of one cluster's services. */
+/** Whether the topic belongs to the brokers or the mirror workers, and so can never be copied. */
+export function isClusterState(topic: string): boolean {
+  return isInternalTopic(topic) || topic.startsWith('_mirror-')
+}
+
+/**
+ * A topic that starts with `_` usually holds the state of one cluster's services, so only a pattern
+ * that also starts with `_` selects it.
+ */
 export function selectsTopic(
   { topics, excludedTopics }: Pick<Definition, 'topics' | 'excludedTopics'>,
   topic: string,
 ): boolean {
   if (topics.includes(topic)) return true
-  if (topic.startsWith('_')) return false
+  if (isClusterState(topic) || topic === schemasTopic) return false
   const exclusions = excludedTopics.filter((entry) => matches(entry, topic))
   // A removal drops the patterns that it covers, so such a pattern was added later.
   return topics.some(
-    (pattern) => matches(pattern, topic) && exclusions.every((entry) => matches(entry, pattern)),
+    (pattern) =>
+      pattern.startsWith('_') === topic.startsWith('_') &&
+      matches(pattern, topic) &&
+      exclusions.every((entry) => matches(entry, pattern)),
   )
 }
 

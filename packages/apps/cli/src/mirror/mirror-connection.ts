@@ -15,9 +15,10 @@ export function sourceConfigOption() {
   )
 }
 
-/** Parses a comma-separated list. */
-export function parseList(text: string): string[] {
-  return text.split(',').filter((entry) => entry !== '')
+/** Parses a comma-separated list. A repeated option adds to the list. */
+export function parseList(text: string, previous: readonly string[] | undefined): string[] {
+  const entries = text.split(',').map((entry) => entry.trim())
+  return [...(previous ?? []), ...entries.filter((entry) => entry !== '')]
 }
 
 export function mirrorPath(name: string, suffix = ''): string {

@@ -4,6 +4,7 @@ import { mirrorStateConfig } from '@naru/model'
 import { type Definition, selectsTopic, targetTopicOf } from '../definition.ts'
 import { deletedError, recreatedError } from '../errors.ts'
 import { partitionsOf } from '../mirror.ts'
+import { selectionWarnings } from '../selection.ts'
 import { type Link, partitionKey, type Store } from '../store.ts'
 import { configValue } from '../sync/topic-configs.ts'
 import { known, lookUp, type Result } from './result.ts'
@@ -71,7 +72,8 @@ export function compareTopics(observation: Observation) {
   const named = new Set(definition.topics.filter((pattern) => !pattern.includes('*')))
   const names = new Set([...named, ...links.keys(), ...(known(source.topics)?.keys() ?? [])])
   const topics: TopicComparison[] = []
-  const omissions: string[] = []
+  const sourceTopics = known(source.topicNames)
+  const omissions = sourceTopics === undefined ? [] : selectionWarnings(definition, sourceTopics)
   for (const topic of [...names].sort()) {
     const link = links.get(topic)
     const isLinked = link !== undefined && link.targetTopicId !== ''

@@ -1,10 +1,10 @@
 /** Creates, changes and deletes mirrors. */
 import { randomId } from '@naru/base'
-import { isInternalTopic } from '@naru/model'
 import { HttpError } from '@naru/service-kit'
 import {
   type Definition,
   includes,
+  isClusterState,
   type MirrorRequest,
   matches,
   resources,
@@ -15,6 +15,7 @@ import {
 } from '../definition.ts'
 import { messageOf } from '../errors.ts'
 import { linksOf, Mirror, type WorkerContext } from '../mirror.ts'
+import { rejectRegularExpressions } from '../selection.ts'
 import { requireAllowedPath } from '../source-config.ts'
 import { type Link, linkKey, type Store } from '../store.ts'
 import { isNaru } from '../sync/topic-sync.ts'
@@ -27,6 +28,7 @@ export function requireMirror({ mirrors }: Store, name: string): Definition {
 
 export function defineMirror({ random }: WorkerContext, request: MirrorRequest): Definition {
   rejectInternal(request.topics)
+  rejectRegularExpressions([...request.topics, ...(request.groups ?? [])], [])
   const { mode = 'preserve', groups = ['*'] } = request
   const { include = mode === 'preserve' ? [...resources] : [] } = request
   if (mode === 'prefixed' && include.length > 0)
@@ -63,6 +65,17 @@ export async function validateMirror(
   await mirror.source().catch((error: unknown) => {
     throw new HttpError(422, `Cannot connect to the source: ${messageOf(error)}`)
   })
+  await validatePatterns(mirror, definition.topics)
+}
+
+/** Needs the source only for a pattern that may be meant as a regular expression. */
+export async function validatePatterns(mirror: Mirror, patterns: readonly string[]): Promise<void> {
+  if (!patterns.some((pattern) => pattern.includes('.*'))) return
+  const topics = await (await mirror.source()).admin.listTopics()
+  rejectRegularExpressions(
+    patterns,
+    topics.map(({ name }) => name),
+  )
 }
 
 /** Returns false if a mirror of that name exists. */
@@ -126,6 +139,6 @@ export async function deleteMirror({ store, target }: WorkerContext, name: strin
 }
 
 function rejectInternal(patterns: readonly string[]): void {
-  const topic = patterns.find((entry) => isInternalTopic(entry) || entry.startsWith('_mirror-'))
+  const topic = patterns.find(isClusterState)
   if (topic !== undefined) throw new HttpError(422, `Cannot mirror the internal topic ${topic}`)
 }
