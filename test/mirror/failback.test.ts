@@ -68,7 +68,9 @@ async function write({ client }: Site, topic: string, values: string[], partitio
 /** Mirrors a topic under its own name, and promotes it once it has caught up. */
 async function failOver(topic: string): Promise<void> {
   await protect(topic, topic)
-  expect(await post(standby, `${topic}/promote`, { force: true })).toMatchObject([{ topic }])
+  expect(await post(standby, `${topic}/promote`, { force: true })).toMatchObject({
+    topics: [{ topic }],
+  })
 }
 
 async function protect(name: string, topic: string): Promise<void> {
@@ -294,7 +296,7 @@ it('warns about the share groups of a promoted topic', async () => {
     await admin.queues.seek(`${topic}-workers`, { to: 'earliest', topics: [{ topic }] })
   }
   await protect('queued', 'queued')
-  const [{ warnings }] = await post(standby, 'queued/promote', { dryRun: true })
+  const { warnings } = await post(standby, 'queued/promote', { dryRun: true })
   expect(warnings).toEqual([expect.stringContaining('Share group queued-workers is not copied')])
 })
 
@@ -307,6 +309,6 @@ it('names the groups that a forced promotion cannot set', { timeout: 180_000 }, 
   await untilCommitted(standby.client, 'untouched', topic, 1n)
   await commitOffset(standby.client, 'trial', topic, 2n)
   await Promise.all([1, 2, 3].map((nodeId) => primary.cluster.kill(nodeId)))
-  const [{ warnings }] = await post(standby, `${topic}/promote`, { force: true })
+  const { warnings } = await post(standby, `${topic}/promote`, { force: true })
   expect(warnings).toContainEqual(expect.stringContaining('Group trial keeps offsets'))
 })

@@ -111,7 +111,7 @@ it('migrates under load while workers and brokers are killed', async () => {
   await untilCaughtUp(newer, 'kafka')
   const verified = await callJson(newer, 'POST /mirrors/kafka/verify', { topics: [] })
   expect(verified).toMatchObject(Array(5).fill({ error: null }))
-  expect(await promote()).toMatchObject(topics.map((topic) => ({ topic })))
+  expect((await promote()).topics).toMatchObject(topics.map((topic) => ({ topic })))
   for (const isolation of ['read_committed', 'read_uncommitted'] as const) {
     const originals = await recordsIn(kafka, 'ledger', isolation)
     expect(await recordsIn(target, 'ledger', isolation)).toEqual(originals)

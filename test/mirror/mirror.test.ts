@@ -194,7 +194,9 @@ describe('an offset-preserving mirror', { timeout: 120_000 }, () => {
     const topics = ['p-later']
     expect((await post('p/promote', { topics })).message).toContain('has an open transaction')
     expect((await callJson(worker, 'DELETE /mirrors/p')).message).toContain('would stay read-only')
-    expect(await post('p/promote', { topics, force: true })).toMatchObject([{ topic: 'p-later' }])
+    expect(await post('p/promote', { topics, force: true })).toMatchObject({
+      topics: [{ topic: 'p-later' }],
+    })
     await target.producer().send({ topic: 'p-later', value: 'local' })
     expect(await recordsIn(target, 'p-later')).toMatchObject([{ value: 'v0' }, { value: 'local' }])
   })

@@ -51,6 +51,8 @@ const watchOperation = '/naru.admin.v1.OperationService/WatchOperation'
 const verifyStorage = '/naru.admin.v1.StorageService/VerifyStorage'
 /** This route needs databases. `relational/verification.ts` covers its limit. */
 const verifyCopies = 'connect POST /connectors/{connector}/verify'
+/** This route needs a second cluster. `mirror/promotion.test.ts` covers its limit. */
+const promote = 'mirror POST /mirrors/{name}/promote'
 /** These routes end with their input, so they have a test of their own. */
 const transfers = {
   'console POST /api/topics/{topic}/download': { format: 'jsonl' },
@@ -178,7 +180,7 @@ it('has a case for every streaming method and long-lived route', async () => {
     ),
   )
   expect(routes.flat().sort()).toEqual(
-    [...Object.keys({ ...longLivedRoutes, ...transfers }), verifyCopies].sort(),
+    [...Object.keys({ ...longLivedRoutes, ...transfers }), verifyCopies, promote].sort(),
   )
   const methods = Object.keys(brokerResources).filter((name) => name.startsWith('/'))
   expect([...streamingMethods.keys(), ...reflectionPaths].sort()).toEqual(

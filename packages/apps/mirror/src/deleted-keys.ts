@@ -3,7 +3,9 @@
  * tombstone after `delete.retention.ms`, and a mirror that lags for longer never sees it.
  */
 import { hash } from 'node:crypto'
-import type { Client, Position, TopicPartition } from '@naru/client'
+import type { Client, TopicPartition } from '@naru/client'
+import { kafkaErrors } from '@naru/model'
+import { hasKafkaError } from './errors.ts'
 import { offsetOf } from './logs.ts'
 import type { Mirror } from './mirror.ts'
 import { type DeletedKeys, type Link, partitionKey } from './store.ts'
@@ -130,11 +132,21 @@ function hashOf(key: Buffer): number {
   return hash('sha256', key, 'buffer').readUIntBE(0, 6)
 }
 
+/** Continues at the log start if retention overtakes the reader. */
 function readerOf(client: Client, at: TopicPartition, signal: AbortSignal): ReadLog {
+  const options = { partitions: [at.partition], untilEnd: true, isolationLevel, signal } as const
   return async function* (offset) {
-    const from: Position = offset ?? 'earliest'
-    const partitions = [at.partition]
-    yield* client.consume(at.topic, { partitions, from, untilEnd: true, isolationLevel, signal })
-    signal.throwIfAborted()
+    let from = offset ?? (await offsetOf(client, at, 'earliest'))
+    while (true) {
+      try {
+        yield* client.consume(at.topic, { ...options, from })
+        return signal.throwIfAborted()
+      } catch (error) {
+        if (!hasKafkaError(error, kafkaErrors.OFFSET_OUT_OF_RANGE)) throw error
+        const start = await offsetOf(client, at, 'earliest')
+        if (start <= from) throw error
+        from = start
+      }
+    }
   }
 }

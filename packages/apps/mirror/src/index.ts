@@ -1,5 +1,4 @@
 export { importTopic } from './operations/import-topic.ts'
-export type { Promotion } from './operations/promote.ts'
 export type { Reversal } from './operations/reverse.ts'
 export type {
   GroupStatus,
@@ -8,5 +7,12 @@ export type {
   TopicStatus,
 } from './operations/status.ts'
 export type { Verification } from './operations/verify.ts'
+export type {
+  PromotedTopic,
+  Promotion,
+  PromotionEvent,
+  PromotionRequest,
+  PromotionStep,
+} from './promotion/protocol.ts'
 export { mirrorWorker } from './service.ts'
 export type { GroupReset } from './sync/group-alignment.ts'

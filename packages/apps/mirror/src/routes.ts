@@ -1,15 +1,17 @@
 import { Readable } from 'node:stream'
-import { SerialQueue } from '@naru/async'
-import { sleep } from '@naru/base'
-import { type HttpApp, HttpError, Type } from '@naru/service-kit'
-import { isRequested, matches, mirrorRequest, selectsTopic, topicPatterns } from './definition.ts'
-import { type Mirror, partitionsOf } from './mirror.ts'
+import { KeyedQueue, SerialQueue } from '@naru/async'
+import { type Clock, sleep } from '@naru/base'
+import { type HttpApp, HttpError, StreamedResponse, Type } from '@naru/service-kit'
+import { mirrorRequest, topicPatterns } from './definition.ts'
+import type { Mirror, WorkerContext } from './mirror.ts'
 import * as definitions from './operations/definitions.ts'
-import { promote } from './operations/promote.ts'
 import { reversalRequest, reverse } from './operations/reverse.ts'
 import { statusOf } from './operations/status.ts'
-import { uncopiedTopics, verifyPartition } from './operations/verify.ts'
-import type { Link } from './store.ts'
+import { verify } from './operations/verify.ts'
+import { promote } from './promotion/promote.ts'
+import { type PromotionControl, promotionRequest } from './promotion/protocol.ts'
+import { eventsType, streamPromotion } from './promotion/stream.ts'
+import { requestedLinks } from './selection.ts'
 import type { Worker } from './worker.ts'
 
 const cluster = [{ type: 'cluster' }]
@@ -34,18 +36,10 @@ const changing = { ...managing, audit: { describe: describeChange } }
 const params = Type.Object({ name: Type.String() })
 const newMirrorParams = Type.Object({ name: mirrorRequest.properties.name })
 const topicsBody = Type.Object({ topics: topicPatterns }, { additionalProperties: false })
-const flag = Type.Optional(Type.Boolean())
-const promotionBody = Type.Object(
-  {
-    topics: topicPatterns,
-    force: flag,
-    dryRun: flag,
-    keepGroups: Type.Optional(Type.Array(Type.String())),
-  },
-  { additionalProperties: false },
-)
 
 const keepAliveMs = 5000
+const stallTimeoutMs = 60_000
+const maxPromotions = 16
 
 export function addRoutes(app: HttpApp, worker: Worker): void {
   const { context } = worker
@@ -81,6 +75,7 @@ export function addRoutes(app: HttpApp, worker: Worker): void {
     return {}
   })
   app.post('/mirrors/:name/add', changingTopics, async ({ params, body }) => {
+    await definitions.validatePatterns(await find(params.name), body.topics)
     await definitions.addTopics(store, params.name, body.topics)
     return describe(await find(params.name))
   })
@@ -88,14 +83,7 @@ export function addRoutes(app: HttpApp, worker: Worker): void {
     await definitions.removeTopics(store, params.name, body.topics)
     return describe(await find(params.name))
   })
-  app.post(
-    '/mirrors/:name/promote',
-    { config: changing, schema: { params, body: promotionBody } },
-    async ({ params, body }) => {
-      const mirror = await find(params.name)
-      return promote(mirror, select(mirror, body.topics, mirror.activeLinks), body)
-    },
-  )
+  addPromotionRoute(app, context, find)
   // A repeated request waits for one whose client has timed out.
   const reversals = new SerialQueue()
   app.post(
@@ -110,39 +98,55 @@ export function addRoutes(app: HttpApp, worker: Worker): void {
   const verifying = { ...changingTopics, config: { ...managing, audit: { exempt: 'Only reads' } } }
   app.post('/mirrors/:name/verify', verifying, async ({ params, body }, reply) => {
     const mirror = await find(params.name)
-    const copies = mirror.links.filter(({ topic }) => selectsTopic(mirror.definition, topic))
-    const results = verifyAll(mirror, select(mirror, body.topics, copies), body.topics)
+    const scope = {
+      links: requestedLinks(mirror.definition, mirror.links, body.topics),
+      patterns: body.topics,
+    }
+    const results = keptAlive(context.clock, (signal) => verify(mirror, scope, signal))
     return reply.type('application/json').send(Readable.from(results))
   })
 }
 
-/** Selects the links that match `patterns`, or `defaults` if there are no patterns. */
-function select(mirror: Mirror, patterns: readonly string[], defaults: Link[]): Link[] {
-  const { links, definition } = mirror
-  const unknown = patterns.find((pattern) => !links.some(({ topic }) => matches(pattern, topic)))
-  const selected =
-    patterns.length === 0 ? defaults : links.filter(({ topic }) => isRequested(patterns, topic))
-  if (unknown === undefined && selected.length > 0)
-    return selected.sort((a, b) => (a.topic < b.topic ? -1 : 1))
-  throw new HttpError(404, `Mirror ${definition.name} is not copying ${unknown ?? 'any topic'}`)
+function addPromotionRoute(
+  app: HttpApp,
+  { clock }: WorkerContext,
+  find: (name: string) => Promise<Mirror>,
+): void {
+  // A repeated request waits for one that has lost its client during the last step.
+  const queue = new KeyedQueue<string>()
+  let requests = 0
+  app.post(
+    '/mirrors/:name/promote',
+    { config: { ...changing, isLongLived: true }, schema: { params, body: promotionRequest } },
+    async ({ params, body, headers }, reply) => {
+      const mirror = await find(params.name)
+      if (requests >= maxPromotions)
+        throw new HttpError(429, `A worker accepts at most ${maxPromotions} promotions at a time`)
+      const stall = { clock, timeoutMs: stallTimeoutMs }
+      using response = new StreamedResponse(reply, { shutdown: mirror.signal, stall })
+      const run = (control: PromotionControl) => {
+        requests++
+        return queue
+          .run(params.name, () => promote(mirror, body, control))
+          .finally(() => requests--)
+      }
+      if (headers.accept !== eventsType) return await run({ signal: response.signal, onStep() {} })
+      // The client has received the status 200. This one is for the audit log.
+      reply.raw.statusCode = await streamPromotion(response, clock, run)
+      return undefined
+    },
+  )
 }
 
-/** Yields a JSON array, preceded by whitespace that keeps the connection from timing out. */
-async function* verifyAll(
-  mirror: Mirror,
-  links: readonly Link[],
-  patterns: readonly string[],
+/** Yields the result as JSON, preceded by whitespace that keeps the connection from timing out. */
+async function* keptAlive(
+  clock: Clock,
+  work: (signal: AbortSignal) => Promise<object>,
 ): AsyncGenerator<string> {
   using stack = new DisposableStack()
   const { signal } = stack.adopt(new AbortController(), (request) => request.abort())
-  const results = uncopiedTopics(mirror, patterns)
-  for (const link of links) {
-    for (const partition of partitionsOf(link)) {
-      const pending = verifyPartition(mirror, { link, partition }, signal)
-      do yield '\n'
-      while (!(await Promise.race([pending, sleep(mirror.context.clock, keepAliveMs, signal)])))
-      results.push(await pending)
-    }
-  }
-  yield JSON.stringify(results)
+  yield '\n'
+  const pending = work(signal)
+  while (!(await Promise.race([pending, sleep(clock, keepAliveMs, signal)]))) yield '\n'
+  yield JSON.stringify(await pending)
 }

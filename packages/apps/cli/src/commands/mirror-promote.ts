@@ -1,5 +1,7 @@
+import { pluralize } from '@naru/base'
 import {
   confirm,
+  interruptSignal,
   planLine,
   printRows,
   skipIfRequested,
@@ -8,17 +10,12 @@ import {
   warn,
 } from '@naru/cli-kit'
 import { dryRunOption, examples, ifExistsOption, yesOption } from '@naru/cli-kit/program'
-import type { Promotion } from '@naru/mirror'
-import {
-  callMirror,
-  mirrorCommand,
-  mirrorPath,
-  mirrorType,
-  parseList,
-} from '../mirror/mirror-connection.ts'
+import type { PromotedTopic } from '@naru/mirror'
+import { mirrorCommand, mirrorType, parseList } from '../mirror/mirror-connection.ts'
 import { resetLine } from '../mirror/mirror-view.ts'
+import { callPromotion } from '../mirror/promotion-call.ts'
 
-const view: View<Promotion> = {
+const view: View<PromotedTopic> = {
   kind: 'MirrorPromotion',
   name: ({ topic }) => topic,
   fields: [
@@ -32,7 +29,7 @@ export const command = mirrorCommand('promote', view)
   .description('stop copying topics that have caught up, and make them writable')
   .argument('<name>')
   .argument('[topics...]')
-  .option('--force', 'promote even if records are missing or the source is unreachable')
+  .option('--force', 'promote even if records are missing, or the source is in use or unreachable')
   .option(
     '--keep-groups <patterns>',
     'groups that keep the offsets that they have on the target',
@@ -44,21 +41,35 @@ export const command = mirrorCommand('promote', view)
   .addHelpText('after', examples('naru mirror promote legacy orders --yes'))
 
 command.action(async (name, topics, options) => {
-  const { format, force = false, dryRun = false, keepGroups } = options
-  const plan = `promote ${topics.join(', ') || 'all topics'} of mirror ${name}`
+  const { format, force = false, dryRun = false, keepGroups = [] } = options
   if (await skipIfRequested({ type: mirrorType, view, options }, name)) return
-  await confirm(options, plan, { expectedInput: 'y', prompt: 'Stop copying permanently? (y/n)' })
-  const rows = await callMirror<Promotion[]>(options, plan, {
-    method: 'POST',
-    path: mirrorPath(name, '/promote'),
-    body: { topics, force, dryRun, keepGroups },
+  const operation = `promote ${topics.join(', ') || 'all topics'} of mirror ${name}`
+  const call = { name, operation, interrupt: interruptSignal() }
+  const request = { topics, force, keepGroups }
+  // The check is a request of its own, so nothing can follow it once this process has given up.
+  const plan = await callPromotion(options, { ...call, request: { ...request, dryRun: true } })
+  if (!dryRun && !options.yes) process.stderr.write(textOf(plan.topics, true))
+  for (const warning of plan.warnings) warn(warning)
+  await confirm(options, `promote ${pluralize(plan.topics.length, 'topic')} of mirror ${name}`, {
+    expectedInput: 'y',
+    prompt: 'Stop copying permanently? (y/n)',
   })
-  const linesOf = ({ topic, resets }: Promotion) => [
-    dryRun ? planLine(`promote ${topic}`) : successLine(`promoted ${topic}`),
-    ...resets.map((reset) => resetLine(reset, dryRun)),
-  ]
-  const text = () => rows.flatMap(linesOf).join('')
-  const warnings = rows[0]?.warnings ?? []
+  const { fingerprint } = plan
+  const { topics: rows, warnings } = dryRun
+    ? plan
+    : await callPromotion(options, { ...call, request: { ...request, fingerprint } })
+  const text = () => textOf(rows, dryRun)
   await printRows(view, rows, { format, text, document: { applied: !dryRun, warnings } })
-  for (const warning of warnings) warn(warning)
+  // A warning whose age or count has changed since the check is not printed twice.
+  const withoutAmounts = (warning: string) => warning.replaceAll(/ \d+ \w+/g, '')
+  const printed = new Set(plan.warnings.map(withoutAmounts))
+  for (const warning of warnings) if (!printed.has(withoutAmounts(warning))) warn(warning)
 })
+
+function textOf(topics: readonly PromotedTopic[], isPlan: boolean): string {
+  const linesOf = ({ topic, resets }: PromotedTopic) => [
+    isPlan ? planLine(`promote ${topic}`) : successLine(`promoted ${topic}`),
+    ...resets.map((reset) => resetLine(reset, isPlan)),
+  ]
+  return topics.flatMap(linesOf).join('')
+}

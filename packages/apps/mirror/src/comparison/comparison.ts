@@ -23,6 +23,8 @@ export interface Comparison {
 export interface ComparisonOptions {
   /** The time for each cluster, after which the parts that have not been read are errors. */
   readonly timeoutMs?: number
+  /** Replaces `timeoutMs` for the source. */
+  readonly sourceTimeoutMs?: number
   /** Waits for transactions that are committing group offsets. */
   readonly requireStable?: boolean
   /** Also compares the groups that the mirror does not select. */
@@ -39,16 +41,20 @@ const defaultTimeoutMs = 60_000
 export async function compareClusters(
   mirror: Mirror,
   signal: AbortSignal,
-  { timeoutMs = defaultTimeoutMs, requireStable, allGroups = false }: ComparisonOptions = {},
+  {
+    timeoutMs = defaultTimeoutMs,
+    sourceTimeoutMs = timeoutMs,
+    requireStable,
+    allGroups = false,
+  }: ComparisonOptions = {},
 ): Promise<Comparison> {
   const { definition, context } = mirror
   const { store, clock } = context
   using timers = new DisposableStack()
-  const deadlineOf = (cluster: string) => {
+  const deadlineOf = (cluster: string, limitMs: number) => {
     const timeout = new AbortController()
-    const abort = () =>
-      timeout.abort(new Error(`The ${cluster} did not respond in ${timeoutMs} ms`))
-    timers.adopt(clock.setTimer(timeoutMs, abort), (timer) => timer.cancel())
+    const abort = () => timeout.abort(new Error(`The ${cluster} did not respond in ${limitMs} ms`))
+    timers.adopt(clock.setTimer(limitMs, abort), (timer) => timer.cancel())
     return AbortSignal.any([signal, timeout.signal])
   }
   const links = linksOf(store, definition)
@@ -59,7 +65,7 @@ export async function compareClusters(
   const selection = { groups, resources: definition.include ?? [], requireStable }
 
   const readAtMs = clock.now()
-  const sourceSignal = deadlineOf('source')
+  const sourceSignal = deadlineOf('source', sourceTimeoutMs)
   const client = await settle(mirror.source(), sourceSignal)
   const source =
     client instanceof Error
@@ -73,7 +79,7 @@ export async function compareClusters(
     readCluster(context.target, {
       ...selection,
       topics: (topic) => copies.has(topic),
-      signal: deadlineOf('target'),
+      signal: deadlineOf('target', timeoutMs),
     }),
     needsLineage ? settle(readLineage(mirror, source), sourceSignal) : undefined,
   ])

@@ -23,7 +23,7 @@ export interface PartitionStatus {
 export interface TopicStatus {
   readonly topic: string
   readonly targetTopic: string
-  readonly state: 'starting' | 'mirroring' | 'failed' | 'removed' | 'promoted'
+  readonly state: 'starting' | 'mirroring' | 'failed' | 'removed' | 'promoting' | 'promoted'
   /** Also null once a promoted topic is copied back, because that makes the source grow. */
   readonly lag: number | null
   /** The error of the topic, or else of its first failed partition. */
@@ -97,9 +97,20 @@ function topicStatus(store: Store, compared: TopicComparison, syncError?: string
   const common = { topic, targetTopic, lag, partitions }
   if (phase !== 'new' && phase !== 'active')
     return { ...common, state: phase === 'removed' ? phase : 'promoted', error: null }
+  if (phase === 'active' && isInterrupted(compared)) {
+    const access = compared.mirrorState === 'none' ? 'writable' : 'read-only'
+    const error = `The topic is ${access} and no longer copied; unless a promotion is running, complete it with naru mirror promote`
+    return { ...common, state: 'promoting', error }
+  }
   const error = syncError ?? partitions.find(({ error }) => error)?.error ?? null
   const state = error !== null ? 'failed' : phase === 'new' ? 'starting' : 'mirroring'
   return { ...common, state, error }
+}
+
+/** Whether the brokers have ended the copying of a topic that the store does not have as promoted. */
+function isInterrupted({ topic, targetTopic, link, target, mirrorState }: TopicComparison) {
+  const isCopy = topic === targetTopic && known(target)?.topicId === link?.targetTopicId
+  return isCopy && (mirrorState === 'promoting' || mirrorState === 'none')
 }
 
 function partitionError(store: Store, { link, phase }: TopicComparison, partition: number) {

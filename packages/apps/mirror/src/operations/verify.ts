@@ -1,12 +1,15 @@
 /** Compares the committed records of a partition in both clusters. */
-import { max, min } from '@naru/base'
+import { mapConcurrently, SerialQueue } from '@naru/async'
+import { max, min, sleep } from '@naru/base'
 import type { Client, TopicPartition } from '@naru/client'
+import { kafkaErrors } from '@naru/model'
 import type { StoredRecord } from '@naru/records'
-import { isRequested, selectsTopic } from '../definition.ts'
+import { compareClusters } from '../comparison/comparison.ts'
+import { isRequested } from '../definition.ts'
 import { deletedKeysOf, describeDeletedKeys } from '../deleted-keys.ts'
-import { failbackGuide, messageOf, recreatedError } from '../errors.ts'
+import { failbackGuide, hasKafkaError, messageOf, recreatedError } from '../errors.ts'
 import { isSameRecord, offsetOf } from '../logs.ts'
-import type { Mirror } from '../mirror.ts'
+import { type Mirror, partitionsOf } from '../mirror.ts'
 import { type Link, partitionKey } from '../store.ts'
 import { hasPolicy, mirrorStateOf } from '../sync/topic-configs.ts'
 
@@ -33,26 +36,65 @@ interface Span {
 type Records = AsyncIterator<StoredRecord, undefined>
 
 const isolationLevel = 'read_committed'
+/** The number of partitions that are compared at a time. */
+const concurrency = 8
+const markerWaitMs = 10_000
+const markerPollMs = 100
 
-/** The requested topics that could not be created on the target. */
-export function uncopiedTopics(mirror: Mirror, patterns: readonly string[]): Verification[] {
-  const { definition, context, links } = mirror
-  const copied = new Set(links.map(({ topic }) => topic))
-  return Object.entries(context.store.syncErrors.get(definition.id)?.topics ?? {})
-    .filter(([topic]) => !copied.has(topic))
-    .filter(([topic]) => selectsTopic(definition, topic) && isRequested(patterns, topic))
-    .map(([topic, error]) => ({ topic, partition: null, records: 0, error }))
+interface Subject {
+  readonly link: Link
+  readonly partition: number
+  readonly isCompacted: boolean
+}
+
+export async function verify(
+  mirror: Mirror,
+  { links, patterns }: { readonly links: readonly Link[]; readonly patterns: readonly string[] },
+  signal: AbortSignal,
+): Promise<Verification[]> {
+  const uncopied = await uncopiedTopics(mirror, patterns, signal)
+  const partitions = links.flatMap((link) =>
+    partitionsOf(link).map((partition) => ({ link, partition })),
+  )
+  // One at a time, because a comparison of keys holds up to two million of them.
+  const audits = new SerialQueue()
+  const compared = await mapConcurrently(partitions, concurrency, (at) => {
+    signal.throwIfAborted()
+    return verifyPartition(mirror, at, { audits, signal })
+  })
+  return [...uncopied, ...compared]
+}
+
+/** The requested topics and partitions of the source that have no copy. */
+async function uncopiedTopics(
+  mirror: Mirror,
+  patterns: readonly string[],
+  signal: AbortSignal,
+): Promise<Verification[]> {
+  const { definition, topics } = await compareClusters(mirror, signal)
+  const errors = new Map(
+    Object.entries(mirror.context.store.syncErrors.get(definition.id)?.topics ?? {}),
+  )
+  return topics.flatMap(({ topic, link, phase, error, partitions }): Verification[] => {
+    if (!isRequested(patterns, topic) || phase === 'removed' || phase === 'reversed') return []
+    const missing = {
+      topic,
+      records: 0,
+      error: errors.get(topic) ?? error?.message ?? 'The target has no copy',
+    }
+    if (link === undefined) return [{ ...missing, partition: null }]
+    return partitions.slice(link.partitions).map(({ partition }) => ({ ...missing, partition }))
+  })
 }
 
 /** Covers what has been copied and what both clusters still retain. */
-export async function verifyPartition(
+async function verifyPartition(
   mirror: Mirror,
   { link, partition }: { link: Link; partition: number },
-  signal: AbortSignal,
+  { audits, signal }: { audits: SerialQueue; signal: AbortSignal },
 ): Promise<Verification> {
-  const { target, store } = mirror.context
+  const { store } = mirror.context
   const original = { topic: link.topic, partition }
-  const copy = { topic: link.targetTopic, partition }
   let records = 0
   try {
     const source = await mirror.source()
@@ -60,24 +102,55 @@ export async function verifyPartition(
       throw recreatedError(link.topic)
     const configs = await source.admin.describeTopicConfigs(link.topic)
     const isCompacted = hasPolicy(configs, 'compact')
-    for (const span of await spansOf(mirror, { link, partition, isCompacted })) {
-      await using originals = read(source, original, span.source, signal)
-      await using copies = read(target, copy, span.target, signal)
-      await compare(originals, copies, { ...span, isCompacted }, () => records++)
-    }
+    await compareRetained(mirror, { link, partition, isCompacted }, signal, () => records++)
     const failure = link.isPromoted ? undefined : store.failures.get(partitionKey(link, partition))
     if (failure?.isPermanent) return { ...original, records, error: failure.message }
-    const deleted = isCompacted && (await deletedKeysOf(mirror, { link, partition }, signal))
+    const deleted =
+      isCompacted && (await audits.run(() => deletedKeysOf(mirror, { link, partition }, signal)))
     return { ...original, records, error: deleted ? describeDeletedKeys(deleted, link) : null }
   } catch (error) {
     return { ...original, records, error: messageOf(error) }
   }
 }
 
-async function spansOf(
+/**
+ * Continues at the new log start whenever retention overtakes a reader. That ends at the latest
+ * when every record that existed at the beginning is deleted.
+ */
+async function compareRetained(
   mirror: Mirror,
-  { link, partition, isCompacted }: { link: Link; partition: number; isCompacted: boolean },
-): Promise<Span[]> {
+  subject: Subject,
+  signal: AbortSignal,
+  onMatch: () => void,
+): Promise<void> {
+  const { link, partition, isCompacted } = subject
+  const [source, { target }] = [await mirror.source(), mirror.context]
+  const startsOf = (all: readonly Span[]) => all.map((s) => [s.source[0], s.target[0]]).join()
+  let spans = await spansOf(mirror, subject)
+  const end = spans.at(-1)?.source[1] ?? 0n
+  do {
+    try {
+      for (const span of spans) {
+        await using originals = read(source, { topic: link.topic, partition }, span.source, signal)
+        await using copies = read(
+          target,
+          { topic: link.targetTopic, partition },
+          span.target,
+          signal,
+        )
+        await compare(originals, copies, { ...span, isCompacted }, onMatch)
+      }
+      return
+    } catch (error) {
+      if (!hasKafkaError(error, kafkaErrors.OFFSET_OUT_OF_RANGE)) throw error
+      const retained = await spansOf(mirror, subject)
+      if (startsOf(retained) === startsOf(spans)) throw error
+      spans = retained
+    }
+  } while (spans.some(({ source: [from] }) => from < end))
+}
+
+async function spansOf(mirror: Mirror, { link, partition, isCompacted }: Subject): Promise<Span[]> {
   const { target, store } = mirror.context
   const source = await mirror.source()
   const sourceStart = await offsetOf(source, { topic: link.topic, partition }, 'earliest')
@@ -108,10 +181,26 @@ async function spansOf(
     .map(([from, to, count]) => shifted(BigInt(from), BigInt(from + count), BigInt(to - from)))
     .filter(({ source: [from, to] }) => from < to)
   const [first, last] = [spans[0], spans.at(-1)]
+  if (last !== undefined)
+    await untilStable(mirror, { topic: link.targetTopic, partition }, last.target[1])
   // Compaction removes different records from each log, so they align only within known runs.
   if (isCompacted || first === undefined || last === undefined) return spans
   const sourceRange = [first.source[0], BigInt(offset)] as const
   return [{ source: sourceRange, target: [first.target[0], last.target[1]], shift: undefined }]
+}
+
+/**
+ * A checkpoint can be visible before the records of its transaction are, because each partition
+ * gets its marker separately. Reading at once would report those records as missing.
+ */
+async function untilStable({ context }: Mirror, at: TopicPartition, end: bigint): Promise<void> {
+  const { target, clock } = context
+  const deadlineMs = clock.monotonic() + markerWaitMs
+  while (
+    (await offsetOf(target, at, 'latest', isolationLevel)) < end &&
+    clock.monotonic() < deadlineMs
+  )
+    await sleep(clock, markerPollMs)
 }
 
 async function* read(

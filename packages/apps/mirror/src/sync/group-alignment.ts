@@ -9,16 +9,7 @@ import { selectsGroup } from '../definition.ts'
 import { hasKafkaError } from '../errors.ts'
 import type { Mirror } from '../mirror.ts'
 import { type Link, partitionKey } from '../store.ts'
-import {
-  type CopiedOffset,
-  commitCopies,
-  groupError,
-  groupsOf,
-  hasMembers,
-  lastCopiedOffsets,
-  progressOf,
-  translateOffset,
-} from './group-sync.ts'
+import { type CopiedOffset, commitCopies, groupError, groupsOf, hasMembers } from './group-sync.ts'
 
 /** An offset that a group had reached on the target, and has lost. */
 export interface GroupReset {
@@ -36,29 +27,6 @@ export interface Alignment {
   readonly commits: readonly CopiedOffset[]
   /** The commits that move the group back, and the deletions. */
   readonly resets: readonly GroupReset[]
-}
-
-/** The changes that give the selected groups exactly the source's offsets in `links`. */
-export async function planPromotedOffsets(
-  mirror: Mirror,
-  links: readonly Link[],
-  isKept: (groupId: string) => boolean,
-): Promise<Alignment[]> {
-  const { definition, context } = mirror
-  if (definition.groups.length === 0) return []
-  const source = await mirror.source()
-  const progress = await progressOf(mirror, source, links)
-  const isCopied = ({ topic, partition }: CommittedOffset) => {
-    const link = progress.get(topic)?.link
-    return link && !context.store.failures.get(partitionKey(link, partition))?.isPermanent
-  }
-  const groups = new Set([...(await groupsOf(source)), ...(await groupsOf(context.target))])
-  const selected = [...groups].filter((id) => selectsGroup(definition, id) && !isKept(id))
-  return planEach(selected, async (groupId) => {
-    const originals = await offsetsOf(source, groupId)
-    const desired = originals.flatMap((entry) => translateOffset(mirror, entry, progress) ?? [])
-    return difference(groupId, (await offsetsOf(context.target, groupId)).filter(isCopied), desired)
-  })
 }
 
 /**
@@ -128,17 +96,8 @@ export async function groupsWith(
   return matching
 }
 
-/** The selected groups that have committed offsets of their own in `links`. */
-export function groupsWithLocalOffsets(mirror: Mirror, links: readonly Link[]): Promise<string[]> {
-  const byTopic = new Map(links.map((link) => [link.topic, link]))
-  return groupsWith(mirror.context.target, ({ topic, partition, offset }, groupId) => {
-    const link = byTopic.get(topic)
-    if (link === undefined || !selectsGroup(mirror.definition, groupId)) return false
-    return lastCopiedOffsets(mirror, groupId)[partitionKey(link, partition)] !== Number(offset)
-  })
-}
-
-function difference(
+/** The changes that replace the `current` offsets of a group by the `desired` ones. */
+export function difference(
   groupId: string,
   current: readonly CommittedOffset[],
   desired: readonly CopiedOffset[],

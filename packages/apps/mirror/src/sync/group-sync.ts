@@ -1,31 +1,14 @@
-/** Copies the committed offsets of consumer groups to the target. */
-import { max, min } from '@naru/base'
-import { type Client, type CommittedOffset, formatPartition } from '@naru/client'
+import { type Client, formatPartition } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import type { Comparison } from '../comparison/comparison.ts'
 import type { CopiedOffset, GroupComparison } from '../comparison/group-comparison.ts'
 import { known, type Result, required, zip } from '../comparison/result.ts'
-import { translate } from '../copy/offset-runs.ts'
-import { selectsGroup } from '../definition.ts'
 import { hasKafkaError, messageOf } from '../errors.ts'
-import { copiedUpTo, type Offsets } from '../logs.ts'
-import { type Mirror, partitionsOf } from '../mirror.ts'
-import { type Link, partitionKey } from '../store.ts'
+import type { Mirror } from '../mirror.ts'
 import { runsOnTarget } from './freshness.ts'
-import { mirrorStateOf } from './topic-configs.ts'
-
-interface TopicProgress {
-  readonly link: Link
-  readonly copied: Offsets
-  /** The log start offsets of a prefixed copy. */
-  readonly starts?: Offsets
-}
 
 export type { CopiedOffset }
-
-/** The progress of each source topic. */
-type Progress = ReadonlyMap<string, TopicProgress>
 
 /** Groups of these protocol types have no committed offsets. */
 const skippedProtocolTypes = ['connect', 'mirror', 'share']
@@ -110,53 +93,11 @@ export async function groupsOf({ admin }: Client): Promise<string[]> {
     .map(({ groupId }) => groupId)
 }
 
-/** Names the selected share groups that read these topics, because their state is not copied. */
-export async function shareGroupWarnings(
-  mirror: Mirror,
-  links: readonly Link[],
-): Promise<string[]> {
-  if (mirror.definition.groups.length === 0) return []
-  const { admin } = await mirror.source()
-  const topics = new Set(links.map(({ topic }) => topic))
-  const warnings: string[] = []
-  for (const { groupId } of await admin.queues.list()) {
-    if (!selectsGroup(mirror.definition, groupId)) continue
-    // A group that cannot be described may read any topic.
-    const lags = await admin.groups
-      .lag(groupId)
-      .catch((error) => (hasKafkaError(error, kafkaErrors.GROUP_ID_NOT_FOUND) ? [] : undefined))
-    if (lags?.some(({ topic }) => topics.has(topic)) === false) continue
-    warnings.push(`Share group ${groupId} is not copied; set its start with naru queue seek`)
-  }
-  return warnings
-}
-
 export function groupError(groupId: string, cause: unknown): Error {
   return new Error(`Cannot copy group ${groupId}: ${messageOf(cause)}`, { cause })
 }
 
-/** Omits topics that were recreated in either cluster, whose offsets refer to other records. */
-export async function progressOf(mirror: Mirror, source: Client, links: readonly Link[]) {
-  const topicIds = new Map((await source.admin.listTopics()).map((t) => [t.name, t.topicId]))
-  const { target } = mirror.context
-  const targetIds = new Set((await target.admin.listTopics()).map(({ topicId }) => topicId))
-  const progress = new Map<string, TopicProgress>()
-  for (const link of links) {
-    const { topic, targetTopic } = link
-    if (topicIds.get(topic) !== link.topicId || !targetIds.has(link.targetTopicId)) continue
-    const copied = await copiedUpTo(mirror, link)
-    if (mirror.definition.mode === 'prefixed') {
-      const starts = await target.offsets(targetTopic, 'earliest', partitionsOf(link))
-      progress.set(topic, { link, copied, starts })
-    } else if ((await mirrorStateOf(target, topic)) === 'mirroring') {
-      // Checked after `copied`: once a promotion has begun, the log may end with local records.
-      progress.set(topic, { link, copied })
-    }
-  }
-  return progress
-}
-
-/** By {@link partitionKey}. */
+/** By `partitionKey`. */
 export function lastCopiedOffsets(
   { definition, context }: Mirror,
   groupId: string,
@@ -171,27 +112,6 @@ export async function commitCopies(
 ): Promise<void> {
   const [result] = await commitGroups(mirror, [{ groupId, offsets }])
   required(result)
-}
-
-/** The result is never beyond what has been copied, so the group skips no record. */
-export function translateOffset(
-  { definition, context: { store } }: Mirror,
-  { topic, partition, offset, metadata }: CommittedOffset,
-  progress: Progress,
-): CopiedOffset | undefined {
-  const { link, copied, starts } = progress.get(topic) ?? {}
-  const end = copied?.get(partition)
-  if (link === undefined || end === undefined) return undefined
-  const key = partitionKey(link, partition)
-  if (store.failures.get(key)?.isPermanent) return undefined
-  const runs = store.checkpoints.get(key)?.runs ?? []
-  // Below the log start, a consumer would apply `auto.offset.reset` and might skip to the end.
-  const translated =
-    definition.mode === 'preserve'
-      ? min(offset, end)
-      : max(BigInt(translate(runs, Number(offset))), starts?.get(partition) ?? 0n)
-  // The source's leader epochs mean nothing on the target.
-  return { key, topic: link.targetTopic, partition, offset: translated, leaderEpoch: -1, metadata }
 }
 
 /** The coordinator also rejects the commit if a member joins after this check. */
