@@ -22,7 +22,11 @@ export class ClientPolicy {
   #image: MetadataImage | undefined
 
   constructor({ config, clock }: { config: BrokerConfig; clock: Clock }, audit: AuditLog) {
-    this.meter = new QuotaMeter(this.#quotas, clock)
+    this.meter = new QuotaMeter(
+      this.#quotas,
+      clock,
+      (context, action) => this.access?.allows(context, action) ?? true,
+    )
     if (config.get('authorizer.class.name') === '') return
     this.#authorizer = new AclAuthorizer({
       superUsers: parseSuperUsers(config.get('super.users')),

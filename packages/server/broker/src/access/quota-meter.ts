@@ -1,6 +1,7 @@
 import type { Clock } from '@naru/base'
 import { type ClientQuotaKey, kafkaErrors } from '@naru/model'
 import {
+  type AccessControl,
   type Completion,
   healthCheckPath,
   type InterceptedRequest,
@@ -21,16 +22,22 @@ const fetchApis: ReadonlySet<string> = new Set([apis.fetch.name, apis.shareFetch
 export class QuotaMeter {
   readonly #quotas: ClientQuotas
   readonly #clock: Pick<Clock, 'monotonic'>
+  readonly #allows: AccessControl['allows']
 
-  constructor(quotas: ClientQuotas, clock: Pick<Clock, 'monotonic'>) {
+  constructor(
+    quotas: ClientQuotas,
+    clock: Pick<Clock, 'monotonic'>,
+    allows: AccessControl['allows'],
+  ) {
     this.#quotas = quotas
     this.#clock = clock
+    this.#allows = allows
   }
 
   readonly interceptor: Interceptor = (request, exchange) => {
     // Health probes must not fail because of a default quota.
     const isProbe = request.protocol === 'http' || request.api === healthCheckPath
-    if (this.#quotas.isEmpty || isProbe) return undefined
+    if (this.#quotas.isEmpty || isProbe || this.#isMirrorAppend(request)) return undefined
     const { protocol, context, isStreamMessage } = request
     if (protocol === 'grpc' && !isStreamMessage) {
       // Calls share a connection with those of other callers, so it cannot be paused.
@@ -55,6 +62,20 @@ export class QuotaMeter {
     const limit = this.#limitOf('consumer_byte_rate', context)
     if (limit === undefined) return Number.POSITIVE_INFINITY
     return this.#charge('consumer_byte_rate', context, 0) > maxFetchDebtMs ? 0 : limit
+  }
+
+  /**
+   * Like replication, a mirror append is exempt. A mirror carries the records of all producers of
+   * its source, so under the default quota of a single one, it would never catch up.
+   *
+   * No other Produce request needs ALTER, and a caller who has ALTER on the cluster could grant
+   * itself the right to change its quota anyway. Any other caller is charged for the attempt.
+   */
+  #isMirrorAppend(request: InterceptedRequest): boolean {
+    if (request.api !== apis.produce.name) return false
+    return request
+      .actions()
+      .some((action) => action.operation === 'ALTER' && this.#allows(request.context, action))
   }
 
   #chargeRequest({ api, context, requestBytes = 0 }: InterceptedRequest, completion: Completion) {
