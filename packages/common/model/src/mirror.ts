@@ -47,7 +47,8 @@ export const mirrorKeys = [
     default: '',
     synonym: '',
     effect: 'supported',
-    documentation: 'Set by `naru mirror reverse`: where each partition was truncated.',
+    documentation:
+      'Set by `naru mirror reverse`: where each partition was truncated. DescribeConfigs omits it.',
   },
 ] as const
 

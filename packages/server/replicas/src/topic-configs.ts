@@ -1,6 +1,7 @@
 import { configKey, dynamicTopicDefault, type MetadataImage } from '@naru/metadata'
 import {
   configSources,
+  mirrorTruncationConfig,
   type NodeId,
   parseTopicConfig,
   resourceTypes,
@@ -45,6 +46,12 @@ export function defaultTopicConfig(
 /** The dynamic configs of one resource. The image replaces them on every change. */
 type Settings = ReadonlyMap<string, string>
 
+/**
+ * The truncation of a failback stays in the metadata, for replicas and stores that have yet to
+ * apply it. Clients must not see it: MirrorMaker 2 creates a copy with the overrides of the
+ * original, and no cluster accepts this one for a new topic.
+ */
+const describedKeys = topicConfigKeys.filter(({ name }) => name !== mirrorTruncationConfig)
 const noSettings: Settings = new Map()
 
 /** Resolves effective topic configs: topic override, then broker config, then Kafka's default. */
@@ -81,7 +88,7 @@ export class TopicConfigs {
 
   /** Describes every key of a topic with its config source. */
   describe(topic: string): DescribedConfig[] {
-    return topicConfigKeys.map((key) => {
+    return describedKeys.map((key) => {
       const { name, type, documentation } = key
       const defaultSynonym = {
         name: key.synonym,
