@@ -47,6 +47,8 @@ export const registryKeys = [
  */
 export function isKeptIfOmitted(kind: ConfigKind, name: string, value: string): boolean {
   if (!managedKeys[kind].has(name)) return true
+  // An older Kafka version has accepted a value that no file can declare.
+  if (validateConfig(kind, name, value).problem !== undefined) return true
   if (name.startsWith('local.retention.')) return value === '-2'
   return /^remote\.storage\.enable$|^naru\.share\.(defaults|paused)$|queue\.topic\.name$|\.throttled\.rate$/.test(
     name,

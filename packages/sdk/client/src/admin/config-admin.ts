@@ -3,7 +3,7 @@
 import { resourceTypes } from '@naru/model'
 import { type Api, apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
-import { checkErrorCode } from '../errors.ts'
+import { checkErrorCode, NaruError } from '../errors.ts'
 import { checkArguments, checkOptions, checkValue, is, isPlainObject } from '../validation.ts'
 
 /** Indexed by Kafka's ConfigSource id. */
@@ -73,7 +73,13 @@ export class ConfigAdmin {
     checkArguments('list', arguments, { kind: is.oneOf('topic', 'group') })
     const type = resourceTypes[kind]
     const request = { resourceTypes: [type] }
-    const response = await this.#cluster.sendToAnyBroker(apis.listConfigResources, request)
+    // Version 0, of Kafka 3.7 to 4.0, lists only the subscriptions to client metrics.
+    const api = apis.listConfigResources
+    if ((await this.#cluster.versionOf(api)) === 0) {
+      const message = 'Listing configs requires Kafka 4.1'
+      throw new NaruError('NARU_UNSUPPORTED', message, { reason: 'UNSUPPORTED_API' })
+    }
+    const response = await this.#cluster.sendToAnyBroker(api, request)
     checkErrorCode(response.errorCode, `list the configs of ${kind}s`)
     const resources = response.configResources.filter(({ resourceType }) => resourceType === type)
     return resources.map(({ resourceName }) => resourceName)

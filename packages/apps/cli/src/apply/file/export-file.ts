@@ -1,9 +1,17 @@
 /** Writes the resources of a cluster as a file. */
 import type { Acl, ClientQuota } from '@naru/client'
 import { hidden, redactConfig } from '@naru/connect/secrets'
+import { clientQuotaKeys } from '@naru/model'
 import { Document, visit } from 'yaml'
-import { type ConfigKind, isOperational, managedKeys, registryKeys } from '../config-keys.ts'
+import {
+  type ConfigKind,
+  isOperational,
+  managedKeys,
+  registryKeys,
+  validateConfig,
+} from '../config-keys.ts'
 import { isPresumedServiceTopic, isServiceSubject } from '../plan/ownership.ts'
+import { quotaName } from '../plan/quota-changes.ts'
 import { SchemaHistory } from '../plan/schema-history.ts'
 import type { Section } from '../sections.ts'
 import {
@@ -161,11 +169,20 @@ class Writer {
   }
 
   quotas() {
-    const entryOf = ({ entity: { user, clientId }, values }: ClientQuota) => ({
-      ...(user === null ? { defaultUser: true } : { user }),
-      ...(clientId === null ? { defaultClientId: true } : { clientId }),
-      ...values,
-    })
+    const entryOf = ({ entity, values }: ClientQuota) => {
+      const { user, clientId } = entity
+      // Apache Kafka also has `controller_mutation_rate`.
+      const { managed, others = [] } = Object.groupBy(Object.entries(values), ([name]) =>
+        clientQuotaKeys.some((key) => key === name) ? 'managed' : 'others',
+      )
+      for (const [name] of others) this.warnings.push(`omitted ${name} of ${quotaName(entity)}`)
+      if (managed === undefined) return undefined
+      return {
+        ...(user === null ? { defaultUser: true } : { user }),
+        ...(clientId === null ? { defaultClientId: true } : { clientId }),
+        ...Object.fromEntries(managed),
+      }
+    }
     return [...mapOf(this.#observed.quotas, entryOf).values()]
   }
 
@@ -207,8 +224,14 @@ class Writer {
 
   #configs(kind: ConfigKind, owner: string, configs: Configs) {
     return mapOf(Object.entries(configs), (value, name) => {
-      if (managedKeys[kind].has(name)) return scalarOf(value)
-      if (!isOperational(name)) this.warnings.push(`omitted ${name} of ${owner}`)
+      if (!managedKeys[kind].has(name)) {
+        if (!isOperational(name)) this.warnings.push(`omitted ${name} of ${owner}`)
+        return undefined
+      }
+      // Older Kafka versions allow values, such as tiny segments, that a file cannot have.
+      const { problem } = validateConfig(kind, name, value)
+      if (problem === undefined) return scalarOf(value)
+      this.warnings.push(`omitted ${name} of ${owner}: ${problem}`)
       return undefined
     })
   }

@@ -148,6 +148,24 @@ describe('properties', () => {
     ])
   })
 
+  it('omits the quotas and values that only Apache Kafka accepts', () => {
+    const values = { controller_mutation_rate: 5 } as object
+    const quotas = mapOf({
+      ada: { entity: { user: 'ada' }, values: { ...values, producer_byte_rate: 9 } },
+      bob: { entity: { user: 'bob' }, values },
+    })
+    const topics = mapOf({ tiny: { ...topic(), configs: { 'segment.bytes': '100' } } })
+    const state = cluster({ quotas, topics })
+    expect(exportFile(state, sections).warnings).toEqual([
+      expect.stringContaining('omitted segment.bytes of topic tiny'),
+      'omitted controller_mutation_rate of user=ada',
+      'omitted controller_mutation_rate of user=bob',
+    ])
+    expect([...(exported(state).quotas?.values() ?? [])]).toEqual([
+      { entity: { user: 'ada' }, values: { producer_byte_rate: 9 } },
+    ])
+  })
+
   it.each(['no', 'on', 'y', '1_000'])('exports %s as a string of YAML 1.1 too', (name) => {
     const { text } = exportFile(cluster({ topics: mapOf({ [name]: topic() }) }), sections)
     expect(text).toContain(`'${name}':`)

@@ -14,7 +14,7 @@ export function planQuotas({ declared, observed, prune }: Planning): Change[] {
       {
         action: after === undefined ? 'delete' : before === undefined ? 'create' : 'update',
         kind: 'quota',
-        name: nameOf(entity),
+        name: quotaName(entity),
         path: ['quotas', key],
         details: names.map((name) => transition(name, before?.[name], after?.[name])),
         request: { type: 'alterQuotas', entity, changes },
@@ -23,7 +23,7 @@ export function planQuotas({ declared, observed, prune }: Planning): Change[] {
   })
 }
 
-function nameOf({ user, clientId }: ClientQuota['entity']): string {
+export function quotaName({ user, clientId }: ClientQuota['entity']): string {
   return Object.entries({ user, clientId })
     .flatMap(([type, name]) => (name === undefined ? [] : `${type}=${name ?? '<default>'}`))
     .join(',')

@@ -12,7 +12,7 @@ import {
 import { serviceTopicsOf } from '../plan/ownership.ts'
 import { retentionKeys } from '../plan/retention.ts'
 import type { Caller, Configs, Mechanism, Topic, User } from '../state.ts'
-import { concurrency, isDenial, type Session, unlessDenied } from './session.ts'
+import { concurrency, isDenial, type Session, unlessDenied, unlessUnsupported } from './session.ts'
 
 function configsFrom(views: readonly ConfigView[], source: ConfigView['source']): Configs {
   const own = views.filter((view) => view.source === source)
@@ -104,24 +104,34 @@ export async function readTopics(
     inherited.set(name, Object.fromEntries(others.map((it) => [it.name, it.value as string])))
   }
   if (!readsAll) return { topics, inherited, hiddenTopics: [], serviceTopics: new Set<string>() }
-  const listed = await unlessDenied(admin.configs.list('topic'))
+  const listed = await unlessUnsupported(unlessDenied(admin.configs.list('topic')))
   if (listed === undefined)
     warnings.push(
-      'topics that you may not describe are left out; counting them needs DESCRIBE_CONFIGS on the cluster',
+      'topics that you may not describe are left out; counting them needs DESCRIBE_CONFIGS on the cluster, and Naru or Kafka 4.1',
     )
   const names = [...new Set([...(listed ?? []), ...visible.map(({ name }) => name)])]
-  const writers = (await admin.transactions.list()).map(({ transactionalId }) => transactionalId)
+  // Kafka lists transactions from 3.0 on (KIP-664).
+  const transactions = (await unlessUnsupported(admin.transactions.list())) ?? []
+  const writers = transactions.map(({ transactionalId }) => transactionalId)
   const hiddenTopics = names.filter((name) => !topics.has(name))
   return { topics, inherited, hiddenTopics, serviceTopics: serviceTopicsOf(names, writers) }
 }
 
 export async function readGroups({ admin }: Client, declared: Iterable<string>, readsAll: boolean) {
-  const names = new Set([...declared, ...(readsAll ? await admin.configs.list('group') : [])])
+  const names = new Set([...declared, ...(readsAll ? await configuredGroups(admin) : [])])
   const entries = await mapConcurrently(names, concurrency, async (name) => {
     const views = await admin.configs.describe({ kind: 'group', name })
     return [name, configsFrom(views, 'group')] as const
   })
   return new Map(entries)
+}
+
+/** Before Kafka 4.1, configs cannot be listed, and only apply to the groups of KIP-848. */
+async function configuredGroups(admin: Client['admin']): Promise<string[]> {
+  const listed = await unlessUnsupported(admin.configs.list('group'))
+  if (listed !== undefined) return listed
+  const groups = await admin.groups.list()
+  return groups.filter(({ type }) => type === 'consumer').map(({ groupId }) => groupId)
 }
 
 export async function readUsers({ admin }: Client): Promise<Map<string, User>> {

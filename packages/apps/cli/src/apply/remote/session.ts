@@ -52,3 +52,10 @@ export function isDenial(error: unknown): boolean {
 export function unlessDenied<T>(request: Promise<T>): Promise<T | undefined> {
   return request.catch((error) => (isDenial(error) ? undefined : Promise.reject(error)))
 }
+
+/** Resolves with undefined if the brokers are too old for the request. */
+export function unlessUnsupported<T>(request: Promise<T>): Promise<T | undefined> {
+  return request.catch((error) =>
+    NaruError.is(error, 'NARU_UNSUPPORTED') ? undefined : Promise.reject(error),
+  )
+}
