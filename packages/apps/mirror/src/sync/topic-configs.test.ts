@@ -1,6 +1,6 @@
 import type { TopicConfigEntry } from '@naru/client'
 import { expect, it } from 'vitest'
-import { changesToAccept, configChanges } from './topic-configs.ts'
+import { changesToAccept, configChanges, omittedConfigs } from './topic-configs.ts'
 
 const entries = (source: TopicConfigEntry['source'], values: Record<string, string>) =>
   Object.entries(values).map(([name, value]) => ({ name, value, source }))
@@ -24,6 +24,41 @@ it("copies overrides and inherited retention, but not the source cluster's own s
     'retention.ms': '-1',
     'compression.type': 'zstd',
   })
+})
+
+it('copies an inherited compaction deadline only if the target would have another one', () => {
+  const deadline = { 'max.compaction.lag.ms': '86400000' }
+  const source = entries('broker', deadline)
+  expect(configChanges(source, [], toNaru)).toStrictEqual(deadline)
+  for (const level of ['broker', 'topic'] as const)
+    expect(configChanges(source, entries(level, deadline), toNaru)).toStrictEqual({})
+  const none = { 'max.compaction.lag.ms': '9223372036854775807' }
+  expect(configChanges(entries('default', none), [], toNaru)).toStrictEqual({})
+  expect(configChanges(entries('default', none), source, toNaru)).toStrictEqual(none)
+})
+
+it('keeps the timestamp limit of a source older than Kafka 4.0', () => {
+  const source = [
+    ...entries('topic', { 'message.timestamp.difference.max.ms': '5' }),
+    ...entries('broker', { 'message.timestamp.after.max.ms': '7' }),
+  ]
+  expect(configChanges(source, [], toNaru)).toStrictEqual({
+    'message.timestamp.before.max.ms': '5',
+    'message.timestamp.after.max.ms': '7',
+  })
+  expect(omittedConfigs(source, [], toNaru)).toEqual([])
+})
+
+it('names the overrides that a copy lacks, until the target has the same values', () => {
+  const local = { 'min.insync.replicas': '3' }
+  const source = entries('topic', {
+    ...local,
+    'segment.bytes': '100',
+    'retention.ms': '1',
+    'leader.replication.throttled.replicas': '*',
+  })
+  expect(omittedConfigs(source, [], toNaru)).toEqual(['min.insync.replicas', 'segment.bytes'])
+  expect(omittedConfigs(source, entries('broker', local), toNaru)).toEqual(['segment.bytes'])
 })
 
 it('deletes overrides that the source has dropped, and keeps local ones', () => {

@@ -23,6 +23,25 @@ const essentialConfigs = new Set([
 ])
 
 /**
+ * Copied if the source topic inherits another value than the target would. Applications rely on
+ * these: `max.compaction.lag.ms`, for example, is the deadline for erasing a deleted key.
+ */
+const behavioralConfigs = new Set([
+  'compression.type',
+  'max.compaction.lag.ms',
+  'message.timestamp.after.max.ms',
+  'message.timestamp.before.max.ms',
+  'min.cleanable.dirty.ratio',
+])
+
+/** Limits timestamps in both directions. Kafka 3.6 has a config for each (KIP-937). */
+const legacyTimestampLimit = 'message.timestamp.difference.max.ms'
+const timestampLimits = ['message.timestamp.after.max.ms', 'message.timestamp.before.max.ms']
+
+/** The progress of a mirror or of a reassignment, which means nothing to another cluster. */
+const operationalConfigs = /^naru\.mirror\.|\.throttled\.replicas$/
+
+/**
  * A prefixed copy is an ordinary write, which must keep the source's timestamps. Its records take a
  * different number of bytes, so it follows the source's log start offset instead of a size limit.
  */
@@ -55,8 +74,12 @@ export function configChanges(
   const desired: Record<string, string | undefined> = {}
   for (const { name, source: level } of target)
     if (level === 'topic' && isCopied(name, policy)) desired[name] = undefined
-  for (const { name, value, source: level } of source) {
-    const isSet = value !== null && (level === 'topic' || essentialConfigs.has(name))
+  for (const { name, value, source: level } of withTimestampLimits(source)) {
+    if (value === null) continue
+    const isSet =
+      level === 'topic' ||
+      essentialConfigs.has(name) ||
+      (behavioralConfigs.has(name) && value !== inheritedValue(target, name))
     // Older Kafka versions allow values, such as tiny segments, that newer ones reject.
     if (isSet && isCopied(name, policy)) desired[name] = validateTopicConfig(name, value).value
   }
@@ -73,6 +96,42 @@ export function configChanges(
   return Object.fromEntries(
     Object.entries(desired).filter(([name, value]) => current.get(name) !== value),
   )
+}
+
+/** The configs that are set on the source topic, and whose values its copy does not get. */
+export function omittedConfigs(
+  source: readonly TopicConfigEntry[],
+  target: readonly TopicConfigEntry[],
+  policy: ConfigPolicy,
+): string[] {
+  return withTimestampLimits(source).flatMap(({ name, value, source: level }) => {
+    if (level !== 'topic' || value === null || operationalConfigs.test(name)) return []
+    const isAccepted = isCopied(name, policy) && !validateTopicConfig(name, value).problem
+    return isAccepted || configValue(target, name) === value ? [] : name
+  })
+}
+
+/**
+ * Undefined if an override hides the value. That override must stay: if one pass deleted it, the
+ * next one might have to set it again.
+ */
+function inheritedValue(target: readonly TopicConfigEntry[], name: string) {
+  const entry = target.find((config) => config.name === name)
+  if (entry === undefined) return topicConfigKey(name)?.default
+  return entry.source === 'topic' ? undefined : entry.value
+}
+
+/** Replaces {@link legacyTimestampLimit} by those of its successors that are not set. */
+function withTimestampLimits(configs: readonly TopicConfigEntry[]): readonly TopicConfigEntry[] {
+  const legacy = configs.find(({ name }) => name === legacyTimestampLimit)
+  if (legacy === undefined) return configs
+  const unset = timestampLimits.filter((limit) =>
+    configs.every(({ name, source }) => name !== limit || source === 'default'),
+  )
+  return [
+    ...configs.filter((entry) => entry !== legacy && !unset.includes(entry.name)),
+    ...unset.map((name) => ({ ...legacy, name })),
+  ]
 }
 
 /** The changes of `local.retention.*` without which a tiered target rejects the new retention. */
