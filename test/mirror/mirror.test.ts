@@ -683,7 +683,11 @@ it('copies ACLs and quotas in both directions, and names the users that it canno
   await untilAcls(writes, group, local)
   expect(await run('promote', 'm', 'orders', '--yes')).toMatchObject({ code: 0 })
   await from.admin.acls.delete([writes, group])
-  await untilAcls(writes, local)
+  await from.admin.acls.create([allow('carol', 'READ', 'TOPIC', '*')])
+  await expect
+    .poll(async () => (await run('status')).stderr, { timeout: 60_000 })
+    .toMatch(/only the source .*carol: ALLOW READ on TOPIC \*.*only the target .*alice.*billing/s)
+  await untilAcls(writes, group, local)
 
   expect(await run('promote', 'm', '--yes')).toMatchObject({ code: 0 })
   await to.admin.quotas.alter({ user: 'alice', clientId: null }, { producer_byte_rate: 2e6 })

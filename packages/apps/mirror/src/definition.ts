@@ -42,6 +42,8 @@ export const definitionShape = Type.Object({
   mode: Type.Union(modes.map((mode) => Type.Literal(mode))),
   groups: Type.Array(Type.String()),
   excludedTopics: Type.Array(Type.String()),
+  /** Remembers a promotion when its topic, and with it the link, is removed from the mirror. */
+  hasPromoted: Type.Optional(Type.Boolean()),
 })
 
 export type MirrorRequest = Static<typeof mirrorRequest>

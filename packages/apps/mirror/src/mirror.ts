@@ -53,6 +53,11 @@ export class Mirror implements AsyncDisposable {
     return this.links.filter((link) => !link.isPromoted && selectsTopic(definition, link.topic))
   }
 
+  /** See {@link hasPromoted}. */
+  get hasPromoted(): boolean {
+    return hasPromoted(this.context.store, this.definition)
+  }
+
   /** Connects on first use, and again after a failed attempt. */
   async source(): Promise<Client> {
     this.signal.throwIfAborted()
@@ -90,6 +95,11 @@ export function linksOf({ links }: Store, definition: Definition): Link[] {
   const isOwn = ({ mirror, topic, targetTopic }: Link) =>
     mirror === definition.name && targetTopic === targetTopicOf(definition, topic)
   return [...links.values().filter(isOwn)]
+}
+
+/** Whether any topic has been promoted, after which applications may run on the target. */
+export function hasPromoted(store: Store, definition: Definition): boolean {
+  return definition.hasPromoted || linksOf(store, definition).some(({ isPromoted }) => isPromoted)
 }
 
 export function partitionsOf({ partitions }: Link): number[] {

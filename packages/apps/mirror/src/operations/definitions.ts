@@ -14,7 +14,7 @@ import {
   withTopics,
 } from '../definition.ts'
 import { messageOf } from '../errors.ts'
-import { linksOf, Mirror, type WorkerContext } from '../mirror.ts'
+import { hasPromoted, linksOf, Mirror, type WorkerContext } from '../mirror.ts'
 import { rejectRegularExpressions } from '../selection.ts'
 import { requireAllowedPath } from '../source-config.ts'
 import { type Link, linkKey, type Store } from '../store.ts'
@@ -89,9 +89,21 @@ export function createMirror({ mirrors, writer }: Store, definition: Definition)
 export function addTopics(store: Store, name: string, patterns: readonly string[]): Promise<void> {
   rejectInternal(patterns)
   return store.update(() => {
-    const definition = withTopics(requireMirror(store, name), patterns)
+    const definition = withAccessReports(store, withTopics(requireMirror(store, name), patterns))
     return [store.mirrors.record(name, withSchemas(definition, linksOf(store, definition)))]
   })
+}
+
+/**
+ * The promotion of a mirror's last topic empties `include`. If another topic follows, its ACLs and
+ * the quotas are compared again, so that the mirror reports what it no longer copies.
+ */
+function withAccessReports(store: Store, definition: Definition): Definition {
+  if (!hasPromoted(store, definition)) return definition
+  const earlier = [...store.promotions.values()]
+    .flatMap(({ link, include }) => (link.mirror === definition.name ? include : []))
+    .filter((resource) => resource !== 'schemas')
+  return { ...definition, include: [...new Set([...(definition.include ?? []), ...earlier])] }
 }
 
 /** Keeps the links of unpromoted topics, so that adding one again resumes it. */
@@ -111,7 +123,11 @@ export function removeTopics(
     if (unknown !== undefined) throw new HttpError(404, `Mirror ${name} has no topic ${unknown}`)
     const stopsSchemas = patterns.includes(schemasTopic)
     const include = before.include?.filter((entry) => entry !== 'schemas' || !stopsSchemas) ?? []
-    const after = { ...withoutTopics(before, patterns), include }
+    const after = {
+      ...withoutTopics(before, patterns),
+      include,
+      hasPromoted: hasPromoted(store, before),
+    }
     const finished = links.filter((link) => link.isPromoted && !selectsTopic(after, link.topic))
     return [
       store.mirrors.record(name, after),

@@ -177,7 +177,7 @@ function reversedDefinition(
   const include = [...new Set(included)].filter(
     (r) => r !== 'schemas' || !names.includes(schemasTopic),
   )
-  return { ...withTopics(base, [...wildcards, ...names]), include }
+  return { ...withTopics(base, [...wildcards, ...names]), include, hasPromoted: false }
 }
 
 /** Returns nothing if this cluster has lost the topic. The mirror then copies it as a new one. */

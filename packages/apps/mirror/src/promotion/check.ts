@@ -171,7 +171,7 @@ async function finishTopics(mirror: Mirror, plan: PromotionPlan, request: Promot
 
 /** Copies the latest ACLs, quotas and schemas, and adds what is left out to the plan. */
 async function finishResources(mirror: Mirror, plan: PromotionPlan, signal: AbortSignal) {
-  const warnings = await settle(syncResources(mirror), signal)
+  const warnings = await settle(syncResources(mirror, plan.comparison), signal)
   if (warnings instanceof Error)
     plan.obstacles.push({
       message: `ACLs, quotas and schemas may be out of date: ${warnings.message}`,

@@ -1,18 +1,36 @@
+import type { Comparison } from '../comparison/comparison.ts'
 import { includes, type Resource, resources } from '../definition.ts'
 import type { Mirror } from '../mirror.ts'
+import { syncGroupConfigs } from './group-config-sync.ts'
+import { deadLetterOmissions, topicConfigOmissions } from './omissions.ts'
 import { syncSchemas } from './schema-sync.ts'
 import { syncAcls, syncQuotas } from './security-sync.ts'
+import { serviceOmissions } from './service-omissions.ts'
 
-const syncs: Record<Resource, (mirror: Mirror) => Promise<string[]>> = {
-  acls: syncAcls,
-  quotas: syncQuotas,
-  schemas: syncSchemas,
-}
+/** Returns warnings. */
+type Step = (mirror: Mirror, comparison: Comparison) => Promise<string[]>
 
-/** Copies ACLs, quotas and schemas, and returns warnings. Tries all before it rejects for one. */
-export async function syncResources(mirror: Mirror): Promise<string[]> {
-  const included = resources.filter((resource) => includes(mirror.definition, resource))
-  const passes = included.map((resource) => syncs[resource](mirror))
+const syncs: Record<Resource, Step> = { acls: syncAcls, quotas: syncQuotas, schemas: syncSchemas }
+
+/** For a target that is meant to take over the source's applications. */
+const standbySteps: readonly Step[] = [
+  syncGroupConfigs,
+  serviceOmissions,
+  async (_, comparison) => [
+    ...topicConfigOmissions(comparison),
+    ...deadLetterOmissions(comparison),
+  ],
+]
+
+/**
+ * Copies ACLs, quotas, schemas and group configs, and returns warnings about what the target still
+ * lacks. Tries all before it rejects for one.
+ */
+export async function syncResources(mirror: Mirror, comparison: Comparison): Promise<string[]> {
+  const { definition } = mirror
+  const steps = resources.filter((it) => includes(definition, it)).map((it) => syncs[it])
+  if (definition.mode === 'preserve' && mirror.activeLinks.length > 0) steps.push(...standbySteps)
+  const passes = steps.map((step) => step(mirror, comparison))
   await Promise.allSettled(passes)
   return (await Promise.all(passes)).flat()
 }

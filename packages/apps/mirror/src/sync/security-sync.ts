@@ -1,5 +1,6 @@
 /** Copies ACLs and quotas. Each function returns warnings about what it cannot copy. */
-import type { Client } from '@naru/client'
+import { mapConcurrently } from '@naru/async'
+import { NaruError } from '@naru/client'
 import {
   type Acl,
   aclKey,
@@ -9,67 +10,81 @@ import {
   kafkaErrors,
   type QuotaEntity,
 } from '@naru/model'
-import { type Definition, type Resource, selectsGroup, selectsTopic } from '../definition.ts'
+import type { Comparison } from '../comparison/comparison.ts'
+import { required } from '../comparison/result.ts'
+import type { ClusterSnapshot } from '../comparison/snapshot.ts'
+import { type Definition, selectsGroup, selectsTopic } from '../definition.ts'
 import { hasKafkaError, messageOf } from '../errors.ts'
 import type { Mirror } from '../mirror.ts'
-import { type Merge, mergeSettings, type Settings } from './settings-merge.ts'
+import type { Settings } from './settings-merge.ts'
+import { inChunks, syncSettings } from './settings-sync.ts'
+import { listed, listedBySubject } from './warnings.ts'
 
 const { CLUSTER_AUTHORIZATION_FAILED, SECURITY_DISABLED, UNSUPPORTED_VERSION } = kafkaErrors
 
-const maxChunkLength = 500
-const maxListedNames = 20
+const concurrentQuotas = 16
 
-export async function syncAcls(mirror: Mirror): Promise<string[]> {
-  const source = await mirror.source()
-  const { target } = mirror.context
+export async function syncAcls(mirror: Mirror, comparison: Comparison): Promise<string[]> {
   return [
-    ...(await unlessDenied('ACLs are not copied', () => copyAcls(mirror, source))),
-    ...(await unlessDenied('SCRAM users are not checked', () => missingUsers(source, target))),
+    ...(await unlessDenied('ACLs are not copied', () => copyAcls(mirror, comparison))),
+    ...(await unlessDenied('SCRAM users are not checked', async () => missingUsers(comparison))),
   ]
 }
 
-export async function syncQuotas(mirror: Mirror): Promise<string[]> {
-  const source = await mirror.source()
-  return unlessDenied('Quotas are not copied', () => copyQuotas(mirror, source))
+export function syncQuotas(mirror: Mirror, comparison: Comparison): Promise<string[]> {
+  return unlessDenied('Quotas are not copied', () => copyQuotas(mirror, comparison))
 }
 
-async function copyAcls(mirror: Mirror, source: Client): Promise<string[]> {
+async function copyAcls(mirror: Mirror, { definition, source, target }: Comparison) {
   const { acls } = mirror.context.target.admin
-  const all = await listAcls(source)
+  const all = aclsOf(source)
   if (all === undefined) return []
-  const promoted = mirror.links.filter(({ isPromoted }) => isPromoted).map(({ topic }) => topic)
-  // The target owns the ACLs of a promoted topic, whose writers the source may now deny.
-  const isFollowed = (acl: Acl) =>
-    acl.resourceType !== 'TOPIC' || !promoted.some((topic) => covers(acl, topic))
-  const originals = all.filter((acl) => isFollowed(acl) && isSelected(mirror.definition, acl))
-  const existing = await listAcls(mirror.context.target)
+  const originals = all.filter((acl) => isSelected(definition, acl))
+  const existing = aclsOf(target)
   if (existing === undefined)
     return originals.length > 0 ? ['ACLs are not copied: the target has no authorizer'] : []
   const byKey = new Map([...all, ...existing].map((acl) => [aclKey(acl), acl]))
   const settingsOf = (list: readonly Acl[]) => new Map(list.map((acl) => [aclKey(acl), 1]))
-  const sides = { source: settingsOf(originals), target: settingsOf(existing.filter(isFollowed)) }
-  await merge(mirror, 'acls', sides, async (changes) => {
-    const pick = (permission: Acl['permission'], value: 1 | null) =>
-      [...changes]
-        .flatMap(([key, change]) => (change === value ? (byKey.get(key) ?? []) : []))
-        .filter((acl) => acl.permission === permission)
-    // In this order, no intermediate state allows what both the old and the new one deny.
-    await inChunks(pick('DENY', 1), (chunk) => acls.create(chunk))
-    await inChunks(pick('ALLOW', 1), (chunk) => acls.create(chunk))
-    await inChunks(pick('ALLOW', null), (chunk) => acls.delete(chunk))
-    await inChunks(pick('DENY', null), (chunk) => acls.delete(chunk))
+  const remaining = await syncSettings(mirror, {
+    kind: 'acls',
+    source: settingsOf(originals),
+    target: settingsOf(existing),
+    async apply(changes) {
+      const pick = (permission: Acl['permission'], value: 1 | null) =>
+        [...changes]
+          .flatMap(([key, change]) => (change === value ? (byKey.get(key) ?? []) : []))
+          .filter((acl) => acl.permission === permission)
+      // In this order, no intermediate state allows what both the old and the new one deny.
+      await inChunks(pick('DENY', 1), (chunk) => acls.create(chunk))
+      await inChunks(pick('ALLOW', 1), (chunk) => acls.create(chunk))
+      await inChunks(pick('ALLOW', null), (chunk) => acls.delete(chunk))
+      await inChunks(pick('DENY', null), (chunk) => acls.delete(chunk))
+      return []
+    },
   })
-  return []
+  // The ACLs of a topic that was removed from the mirror are no longer selected, but still equal.
+  const inSource = settingsOf(all)
+  const differences = [...remaining.changes].filter(
+    ([key, value]) => value !== null || !inSource.has(key),
+  )
+  return listedBySubject(
+    differences.map(([key, value]) => {
+      const acl = byKey.get(key) as Acl
+      const side = value === null ? 'target' : 'source'
+      const subject = `ACLs are not copied after a promotion; only the ${side} has these of ${acl.principal}`
+      return [subject, formatAcl(acl)]
+    }),
+  )
 }
 
 /** Undefined if the cluster has no authorizer. */
-async function listAcls({ admin }: Client): Promise<Acl[] | undefined> {
-  try {
-    return await admin.acls.list()
-  } catch (error) {
-    if (hasKafkaError(error, SECURITY_DISABLED)) return undefined
-    throw error
-  }
+function aclsOf({ acls }: ClusterSnapshot): readonly Acl[] | undefined {
+  return hasKafkaError(acls, SECURITY_DISABLED) ? undefined : required(acls)
+}
+
+function formatAcl({ permission, operation, resourceType, resourceName, patternType, host }: Acl) {
+  const name = patternType === 'PREFIXED' ? `${resourceName}*` : resourceName
+  return `${permission} ${operation} on ${resourceType} ${name}${host === '*' ? '' : ` from ${host}`}`
 }
 
 /** Omits the ACLs of topics and groups that the mirror cannot select. */
@@ -91,33 +106,42 @@ function covers({ patternType, resourceName }: Acl, name: string): boolean {
 }
 
 /** No API reveals a SCRAM credential (KIP-554). */
-async function missingUsers(source: Client, target: Client): Promise<string[]> {
-  const users = await source.admin.users.list()
-  if (users.length === 0) return []
-  const existing = new Set((await target.admin.users.list()).map(({ name }) => name))
-  const missing = users.map(({ name }) => name).filter((name) => !existing.has(name))
+function missingUsers({ source, target }: Comparison): string[] {
+  const users = new Set(required(source.users))
+  const missing = users.size === 0 ? [] : [...users.difference(new Set(required(target.users)))]
   return listed('SCRAM passwords cannot be copied; create these users with naru user', missing)
 }
 
-async function copyQuotas(mirror: Mirror, source: Client): Promise<string[]> {
+async function copyQuotas(mirror: Mirror, { source, target }: Comparison): Promise<string[]> {
   const { quotas } = mirror.context.target.admin
-  const originals = quotaSettings(await source.admin.quotas.list())
+  if (source.quotas === undefined || target.quotas === undefined) return []
+  const originals = quotaSettings(required(source.quotas))
   const isSupported = (key: string) => clientQuotaKeys.some((name) => name === parseQuota(key).name)
-  const supported = new Map([...originals].filter(([key]) => isSupported(key)))
-  const sides = { source: supported, target: quotaSettings(await quotas.list()) }
-  const conflicts = await merge(mirror, 'quotas', sides, async (changes) => {
-    for (const [key, value] of changes) {
-      const { entity, name } = parseQuota(key)
-      await quotas.alter(entity, { [name]: value })
-    }
+  const remaining = await syncSettings(mirror, {
+    kind: 'quotas',
+    source: new Map([...originals].filter(([key]) => isSupported(key))),
+    target: quotaSettings(required(target.quotas)),
+    async apply(changes) {
+      const alter = ([key, value]: [string, number | null]) => {
+        const { entity, name } = parseQuota(key)
+        return quotas.alter(entity, { [name]: value })
+      }
+      await mapConcurrently(changes, concurrentQuotas, alter)
+      return []
+    },
   })
   const unsupported = [
     ...[...originals.keys()].filter((key) => !isSupported(key)).map(formatQuota),
-    ...(await source.admin.quotas.listAddresses()).map((ip) => `IP address ${ip ?? '<default>'}`),
+    ...(required(source.quotaAddresses) ?? []).map((ip) => `IP address ${ip ?? '<default>'}`),
   ]
+  const changed = Array.from(remaining.changes.keys(), formatQuota)
   return [
     ...listed('The target does not support these quotas', unsupported),
-    ...listed('The target keeps its own value of these quotas', conflicts.map(formatQuota)),
+    ...listed(
+      'The target keeps its own value of these quotas',
+      remaining.conflicts.map(formatQuota),
+    ),
+    ...listed('Quotas are not copied after a promotion; these differ', changed),
   ]
 }
 
@@ -141,32 +165,6 @@ function formatQuota(key: string): string {
   return `${name} of ${parts.join(' and ')}`
 }
 
-/** Applies a merge, and remembers what it has written. Returns the conflicts. */
-async function merge(
-  { definition, context: { store } }: Mirror,
-  resource: Resource,
-  { source, target }: { source: Settings; target: Settings },
-  apply: (changes: Merge['changes']) => Promise<void>,
-): Promise<readonly string[]> {
-  const prefix = `${definition.id}/${resource}/`
-  const stored = [...store.copiedSettings].filter(([key]) => key.startsWith(prefix))
-  const copied = new Map(stored.map(([key, value]) => [key.slice(prefix.length), value]))
-  const { changes, conflicts } = mergeSettings(source, target, copied)
-  const remember = (entries: readonly (readonly [string, number | null])[]) =>
-    store.report(...entries.map(([key, value]) => store.copiedSettings.record(prefix + key, value)))
-  // An addition is remembered first, so that it can be revoked even after a crash.
-  await inChunks(
-    [...changes].filter(([key]) => !target.has(key)),
-    remember,
-  )
-  await apply(changes)
-  await inChunks(
-    [...changes].filter(([key]) => target.has(key)),
-    remember,
-  )
-  return conflicts
-}
-
 /** A worker may deliberately lack the permissions, so a denial does not stop the mirror. */
 async function unlessDenied(consequence: string, work: () => Promise<string[]>): Promise<string[]> {
   try {
@@ -175,18 +173,7 @@ async function unlessDenied(consequence: string, work: () => Promise<string[]>):
     const isDenied = [CLUSTER_AUTHORIZATION_FAILED, UNSUPPORTED_VERSION].some((expected) =>
       hasKafkaError(error, expected),
     )
-    if (!isDenied) throw error
+    if (!isDenied && !NaruError.is(error, 'NARU_UNSUPPORTED')) throw error
     return [`${consequence}: ${messageOf(error)}`]
   }
-}
-
-async function inChunks<T>(items: readonly T[], work: (chunk: T[]) => Promise<unknown>) {
-  for (let from = 0; from < items.length; from += maxChunkLength)
-    await work(items.slice(from, from + maxChunkLength))
-}
-
-function listed(subject: string, names: readonly string[]): string[] {
-  if (names.length === 0) return []
-  const rest = names.length > maxListedNames ? ` and ${names.length - maxListedNames} more` : ''
-  return [`${subject}: ${names.toSorted().slice(0, maxListedNames).join(', ')}${rest}`]
 }

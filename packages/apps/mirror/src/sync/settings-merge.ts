@@ -1,6 +1,6 @@
-/** A three-way merge of ACLs or quotas, which changes only what the mirror has written itself. */
+/** A three-way merge of settings, which changes only what the mirror has written itself. */
 
-/** An ACL has the value 1. */
+/** An ACL has the value 1, and a config the checksum of its text. */
 export type Settings = ReadonlyMap<string, number>
 
 export interface Merge {

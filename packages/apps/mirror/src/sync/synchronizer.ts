@@ -36,14 +36,14 @@ async function syncOnce(mirror: Mirror, freshness: Freshness): Promise<SyncError
   required(comparison.target.topics)
   const results = await Promise.all([
     settle(syncTopics(mirror, comparison)),
-    settle(syncResources(mirror)),
+    settle(syncResources(mirror, comparison)),
     settle(syncOffsets(mirror, comparison, freshness)),
   ])
   const [topics, warnings] = results
   const error = results.find((result) => result instanceof Error)
   return {
     topics: known(topics) ?? {},
-    warnings: [...comparison.omissions, ...(known(warnings) ?? [])],
+    ...(!(warnings instanceof Error) && { warnings: [...comparison.omissions, ...warnings] }),
     lateWrites: comparison.topics.reduce((sum, topic) => sum + lateWritesOf(topic), 0),
     ...(error && { mirror: error.message }),
   }
@@ -59,9 +59,11 @@ async function syncOffsets(mirror: Mirror, comparison: Comparison, freshness: Fr
   if (error !== undefined) throw error
 }
 
-async function report({ definition, context, signal }: Mirror, errors: SyncErrors): Promise<void> {
+async function report({ definition, context, signal }: Mirror, pass: SyncErrors): Promise<void> {
   const { store, logger } = context
   const stored = store.syncErrors.get(definition.id)
+  // What the target lacks matters most once the source is lost, so a failed pass keeps that list.
+  const errors = { warnings: stored?.warnings ?? [], ...pass }
   if (signal.aborted || isDeepStrictEqual(stored, errors)) return
   const reason = errors.mirror ?? Object.values(errors.topics)[0]
   if (reason !== undefined) logger.warn('mirror-sync-failed', { mirror: definition.name, reason })

@@ -1,0 +1,25 @@
+import { listNames } from '../selection.ts'
+
+/** All warnings of a pass are stored in one record. */
+const maxSubjects = 50
+
+/** One warning that lists `names`, or none if there are no names. */
+export function listed(subject: string, names: readonly string[]): string[] {
+  return names.length === 0 ? [] : [`${subject}: ${listNames(names)}`]
+}
+
+/** One warning for each subject, so that a long list of one does not hide the others. */
+export function listedBySubject(
+  entries: readonly (readonly [subject: string, name: string])[],
+): string[] {
+  const warnings = [...Map.groupBy(entries, ([subject]) => subject)]
+    .flatMap(([subject, group]) =>
+      listed(
+        subject,
+        group.map(([, name]) => name),
+      ),
+    )
+    .sort()
+  const rest = warnings.splice(maxSubjects)
+  return rest.length === 0 ? warnings : [...warnings, `${rest.length} similar warnings are omitted`]
+}
