@@ -39,7 +39,8 @@ export const definitionShape = Type.Object({
   ...mirrorRequest.properties,
   /** Distinguishes a mirror from a deleted one of the same name. */
   id: Type.String(),
-  mode: Type.Union(modes.map((mode) => Type.Literal(mode))),
+  /** Only `reverse` creates a rollback, which appends to the original topics on Apache Kafka. */
+  mode: Type.Union([...modes, 'rollback' as const].map((mode) => Type.Literal(mode))),
   groups: Type.Array(Type.String()),
   excludedTopics: Type.Array(Type.String()),
   /** Remembers a promotion when its topic, and with it the link, is removed from the mirror. */

@@ -8,6 +8,7 @@ import { kafkaErrors } from '@naru/model'
 import { hasKafkaError } from './errors.ts'
 import { offsetOf } from './logs.ts'
 import type { Mirror } from './mirror.ts'
+import { translatorOf } from './rollback/offset-pages.ts'
 import { type DeletedKeys, type Link, partitionKey } from './store.ts'
 import { mirrorStateOf } from './sync/topic-configs.ts'
 
@@ -34,8 +35,13 @@ export interface KeyComparison {
   readonly maxKeys?: number
 }
 
-export function describeDeletedKeys({ count, firstOffset }: DeletedKeys, { targetTopic }: Link) {
+export function describeDeletedKeys(
+  { count, firstOffset }: DeletedKeys,
+  { targetTopic, forks }: Link,
+) {
   const keys = count === 1 ? '1 key' : `${count} keys`
+  if (forks !== undefined)
+    return `Kafka has ${keys} that Naru lacks, the first at offset ${firstOffset}: Naru removed the tombstones before they were copied, or another producer wrote the keys. Promote with --force, and delete them on Kafka`
   return `The copy has ${keys} that the source has deleted, the first at target offset ${firstOffset}: the source removed the tombstones before they were copied. To copy the topic again, run naru topic delete ${targetTopic} on the target`
 }
 
@@ -58,6 +64,7 @@ export async function deletedKeysOf(
     async retainedFrom() {
       const start = await offsetOf(source, original, 'earliest')
       if (isPreserving || start === 0n) return start
+      if (link.forks) return translatorOf(mirror.context, { link, partition })(start)
       const { runs = [] } = store.checkpoints.get(partitionKey(link, partition)) ?? {}
       const run = runs.find(([first, , count]) => first + count > start)
       return BigInt(run ? run[1] + Math.max(0, Number(start) - run[0]) : Number.MAX_SAFE_INTEGER)

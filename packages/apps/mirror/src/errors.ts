@@ -1,5 +1,6 @@
 import { NaruError } from '@naru/client'
 import { isError, type KafkaError } from '@naru/model'
+import type { Link } from './store.ts'
 
 export const failbackGuide = 'docs/guides/RECOVERY.md#failback'
 
@@ -7,13 +8,20 @@ export const failbackGuide = 'docs/guides/RECOVERY.md#failback'
 export class DivergenceError extends Error {
   override readonly name = 'DivergenceError'
 
-  constructor(reason: string) {
-    super(`${reason}. To copy the topic again, delete it on the target`)
+  readonly reason: string
+
+  /** The target of a rollback is the original, so deleting it is no remedy. */
+  constructor(reason: string, link?: Link) {
+    const remedy = link?.forks
+      ? 'Kafka keeps what has been copied'
+      : 'To copy the topic again, delete it on the target'
+    super(`${reason}. ${remedy}`)
+    this.reason = reason
   }
 }
 
-export function recreatedError(topic: string): DivergenceError {
-  return new DivergenceError(`Source topic ${topic} was deleted and recreated`)
+export function recreatedError(link: Link): DivergenceError {
+  return new DivergenceError(`Source topic ${link.topic} was deleted and recreated`, link)
 }
 
 export function deletedError(topic: string): Error {

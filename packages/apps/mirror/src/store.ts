@@ -15,6 +15,14 @@ import { definitionShape, resourceList } from './definition.ts'
 export const configTopic = '_mirror-configs'
 export const stateTopic = '_mirror-state'
 
+/** Where the logs of a rollback depart from each other. */
+const forkShape = Type.Object({
+  /** The first offset that applications have written on Naru. */
+  source: Type.Integer(),
+  /** Both logs are the same below this offset. */
+  target: Type.Integer(),
+})
+
 /** Binds a target topic to the source topic that it copies. */
 const linkShape = Type.Object({
   mirror: Type.String(),
@@ -29,6 +37,8 @@ const linkShape = Type.Object({
   isPromoted: Type.Boolean(),
   /** The number of times that the direction of copying has been reversed. Default: 0. */
   epoch: Type.Optional(Type.Integer()),
+  /** Set in a rollback only. By partition, without those that were added after the promotion. */
+  forks: Type.Optional(Type.Array(forkShape)),
 })
 
 /** What a partition had copied when its promotion began. It may have copied more since. */
@@ -70,10 +80,30 @@ const demotionShape = Type.Object({
   partitions: Type.Array(divergenceShape),
 })
 
+const runsShape = Type.Array(Type.Tuple([Type.Integer(), Type.Integer(), Type.Integer()]))
+
+export const offsetPageShape = Type.Object({
+  runs: runsShape,
+  /** In a rollback, maps the first source offsets of earlier pages to their addresses. */
+  pages: Type.Optional(runsShape),
+})
+
+/** See `rollback/foreign-records.ts`. Offsets are the target's. */
+const foreignRecordsShape = Type.Object({
+  count: Type.Integer(),
+  first: Type.Integer(),
+  last: Type.Integer(),
+  /** The ranges that have yet to be counted. Ends are exclusive. */
+  gaps: Type.Array(Type.Tuple([Type.Integer(), Type.Integer()])),
+})
+
 const checkpointShape = Type.Object({
   offset: Type.Integer(),
   leaderEpoch: Type.Integer(),
-  runs: Type.Array(Type.Tuple([Type.Integer(), Type.Integer(), Type.Integer()])),
+  ...offsetPageShape.properties,
+  foreign: Type.Optional(foreignRecordsShape),
+  /** The offsets that the source deleted before they were copied, all of them below `end`. */
+  skipped: Type.Optional(Type.Object({ count: Type.Integer(), end: Type.Integer() })),
 })
 
 const failureShape = Type.Object({ message: Type.String(), isPermanent: Type.Boolean() })
@@ -117,6 +147,9 @@ export type StoredPromotion = Static<typeof promotionShape>
 export type Divergence = Static<typeof divergenceShape>
 export type Demotion = Static<typeof demotionShape>
 export type Checkpoint = Static<typeof checkpointShape>
+export type Fork = Static<typeof forkShape>
+export type OffsetPage = Static<typeof offsetPageShape>
+export type ForeignRecords = Static<typeof foreignRecordsShape>
 export type PartitionFailure = Static<typeof failureShape>
 export type DeletedKeys = Static<typeof deletedKeysShape>
 export type Audit = Static<typeof auditShape>
@@ -166,9 +199,28 @@ export function linkKey({ mirror, topic }: Pick<Link, 'mirror' | 'topic'>): stri
   return `${mirror}/${topic}`
 }
 
-/** Keyed by topic id, so that a recreated target topic starts without state. */
-export function partitionKey({ targetTopicId }: Link, partition: number): string {
-  return `${targetTopicId}/${partition}`
+/**
+ * Keyed by topic id, so that a recreated target topic starts without state. The rollback of a
+ * second migration has the same target topic, but another source topic.
+ */
+export function partitionKey({ topicId, targetTopicId, forks }: Link, partition: number): string {
+  return `${targetTopicId}/${partition}${forks === undefined ? '' : `/${topicId}`}`
+}
+
+/** Undefined unless the link belongs to a rollback. */
+export function forkOf({ forks }: Link, partition: number): Fork | undefined {
+  return forks && (forks[partition] ?? { source: 0, target: 0 })
+}
+
+/** Until its first transaction, a rollback is at its fork. */
+export function checkpointOf(
+  { checkpoints }: Pick<Store, 'checkpoints'>,
+  link: Link,
+  partition: number,
+): Checkpoint | undefined {
+  const fork = forkOf(link, partition)
+  const stored = checkpoints.get(partitionKey(link, partition))
+  return stored ?? (fork && { offset: fork.source, leaderEpoch: -1, runs: [] })
 }
 
 export class Store {
@@ -180,7 +232,7 @@ export class Store {
   readonly promotions = promotionTable()
   /** By target topic id. */
   readonly demotions = new Table('demotion', demotionShape)
-  /** By {@link partitionKey}. Only prefixed mirrors have checkpoints. */
+  /** By {@link partitionKey}. Preserving mirrors have no checkpoints. */
   readonly checkpoints = new Table('checkpoint', checkpointShape)
   /** The failures of partitions, by {@link partitionKey}. */
   readonly failures = new Table('failure', failureShape)

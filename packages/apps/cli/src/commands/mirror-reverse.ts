@@ -6,6 +6,7 @@ import {
   resolveUserPath,
   successLine,
   type View,
+  warn,
 } from '@naru/cli-kit'
 import { dryRunOption, examples, yesOption } from '@naru/cli-kit/program'
 import type { Reversal } from '@naru/mirror'
@@ -32,11 +33,14 @@ const view: View<Reversal> = {
         row.resumeOffsets.map((resumeOffset, partition) => ({ partition, resumeOffset })),
     },
     { name: 'resets', type: 'object[]', in: 'json', value: ({ resets }) => resets },
+    { name: 'warnings', type: 'string[]', in: 'json', value: ({ warnings }) => warnings },
   ],
 }
 
 export const command = mirrorCommand('reverse', view, 5)
-  .description("fail back: copy promoted topics to their former source, the workers' cluster")
+  .description(
+    "fail or roll back: copy promoted topics to their former source, the workers' cluster",
+  )
   .argument('<name>')
   .argument('[topics...]')
   .requiredOption('--source <host:port>', 'brokers of the cluster that has promoted the topics')
@@ -54,7 +58,7 @@ command.action(async (name, topics, options) => {
   const { format, source, dryRun = false } = options
   const sourceConfig = options.sourceConfig && resolveUserPath(options.sourceConfig)
   const plan = `reverse ${topics.join(', ') || 'all promoted topics'} of mirror ${name}`
-  const prompt = `Make them read-only, and replace what ${source} lacks with its records? (y/n)`
+  const prompt = `Copy them from ${source}? On Naru, that makes them read-only and replaces what the source lacks; on Apache Kafka, it only appends (y/n)`
   await confirm(options, plan, { expectedInput: 'y', prompt })
   const rows = await callMirror<Reversal[]>(options, plan, {
     method: 'POST',
@@ -63,6 +67,7 @@ command.action(async (name, topics, options) => {
   })
   const text = () => rows.flatMap((row) => linesOf(row, dryRun)).join('')
   await printRows(view, rows, { format, text, document: { applied: !dryRun } })
+  for (const warning of rows.flatMap(({ warnings }) => warnings)) warn(warning)
 })
 
 function linesOf({ topic, savedRecords, savedTopic, resets }: Reversal, dryRun: boolean): string[] {

@@ -1,6 +1,7 @@
 /** The comparison of a mirror's clusters, which drives synchronization, status and promotion. */
 import { type Definition, selectsGroup, selectsTopic, targetTopicOf } from '../definition.ts'
 import { linksOf, type Mirror } from '../mirror.ts'
+import { completeComparison } from '../rollback/comparison.ts'
 import { configTopic, linkTable, readTables } from '../store.ts'
 import { compareGroups, type GroupComparison } from './group-comparison.ts'
 import { known, required, settle } from './result.ts'
@@ -18,6 +19,8 @@ export interface Comparison {
   readonly groups: readonly GroupComparison[]
   /** What the mirror leaves out, as sentences. */
   readonly omissions: readonly string[]
+  /** In a rollback, the records that other producers have written on Kafka. */
+  readonly foreignRecords?: number
 }
 
 export interface ComparisonOptions {
@@ -88,7 +91,11 @@ export async function compareClusters(
   const observation = { definition, links, store, source, target, lineage, nowMs: clock.now() }
   const { topics, omissions } = compareTopics(observation)
   const compared = { topics, groups: compareGroups(observation, topics), omissions }
-  return { definition, readAtMs, source, target, ...compared }
+  const comparison = { definition, readAtMs, source, target, ...compared }
+  if (definition.mode !== 'rollback') return comparison
+  const completed = await completeComparison(mirror, comparison, deadlineOf('target', timeoutMs))
+  signal.throwIfAborted()
+  return completed
 }
 
 export async function readLineage(mirror: Mirror, snapshot: ClusterSnapshot): Promise<Lineage> {

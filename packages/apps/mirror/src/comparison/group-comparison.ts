@@ -106,6 +106,8 @@ function translateOffset(
   // Once a promotion has begun, the log may end with local records.
   if (definition.mode === 'preserve')
     return mirrorState === 'mirroring' ? { ...common, offset: min(offset, copy.end) } : undefined
+  // Left to `completeComparison`, which reads the offset map.
+  if (definition.mode === 'rollback') return undefined
   const runs = store.checkpoints.get(key)?.runs ?? []
   // Below the log start, a consumer would apply `auto.offset.reset` and might skip to the end.
   return { ...common, offset: max(BigInt(translate(runs, Number(offset))), copy.start) }

@@ -5,7 +5,7 @@ import { type Definition, selectsTopic, targetTopicOf } from '../definition.ts'
 import { deletedError, recreatedError } from '../errors.ts'
 import { partitionsOf } from '../mirror.ts'
 import { selectionWarnings } from '../selection.ts'
-import { type Link, partitionKey, type Store } from '../store.ts'
+import { checkpointOf, type Link, type Store } from '../store.ts'
 import { configValue } from '../sync/topic-configs.ts'
 import { known, lookUp, type Result } from './result.ts'
 import type { ClusterSnapshot, LogBounds, TopicSnapshot } from './snapshot.ts'
@@ -80,11 +80,13 @@ export function compareTopics(observation: Observation) {
     if (!isLinked && !selectsTopic(definition, topic)) continue
     if (link === undefined && !named.has(topic)) {
       const copy = known(target.topics)?.get(targetTopicOf(definition, topic))
-      if (copy?.name === topic && serviceTopics.test(topic)) {
+      if ((copy?.name === topic || definition.mode === 'rollback') && serviceTopics.test(topic)) {
         omissions.push(`Topic ${topic} is not copied, because the target's services have their own`)
         continue
       }
       const upstream = known(lineage)
+      // A rollback has created the source topic from the target's.
+      if (upstream?.links.get(topic)?.some((l) => l.forks && l.topicId === copy?.topicId)) continue
       if (upstream !== undefined && originsOf(definition, upstream, topic) === undefined) continue
     }
     topics.push(compareTopic(observation, topic, isLinked ? link : undefined))
@@ -123,7 +125,7 @@ function compareTopic(observation: Observation, topic: string, link?: Link): Top
   if (link === undefined)
     return { ...common, phase: 'new', error: firstError(original, target), partitions: [] }
   if (!(original instanceof Error) && original.topicId !== link.topicId)
-    original = recreatedError(topic)
+    original = recreatedError(link)
   const isLinked = target instanceof Error || target?.topicId === link.targetTopicId
   const copy = isLinked ? target : deletedError(targetTopic)
   const phase = phaseOf(observation, link)
@@ -142,8 +144,8 @@ function compareTopic(observation: Observation, topic: string, link?: Link): Top
 
 function phaseOf({ definition, lineage }: Observation, link: Link): TopicComparison['phase'] {
   if (!link.isPromoted) return selectsTopic(definition, link.topic) ? 'active' : 'removed'
-  const isReversal = ({ topicId, epoch = 0 }: Link) =>
-    topicId === link.targetTopicId && epoch > (link.epoch ?? 0)
+  const isReversal = ({ topicId, epoch = 0, forks }: Link) =>
+    topicId === link.targetTopicId && (forks !== undefined || epoch > (link.epoch ?? 0))
   return known(lineage)?.links.get(link.topic)?.some(isReversal) ? 'reversed' : 'promoted'
 }
 
@@ -154,7 +156,7 @@ function positionOf(
 ): bigint | undefined {
   if (definition.mode !== 'preserve') {
     // A checkpoint advances only with a record, so it may be missing or below the log start.
-    const checkpoint = store.checkpoints.get(partitionKey(link, partition))
+    const checkpoint = checkpointOf(store, link, partition)
     const start = known(source)?.start
     return checkpoint === undefined ? start : max(BigInt(checkpoint.offset), start ?? 0n)
   }

@@ -221,7 +221,7 @@ export class Copier {
     // A task that was dropped and created again may still have a write in flight.
     await this.#round
     const original = await source.admin.describeTopic(topic)
-    if (original.topicId !== link.topicId) throw recreatedError(topic)
+    if (original.topicId !== link.topicId) throw recreatedError(link)
     if ((await target.admin.findTopic(link.targetTopic))?.topicId !== link.targetTopicId)
       throw new Error(`Target topic ${link.targetTopic} was deleted`)
     // In this order, progress by another worker cannot look like a truncation.
@@ -294,7 +294,7 @@ export class Copier {
     task.sinceMs = clock.monotonic() + backoffMs(backoff, task.failures++)
     // A single failure is expected when a leader or an owner changes.
     if (task.failures === 1 && !isPermanent) return
-    const message = messageOf(error)
+    const message = messageOf(isPermanent ? new DivergenceError(error.reason, task.link) : error)
     const stored = this.#storedFailure(task)
     if (stored?.message === message || stored?.isPermanent) return
     const partition = formatPartition(task)

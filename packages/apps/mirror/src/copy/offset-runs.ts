@@ -5,16 +5,16 @@ export type Run = [source: number, target: number, count: number]
 
 export const maxRuns = 32
 
-/** Adds a copied record, in place. Offsets must increase. */
-export function addRecord(runs: Run[], source: number, target: number): void {
+/** Adds a copied record, in place. Offsets must increase. Drops a run beyond `limit`. */
+export function addRecord(runs: Run[], source: number, target: number, limit = maxRuns): void {
   const last = runs.at(-1)
   if (last !== undefined && source === last[0] + last[2] && target === last[1] + last[2]) last[2]++
-  else if (runs.push([source, target, 1]) > maxRuns) runs.splice(leastUseful(runs), 1)
+  else if (runs.push([source, target, 1]) > limit) runs.splice(leastUseful(runs), 1)
 }
 
-/** The target offset after the last copied record. */
-export function targetEndOf(runs: readonly Run[]): number {
-  const [, target = 0, count = 0] = runs.at(-1) ?? []
+/** The target offset after the last copied record, or else `start`. */
+export function targetEndOf(runs: readonly Run[], start = 0): number {
+  const [, target = start, count = 0] = runs.at(-1) ?? []
   return target + count
 }
 

@@ -1,5 +1,5 @@
 /** Copies committed records exactly once: a transaction holds them and their checkpoint. */
-import { assert, isAssertionFailure, max } from '@naru/base'
+import { assert, isAssertionFailure, max, min } from '@naru/base'
 import {
   type Client,
   formatPartition,
@@ -15,12 +15,25 @@ import {
   type StoredRecord,
 } from '@naru/records'
 import { deletedError } from '../errors.ts'
-import type { WorkerContext } from '../mirror.ts'
+import { offsetOf } from '../logs.ts'
+import { partitionsOf, type WorkerContext } from '../mirror.ts'
+import { countGaps, noForeignRecords, withGap } from '../rollback/foreign-records.ts'
+import { writePages } from '../rollback/offset-map.ts'
+import { pageWriter } from '../rollback/offset-pages.ts'
 import { shardOf } from '../shards.ts'
-import { type Checkpoint, partitionKey, stateTopic } from '../store.ts'
-import { changesToAccept, hasPolicy } from '../sync/topic-configs.ts'
+import {
+  type Checkpoint,
+  checkpointOf,
+  type Fork,
+  forkOf,
+  type Link,
+  linkKey,
+  partitionKey,
+  stateTopic,
+} from '../store.ts'
+import { changesToAccept, configValue, hasPolicy } from '../sync/topic-configs.ts'
 import { checkCopy, stableEndOf } from './checkpoint-check.ts'
-import { addRecord, targetEndOf } from './offset-runs.ts'
+import { addRecord, maxRuns, targetEndOf } from './offset-runs.ts'
 import type { CopyStrategy, MirroredPartition, PartitionCopy } from './strategy.ts'
 
 /** Until it expires or is fenced, the transaction of a dead worker blocks the state topic. */
@@ -33,6 +46,8 @@ const maxUncompressedBytes = 32 << 20
 interface Progress {
   readonly at: MirroredPartition
   readonly checkpoint: Checkpoint
+  /** Set in a rollback. */
+  readonly fork: Fork | undefined
   /** The configs of the target topic, when they were last read. */
   configs: readonly TopicConfigEntry[]
 }
@@ -126,20 +141,26 @@ export class PrefixedCopy implements CopyStrategy {
     const writer = this.#writerOf(at)
     // The checkpoint is final once the previous owner is fenced and its transaction has ended.
     await writer.ready
-    const copy = { topic: at.link.targetTopic, partition: at.partition }
+    const { link, partition } = at
+    const copy = { topic: link.targetTopic, partition }
+    const fork = forkOf(link, partition)
+    if (fork !== undefined) await this.#requireUnpromoted(link)
     // In this order, the checkpoint covers `stableEnd` even if another worker is writing.
-    const stableEnd = await stableEndOf(target, copy)
+    let stableEnd = await (fork === undefined
+      ? stableEndOf(target, copy)
+      : offsetOf(target, copy, 'latest', this.isolationLevel))
     await store.state.awaitTransactions()
     const initial = { offset: Number(sourceStart), leaderEpoch: -1, runs: [] }
-    const checkpoint = structuredClone(
-      store.checkpoints.get(partitionKey(at.link, at.partition)) ?? initial,
-    )
-    const configs = await target.admin.describeTopicConfigs(at.link.targetTopic)
-    const copiedEnd = BigInt(targetEndOf(checkpoint.runs))
+    const checkpoint: Checkpoint = structuredClone(checkpointOf(store, link, partition) ?? initial)
+    const configs = await target.admin.describeTopicConfigs(link.targetTopic)
+    const copiedEnd = BigInt(targetEndOf(checkpoint.runs, fork?.target))
+    // A rollback shares its topics with other producers, so it checks only its own records.
+    if (fork !== undefined) stableEnd = min(stableEnd, BigInt(targetEndOf(checkpoint.runs)))
     const isCompacted = hasPolicy(configs, 'compact')
     await checkCopy(target, copy, { copiedEnd, stableEnd, isCompacted })
-    const progress = { at, checkpoint, configs }
+    const progress = { at, checkpoint, configs, fork }
     const skippedOffsets = max(0n, sourceStart - BigInt(checkpoint.offset))
+    if (skippedOffsets > 0n) checkpoint.skipped = skippedBelow(checkpoint, Number(sourceStart))
     return {
       offset: BigInt(checkpoint.offset) + skippedOffsets,
       leaderEpoch: skippedOffsets > 0n ? -1 : checkpoint.leaderEpoch,
@@ -154,11 +175,19 @@ export class PrefixedCopy implements CopyStrategy {
     await Promise.allSettled(this.#writers.values().map(({ producer }) => producer.close()))
   }
 
+  /** Must follow the initialization of the writer; see {@link fenceCopies}. */
+  async #requireUnpromoted(link: Link): Promise<void> {
+    const { configs, links } = this.#context.store
+    await configs.awaitTransactions()
+    if (links.get(linkKey(link))?.isPromoted !== false)
+      throw new Error(`Topic ${link.topic} has been promoted`)
+  }
+
   #writerOf({ link, partition }: MirroredPartition): ShardWriter {
     const shard = shardOf(link.topic, partition)
     const current = this.#writers.get(shard)
     if (current !== undefined && current.failure === undefined) return current
-    const transactionalId = `naru-mirror-${link.mirror}-${shard}`
+    const transactionalId = transactionalIdOf(link, partition)
     const writer = new ShardWriter(this.#context.target, transactionalId, this.#compression)
     this.#writers.set(shard, writer)
     return writer
@@ -172,9 +201,16 @@ export class PrefixedCopy implements CopyStrategy {
     const { at, checkpoint } = progress
     const { link, partition } = at
     const target = { topic: link.targetTopic, partition }
+    const key = partitionKey(link, partition)
+    if (checkpoint.foreign !== undefined)
+      checkpoint.foreign = await countGaps(this.#context.target, target, checkpoint.foreign)
+    // The commit marker of the previous transaction precedes the first batch.
+    let markers = checkpoint.runs.length > 0 ? 1 : 0
+    // Half of the limit leaves room for the margin of `makeRoom`.
+    const limit = Number(configValue(progress.configs, 'max.message.bytes')) / 2
     for (const batches of fetched) {
       // One batch at a time, because decoded records take many times the memory of a fetch.
-      for (const batch of batchesOfRecords(batches.records())) {
+      for (const batch of batchesOfRecords(batches.records(), Math.min(limit, maxBatchBytes))) {
         const { records, bytes } = batch
         const { offset: first } = records[0] as StoredRecord
         assert(
@@ -187,15 +223,10 @@ export class PrefixedCopy implements CopyStrategy {
           throw new Error(`A record of ${bytes} bytes must be compressed`)
         }
         await this.#makeRoom(progress, batch)
-        let targetOffset = Number(await transaction.sendBatch(target, records))
-        const copiedEnd = targetEndOf(checkpoint.runs)
-        // Retriable, because the whole shard fails with this error. `resume` stops the partition.
-        if (targetOffset < copiedEnd) {
-          throw new Error(
-            `Target partition ${formatPartition(target)} must continue at offset >= ${copiedEnd}, got ${targetOffset}`,
-          )
-        }
-        for (const { offset } of records) addRecord(checkpoint.runs, Number(offset), targetOffset++)
+        const targetOffset = Number(await transaction.sendBatch(target, records))
+        addBatch(progress, records, { targetOffset, markers })
+        markers = 0
+        await writePages(checkpoint, pageWriter(transaction, key))
       }
       checkpoint.offset = Number(batches.nextOffset)
       checkpoint.leaderEpoch = batches.leaderEpoch
@@ -203,7 +234,7 @@ export class PrefixedCopy implements CopyStrategy {
     // The producer writes by name, and a recreated topic must be copied from the start.
     const { topicId } = await this.#context.target.topic(link.targetTopic, { create: false })
     if (topicId !== link.targetTopicId) throw deletedError(link.targetTopic)
-    const record = this.#context.store.checkpoints.record(partitionKey(link, partition), checkpoint)
+    const record = this.#context.store.checkpoints.record(key, checkpoint)
     await transaction.send({ ...record, topic: stateTopic, partition: 0 })
   }
 
@@ -214,13 +245,61 @@ export class PrefixedCopy implements CopyStrategy {
     // The margin covers the batch header, and a codec that expands its input.
     const needs = {
       bytes: bytes + (bytes >> 5) + 1024,
-      hasAllKeys: records.every(({ key }) => key !== null),
+      // A rollback fails instead of changing a cleanup policy, which could delete Kafka's records.
+      hasAllKeys: progress.fork !== undefined || records.every(({ key }) => key !== null),
     }
     if (Object.keys(changesToAccept(progress.configs, needs)).length === 0) return
     progress.configs = await admin.describeTopicConfigs(targetTopic)
     const changes = changesToAccept(progress.configs, needs)
     if (Object.keys(changes).length > 0) await admin.alterTopicConfigs(targetTopic, changes)
   }
+}
+
+/**
+ * Ends the copying of links that have been stored as promoted, even by a worker that is paused. Its
+ * open transaction is aborted, and it reads the links again before it begins another.
+ */
+export async function fenceCopies(target: Client, links: readonly Link[]): Promise<void> {
+  const ids = links.flatMap((link) => partitionsOf(link).map((p) => transactionalIdOf(link, p)))
+  await Promise.all(
+    Array.from(new Set(ids), async (transactionalId) => {
+      await using producer = target.producer({ transactionalId, transactionTimeoutMs })
+      await producer.initTransactions()
+    }),
+  )
+}
+
+function transactionalIdOf({ mirror, topic }: Link, partition: number): string {
+  return `naru-mirror-${mirror}-${shardOf(topic, partition)}`
+}
+
+/** All offsets that the source has deleted before they were copied, given its log start offset. */
+export function skippedBelow(
+  { offset, skipped = { count: 0, end: 0 } }: Checkpoint,
+  start: number,
+) {
+  return start > offset ? { count: skipped.count + start - offset, end: start } : skipped
+}
+
+/** Adds a written batch to the checkpoint. `markers` of the copy follow the previous batch. */
+function addBatch(
+  { at: { link, partition }, checkpoint, fork }: Progress,
+  records: readonly StoredRecord[],
+  { targetOffset, markers }: { readonly targetOffset: number; readonly markers: number },
+): void {
+  const copiedEnd = targetEndOf(checkpoint.runs, fork?.target)
+  // Retriable, because the whole shard fails with this error. `resume` stops the partition.
+  if (targetOffset < copiedEnd) {
+    throw new Error(
+      `Target partition ${formatPartition({ topic: link.targetTopic, partition })} must continue at offset >= ${copiedEnd}, got ${targetOffset}`,
+    )
+  }
+  if (fork !== undefined && targetOffset > copiedEnd + markers)
+    checkpoint.foreign = withGap(checkpoint.foreign ?? noForeignRecords, copiedEnd, targetOffset)
+  // A rollback keeps every run. A prefixed copy never has enough to fill a page.
+  const limit = fork === undefined ? maxRuns : Infinity
+  let next = targetOffset
+  for (const { offset } of records) addRecord(checkpoint.runs, Number(offset), next++, limit)
 }
 
 interface Batch {
@@ -230,13 +309,16 @@ interface Batch {
 }
 
 /** Regroups records by size, since a compressed source batch may exceed the target's limit. */
-function* batchesOfRecords(chunks: Iterable<readonly StoredRecord[]>): Generator<Batch> {
+function* batchesOfRecords(
+  chunks: Iterable<readonly StoredRecord[]>,
+  maxBytes: number,
+): Generator<Batch> {
   let batch: StoredRecord[] = []
   let batchBytes = 0
   for (const records of chunks) {
     for (const record of records) {
       const bytes = record.headers.reduce((sum, header) => sum + sizeOf(header), sizeOf(record))
-      if (batch.length > 0 && batchBytes + bytes > maxBatchBytes) {
+      if (batch.length > 0 && batchBytes + bytes > maxBytes) {
         yield { records: batch, bytes: batchBytes }
         batch = []
         batchBytes = 0

@@ -136,7 +136,7 @@ export function removeTopics(
   })
 }
 
-/** The links of a prefixed mirror remain: they prevent loops, and let a successor resume. */
+/** Links with checkpoints remain: they prevent loops, and let a successor resume. */
 export async function deleteMirror({ store, target }: WorkerContext, name: string): Promise<void> {
   const topicIds = new Set((await target.admin.listTopics()).map(({ topicId }) => topicId))
   await store.update(() => {

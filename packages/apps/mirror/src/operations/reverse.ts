@@ -19,6 +19,7 @@ import {
   storedDemotion,
 } from '../failback/demotion.ts'
 import { linksOf, Mirror, partitionsOf, type WorkerContext } from '../mirror.ts'
+import { planRollback, startRollback } from '../rollback/start.ts'
 import {
   configTopic,
   copiedSettingTable,
@@ -57,6 +58,8 @@ export interface Reversal {
   /** By partition, the offset from which the mirror copies. Empty for a topic that was missing. */
   readonly resumeOffsets: readonly number[]
   readonly resets: readonly GroupReset[]
+  /** In a rollback to Apache Kafka, the records that Kafka has and Naru lacks. */
+  readonly warnings: readonly string[]
 }
 
 /** The mirror in the original direction, as the workers of the current primary have stored it. */
@@ -71,15 +74,15 @@ export async function reverse(
   name: string,
   { dryRun = false, ...request }: Static<typeof reversalRequest>,
 ): Promise<Reversal[]> {
-  if (!(await isNaru(context.target)))
-    throw new HttpError(422, 'Only a Naru cluster can be truncated and mirrored to again')
-  const blank = defineMirror(context, { ...request, name, topics: [] })
+  const mode = (await isNaru(context.target)) ? 'preserve' : 'rollback'
+  const blank: Definition = { ...defineMirror(context, { ...request, name, topics: [] }), mode }
   await validateMirror(context, blank)
   await using connection = new Mirror(context, blank)
   await requireOtherCluster(connection)
   const original = await readOriginal(await connection.source(), name, request.topics)
   const definitionOf = () => reversedDefinition(context, blank, original, request.topics)
   await using mirror = new Mirror(context, definitionOf())
+  if (mode === 'rollback') return await appendToKafka(mirror, { original, definitionOf, dryRun })
   const shared: DemotedTopic[] = []
   for (const promotion of original.promotions) shared.push(...(await toDemote(mirror, promotion)))
   const pending = shared.filter((topic) => !isReversed(mirror, topic))
@@ -109,7 +112,22 @@ export async function reverse(
     const { savedTopic = null, partitions = [] } = demotion ?? {}
     const savedRecords = partitions.reduce((sum, { records }) => sum + records, 0)
     const resumeOffsets = partitions.map(({ truncateTo }) => truncateTo)
-    return { topic, savedRecords, savedTopic, resumeOffsets, resets }
+    return { topic, savedRecords, savedTopic, resumeOffsets, resets, warnings: [] }
+  })
+}
+
+/** Apache Kafka cannot be truncated, so the mirror appends to its topics as they are. */
+async function appendToKafka(
+  mirror: Mirror,
+  request: { original: Original; definitionOf: () => Definition; dryRun: boolean },
+): Promise<Reversal[]> {
+  const starts = await planRollback(mirror, request.original.promotions).catch((cause: unknown) => {
+    throw new HttpError(409, messageOf(cause))
+  })
+  if (!request.dryRun) await startRollback(mirror, starts, request.definitionOf)
+  return starts.map(({ topic, link, warnings }) => {
+    const resumeOffsets = link?.forks?.map(({ source }) => source) ?? []
+    return { topic, savedRecords: 0, savedTopic: null, resumeOffsets, resets: [], warnings }
   })
 }
 
@@ -171,6 +189,9 @@ function reversedDefinition(
   const base = isSame ? existing : { ...blank, groups, excludedTopics }
   const names = promotions.map(({ link }) => link.topic)
   const wildcards = patterns.length > 0 ? [] : topics.filter((entry) => entry.includes('*'))
+  // Copying ACLs and quotas back would undo the revocations that keep producers away from Kafka.
+  if (blank.mode === 'rollback')
+    return { ...withTopics(base, [...wildcards, ...names]), include: existing?.include ?? [] }
   // Until its last topic is promoted, the original mirror still copies the included resources.
   const isCopiedThere = (definition?.include?.length ?? 0) > 0
   const included = isCopiedThere ? [] : promotions.flatMap(({ include }) => include)

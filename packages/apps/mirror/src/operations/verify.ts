@@ -4,12 +4,13 @@ import { max, min, sleep } from '@naru/base'
 import type { Client, TopicPartition } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import type { StoredRecord } from '@naru/records'
-import { compareClusters } from '../comparison/comparison.ts'
+import { type Comparison, compareClusters } from '../comparison/comparison.ts'
 import { isRequested } from '../definition.ts'
 import { deletedKeysOf, describeDeletedKeys } from '../deleted-keys.ts'
 import { failbackGuide, hasKafkaError, messageOf, recreatedError } from '../errors.ts'
 import { isSameRecord, offsetOf } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
+import { verifyRollback } from '../rollback/verify.ts'
 import { type Link, partitionKey } from '../store.ts'
 import { hasPolicy, mirrorStateOf } from '../sync/topic-configs.ts'
 
@@ -45,6 +46,8 @@ interface Subject {
   readonly link: Link
   readonly partition: number
   readonly isCompacted: boolean
+  /** Whether the source has copied the target since the promotion. */
+  readonly isReversed: boolean
 }
 
 export async function verify(
@@ -52,7 +55,9 @@ export async function verify(
   { links, patterns }: { readonly links: readonly Link[]; readonly patterns: readonly string[] },
   signal: AbortSignal,
 ): Promise<Verification[]> {
-  const uncopied = await uncopiedTopics(mirror, patterns, signal)
+  const comparison = await compareClusters(mirror, signal)
+  const uncopied = uncopiedTopics(mirror, comparison, patterns)
+  const phases = new Map(comparison.topics.map(({ topic, phase }) => [topic, phase]))
   const partitions = links.flatMap((link) =>
     partitionsOf(link).map((partition) => ({ link, partition })),
   )
@@ -60,18 +65,21 @@ export async function verify(
   const audits = new SerialQueue()
   const compared = await mapConcurrently(partitions, concurrency, (at) => {
     signal.throwIfAborted()
-    return verifyPartition(mirror, at, { audits, signal })
+    return verifyPartition(
+      mirror,
+      { ...at, isReversed: phases.get(at.link.topic) === 'reversed' },
+      { audits, signal },
+    )
   })
   return [...uncopied, ...compared]
 }
 
 /** The requested topics and partitions of the source that have no copy. */
-async function uncopiedTopics(
+function uncopiedTopics(
   mirror: Mirror,
+  { definition, topics }: Comparison,
   patterns: readonly string[],
-  signal: AbortSignal,
-): Promise<Verification[]> {
-  const { definition, topics } = await compareClusters(mirror, signal)
+): Verification[] {
   const errors = new Map(
     Object.entries(mirror.context.store.syncErrors.get(definition.id)?.topics ?? {}),
   )
@@ -90,7 +98,7 @@ async function uncopiedTopics(
 /** Covers what has been copied and what both clusters still retain. */
 async function verifyPartition(
   mirror: Mirror,
-  { link, partition }: { link: Link; partition: number },
+  { link, partition, isReversed }: Omit<Subject, 'isCompacted'>,
   { audits, signal }: { audits: SerialQueue; signal: AbortSignal },
 ): Promise<Verification> {
   const { store } = mirror.context
@@ -99,10 +107,11 @@ async function verifyPartition(
   try {
     const source = await mirror.source()
     if ((await source.admin.describeTopic(link.topic)).topicId !== link.topicId)
-      throw recreatedError(link.topic)
+      throw recreatedError(link)
     const configs = await source.admin.describeTopicConfigs(link.topic)
     const isCompacted = hasPolicy(configs, 'compact')
-    await compareRetained(mirror, { link, partition, isCompacted }, signal, () => records++)
+    const compareLogs = mirror.definition.mode === 'rollback' ? verifyRollback : compareRetained
+    await compareLogs(mirror, { link, partition, isCompacted, isReversed }, signal, () => records++)
     const failure = link.isPromoted ? undefined : store.failures.get(partitionKey(link, partition))
     if (failure?.isPermanent) return { ...original, records, error: failure.message }
     const deleted =
@@ -150,7 +159,10 @@ async function compareRetained(
   } while (spans.some(({ source: [from] }) => from < end))
 }
 
-async function spansOf(mirror: Mirror, { link, partition, isCompacted }: Subject): Promise<Span[]> {
+async function spansOf(
+  mirror: Mirror,
+  { link, partition, isCompacted, isReversed }: Subject,
+): Promise<Span[]> {
   const { target, store } = mirror.context
   const source = await mirror.source()
   const sourceStart = await offsetOf(source, { topic: link.topic, partition }, 'earliest')
@@ -170,8 +182,8 @@ async function spansOf(mirror: Mirror, { link, partition, isCompacted }: Subject
     const promoted = promotion?.link.epoch === link.epoch ? promotion?.partitions : undefined
     const copiedEnd = BigInt(promoted?.[partition]?.endOffset ?? min(end, sourceEnd))
     const copied = shifted(0n, min(copiedEnd, min(end, sourceEnd)), 0n)
-    // After a failback, the source copies the target, and its own mirror verifies that.
-    if ((await mirrorStateOf(source, link.topic)) === 'mirroring') return [copied]
+    // After a reversal, the source copies the target, and its own mirror verifies that.
+    if (isReversed) return [copied]
     const from = max(copiedEnd, sourceStart)
     const range = [max(from, targetStart), min(end, sourceEnd)] as const
     return [copied, { source: [from, sourceEnd], target: range, shift: 0n, isAfterPromotion: true }]

@@ -1,11 +1,12 @@
 /** Decides from a comparison what a promotion does to each group. */
 import { min, pluralize } from '@naru/base'
-import type { CommittedOffset } from '@naru/client'
+import { type CommittedOffset, formatPartition } from '@naru/client'
 import type { Comparison } from '../comparison/comparison.ts'
 import type { CopiedOffset, GroupComparison } from '../comparison/group-comparison.ts'
 import { known } from '../comparison/result.ts'
 import { type Definition, matches } from '../definition.ts'
-import { partitionKey } from '../store.ts'
+import { listNames } from '../selection.ts'
+import { forkOf, partitionKey } from '../store.ts'
 import { type Alignment, difference } from '../sync/group-alignment.ts'
 import type { PromotionRequest } from './protocol.ts'
 import { copiedEndOf, type LinkedTopic, type Obstacle, type Tables } from './topic-findings.ts'
@@ -72,14 +73,18 @@ function examineGroup(scope: Scope, group: GroupComparison, findings: GroupFindi
   if (error !== undefined) block(`cannot be read: ${error.message}`)
   if (error || group.source instanceof Error || group.target instanceof Error)
     return warn(describeStaleOffsets(scope, group))
-  const alignment = alignmentOf(scope, group)
+  const { untranslated, ...alignment } = alignmentOf(scope, group)
+  if (untranslated.length > 0)
+    block(
+      `has no exact position on the target in ${listNames(untranslated)}; see naru mirror status, or set its offsets yourself and pass --keep-groups ${groupId}`,
+    )
   const isChanged = alignment.commits.length + alignment.resets.length > 0
   if (isChanged && known(target?.members)?.length)
     return block(
       `has members on the target; stop them to give it the source's offsets, or keep its own with --keep-groups ${groupId}`,
     )
   if (isChanged) findings.alignments.push({ ...alignment, isQueue })
-  if (!scope.request.force) return
+  if (!scope.request.force || untranslated.length > 0) return
   const isComplete = group.topics.every((topic) => scope.topics.get(topic)?.error === undefined)
   warn(
     isComplete
@@ -100,7 +105,7 @@ function readersOf({ topics }: Scope, { source }: GroupComparison): number {
   }).length
 }
 
-function alignmentOf({ definition, tables, topics }: Scope, group: GroupComparison): Alignment {
+function alignmentOf({ definition, tables, topics }: Scope, group: GroupComparison) {
   // The offsets of a recreated or truncated source refer to other records.
   const isComparable = ({ topic, partition }: CommittedOffset) => {
     const { link, error } = topics.get(topic) ?? {}
@@ -119,7 +124,15 @@ function alignmentOf({ definition, tables, topics }: Scope, group: GroupComparis
     definition.mode === 'preserve'
       ? offsetsIn(group.source).map(preserved)
       : (known(group.translated) ?? []).filter(isComparable)
-  return difference(group.groupId, offsetsIn(group.target), desired)
+  const translated = new Set(desired.map(formatPartition))
+  const untranslated = offsetsIn(group.source)
+    .map(formatPartition)
+    .filter((at) => !translated.has(at))
+  // A rollback deletes nothing, so it leaves the offsets that only Kafka has.
+  const current = offsetsIn(group.target).filter(
+    (entry) => definition.mode === 'preserve' || translated.has(formatPartition(entry)),
+  )
+  return { ...difference(group.groupId, current, desired), untranslated }
 }
 
 function describeStaleOffsets({ definition, tables, topics }: Scope, group: GroupComparison) {
@@ -127,7 +140,9 @@ function describeStaleOffsets({ definition, tables, topics }: Scope, group: Grou
   const copied = tables.copiedOffsets.get(`${definition.name}/${groupId}`) ?? {}
   const hasOwn = known(known(target)?.offsets)?.some(({ topic, partition, offset }) => {
     const link = topics.get(topic)?.link
-    return link !== undefined && copied[partitionKey(link, partition)] !== Number(offset)
+    // Below the fork of a rollback, the group has the offsets with which it left Kafka.
+    if (link === undefined || offset <= (forkOf(link, partition)?.target ?? -1)) return false
+    return copied[partitionKey(link, partition)] !== Number(offset)
   })
   if (hasOwn)
     return "keeps offsets that it has committed on the target, because the source's are unavailable"

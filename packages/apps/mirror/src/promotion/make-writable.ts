@@ -1,4 +1,4 @@
-/** The last steps of the promotion of offset-preserving copies, for all topics together. */
+/** The last steps of a promotion, for all topics together. */
 
 import { isDeepStrictEqual } from 'node:util'
 import { mapConcurrently } from '@naru/async'
@@ -6,6 +6,7 @@ import { batchApi } from '@naru/client/internal'
 import { kafkaErrors, mirrorStateConfig } from '@naru/model'
 import { required, zip } from '../comparison/result.ts'
 import { readLogs } from '../comparison/snapshot.ts'
+import { fenceCopies } from '../copy/prefixed-copy.ts'
 import { hasKafkaError } from '../errors.ts'
 import { checksumAt } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
@@ -25,6 +26,7 @@ export async function recordEnds(
   signal: AbortSignal,
 ): Promise<void> {
   const { target, store } = mirror.context
+  if (mirror.definition.mode === 'rollback') return
   const copying = pending.filter(({ mirrorState }) => mirrorState === 'mirroring')
   const all = copying.flatMap(({ link }) =>
     partitionsOf(link).map((partition) => ({ link, topic: link.topic, partition })),
@@ -73,7 +75,11 @@ function ignoreDeleted(error: unknown): undefined {
 
 /** Cannot be undone. {@link recordEnds} must have succeeded. */
 export async function makeWritable(mirror: Mirror, plan: PromotionPlan): Promise<void> {
-  const { target, store } = mirror.context
+  const { target } = mirror.context
+  if (mirror.definition.mode === 'rollback') {
+    await markPromoted(mirror, plan)
+    return fenceCopies(target, plan.links)
+  }
   const readOnly = plan.pending.filter(({ mirrorState }) => mirrorState !== 'none')
   const setState = async (state: string | undefined) => {
     const changes = readOnly.map(({ topic }) => ({
@@ -87,6 +93,11 @@ export async function makeWritable(mirror: Mirror, plan: PromotionPlan): Promise
   await recordEnds(mirror, plan, mirror.signal)
   // The broker writes the promotion markers before it applies this change.
   await setState(undefined)
+  await markPromoted(mirror, plan)
+}
+
+async function markPromoted(mirror: Mirror, plan: PromotionPlan): Promise<void> {
+  const { store } = mirror.context
   await store.update(() => {
     const { definition, activeLinks } = mirror
     const names = new Set(plan.pending.map(({ topic }) => topic))

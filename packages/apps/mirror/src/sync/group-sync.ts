@@ -29,6 +29,8 @@ export interface GroupCommit {
 export async function syncGroups(mirror: Mirror, comparison: Comparison): Promise<GroupSyncResult> {
   for (const { groups } of [comparison.source, comparison.target])
     if (groups instanceof Error) return { unfinished: 'all', error: groups }
+  // A worker that has been paused since its comparison may have missed a promotion.
+  await mirror.context.store.configs.catchUp()
   const active = new Set(mirror.activeLinks.map(({ targetTopic }) => targetTopic))
   const unfinished = new Set<string>()
   const commits: GroupCommit[] = []

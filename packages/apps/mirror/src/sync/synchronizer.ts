@@ -44,7 +44,10 @@ async function syncOnce(mirror: Mirror, freshness: Freshness): Promise<SyncError
   return {
     topics: known(topics) ?? {},
     ...(!(warnings instanceof Error) && { warnings: [...comparison.omissions, ...warnings] }),
-    lateWrites: comparison.topics.reduce((sum, topic) => sum + lateWritesOf(topic), 0),
+    lateWrites: comparison.topics.reduce(
+      (sum, topic) => sum + lateWritesOf(topic),
+      comparison.foreignRecords ?? 0,
+    ),
     ...(error && { mirror: error.message }),
   }
 }

@@ -96,6 +96,7 @@ class TopicSync {
         partitions: original.partitions.length,
         origins,
         isPromoted: false,
+        ...(definition.mode === 'rollback' && { forks: [] }),
       }
       return [{ topic, compared, original, link }]
     })
@@ -106,6 +107,11 @@ class TopicSync {
     const state = configValue(required(configs), mirrorStateConfig)
     const isSuitable = (state === 'mirroring') === (this.#policy.mode === 'preserve')
     if (isSuitable && partitions.every((log) => required(log).end === 0n)) return
+    if (this.#policy.mode === 'rollback') {
+      throw new Error(
+        `Topic ${name} already exists on Kafka; run naru mirror reverse again if it has been promoted since, or else remove it from the mirror`,
+      )
+    }
     throw new Error(
       `Topic ${name} already exists on the target; delete it to mirror it, or fail back to it as described in ${failbackGuide}`,
     )
@@ -144,6 +150,8 @@ class TopicSync {
   }
 
   async #updateConfigs(plans: readonly Plan[]): Promise<void> {
+    // A shorter retention or another cleanup policy would delete records on Kafka.
+    if (this.#policy.mode === 'rollback') return
     const requests = this.#map(plans, ({ topic, compared, original, link }) => {
       if (this.#stored(link)?.isPromoted) return []
       const current = required(known(compared.target)?.configs ?? [])

@@ -105,7 +105,7 @@ function MirrorCard({
         rowKey={({ topic }) => topic}
         empty="No topic matches"
       />
-      <Commands name={name} isPromotable={mode === 'preserve'} />
+      <Commands name={name} isPromotable={mode !== 'prefixed'} />
     </Card>
   )
 }

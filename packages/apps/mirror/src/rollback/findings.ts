@@ -1,0 +1,63 @@
+/** Describes in what Kafka will differ from Naru after a rollback. */
+import { pluralize } from '@naru/base'
+import { formatPartition, type TopicPartition } from '@naru/client'
+import { known, type Result } from '../comparison/result.ts'
+import type { TopicComparison } from '../comparison/topic-comparison.ts'
+import type { ForeignRecords } from '../store.ts'
+import { configChanges, configValue } from '../sync/topic-configs.ts'
+import { describeForeignRecords, maxForeignRecords } from './foreign-records.ts'
+
+/** The offset of a group in one partition. */
+export interface Reader {
+  readonly groupId: string
+  readonly source: bigint
+  /** Undefined if the offset cannot be translated. */
+  readonly target: bigint | undefined
+}
+
+export function foreignFindings(
+  at: TopicPartition,
+  foreign: Result<ForeignRecords>,
+  readers: readonly Reader[],
+): string[] {
+  if (foreign instanceof Error)
+    return [`Cannot check ${formatPartition(at)} for other producers: ${foreign.message}`]
+  const { count, first, last } = foreign
+  if (count === 0) return []
+  const effects = readers.flatMap(({ groupId, target }) => {
+    if (target === undefined) return []
+    if (target <= first) return `group ${groupId} will read them`
+    const skipsAll = target > last && count < maxForeignRecords
+    return `group ${groupId} will skip ${skipsAll ? 'them' : `those below offset ${target}`}`
+  })
+  return [[describeForeignRecords(at, foreign), ...effects].join('; ')]
+}
+
+/** Consumed records are no loss: Kafka Streams deletes them from its repartition topics. */
+export function lossFindings(
+  at: TopicPartition,
+  { count, end }: { readonly count: number; readonly end: number },
+  readers: readonly Reader[],
+): string[] {
+  const isConsumed = readers.length > 0 && readers.every(({ source }) => source >= end)
+  if (count === 0 || isConsumed) return []
+  return [
+    `Naru has deleted ${pluralize(count, 'offset')} of ${formatPartition(at)} below offset ${end} before they were copied, so Kafka lacks their records`,
+  ]
+}
+
+/** A rollback copies no config to an existing topic, because a config can delete records. */
+export function configFindings({ topic, source, target }: TopicComparison): string[] {
+  const [naru, kafka] = [known(known(source)?.configs), known(known(target)?.configs)]
+  if (naru === undefined || kafka === undefined) return []
+  const changes = configChanges(naru, kafka, { mode: 'rollback', isNaruTarget: false })
+  const findings = Object.keys(changes).flatMap((name) => {
+    const [value, kept] = [configValue(naru, name), configValue(kafka, name)]
+    // An older Kafka does not know every config.
+    if (value === kept || kept === '') return []
+    return `Topic ${topic} keeps ${name}=${kept} on Kafka, but has ${value} on Naru`
+  })
+  if (configValue(kafka, 'message.timestamp.type') === 'LogAppendTime')
+    findings.push(`Topic ${topic} uses LogAppendTime, so its records get new timestamps on Kafka`)
+  return findings
+}
