@@ -360,6 +360,25 @@ tests:
         exp_samples:
           - { labels: '{alertname="NaruConnectWalRetained",connector="stopped"}', value: 1 }
 
+  - name: a mirror that falls behind, or whose source is written after a promotion
+    interval: 1m
+    input_series:
+      - { series: 'naru_mirror_lag_seconds{mirror="healthy"}', values: 6+0x20 }
+      - { series: 'naru_mirror_offset_age_seconds{mirror="healthy"}', values: 6+0x20 }
+      - { series: 'naru_mirror_late_writes{mirror="healthy"}', values: 0+0x20 }
+      - { series: 'naru_mirror_lag_seconds{mirror="slow"}', values: 0+60x20 }
+      - { series: 'naru_mirror_offset_age_seconds{mirror="slow"}', values: 0+60x20 }
+      - { series: 'naru_mirror_lag_seconds{mirror="denied"}', values: 6+0x20 }
+      - { series: 'naru_mirror_offset_age_seconds{mirror="denied"}', values: 0+60x20 }
+      - { series: 'naru_mirror_late_writes{mirror="promoted"}', values: 0+0x9 1+0x10 }
+    promql_expr_test:
+      - expr: count by (alertname, mirror) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="NaruMirrorLagging",mirror="slow"}', value: 1 }
+          - { labels: '{alertname="NaruMirrorOffsetsStale",mirror="denied"}', value: 1 }
+          - { labels: '{alertname="NaruMirrorLateWrites",mirror="promoted"}', value: 1 }
+
   - name: a mirror that fails or skips records
     interval: 1m
     input_series:

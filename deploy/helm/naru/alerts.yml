@@ -390,6 +390,28 @@ groups:
         annotations:
           summary: 'Mirror {{ $labels.mirror }} is not copying everything; see naru mirror status'
 
+      - alert: NaruMirrorLagging
+        expr: naru_mirror_lag_seconds > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} is more than five minutes behind its source'
+
+      - alert: NaruMirrorOffsetsStale
+        # Offsets cannot be newer than their records.
+        expr: naru_mirror_offset_age_seconds > 300 unless naru_mirror_lag_seconds > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} has group offsets that are more than five minutes old'
+
+      - alert: NaruMirrorLateWrites
+        expr: naru_mirror_late_writes > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The source of mirror {{ $labels.mirror }} has records that its promoted topics lack'
+
       - alert: NaruMirrorSkippedRecords
         # Not increase(): a worker that was down skips at startup, before its first scrape.
         expr: |
