@@ -260,6 +260,17 @@ it(
   maxRunMs,
 )
 
+it(
+  '`migration` copies, resumes and promotes its topics',
+  async () => {
+    const args = ['migration', '--topics', '4', '--groups', '2', '--seconds', '1', '--json']
+    const { code, stdout, stderr } = await bench(...args)
+    expect(code, stderr).toBe(0)
+    expect(JSON.parse(stdout).items.at(-1).measure).toBe('naru mirror promote')
+  },
+  maxRunMs,
+)
+
 it('`transactions` commits from concurrent producers', async () => {
   const args = ['--producers', '2', '--warm-up', '1ms', '--duration', '300ms', '--json']
   const { code, stdout, stderr } = await bench('transactions', ...args)

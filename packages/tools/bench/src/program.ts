@@ -24,6 +24,7 @@ export function program(): Program {
     iceberg: () => import('./commands/iceberg.ts'),
     shards: () => import('./commands/shards.ts'),
     platform: () => import('./commands/platform.ts'),
+    migration: () => import('./commands/migration.ts'),
     mirror: () => import('./commands/mirror.ts'),
     tiering: () => import('./commands/tiering.ts'),
     micro: () => import('./commands/micro.ts'),
