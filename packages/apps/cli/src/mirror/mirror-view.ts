@@ -1,5 +1,5 @@
-import { escapeText, type View } from '@naru/cli-kit'
-import type { GroupReset, MirrorStatus, TopicStatus } from '@naru/mirror'
+import { escapeText, formatAge, type View } from '@naru/cli-kit'
+import type { GroupReset, GroupStatus, MirrorStatus, TopicStatus } from '@naru/mirror'
 
 export const mirrorView: View<MirrorStatus> = {
   kind: 'MirrorList',
@@ -25,6 +25,23 @@ export const topicView: View<TopicRow> = {
     { name: 'lag', type: 'int64', value: ({ lag }) => (lag === null ? null : BigInt(lag)) },
     { name: 'error', type: 'string', in: 'json', value: ({ error }) => error },
     { name: 'partitions', type: 'object[]', in: 'json', value: ({ partitions }) => partitions },
+  ],
+}
+
+export const groupView: View<GroupStatus & { readonly mirror: string }> = {
+  kind: 'MirrorGroupList',
+  name: ({ group }) => group,
+  fields: [
+    { name: 'mirror', type: 'string', value: ({ mirror }) => mirror },
+    { name: 'group', type: 'string', value: ({ group }) => group },
+    { name: 'type', type: 'string', value: ({ type }) => type },
+    { name: 'sourceMembers', type: 'int32', value: ({ sourceMembers }) => sourceMembers },
+    { name: 'targetMembers', type: 'int32', value: ({ targetMembers }) => targetMembers },
+    {
+      name: 'offsetsFrom',
+      type: 'string',
+      value: (row) => formatAge(row.offsetAgeMs ?? undefined),
+    },
   ],
 }
 

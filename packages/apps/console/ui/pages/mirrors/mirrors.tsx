@@ -4,7 +4,7 @@ import { ServiceLoaded, useServiceQuery } from '../../components/service-page.ts
 import { Badge, Notice, State } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
 import { path } from '../../lib/api.ts'
-import { formatCount, formatList } from '../../lib/format.ts'
+import { formatCount, formatDuration, formatList } from '../../lib/format.ts'
 import { FlowLink } from '../flow/flow-link.tsx'
 import { AddTopics, CreateMirror } from './mirror-forms.tsx'
 
@@ -17,6 +17,14 @@ interface MirroredTopic {
   readonly partitions: readonly unknown[]
 }
 
+interface MirroredGroup {
+  readonly group: string
+  readonly type: string
+  readonly sourceMembers: number | null
+  readonly targetMembers: number | null
+  readonly offsetAgeMs: number | null
+}
+
 interface Mirror {
   readonly name: string
   readonly mode: string
@@ -24,6 +32,8 @@ interface Mirror {
   readonly patterns: readonly string[]
   readonly error: string | null
   readonly topics: readonly MirroredTopic[]
+  readonly groupStatuses: readonly MirroredGroup[]
+  readonly warnings: readonly string[]
 }
 
 const columns: Column<MirroredTopic>[] = [
@@ -48,6 +58,19 @@ const columns: Column<MirroredTopic>[] = [
     variant: 'number',
     sortBy: ({ lag }) => lag ?? 0,
     cell: ({ lag }) => formatCount(lag ?? undefined),
+  },
+]
+
+const groupColumns: Column<MirroredGroup>[] = [
+  { title: 'Group', sortBy: ({ group }) => group, cell: ({ group }) => group },
+  { title: 'Type', cell: ({ type }) => type },
+  { title: 'Source members', variant: 'number', cell: (row) => row.sourceMembers ?? '–' },
+  { title: 'Local members', variant: 'number', cell: (row) => row.targetMembers ?? '–' },
+  {
+    title: 'Age of offsets',
+    variant: 'number',
+    sortBy: ({ offsetAgeMs }) => offsetAgeMs ?? 0,
+    cell: ({ offsetAgeMs }) => (offsetAgeMs === null ? '–' : formatDuration(offsetAgeMs)),
   },
 ]
 
@@ -80,7 +103,7 @@ export function Mirrors() {
 }
 
 function MirrorCard({
-  mirror: { name, mode, source, patterns, error, topics },
+  mirror: { name, mode, source, patterns, error, warnings, topics, groupStatuses },
 }: {
   mirror: Mirror
 }) {
@@ -97,6 +120,13 @@ function MirrorCard({
   return (
     <Card title={name} actions={origin}>
       {error && <Notice>{error}</Notice>}
+      {warnings.length > 0 && (
+        <Notice tone="warn">
+          {warnings.map((warning) => (
+            <div key={warning}>{warning}</div>
+          ))}
+        </Notice>
+      )}
       <Table
         label={`Topics of ${name}`}
         prefix={`${name}-`}
@@ -105,6 +135,16 @@ function MirrorCard({
         rowKey={({ topic }) => topic}
         empty="No topic matches"
       />
+      {groupStatuses.length > 0 && (
+        <Table
+          label={`Groups of ${name}`}
+          prefix={`${name}-groups-`}
+          columns={groupColumns}
+          rows={groupStatuses}
+          rowKey={({ group }) => group}
+          empty="No group matches"
+        />
+      )}
       <Commands name={name} isPromotable={mode !== 'prefixed'} />
     </Card>
   )
