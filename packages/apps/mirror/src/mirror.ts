@@ -25,6 +25,7 @@ export class Mirror implements AsyncDisposable {
   readonly #initial: Definition
   readonly #closing = new AbortController()
   #source: Promise<Client> | undefined
+  #active: { readonly version: number; readonly links: readonly Link[] } | undefined
 
   constructor(context: WorkerContext, definition: Definition) {
     this.context = context
@@ -47,15 +48,15 @@ export class Mirror implements AsyncDisposable {
     return linksOf(this.context.store, this.#initial).filter((link) => link.targetTopicId !== '')
   }
 
-  /** The topics that are being copied. */
-  get activeLinks(): Link[] {
-    const { definition } = this
-    return this.links.filter((link) => !link.isPromoted && selectsTopic(definition, link.topic))
-  }
-
-  /** See {@link hasPromoted}. */
-  get hasPromoted(): boolean {
-    return hasPromoted(this.context.store, this.definition)
+  /** The topics that are being copied. The same array until the store's configs change. */
+  get activeLinks(): readonly Link[] {
+    const version = this.context.store.configVersion
+    if (this.#active === undefined || this.#active.version !== version) {
+      const { definition } = this
+      const isActive = (link: Link) => !link.isPromoted && selectsTopic(definition, link.topic)
+      this.#active = { version, links: this.links.filter(isActive) }
+    }
+    return this.#active.links
   }
 
   /** Connects on first use, and again after a failed attempt. */

@@ -50,7 +50,7 @@ const keys = {
     type: 'int',
     default: '5s',
     min: 1,
-    documentation: 'Pause between the passes that copy topics, configs and group offsets.',
+    documentation: 'Interval of the passes that copy topics, configs and group offsets.',
   },
   'storage.replication.factor': {
     type: 'int',

@@ -5,6 +5,8 @@ import type { GroupProtocol } from '@naru/client'
 /** Part of the stored state: a shard's transactional id fences the writers of its checkpoints. */
 const shardCount = 16
 
+export const allShards = Array.from({ length: shardCount }, (_, shard) => shard)
+
 /** The partitions of a topic fall into consecutive shards, and so spread evenly over workers. */
 export function shardOf(name: string, partition = 0): number {
   return (crc32c(Buffer.from(name)) + partition) % shardCount
@@ -16,9 +18,9 @@ export function shardProtocol(onAssigned: (shards: ReadonlySet<number>) => void)
     protocolType: 'mirror',
     protocols: () => [{ name: 'shards', metadata: Buffer.alloc(0) }],
     assign({ members }) {
-      const shards = Array.from({ length: shardCount }, (_, shard) => shard)
       const memberIds = members.map(({ memberId }) => memberId).sort()
-      const shardsOf = (index: number) => shards.filter((shard) => shard % members.length === index)
+      const shardsOf = (index: number) =>
+        allShards.filter((shard) => shard % members.length === index)
       return new Map(memberIds.map((memberId, index) => [memberId, Buffer.from(shardsOf(index))]))
     },
     onAssigned: ({ assignment }) => onAssigned(new Set(assignment)),

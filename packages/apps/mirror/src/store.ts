@@ -248,6 +248,8 @@ export class Store {
   readonly copiedSettings = copiedSettingTable()
   /** Holds `mirrors`, `links`, `promotions` and `demotions`, which change only through `writer`. */
   configs!: CompactedTopic
+  /** Increases with every record of `configs` that is applied. */
+  configVersion = 0
   writer!: FencedWriter
   state!: CompactedTopic
   #producer!: Producer
@@ -262,6 +264,7 @@ export class Store {
       const apply = (record: StoreRecord) => {
         for (const table of tables) table.apply(record)
         if (name !== configTopic) return
+        store.configVersion++
         store.#configChange?.resolve()
         store.#configChange = undefined
       }

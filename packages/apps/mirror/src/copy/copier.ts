@@ -7,8 +7,8 @@ import { firstLeaderEpochOf, historyOf } from '@naru/model'
 import { DivergenceError, messageOf, recreatedError } from '../errors.ts'
 import { offsetOf } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
-import { shardOf } from '../shards.ts'
-import { type PartitionFailure, partitionKey } from '../store.ts'
+import { allShards, shardOf } from '../shards.ts'
+import { type Link, type PartitionFailure, partitionKey } from '../store.ts'
 import { GapAudit, hasGap } from './gap-audit.ts'
 import type { CopyStrategy, MirroredPartition, PartitionCopy } from './strategy.ts'
 
@@ -17,7 +17,7 @@ const maxBackoffMs = 10_000
 /** A partition counts as healthy after running for this long. */
 const recoveryMs = 3000
 /** Bounds the requests and memory of a worker that takes over many partitions. */
-const maxResuming = 16
+const maxResuming = 64
 const fetchMaxBytes = 4 << 20
 
 interface Task extends MirroredPartition, TopicPartition {
@@ -47,6 +47,8 @@ export class Copier {
   readonly #ownsShard: (shard: number) => boolean
   readonly #tasks = new Map<string, Task>()
   #consumer: BatchConsumer | undefined
+  /** What the tasks were last derived from. */
+  #reconciled: { readonly links: readonly Link[]; readonly shards: string } | undefined
   #resuming = 0
   #isAuditing = false
   /** The writes in flight. */
@@ -152,8 +154,12 @@ export class Copier {
   }
 
   #reconcile(): void {
+    const links = this.#mirror.activeLinks
+    const shards = allShards.filter((shard) => this.#ownsShard(shard)).join()
+    if (links === this.#reconciled?.links && shards === this.#reconciled.shards) return
+    this.#reconciled = { links, shards }
     const owned = new Set<Task>()
-    for (const link of this.#mirror.activeLinks) {
+    for (const link of links) {
       for (const partition of partitionsOf(link)) {
         const { topic } = link
         if (!this.#ownsShard(shardOf(topic, partition))) continue
@@ -174,6 +180,8 @@ export class Copier {
     }
     for (const [key, task] of this.#tasks) {
       if (owned.has(task)) continue
+      // The task of a recreated copy is replaced in the next tick.
+      this.#reconciled = undefined
       this.#tasks.delete(key)
       this.#consumer?.unassign(task)
     }
@@ -303,7 +311,9 @@ export class Copier {
   }
 
   #clearRecovered(task: Task): void {
-    const runningMs = this.#mirror.context.clock.monotonic() - task.sinceMs
+    const { clock, store } = this.#mirror.context
+    if (task.failures === 0 && store.failures.size === 0) return
+    const runningMs = clock.monotonic() - task.sinceMs
     if (task.copy === undefined || runningMs < recoveryMs) return
     if (this.#consumer?.lag(task) === undefined) return
     task.failures = 0

@@ -11,6 +11,8 @@ import { syncResources } from './resource-sync.ts'
 import { syncTopics } from './topic-sync.ts'
 
 const tickMs = 250
+/** The share of the interval for which both clusters rest, however long a pass has taken. */
+const minPauseShare = 0.2
 
 /** Copies a mirror's metadata periodically and after every change of its definition. */
 export async function synchronize(mirror: Mirror, isOwner: () => boolean): Promise<void> {
@@ -21,9 +23,10 @@ export async function synchronize(mirror: Mirror, isOwner: () => boolean): Promi
   while (!mirror.signal.aborted) {
     if (isOwner() && (clock.monotonic() >= dueMs || synced !== mirror.definition)) {
       synced = mirror.definition
+      const startMs = clock.monotonic()
       const pass = await settle(syncOnce(mirror, freshness))
       await report(mirror, pass instanceof Error ? { topics: {}, mirror: pass.message } : pass)
-      dueMs = clock.monotonic() + syncIntervalMs
+      dueMs = Math.max(startMs + syncIntervalMs, clock.monotonic() + minPauseShare * syncIntervalMs)
     }
     await sleep(clock, tickMs, mirror.signal)
   }
