@@ -9,8 +9,9 @@ import type {
   TopicView,
 } from '@naru/client'
 import { type BulkOptions, batchApi } from '@naru/client/internal'
-import type { Acl, ClientQuota } from '@naru/model'
+import { type Acl, type ClientQuota, kafkaErrors } from '@naru/model'
 import type { Resource } from '../definition.ts'
+import { hasKafkaError } from '../errors.ts'
 import { known, type Result, required, settle, zip } from './result.ts'
 
 export interface LogBounds {
@@ -168,7 +169,9 @@ async function readGroups(
   )
   const byGroup = new Map([...zip(consumers, committed), ...zip(queues, positions)])
   const groups = zip(listed, members).map(([group, members]): [string, GroupSnapshot] => {
-    const offsets = byGroup.get(group) as GroupSnapshot['offsets']
+    const result = byGroup.get(group) as GroupSnapshot['offsets']
+    // The group may have expired since it was listed.
+    const offsets = hasKafkaError(result, kafkaErrors.GROUP_ID_NOT_FOUND) ? [] : result
     return [group.groupId, { ...group, isQueue: isQueue(group), members, offsets }]
   })
   return { groups: new Map(groups), groupConfigs: new Map(zip(configIds, configs)) }

@@ -7,6 +7,7 @@ import { lateWritesOf, type TopicComparison } from '../comparison/topic-comparis
 import type { Definition, Resource } from '../definition.ts'
 import { describeDeletedKeys } from '../deleted-keys.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
+import { listNames } from '../selection.ts'
 import { partitionKey, type Store } from '../store.ts'
 
 /** Offsets are the source's. A value is null if it is unknown. */
@@ -57,6 +58,8 @@ export interface MirrorStatus
 /** Short, because the status is needed most when the source is down. */
 const baseTimeoutMs = 4000
 const timeoutPerTopicMs = 10
+/** The time by which a pass may be late before the status warns. */
+const toleratedDelayMs = 60_000
 
 export async function statusOf(mirror: Mirror): Promise<MirrorStatus> {
   const { store } = mirror.context
@@ -77,6 +80,7 @@ export async function statusOf(mirror: Mirror): Promise<MirrorStatus> {
     ...comparison.omissions,
     ...(errors?.warnings ?? []),
     ...pendingAudits(mirror),
+    ...staleOffsetWarning(groupStatuses, mirror.context.syncIntervalMs),
     ...comparison.topics.flatMap(lateWriteWarning),
     ...(outage === undefined ? unreadableLogWarning(comparison) : []),
   ])
@@ -133,6 +137,16 @@ function groupStatus(group: GroupComparison, copying: ReadonlySet<string>): Grou
     targetMembers: countMembers(target),
     offsetAgeMs: isCopied ? offsetAgeMs : null,
   }
+}
+
+function staleOffsetWarning(groups: readonly GroupStatus[], syncIntervalMs: number): string[] {
+  const limitMs = syncIntervalMs + toleratedDelayMs
+  const stale = groups.filter(({ offsetAgeMs }) => (offsetAgeMs ?? 0) > limitMs)
+  if (stale.length === 0) return []
+  const names = listNames(stale.map(({ group }) => group))
+  return [
+    `The copied offsets of these groups are over ${Math.floor(limitMs / 1000)} s old: ${names}`,
+  ]
 }
 
 function lateWriteWarning(topic: TopicComparison): string[] {
