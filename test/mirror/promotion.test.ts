@@ -163,7 +163,7 @@ describe('an interrupted promotion', { timeout: 120_000 }, () => {
 })
 
 describe('the check of a promotion', { timeout: 120_000 }, () => {
-  it('names live groups, deleted topics and new topics together, and promotes nothing', async () => {
+  it('names live groups and deleted topics, copies new topics, and promotes nothing', async () => {
     await setUp('live')
     await using _member = await joinGroup(source, 'live')
     await source.admin.deleteTopic('live-2')
@@ -177,12 +177,9 @@ describe('the check of a promotion', { timeout: 120_000 }, () => {
     })
     const { code, stderr } = await run('promote', 'live', '--yes')
     expect(code).toBe(1)
-    for (const text of [
-      'Group live has 1 member on the source',
-      'naru mirror remove live live-2',
-      'live-3',
-    ])
+    for (const text of ['Group live has 1 member on the source', 'naru mirror remove live live-2'])
       expect(stderr).toContain(text)
+    expect(await target.admin.findTopic('live-3')).toBeDefined()
     expect(await statesOf('live')).toEqual(['mirroring', 'mirroring'])
   })
 

@@ -42,6 +42,11 @@ const concurrency = 8
 const markerWaitMs = 10_000
 const markerPollMs = 100
 
+/** The log start offset has passed a reader. */
+class OvertakenError extends Error {
+  override readonly name = 'OvertakenError'
+}
+
 interface Subject {
   readonly link: Link
   readonly partition: number
@@ -134,7 +139,6 @@ async function compareRetained(
 ): Promise<void> {
   const { link, partition, isCompacted } = subject
   const [source, { target }] = [await mirror.source(), mirror.context]
-  const startsOf = (all: readonly Span[]) => all.map((s) => [s.source[0], s.target[0]]).join()
   let spans = await spansOf(mirror, subject)
   const end = spans.at(-1)?.source[1] ?? 0n
   do {
@@ -151,10 +155,8 @@ async function compareRetained(
       }
       return
     } catch (error) {
-      if (!hasKafkaError(error, kafkaErrors.OFFSET_OUT_OF_RANGE)) throw error
-      const retained = await spansOf(mirror, subject)
-      if (startsOf(retained) === startsOf(spans)) throw error
-      spans = retained
+      if (!(error instanceof OvertakenError)) throw error
+      spans = await spansOf(mirror, subject)
     }
   } while (spans.some(({ source: [from] }) => from < end))
 }
@@ -222,8 +224,27 @@ async function* read(
   signal: AbortSignal,
 ): AsyncGenerator<StoredRecord, undefined> {
   if (from >= until) return
-  yield* client.consume(topic, { partitions: [partition], from, until, isolationLevel, signal })
+  const options = { partitions: [partition], from, until, isolationLevel, signal } as const
+  let next = from
+  const requireRetained = async () => {
+    if (next < until && next < (await offsetOf(client, { topic, partition }, 'earliest')))
+      throw new OvertakenError(
+        `Offset ${next} of ${topic}:${partition} was deleted before it was read`,
+      )
+  }
+  try {
+    for await (const record of client.consume(topic, options)) {
+      // A bounded reader begins at the log start if that has passed `from`.
+      if (next === from && record.offset > from) await requireRetained()
+      next = record.offset + 1n
+      yield record
+    }
+  } catch (error) {
+    if (hasKafkaError(error, kafkaErrors.OFFSET_OUT_OF_RANGE)) await requireRetained()
+    throw error
+  }
   signal.throwIfAborted()
+  await requireRetained()
 }
 
 /** Throws at the first difference. */
