@@ -1,4 +1,4 @@
-import { changeEach, resolveUserPath, successLine } from '@naru/cli-kit'
+import { changeEach, resolveUserPath, successLine, usageError } from '@naru/cli-kit'
 import { examples, ifNotExistsOption, Option, withCompletions } from '@naru/cli-kit/program'
 import type { MirrorStatus } from '@naru/mirror'
 import {
@@ -40,6 +40,7 @@ export const command = mirrorCommand('create', mirrorView)
 command.action((name, options) =>
   changeEach({ type: mirrorType, view: mirrorView, options }, [name], async () => {
     const { source, mode, topics, groups, include } = options
+    if (topics.length === 0) throw usageError('--topics must name at least one topic')
     const sourceConfig = options.sourceConfig && resolveUserPath(options.sourceConfig)
     const mirror = await callMirror<MirrorStatus>(options, `create mirror ${name}`, {
       method: 'POST',
