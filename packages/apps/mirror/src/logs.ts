@@ -4,10 +4,6 @@ import { crc32c, max } from '@naru/base'
 import type { Client, IsolationLevel, Position, TopicPartition } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
 import { type BatchHeader, batchesOf, type Record, readBatchHeader, recordsOf } from '@naru/records'
-import { type Mirror, partitionsOf } from './mirror.ts'
-import { type Link, partitionKey } from './store.ts'
-
-export type Offsets = ReadonlyMap<number, bigint>
 
 export interface Batch {
   readonly bytes: Buffer
@@ -29,19 +25,6 @@ export async function offsetOf(
   return (await client.offsets(topic, position, [partition], isolationLevel)).get(
     partition,
   ) as bigint
-}
-
-/** The next source offset that each partition will copy, if it is known. */
-export async function copiedUpTo({ definition, context }: Mirror, link: Link): Promise<Offsets> {
-  const partitions = partitionsOf(link)
-  if (definition.mode === 'preserve')
-    return context.target.offsets(link.topic, 'latest', partitions)
-  return new Map(
-    partitions.flatMap((partition) => {
-      const checkpoint = context.store.checkpoints.get(partitionKey(link, partition))
-      return checkpoint === undefined ? [] : [[partition, BigInt(checkpoint.offset)] as const]
-    }),
-  )
 }
 
 /** The batch that contains `offset`, unless compaction has removed its records. */
