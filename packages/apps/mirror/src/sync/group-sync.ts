@@ -25,8 +25,18 @@ export interface GroupCommit {
   readonly offsets: readonly CopiedOffset[]
 }
 
-/** Applies a comparison to the groups that have no members on the target. */
-export async function syncGroups(mirror: Mirror, comparison: Comparison): Promise<GroupSyncResult> {
+/**
+ * Applies a comparison to the groups that have no members on the target.
+ *
+ * `copiedBefore` is the table `copiedOffsets` from before the comparison. A group whose entry has
+ * changed since is left to the next pass. Otherwise a slow pass could read offset 90 on the source,
+ * find the final offset 100 that a promotion has set meanwhile, and take 90 for a rewind.
+ */
+export async function syncGroups(
+  mirror: Mirror,
+  comparison: Comparison,
+  copiedBefore: ReadonlyMap<string, unknown>,
+): Promise<GroupSyncResult> {
   for (const { groups } of [comparison.source, comparison.target])
     if (groups instanceof Error) return { unfinished: 'all', error: groups }
   // A worker that has been paused since its comparison may have missed a promotion.
@@ -41,6 +51,8 @@ export async function syncGroups(mirror: Mirror, comparison: Comparison): Promis
     const offsets = known(changes)?.filter(({ topic }) => active.has(topic))
     if (offsets?.length === 0) continue
     unfinished.add(groupId)
+    const key = `${mirror.definition.name}/${groupId}`
+    if (mirror.context.store.copiedOffsets.get(key) !== copiedBefore.get(key)) continue
     if (offsets === undefined) error ??= groupError(groupId, changes)
     else if (!group.isQueue && !runsOnTarget(group)) commits.push({ groupId, offsets })
   }

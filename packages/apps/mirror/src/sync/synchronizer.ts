@@ -34,13 +34,14 @@ export async function synchronize(mirror: Mirror, isOwner: () => boolean): Promi
 
 async function syncOnce(mirror: Mirror, freshness: Freshness): Promise<SyncErrors> {
   await mirror.context.store.configs.catchUp()
+  const copiedBefore = new Map(mirror.context.store.copiedOffsets)
   const comparison = await compareClusters(mirror, mirror.signal)
   required(comparison.source.topics)
   required(comparison.target.topics)
   const results = await Promise.all([
     settle(syncTopics(mirror, comparison)),
     settle(syncResources(mirror, comparison)),
-    settle(syncOffsets(mirror, comparison, freshness)),
+    settle(syncOffsets(mirror, comparison, freshness, copiedBefore)),
   ])
   const [topics, warnings] = results
   const error = results.find((result) => result instanceof Error)
@@ -56,10 +57,15 @@ async function syncOnce(mirror: Mirror, freshness: Freshness): Promise<SyncError
 }
 
 /** Copies group offsets, and stores their age on the target, where it outlives the source. */
-async function syncOffsets(mirror: Mirror, comparison: Comparison, freshness: Freshness) {
+async function syncOffsets(
+  mirror: Mirror,
+  comparison: Comparison,
+  freshness: Freshness,
+  copiedBefore: ReadonlyMap<string, unknown>,
+) {
   const { store } = mirror.context
   const { id } = comparison.definition
-  const { unfinished, error } = await syncGroups(mirror, comparison)
+  const { unfinished, error } = await syncGroups(mirror, comparison, copiedBefore)
   const times = freshness.next(store.offsetTimes.get(id), comparison, unfinished)
   await store.report(store.offsetTimes.record(id, times))
   if (error !== undefined) throw error
