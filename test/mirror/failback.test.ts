@@ -289,17 +289,6 @@ describe('a failback', { timeout: 180_000 }, () => {
   })
 })
 
-it('warns about the share groups of a promoted topic', async () => {
-  const { admin } = primary.client
-  for (const topic of ['queued', 'unrelated']) {
-    await admin.createTopic(topic, { partitions: 1 })
-    await admin.queues.seek(`${topic}-workers`, { to: 'earliest', topics: [{ topic }] })
-  }
-  await protect('queued', 'queued')
-  const { warnings } = await post(standby, 'queued/promote', { dryRun: true })
-  expect(warnings).toEqual([expect.stringContaining('Share group queued-workers is not copied')])
-})
-
 it('names the groups that a forced promotion cannot set', { timeout: 180_000 }, async () => {
   const topic = 'tried'
   await primary.client.admin.createTopic(topic, { partitions: 1 })

@@ -10,10 +10,12 @@ import {
   createMirror,
   fastCoordinators,
   recordsIn,
+  runJobs,
   runMirrorGuides,
   startWorker,
   untilCaughtUp,
   untilCommitted,
+  untilStartOffset,
 } from '../support/mirrors.ts'
 import { isExtended } from '../support/run-length.ts'
 import { callJson } from '../support/service-process.ts'
@@ -126,6 +128,27 @@ it('migrates under load while workers and brokers are killed', async () => {
   expect([...consumed, ...resumed].sort()).toEqual(all.sort())
   console.log(`Migrated ${rounds} transactions; the group read ${all.length} records once each`)
 }, 600_000)
+
+it('moves a drained share group with its position and configs', async () => {
+  const [topic, name] = ['jobs', 'workers']
+  const group = { kind: 'group', name } as const
+  const limit = 'share.record.lock.duration.ms'
+  await kafka.admin.createTopic(topic, { partitions: 1 })
+  await kafka.admin.configs.alter(group, { [limit]: '45000' })
+  await kafka.producer().send({ topic, value: 'done' })
+  expect(await runJobs(kafka, name, topic)).toEqual(['done'])
+  await using naru = await startCluster({ config: fastCoordinators })
+  await using target = await connect(naru.bootstrap)
+  await using worker = await startWorker(naru.bootstrap)
+  await createMirror(worker, { name: topic, source: bootstrap, topics: [topic] })
+  await untilStartOffset(target, name, 1n)
+  const promotion = await callJson(worker, 'POST /mirrors/jobs/promote', { topics: [] })
+  expect(promotion).toMatchObject({ topics: [{ topic }] })
+  expect(promotion.warnings.join()).not.toMatch(/would repeat|configs/)
+  expect(await target.admin.configs.describe(group, [limit])).toMatchObject([{ value: '45000' }])
+  await target.producer().send({ topic, value: 'open' })
+  expect(await runJobs(target, name, topic)).toEqual(['open'])
+})
 
 it('copies to Kafka with a prefix, and without naru.* configs', async () => {
   await using naru = await startCluster({ config: fastCoordinators })

@@ -5,8 +5,10 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import {
   createMirror,
   fastCoordinators,
+  runJobs,
   startWorker,
   untilCaughtUp,
+  untilStartOffset,
   untilStatus,
 } from '../support/mirrors.ts'
 import { callJson, ServiceProcess } from '../support/service-process.ts'
@@ -42,6 +44,9 @@ async function post({ worker }: Site, path: string, body: object = {}) {
   expect(response.message).toBeUndefined()
   return response
 }
+
+const write = ({ client }: Site, topic: string, values: readonly string[]) =>
+  client.producer().sendAll(values.map((value) => ({ topic, value })))
 
 const untilWarning = (name: string, pattern: RegExp) =>
   untilStatus(standby.worker, name, ({ warnings }) => warnings.some((it) => pattern.test(it)))
@@ -92,6 +97,58 @@ it('follows settings until the first promotion, and then reports their differenc
   expect(await standby.admin.quotas.list({ user: 'moved' })).toEqual([])
   await post(standby, 'staged/promote')
 }, 120_000)
+
+it('continues a queue after a failover, and after the failback', async () => {
+  const name = 'mail'
+  const work = ({ client }: Site) => runJobs(client, name, name)
+  await primary.admin.createTopic(name, { partitions: 1 })
+  await write(primary, name, ['a', 'b'])
+  expect(await work(primary)).toEqual(['a', 'b'])
+  await write(primary, name, ['c'])
+  await protect(name)
+  await untilWarning(name, /dead-letter topics.*: dlq.mail/)
+  await post(standby, `${name}/add`, { topics: ['dlq.mail'] })
+  await untilCaughtUp(standby.worker, name)
+  await untilStartOffset(standby.client, name, 2n)
+  await expect
+    .poll(() => overridesOf(standby, 'group', name), patience)
+    .toEqual({
+      'naru.share.defaults': 'queue',
+      'errors.deadletterqueue.topic.name': 'dlq.mail',
+    })
+  await post(standby, `${name}/promote`, { force: true })
+  expect(await work(standby)).toEqual(['c'])
+
+  // The primary finishes offsets at which the standby has other jobs.
+  await write(primary, name, ['w', 'x', 'y', 'z'])
+  await work(primary)
+  await write(standby, name, ['d', 'e'])
+  const rate = { 'naru.share.max.records.per.second': '100' }
+  await standby.admin.configs.alter({ kind: 'group', name }, rate)
+  await post(primary, `${name}/reverse`, { source: standby.cluster.bootstrap })
+  await untilStartOffset(primary.client, name, 4n)
+  await post(primary, `${name}/promote`)
+  expect(await overridesOf(primary, 'group', name)).toMatchObject(rate)
+  expect(await work(primary)).toEqual(['d', 'e'])
+}, 180_000)
+
+it('undoes the trial run of a queue, and warns of finished jobs behind a delayed one', async () => {
+  const name = 'trial'
+  await primary.admin.createTopic(name, { partitions: 1 })
+  const deliverAtMs = Date.now() + 3_600_000
+  await primary.client.producer().send({ topic: name, value: 'later', deliverAtMs })
+  await write(primary, name, ['done'])
+  expect(await runJobs(primary.client, name, name, 1n)).toEqual(['done'])
+  await write(primary, name, ['open'])
+  await protect(name, [name, 'dlq.trial'])
+  await untilStartOffset(standby.client, name, 0n)
+  await runJobs(standby.client, name, name, 1n)
+  await standby.admin.queues.seek('trial-only', { to: 'latest', topics: [{ topic: name }] })
+  const { warnings } = await post(standby, `${name}/promote`)
+  expect(warnings).toContainEqual(expect.stringMatching(/would repeat.*: trial \(up to 1\)/))
+  expect((await standby.admin.queues.describe('trial-only')).partitions).toEqual([])
+  expect(await runJobs(standby.client, name, name, 1n)).toEqual(['done', 'open'])
+}, 180_000)
 
 it('lists what only the source has, even after the source is lost', async () => {
   const topic = 'clicks'

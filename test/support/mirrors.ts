@@ -109,3 +109,24 @@ export async function runMirrorGuides(
   for (const page of ['docs/guides/MIGRATION.md', 'docs/guides/MIRRORING.md'])
     await runConsoleExamples(page, env, { maxBlocks: Infinity })
 }
+
+/** Runs a worker until the queue has `unfinished` jobs left, and returns the jobs that it ran. */
+export async function runJobs(client: Client, queue: string, topic: string, unfinished = 0n) {
+  const jobs: string[] = []
+  const stop = new AbortController()
+  const run = ({ value }: { value: unknown }) => void jobs.push(String(value))
+  const working = client.queue(queue).process(topic, run, { signal: stop.signal })
+  await eventually(`queue ${queue} has ${unfinished} unfinished jobs`, async () => {
+    const lags = jobs.length === 0 ? [] : await client.admin.groups.lag(queue)
+    return lags.find(({ lag }) => lag === unfinished)
+  }).finally(() => stop.abort())
+  await working
+  return jobs.sort()
+}
+
+export function untilStartOffset({ admin }: Client, queue: string, offset: bigint) {
+  return eventually(`queue ${queue} starts at offset ${offset}`, async () => {
+    const view = await admin.queues.describe(queue).catch(() => undefined)
+    return view?.partitions.find(({ startOffset }) => startOffset === offset)
+  })
+}

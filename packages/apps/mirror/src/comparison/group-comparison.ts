@@ -46,6 +46,9 @@ export function compareGroups(
   return [...groupIds].sort().flatMap((groupId) => {
     const [source, target] = [lookUp(sides[0], groupId), lookUp(sides[1], groupId)]
     const groups = [known(source), known(target)] as const
+    const isQueue = (groups[0] ?? groups[1])?.isQueue === true
+    // A queue of that name may never read a prefixed copy, and its position would stop retention.
+    if (isQueue && definition.mode === 'prefixed') return []
     const read = new Set([
       ...topicsOf(groups[0]).filter((topic) => bySource.has(topic)),
       ...topicsOf(groups[1]).flatMap((topic) => byTarget.get(topic)?.topic ?? []),
@@ -66,7 +69,7 @@ export function compareGroups(
     return {
       groupId,
       isSelected,
-      isQueue: (groups[0] ?? groups[1])?.isQueue === true,
+      isQueue,
       source,
       target,
       topics: [...read].sort(),

@@ -1,4 +1,5 @@
 /** Reads the state of one cluster, in a number of round trips that does not depend on its size. */
+import { max } from '@naru/base'
 import type {
   Client,
   CommittedOffset,
@@ -31,11 +32,16 @@ export interface TopicSnapshot {
   readonly configs: Result<readonly TopicConfigEntry[]>
 }
 
+export interface GroupOffset extends CommittedOffset {
+  /** The unfinished offsets of a queue. Undefined before Kafka 4.2 (KIP-1226). */
+  readonly lag?: bigint | undefined
+}
+
 export interface GroupSnapshot extends GroupListing {
   readonly isQueue: boolean
   readonly members: Result<readonly GroupMemberView[]>
   /** The committed offsets in all topics, or the start offsets of a queue. */
-  readonly offsets: Result<readonly CommittedOffset[]>
+  readonly offsets: Result<readonly GroupOffset[]>
 }
 
 export interface ClusterSnapshot {
@@ -84,10 +90,11 @@ export async function readCluster(client: Client, selection: Selection): Promise
     const views = required(await listing).filter(({ name }) => selectsTopic(name))
     return readTopics(scoped, views, { signal, retryTimeoutMs })
   }
+  const logs = settle(readSelected())
   const [views, topics, groups, acls, users, quotas, quotaAddresses] = await Promise.all([
     listing,
-    settle(readSelected()),
-    readGroups(scoped, selection),
+    logs,
+    readGroups(scoped, selection, logs),
     read('acls', () => admin.acls.list()),
     read('acls', async () => (await admin.users.list()).map(({ name }) => name)),
     read('quotas', () => admin.quotas.list()),
@@ -139,9 +146,11 @@ async function readTopics(client: Client, views: readonly TopicView[], options: 
   )
 }
 
-async function readGroups(
+/** The part of {@link readCluster} that concerns groups. */
+export async function readGroups(
   client: Client,
   { groups: selectsGroup, requireStable = false, signal }: Selection,
+  logs?: Promise<ClusterSnapshot['topics']>,
 ): Promise<Pick<ClusterSnapshot, 'groups' | 'groupConfigs'>> {
   if (selectsGroup === undefined) return { groups: new Map(), groupConfigs: new Map() }
   const bulk = client[batchApi].groups(requireStable ? { signal } : { signal, retryTimeoutMs })
@@ -160,12 +169,15 @@ async function readGroups(
   const configIds = known(configured)?.filter(selectsGroup) ?? listed.map(({ groupId }) => groupId)
   // Members come first, so the offsets of an empty group include the commit of its last member.
   const [members, configs] = await Promise.all([bulk.members(listed), bulk.configs(configIds)])
+  const topics = queues.length > 0 ? known(await logs) : undefined
   const [committed, starts] = await Promise.all([
     bulk.offsets(consumers, { requireStable }),
     bulk.startOffsets(queues),
   ])
   const positions = starts.map((result) =>
-    result instanceof Error ? result : result.map(asCommitted),
+    result instanceof Error
+      ? result
+      : result.map((start) => positionOf(start, topics?.get(start.topic))),
   )
   const byGroup = new Map([...zip(consumers, committed), ...zip(queues, positions)])
   const groups = zip(listed, members).map(([group, members]): [string, GroupSnapshot] => {
@@ -177,7 +189,17 @@ async function readGroups(
   return { groups: new Map(groups), groupConfigs: new Map(zip(configIds, configs)) }
 }
 
-function asCommitted(start: TopicPartition & { readonly offset: bigint }): CommittedOffset {
-  const { topic, partition, offset } = start
-  return { topic, partition, offset, leaderEpoch: -1, metadata: '' }
+/**
+ * Apache Kafka reports a start offset that trails the last acknowledgement, so a drained queue
+ * would repeat its last jobs. Without lag, a queue has finished all that its log had before.
+ * `earlier` must have been read before `start`, or a job that arrived in between would be skipped.
+ */
+function positionOf(
+  start: Omit<GroupOffset, 'leaderEpoch' | 'metadata'> & { readonly isExact: boolean },
+  earlier: TopicSnapshot | undefined,
+): GroupOffset {
+  const { topic, partition, lag, isExact } = start
+  const end = known(earlier?.partitions[partition])?.stableEnd ?? 0n
+  const offset = lag === 0n && !isExact ? max(start.offset, end) : start.offset
+  return { topic, partition, offset, lag, leaderEpoch: -1, metadata: '' }
 }

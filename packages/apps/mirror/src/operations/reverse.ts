@@ -32,7 +32,7 @@ import {
   type StoredPromotion,
   stateTopic,
 } from '../store.ts'
-import { type GroupReset, groupsWith, requireEmpty } from '../sync/group-alignment.ts'
+import { type GroupReset, requireEmpty } from '../sync/group-alignment.ts'
 import { mirrorStateOf } from '../sync/topic-configs.ts'
 import { isNaru } from '../sync/topic-sync.ts'
 import { defineMirror, validateMirror } from './definitions.ts'
@@ -89,8 +89,7 @@ export async function reverse(
   const outcomes = new Map<string, DemotionOutcome>()
   try {
     const names = new Set(pending.map(({ link }) => link.topic))
-    const groups = await groupsWith(context.target, ({ topic }) => names.has(topic))
-    await requireEmpty(context.target, groups)
+    await requireEmpty(context.target, names)
     // All at once, because a transaction may span them.
     if (!dryRun) for (const topic of pending) await beginDemotion(mirror, topic)
     for (const topic of pending)

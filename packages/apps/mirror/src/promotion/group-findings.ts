@@ -15,7 +15,7 @@ export interface GroupFindings {
   readonly obstacles: Obstacle[]
   readonly warnings: string[]
   /** The changes that give the selected groups exactly the source's offsets. */
-  readonly alignments: (Alignment & { readonly isQueue: boolean })[]
+  readonly alignments: Alignment[]
 }
 
 interface Scope {
@@ -64,10 +64,6 @@ function examineGroup(scope: Scope, group: GroupComparison, findings: GroupFindi
   if (readers > 0) block(`has ${pluralize(readers, 'member')} on the source; stop its consumers`)
   if (!group.isSelected) return source && warn('is not selected, so its offsets stay behind')
   if (scope.request.keepGroups?.some((pattern) => matches(pattern, groupId))) return
-  if (isQueue)
-    return void findings.warnings.push(
-      `Share group ${groupId} is not copied; set its start with naru queue seek`,
-    )
   const parts = [source?.members, source?.offsets, target?.members, target?.offsets]
   const error = parts.find((part) => part instanceof Error)
   if (error !== undefined) block(`cannot be read: ${error.message}`)
@@ -83,7 +79,7 @@ function examineGroup(scope: Scope, group: GroupComparison, findings: GroupFindi
     return block(
       `has members on the target; stop them to give it the source's offsets, or keep its own with --keep-groups ${groupId}`,
     )
-  if (isChanged) findings.alignments.push({ ...alignment, isQueue })
+  if (isChanged) findings.alignments.push(alignment)
   if (!scope.request.force || untranslated.length > 0) return
   const isComplete = group.topics.every((topic) => scope.topics.get(topic)?.error === undefined)
   warn(
@@ -132,7 +128,7 @@ function alignmentOf({ definition, tables, topics }: Scope, group: GroupComparis
   const current = offsetsIn(group.target).filter(
     (entry) => definition.mode === 'preserve' || translated.has(formatPartition(entry)),
   )
-  return { ...difference(group.groupId, current, desired), untranslated }
+  return { ...difference(group, current, desired), untranslated }
 }
 
 function describeStaleOffsets({ definition, tables, topics }: Scope, group: GroupComparison) {
@@ -148,5 +144,8 @@ function describeStaleOffsets({ definition, tables, topics }: Scope, group: Grou
     return "keeps offsets that it has committed on the target, because the source's are unavailable"
   const age =
     offsetAgeMs === undefined ? 'of unknown age' : `that are ${Math.ceil(offsetAgeMs / 1000)} s old`
-  return `resumes at offsets ${age}, and repeats what it has processed since`
+  const repeated = group.isQueue
+    ? 'every job from the oldest one that was unfinished then'
+    : 'what it has processed since'
+  return `resumes at offsets ${age}, and repeats ${repeated}`
 }

@@ -1,17 +1,14 @@
-import { type Client, formatPartition } from '@naru/client'
+import { formatPartition, NaruError } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import type { Comparison } from '../comparison/comparison.ts'
 import type { CopiedOffset, GroupComparison } from '../comparison/group-comparison.ts'
-import { known, type Result, required, zip } from '../comparison/result.ts'
+import { known, type Result, zip } from '../comparison/result.ts'
 import { hasKafkaError, messageOf } from '../errors.ts'
 import type { Mirror } from '../mirror.ts'
 import { runsOnTarget } from './freshness.ts'
 
 export type { CopiedOffset }
-
-/** Groups of these protocol types have no committed offsets. */
-const skippedProtocolTypes = ['connect', 'mirror', 'share']
 
 export interface GroupSyncResult {
   /** The groups whose offsets on the target are still behind the comparison's. */
@@ -22,6 +19,8 @@ export interface GroupSyncResult {
 
 export interface GroupCommit {
   readonly groupId: string
+  /** The offsets of a queue are start offsets. Setting one discards the state of all later jobs. */
+  readonly isQueue: boolean
   readonly offsets: readonly CopiedOffset[]
 }
 
@@ -46,7 +45,7 @@ export async function syncGroups(
   const commits: GroupCommit[] = []
   let error: Error | undefined
   for (const group of comparison.groups) {
-    const { groupId } = group
+    const { groupId, isQueue } = group
     const changes = changesOf(group, lastCopiedOffsets(mirror, groupId))
     const offsets = known(changes)?.filter(({ topic }) => active.has(topic))
     if (offsets?.length === 0) continue
@@ -54,15 +53,28 @@ export async function syncGroups(
     const key = `${mirror.definition.name}/${groupId}`
     if (mirror.context.store.copiedOffsets.get(key) !== copiedBefore.get(key)) continue
     if (offsets === undefined) error ??= groupError(groupId, changes)
-    else if (!group.isQueue && !runsOnTarget(group)) commits.push({ groupId, offsets })
+    else if (!runsOnTarget(group)) commits.push({ groupId, isQueue, offsets })
   }
   for (const [{ groupId }, result] of zip(commits, await commitGroups(mirror, commits))) {
-    // The coordinator rejects the commit if a member has joined since the comparison.
-    if (hasKafkaError(result, kafkaErrors.UNKNOWN_MEMBER_ID)) continue
+    if (isExpected(result)) continue
     if (result instanceof Error) error ??= groupError(groupId, result)
     else unfinished.delete(groupId)
   }
   return { unfinished, error }
+}
+
+/**
+ * Whether a member has joined since the comparison, or the target of a rollback has no share
+ * groups. The group then stays behind, as the age of its offsets shows.
+ */
+function isExpected(failure: unknown): boolean {
+  const { UNKNOWN_MEMBER_ID, NON_EMPTY_GROUP, UNSUPPORTED_VERSION } = kafkaErrors
+  return (
+    NaruError.is(failure, 'NARU_UNSUPPORTED') ||
+    [UNKNOWN_MEMBER_ID, NON_EMPTY_GROUP, UNSUPPORTED_VERSION].some((it) =>
+      hasKafkaError(failure, it),
+    )
+  )
 }
 
 function changesOf(
@@ -89,7 +101,13 @@ export async function commitGroups(
   commits: readonly GroupCommit[],
 ): Promise<Result<void>[]> {
   const { target, store } = mirror.context
-  const results = await target.withSignal(mirror.signal)[batchApi].groups().commit(commits)
+  const bulk = target.withSignal(mirror.signal)[batchApi].groups()
+  const { consumers = [], queues = [] } = Object.groupBy(commits, ({ isQueue }) =>
+    isQueue ? 'queues' : 'consumers',
+  )
+  const outcomes = await Promise.all([bulk.commit(consumers), bulk.alterStartOffsets(queues)])
+  const byCommit = new Map(zip([...consumers, ...queues], outcomes.flat()))
+  const results = commits.map((commit) => byCommit.get(commit))
   const records = zip(commits, results).flatMap(([{ groupId, offsets }, result]) => {
     if (result instanceof Error) return []
     const copied = Object.fromEntries(offsets.map(({ key, offset }) => [key, Number(offset)]))
@@ -98,13 +116,6 @@ export async function commitGroups(
   })
   await store.report(...records)
   return results
-}
-
-/** The groups that may have committed offsets. */
-export async function groupsOf({ admin }: Client): Promise<string[]> {
-  return (await admin.groups.list())
-    .filter(({ protocolType }) => !skippedProtocolTypes.includes(protocolType))
-    .map(({ groupId }) => groupId)
 }
 
 export function groupError(groupId: string, cause: unknown): Error {
@@ -117,23 +128,4 @@ export function lastCopiedOffsets(
   groupId: string,
 ): Readonly<Record<string, number>> {
   return context.store.copiedOffsets.get(`${definition.name}/${groupId}`) ?? {}
-}
-
-export async function commitCopies(
-  mirror: Mirror,
-  groupId: string,
-  offsets: readonly CopiedOffset[],
-): Promise<void> {
-  const [result] = await commitGroups(mirror, [{ groupId, offsets }])
-  required(result)
-}
-
-/** The coordinator also rejects the commit if a member joins after this check. */
-export async function hasMembers({ admin }: Client, groupId: string): Promise<boolean> {
-  try {
-    return (await admin.groups.describe(groupId)).members.length > 0
-  } catch (error) {
-    if (hasKafkaError(error, kafkaErrors.GROUP_ID_NOT_FOUND)) return false
-    throw error
-  }
 }

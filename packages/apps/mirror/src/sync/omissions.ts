@@ -1,4 +1,5 @@
 /** Lists what applications have on the source, and would lack on an offset-preserving copy. */
+import { formatPartition } from '@naru/client'
 import type { Comparison } from '../comparison/comparison.ts'
 import { known } from '../comparison/result.ts'
 import { selectsTopic } from '../definition.ts'
@@ -7,7 +8,13 @@ import { listed, listedBySubject } from './warnings.ts'
 
 const policy = { mode: 'preserve', isNaruTarget: true } as const
 
-export function topicConfigOmissions({ topics }: Comparison): string[] {
+export function standbyOmissions(comparison: Comparison): string[] {
+  return [topicConfigOmissions, deadLetterOmissions, repeatedJobs].flatMap((list) =>
+    list(comparison),
+  )
+}
+
+function topicConfigOmissions({ topics }: Comparison): string[] {
   return listedBySubject(
     topics.flatMap(({ topic, phase, source, target }) => {
       const [original, copy] = [source, target].map((side) => known(known(side)?.configs))
@@ -19,7 +26,7 @@ export function topicConfigOmissions({ topics }: Comparison): string[] {
   )
 }
 
-export function deadLetterOmissions({ definition, source, groups }: Comparison): string[] {
+function deadLetterOmissions({ definition, source, groups }: Comparison): string[] {
   const existing = new Set(known(source.topicNames))
   const named = groups.flatMap(({ groupId, isSelected }) => {
     const configs = known(known(source.groupConfigs)?.get(groupId))
@@ -41,4 +48,31 @@ export function deadLetterOmissions({ definition, source, groups }: Comparison):
       redriven,
     ),
   ]
+}
+
+/**
+ * Only the start offset of a queue can be copied, so the jobs that are finished beyond it would run
+ * again. A busy queue always has a few. This reports a start offset that has not moved since it was
+ * copied, as behind a delayed job, and that of a queue whose workers have stopped.
+ */
+function repeatedJobs({ topics, groups }: Comparison): string[] {
+  const active = new Map(
+    topics.filter(({ phase }) => phase === 'active').map((it) => [it.topic, it]),
+  )
+  const queues = groups.flatMap(({ groupId, isQueue, isSelected, source, target }) => {
+    if (!isQueue || !isSelected) return []
+    const isStopped = known(known(source)?.members)?.length === 0
+    const copies = new Map(
+      known(known(target)?.offsets)?.map((it) => [formatPartition(it), it.offset]),
+    )
+    let finished = 0
+    for (const entry of known(known(source)?.offsets) ?? []) {
+      const log = known(active.get(entry.topic)?.partitions[entry.partition]?.source)
+      if (log !== undefined && (isStopped || copies.get(formatPartition(entry)) === entry.offset))
+        finished += Math.max(0, Number(log.stableEnd - entry.offset - (entry.lag ?? 0n)))
+    }
+    // Rounded, because a worker logs a warning again whenever its text changes.
+    return finished === 0 ? [] : `${groupId} (up to ${10 ** Math.ceil(Math.log10(finished))})`
+  })
+  return listed('These queues would repeat the finished jobs that follow an unfinished one', queues)
 }

@@ -2,7 +2,7 @@ import type { Comparison } from '../comparison/comparison.ts'
 import { includes, type Resource, resources } from '../definition.ts'
 import type { Mirror } from '../mirror.ts'
 import { syncGroupConfigs } from './group-config-sync.ts'
-import { deadLetterOmissions, topicConfigOmissions } from './omissions.ts'
+import { standbyOmissions } from './omissions.ts'
 import { syncSchemas } from './schema-sync.ts'
 import { syncAcls, syncQuotas } from './security-sync.ts'
 import { serviceOmissions } from './service-omissions.ts'
@@ -16,10 +16,7 @@ const syncs: Record<Resource, Step> = { acls: syncAcls, quotas: syncQuotas, sche
 const standbySteps: readonly Step[] = [
   syncGroupConfigs,
   serviceOmissions,
-  async (_, comparison) => [
-    ...topicConfigOmissions(comparison),
-    ...deadLetterOmissions(comparison),
-  ],
+  async (_, comparison) => standbyOmissions(comparison),
 ]
 
 /**

@@ -9,7 +9,12 @@ import {
   shareGroupView,
 } from '../admin/group-views.ts'
 import { listGroupsOn } from '../admin/list-groups.ts'
-import { alterStartOffsetsOn, type StartOffset, startOffsetsIn } from '../admin/share-offsets.ts'
+import {
+  alterStartOffsetsOn,
+  type ShareCounts,
+  type StartOffset,
+  startOffsetsIn,
+} from '../admin/share-offsets.ts'
 import type { Connection } from '../connection/connection.ts'
 import { checkErrorCode } from '../errors.ts'
 import {
@@ -29,6 +34,11 @@ interface Group {
 
 export interface GroupOffsets extends Group {
   readonly offsets: readonly OffsetToCommit[]
+}
+
+interface QueuePosition extends StartOffset, ShareCounts {
+  /** False on Apache Kafka, which reports the start offset from before the last acknowledgement. */
+  readonly isExact: boolean
 }
 
 type Members = readonly GroupMemberView[]
@@ -103,14 +113,15 @@ export class BulkGroups {
   }
 
   /** The start offsets of share groups. */
-  startOffsets(groups: readonly Group[]): Promise<Result<StartOffset[]>[]> {
-    return this.#route<Group, StartOffset[]>(groups, async (connection, local) => {
+  startOffsets(groups: readonly Group[]): Promise<Result<QueuePosition[]>[]> {
+    return this.#route<Group, QueuePosition[]>(groups, async (connection, local) => {
       const all = { topics: null, details: { countsDelayed: false } }
       const response = await connection.request(apis.describeShareGroupOffsets, {
         groups: local.map(({ groupId }) => ({ groupId, ...all })),
       })
+      const isExact = connection.featureLevel('naru.version') > 0
       return resultsOf(local.map(idOf), response.groups, idOf, (group, groupId) =>
-        startOffsetsIn(group, groupId, connection),
+        startOffsetsIn(group, groupId, connection).map((entry) => ({ ...entry, isExact })),
       )
     })
   }
