@@ -150,6 +150,25 @@ it('undoes the trial run of a queue, and warns of finished jobs behind a delayed
   expect(await runJobs(standby.client, name, name, 1n)).toEqual(['done', 'open'])
 }, 180_000)
 
+it('leaves no config and no unprotected topic after a failback', async () => {
+  const [name, kept, gone] = ['cycle', 'cycle-kept', 'cycle-gone']
+  for (const topic of [name, kept, gone]) await primary.admin.createTopic(topic, { partitions: 1 })
+  await protect(name, [name, kept, gone])
+  await post(standby, `${name}/promote`, { force: true })
+  for (const topic of [kept, gone]) await standby.admin.deleteTopic(topic)
+  const [reversal] = await post(primary, `${name}/reverse`, { source: standby.cluster.bootstrap })
+  expect(reversal.warnings).toEqual([expect.stringMatching(/deleted.*: cycle-gone, cycle-kept$/)])
+  await primary.admin.deleteTopic(gone)
+  await post(primary, `${name}/promote`)
+  expect(Object.keys(await overridesOf(primary, 'topic', name)).join()).not.toContain('naru.')
+
+  await post(standby, `${name}/reverse`, { source: primary.cluster.bootstrap })
+  const { topics } = await untilCaughtUp(standby.worker, name)
+  expect(topics).toMatchObject([name, kept].map((topic) => ({ topic, state: 'mirroring' })))
+  await primary.admin.quotas.alter({ user: name }, { producer_byte_rate: 1 })
+  await expect.poll(() => standby.admin.quotas.list({ user: name }), patience).toHaveLength(1)
+}, 120_000)
+
 it('lists what only the source has, even after the source is lost', async () => {
   const topic = 'clicks'
   await using sql = await ServiceProcess.start('sql', primary.cluster.bootstrap, [])

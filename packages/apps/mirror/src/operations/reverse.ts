@@ -10,6 +10,7 @@ import {
   withTopics,
 } from '../definition.ts'
 import { failbackGuide, messageOf } from '../errors.ts'
+import { obsoleteLinks, survivorWarnings } from '../failback/deleted-topics.ts'
 import {
   beginDemotion,
   type DemotedTopic,
@@ -23,6 +24,7 @@ import { planRollback, startRollback } from '../rollback/start.ts'
 import {
   configTopic,
   copiedSettingTable,
+  type Link,
   linkKey,
   linkTable,
   mirrorTable,
@@ -58,7 +60,10 @@ export interface Reversal {
   /** By partition, the offset from which the mirror copies. Empty for a topic that was missing. */
   readonly resumeOffsets: readonly number[]
   readonly resets: readonly GroupReset[]
-  /** In a rollback to Apache Kafka, the records that Kafka has and Naru lacks. */
+  /**
+   * In a rollback to Apache Kafka, the records that Kafka has and Naru lacks. The first topic also
+   * has the warnings about topics that cannot be reversed.
+   */
   readonly warnings: readonly string[]
 }
 
@@ -67,6 +72,14 @@ interface Original {
   /** Undefined if the mirror was deleted. */
   readonly definition: Definition | undefined
   readonly promotions: readonly (StoredPromotion & { readonly view: TopicView })[]
+  /** The promoted topics that no longer exist there. */
+  readonly deleted: readonly Link[]
+}
+
+interface ReversalPlan {
+  readonly original: Original
+  readonly definitionOf: () => Definition
+  readonly dryRun: boolean
 }
 
 export async function reverse(
@@ -82,7 +95,19 @@ export async function reverse(
   const original = await readOriginal(await connection.source(), name, request.topics)
   const definitionOf = () => reversedDefinition(context, blank, original, request.topics)
   await using mirror = new Mirror(context, definitionOf())
-  if (mode === 'rollback') return await appendToKafka(mirror, { original, definitionOf, dryRun })
+  const survivors = await survivorWarnings(context.target, original.deleted)
+  const apply = mode === 'rollback' ? appendToKafka : demote
+  const [first, ...rest] = await apply(mirror, { original, definitionOf, dryRun })
+  return first === undefined
+    ? []
+    : [{ ...first, warnings: [...first.warnings, ...survivors] }, ...rest]
+}
+
+async function demote(
+  mirror: Mirror,
+  { original, definitionOf, dryRun }: ReversalPlan,
+): Promise<Reversal[]> {
+  const { context } = mirror
   const shared: DemotedTopic[] = []
   for (const promotion of original.promotions) shared.push(...(await toDemote(mirror, promotion)))
   const pending = shared.filter((topic) => !isReversed(mirror, topic))
@@ -116,10 +141,7 @@ export async function reverse(
 }
 
 /** Apache Kafka cannot be truncated, so the mirror appends to its topics as they are. */
-async function appendToKafka(
-  mirror: Mirror,
-  request: { original: Original; definitionOf: () => Definition; dryRun: boolean },
-): Promise<Reversal[]> {
+async function appendToKafka(mirror: Mirror, request: ReversalPlan): Promise<Reversal[]> {
   const starts = await planRollback(mirror, request.original.promotions).catch((cause: unknown) => {
     throw new HttpError(409, messageOf(cause))
   })
@@ -159,11 +181,15 @@ async function readOriginal(
     const known = promotion?.link.epoch === link.epoch ? promotion : undefined
     promotions.push({ include: [], partitions: [], ...known, link, view })
   }
+  const existing = new Set(views.map(({ topicId }) => topicId))
+  const deleted = [...links.values()].filter(
+    (link) => link.mirror === name && link.isPromoted && !existing.has(link.targetTopicId),
+  )
   const unknown = patterns.find(
     (entry) => !promotions.some(({ view }) => matches(entry, view.name)),
   )
   if (unknown === undefined && promotions.length > 0)
-    return { definition: mirrors.get(name), promotions }
+    return { definition: mirrors.get(name), promotions, deleted }
   const message = `The source has not promoted ${unknown ?? 'any topic'} of mirror ${name}. ${usage}`
   throw new HttpError(404, message)
 }
@@ -265,14 +291,19 @@ async function startCopying(
     await store.report(store.failures.record(key, null))
   if (links.length > 0 && original.definition !== undefined)
     await inheritSettings(mirror, original.definition)
+  const obsolete = await obsoleteLinks(mirror)
   await store.update(() => {
-    const definition = definitionOf()
+    const reversed = definitionOf()
+    const definition = {
+      ...reversed,
+      topics: reversed.topics.filter((it) => !obsolete.gone.has(it)),
+    }
     // A topic that has been lost here is copied as a new one, unless an old link prevents that.
     const names = new Set(original.promotions.map(({ link }) => link.topic))
     const finished = linksOf(store, definition).filter((l) => l.isPromoted && names.has(l.topic))
     return [
       store.mirrors.record(definition.name, definition),
-      ...finished.map((link) => store.links.record(linkKey(link), null)),
+      ...[...finished, ...obsolete.links].map((link) => store.links.record(linkKey(link), null)),
       ...links.map((link) => store.links.record(linkKey(link), link)),
     ]
   })
