@@ -1,5 +1,5 @@
 /** Applies the merges of ACLs, quotas and group configs, until a mirror's first promotion. */
-import type { Mirror } from '../mirror.ts'
+import { hasPromoted, type Mirror } from '../mirror.ts'
 import { type Merge, mergeSettings, type Settings } from './settings-merge.ts'
 
 const maxChunkLength = 500
@@ -31,7 +31,7 @@ export async function syncSettings(
   if (merge.changes.size === 0) return merge
   // Another worker may have promoted a topic before the source was read.
   await store.configs.catchUp()
-  if (mirror.hasPromoted) return merge
+  if (hasPromoted(store, mirror.definition)) return merge
   const remember = (entries: readonly (readonly [string, number | null])[]) =>
     store.report(...entries.map(([key, value]) => store.copiedSettings.record(prefix + key, value)))
   const changes = [...merge.changes]
