@@ -8,6 +8,7 @@ import {
   createMirror,
   fastCoordinators,
   recordsIn,
+  runJobs,
   startWorker,
   untilCaughtUp,
   untilCommitted,
@@ -129,6 +130,17 @@ it('returns committed records once, and gives lagging groups their exact positio
     expect(topics).toMatchObject([{ state: 'promoted', error: null }])
   }
   await deleteMirrors('exact')
+})
+
+it('returns the position of a queue', async () => {
+  await migrate('jobs')
+  await write(naru, 'jobs', 'de')
+  await runJobs(naru, 'jobs', 'jobs')
+  await write(naru, 'jobs', 'fg')
+  await reverse('jobs')
+  await rollBack('jobs')
+  expect(await runJobs(kafka, 'jobs', 'jobs')).toEqual(['f', 'g'])
+  await deleteMirrors('jobs')
 })
 
 it('names a group whose offset cannot be translated, and promotes nothing', async () => {
