@@ -28,7 +28,7 @@ export interface GroupComparison {
   readonly translated: Result<readonly CopiedOffset[]>
   /** The source's offsets in new and active topics that cannot be translated at present. */
   readonly untranslated: readonly CommittedOffset[]
-  /** The time since the source had the offsets that were copied. Undefined before the first copy. */
+  /** The time since the source had the copied offsets. Undefined before the first copy. */
   readonly offsetAgeMs: number | undefined
 }
 
