@@ -26,6 +26,7 @@ export const tools = {
   'producer-perf': 'org.apache.kafka.tools.ProducerPerformance',
   reassign: 'org.apache.kafka.tools.reassign.ReassignPartitionsCommand',
   'share-groups': 'org.apache.kafka.tools.consumer.group.ShareGroupCommand',
+  'streams-application-reset': 'org.apache.kafka.tools.StreamsResetter',
   topics: 'org.apache.kafka.tools.TopicCommand',
   transactions: 'org.apache.kafka.tools.TransactionsCommand',
   'verifiable-producer': 'org.apache.kafka.tools.VerifiableProducer',
