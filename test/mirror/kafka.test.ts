@@ -56,7 +56,8 @@ async function consumeWithJava(servers: string, count: number): Promise<string[]
 it('the guides run as printed', async () => {
   await using naru = await startCluster({ config: fastCoordinators })
   await using worker = await startWorker(naru.bootstrap)
-  await runMirrorGuides({ client: kafka, bootstrap }, naru.bootstrap, worker)
+  await using kafkaWorker = await startWorker(bootstrap)
+  await runMirrorGuides({ client: kafka, bootstrap, worker: kafkaWorker }, naru.bootstrap, worker)
 })
 
 it('migrates under load while workers and brokers are killed', async () => {

@@ -94,9 +94,12 @@ export async function recordsIn(
   return records.sort((a, b) => a.partition - b.partition)
 }
 
-/** Runs both guides. The source must have no other topics, and the target no `orders`. */
+/**
+ * Runs both guides. The source must have no other topics, and the target no `orders`. The rollback
+ * needs a source that is Apache Kafka, and runs if that has a `worker`.
+ */
 export async function runMirrorGuides(
-  source: { readonly client: Client; readonly bootstrap: string },
+  source: { readonly client: Client; readonly bootstrap: string; readonly worker?: ServiceProcess },
   target: string,
   worker: ServiceProcess,
 ): Promise<void> {
@@ -105,9 +108,15 @@ export async function runMirrorGuides(
   await source.client.producer().sendAll(records)
   await commitOffset(source.client, 'billing', 'orders', 2n)
   const addresses = { KAFKA: source.bootstrap, SOURCE: source.bootstrap, NARU_BOOTSTRAP: target }
-  const env = { ...addresses, MIRROR_URL: worker.url, INIT_CWD: root }
-  for (const page of ['docs/guides/MIGRATION.md', 'docs/guides/MIRRORING.md'])
-    await runConsoleExamples(page, env, { maxBlocks: Infinity })
+  const workers = { MIRROR_URL: worker.url, KAFKA_WORKER: source.worker?.url }
+  const env = { ...addresses, ...workers, INIT_CWD: root }
+  await runConsoleExamples('docs/guides/MIRRORING.md', env, { maxBlocks: Infinity })
+  const migrate = (section: string, maxBlocks = Infinity) =>
+    runConsoleExamples('docs/guides/MIGRATION.md', env, { section, maxBlocks })
+  if (source.worker !== undefined) return migrate('')
+  for (const section of ['2. Copy the topics', '3. Verify the copy', '4. Switch over'])
+    await migrate(section)
+  await migrate('Clean up', 1)
 }
 
 /** Runs a worker until the queue has `unfinished` jobs left, and returns the jobs that it ran. */
