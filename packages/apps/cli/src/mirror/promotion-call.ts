@@ -98,7 +98,10 @@ function describeFailure(
   isUnknown: boolean,
 ): { text: string; outcome: string; hint?: string } {
   if (!isUnknown)
-    return { text: `Cannot ${operation}: ${reason}`, outcome: 'no topic was promoted' }
+    return {
+      text: `Cannot ${operation}: ${reason}`,
+      outcome: 'no topic was promoted by this command',
+    }
   return {
     text: `The request to ${operation} has an unknown outcome: ${reason}`,
     outcome: 'topics may have been promoted',

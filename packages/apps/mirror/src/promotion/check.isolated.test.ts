@@ -25,6 +25,7 @@ function groupAt(offset: bigint, ...subscriptions: string[]) {
 function setUp() {
   const world = {
     end: 5n,
+    topicNames: [topic],
     topic: {},
     group: {},
     targetGroups: new Map([['billing', {}]]) as object,
@@ -40,7 +41,7 @@ function setUp() {
       const group = { groupId: 'billing', isSelected: true, topics: [topic], untranslated: [] }
       return {
         definition,
-        source: { topics: new Map(), groups: new Map() },
+        source: { topicNames: world.topicNames, topics: new Map(), groups: new Map() },
         target: { topics: new Map(), groups: world.targetGroups },
         topics: [{ topic, link, target: copy, partitions, ...state, ...world.topic }],
         groups: [{ ...group, source: groupAt(3n), target: groupAt(1n), ...world.group }],
@@ -110,6 +111,14 @@ it('names a group that the mirror does not select, and leaves its offsets', asyn
     alignments: [],
     warnings: [expect.stringContaining('billing is not selected')],
   })
+})
+
+it('names the topics that stay behind when the last one is promoted by name', async () => {
+  const { world, check } = setUp()
+  world.topicNames.push('invoices')
+  expect((await check({ topics: [topic] })).warnings).toEqual([
+    expect.stringContaining('stay behind: invoices'),
+  ])
 })
 
 it('rejects a misspelled name among the groups to keep', async () => {

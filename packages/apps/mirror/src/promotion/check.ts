@@ -139,9 +139,18 @@ function planOf(mirror: Mirror, comparison: Comparison, request: PromotionReques
     ...topicObstacles(comparison, store, { topics, patterns }),
   ]
   const warnings = [...groups.warnings, ...omissions]
-  const linked = new Set(requested.map(({ topic }) => topic))
+  const names = new Set(requested.map(({ topic }) => topic))
+  // A staged migration learns at its last stage what no stage has covered.
+  const isLast = comparison.topics.every(
+    ({ topic, phase }) => phase !== 'active' || names.has(topic),
+  )
+  const uncopied = comparison.topics.flatMap(({ topic, phase }) =>
+    phase === 'new' && !isRequested(patterns, topic) ? topic : [],
+  )
+  if (isLast && uncopied.length > 0)
+    warnings.push(`These selected topics have no copy yet: ${listNames(uncopied)}`)
   const unselected = unselectedTopics(definition, known(source.topicNames) ?? []).filter(
-    (topic) => isRequested(patterns, topic) && !linked.has(topic),
+    (topic) => (isLast || isRequested(patterns, topic)) && !names.has(topic),
   )
   if (unselected.length > 0)
     warnings.push(

@@ -108,5 +108,9 @@ function partitionObstacle(
     end !== source.end && `ends at offset ${end}, but at ${source.end} on the source`,
     (isOpen || (copy && copy.stableEnd < copy.end)) && 'has an open transaction',
   ].filter(Boolean)
-  return problems.length === 0 ? undefined : transient(problems.join(', and '))
+  if (problems.length === 0) return undefined
+  if (topic.mirrorState !== 'promoting') return transient(problems.join(', and '))
+  return {
+    message: `${subject} ${problems.join(', and ')}. An interrupted promotion has ended its copying; complete that with --force, or delete the topic on the target to copy it again`,
+  }
 }
