@@ -111,7 +111,7 @@ function topicStatus(store: Store, compared: TopicComparison, syncError?: string
   return { ...common, state, error }
 }
 
-/** Whether the brokers have ended the copying of a topic that the store does not have as promoted. */
+/** Whether the brokers have ended the copying of a topic whose link is not promoted yet. */
 function isInterrupted({ topic, targetTopic, link, target, mirrorState }: TopicComparison) {
   const isCopy = topic === targetTopic && known(target)?.topicId === link?.targetTopicId
   return isCopy && (mirrorState === 'promoting' || mirrorState === 'none')
