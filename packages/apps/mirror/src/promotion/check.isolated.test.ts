@@ -50,7 +50,14 @@ function setUp() {
     })
   const clock = new SimulatedClock()
   const empty = new Map()
-  const store = { failures: empty, syncErrors: empty, copiedOffsets: empty, audits: world.audits }
+  const mirrors = new Map([['other', { ...definition, topics: ['elsewhere'] }]])
+  const store = {
+    mirrors,
+    failures: empty,
+    syncErrors: empty,
+    copiedOffsets: empty,
+    audits: world.audits,
+  }
   const mirror = { definition, context: { store, clock } } as unknown as Mirror
   const control = { signal: new AbortController().signal, onStep() {} }
   const check = (request: Partial<PromotionRequest> = {}) =>
@@ -113,9 +120,9 @@ it('names a group that the mirror does not select, and leaves its offsets', asyn
   })
 })
 
-it('names the topics that stay behind when the last one is promoted by name', async () => {
+it('names the topics that no mirror selects when the last one is promoted by name', async () => {
   const { world, check } = setUp()
-  world.topicNames.push('invoices')
+  world.topicNames.push('elsewhere', 'invoices')
   expect((await check({ topics: [topic] })).warnings).toEqual([
     expect.stringContaining('stay behind: invoices'),
   ])

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto'
 import { sleep } from '@naru/base'
 import { type Comparison, compareClusters } from '../comparison/comparison.ts'
 import { known, required, settle } from '../comparison/result.ts'
-import { isRequested } from '../definition.ts'
+import { isRequested, selectsTopic } from '../definition.ts'
 import { deletedKeysOf, describeDeletedKeys } from '../deleted-keys.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
 import { listNames, requestedLinks, unselectedTopics } from '../selection.ts'
@@ -149,8 +149,14 @@ function planOf(mirror: Mirror, comparison: Comparison, request: PromotionReques
   )
   if (isLast && uncopied.length > 0)
     warnings.push(`These selected topics have no copy yet: ${listNames(uncopied)}`)
+  const siblings = [...store.mirrors.values()].filter(
+    (other) => other.source === definition.source && other.mode === definition.mode,
+  )
   const unselected = unselectedTopics(definition, known(source.topicNames) ?? []).filter(
-    (topic) => (isLast || isRequested(patterns, topic)) && !names.has(topic),
+    (topic) =>
+      (isLast || isRequested(patterns, topic)) &&
+      !names.has(topic) &&
+      !siblings.some((other) => selectsTopic(other, topic)),
   )
   if (unselected.length > 0)
     warnings.push(
