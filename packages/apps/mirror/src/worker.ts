@@ -3,7 +3,7 @@
 import { unlessAborted } from '@naru/async'
 import { GroupMember } from '@naru/service-kit'
 import { Copier } from './copy/copier.ts'
-import { PrefixedCopy } from './copy/prefixed-copy.ts'
+import { TransactionalCopy } from './copy/transactional-copy.ts'
 import { PreservingCopy } from './copy/preserving-copy.ts'
 import type { Definition } from './definition.ts'
 import { messageOf } from './errors.ts'
@@ -57,7 +57,7 @@ export class Worker implements AsyncDisposable {
   #start(definition: Definition): RunningMirror {
     const { context } = this
     const mirror = new Mirror(context, definition)
-    const Strategy = definition.mode === 'preserve' ? PreservingCopy : PrefixedCopy
+    const Strategy = definition.mode === 'preserve' ? PreservingCopy : TransactionalCopy
     const copier = new Copier(mirror, new Strategy(context), (shard) => this.#shards.has(shard))
     const isOwner = () => this.#shards.has(shardOf(definition.name))
     return { mirror, copier, done: Promise.all([copier.run(), synchronize(mirror, isOwner)]) }

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { DivergenceError } from '../errors.ts'
 import type { WorkerContext } from '../mirror.ts'
 import type { Link } from '../store.ts'
-import { PrefixedCopy } from './prefixed-copy.ts'
+import { TransactionalCopy } from './transactional-copy.ts'
 
 const link = { topic: 'orders', targetTopic: 'eu.orders', targetTopicId: 'target' } as Link
 const resolved = async () => {}
@@ -75,7 +75,7 @@ function resume(scenario: Scenario) {
     checkpoints: { get, record: () => ({}) },
   }
   const context = { target: targetOf(scenario), store } as unknown as WorkerContext
-  return new PrefixedCopy(context).resume({ link, partition: 0 }, context.target, 0n)
+  return new TransactionalCopy(context).resume({ link, partition: 0 }, context.target, 0n)
 }
 
 describe('a prefixed copy', () => {

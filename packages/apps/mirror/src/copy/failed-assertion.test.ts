@@ -5,7 +5,7 @@ import { SeededRandom, SimulatedClock } from '@naru/fakes'
 import { expect, it, vi } from 'vitest'
 import type { Mirror } from '../mirror.ts'
 import { Copier } from './copier.ts'
-import { PrefixedCopy } from './prefixed-copy.ts'
+import { TransactionalCopy } from './transactional-copy.ts'
 
 const link = { topic: 'orders', topicId: 'source', targetTopicId: 'target', partitions: 1 }
 const resolved = async () => {}
@@ -66,7 +66,7 @@ async function copyFromOffset5(first: bigint, nextOffset: bigint) {
     source: async () => source,
     context,
   } as unknown as Mirror
-  void new Copier(mirror, new PrefixedCopy(mirror.context), () => true).run()
+  void new Copier(mirror, new TransactionalCopy(mirror.context), () => true).run()
   await clock.drive(clock.sleep(60_000))
   return { commits, resumes: consumer.assign.mock.calls.length, failure }
 }

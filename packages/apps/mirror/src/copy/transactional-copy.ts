@@ -125,7 +125,7 @@ class ShardWriter {
   }
 }
 
-export class PrefixedCopy implements CopyStrategy {
+export class TransactionalCopy implements CopyStrategy {
   readonly isolationLevel = 'read_committed'
   readonly #context: WorkerContext
   readonly #writers = new Map<number, ShardWriter>()
