@@ -1,8 +1,10 @@
 // Returns promoted topics to Apache Kafka.
 import { type Client, connect } from '@naru/client'
+import { batchApi } from '@naru/client/internal'
 import { startCluster } from '@naru/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { ApacheKafka } from '../support/apache-kafka.ts'
+import { eventually } from '../support/eventually.ts'
 import {
   commitOffset,
   createMirror,
@@ -34,7 +36,9 @@ beforeAll(async () => {
   kafkaBootstrap = resources.use(
     await ApacheKafka.start(settings.map((e) => e.join('='))),
   ).bootstrap
-  cluster = resources.use(await startCluster({ config: fastCoordinators }))
+  cluster = resources.use(
+    await startCluster({ config: { ...fastCoordinators, 'log.cleaner.backoff.ms': 200 } }),
+  )
   kafka = resources.use(await connect(kafkaBootstrap, { requestTimeoutMs: 60_000 }))
   naru = resources.use(await connect(cluster.bootstrap))
   forward = resources.use(await startWorker(cluster.bootstrap))
@@ -126,7 +130,8 @@ it('returns committed records once, and gives lagging groups their exact positio
   expect(await call(backward, 'exact/verify')).toMatchObject([{ records: 410, error: null }])
   expect(await call(forward, 'exact/verify')).toMatchObject([{ records: 3, error: null }])
   for (const worker of [forward, backward]) {
-    const { topics } = await callJson(worker, 'GET /mirrors/exact')
+    const { topics, warnings } = await callJson(worker, 'GET /mirrors/exact')
+    expect(warnings).toEqual([])
     expect(topics).toMatchObject([{ state: 'promoted', error: null }])
   }
   await deleteMirrors('exact')
@@ -138,7 +143,9 @@ it('returns the position of a queue', async () => {
   await runJobs(naru, 'jobs', 'jobs')
   await write(naru, 'jobs', 'fg')
   await reverse('jobs')
-  await rollBack('jobs')
+  const changes = { 'share.isolation.level': 'read_committed' }
+  await naru[batchApi].groups().alterConfigs([{ name: 'jobs', changes }])
+  expect(await rollBack('jobs')).toContain('share.isolation.level of jobs')
   expect(await runJobs(kafka, 'jobs', 'jobs')).toEqual(['f', 'g'])
   await deleteMirrors('jobs')
 })
@@ -182,6 +189,10 @@ it('keeps and reports the records that other producers write on Kafka', async ()
   await commitOffset(naru, 'behind', 'shared', 4n)
   await commitOffset(naru, 'ahead', 'shared', 6n)
   await untilStatus(backward, 'shared', ({ warnings }) => warnings.join().includes('3 records'))
+  await eventually('the metric counts them', async () => {
+    const metrics = await (await fetch(`${backward.url}/metrics`)).text()
+    return metrics.includes('naru_mirror_late_writes{mirror="shared"} 3') || undefined
+  })
   const verified = await call(backward, 'shared/verify')
   expect(verified).toMatchObject([{ records: 2, error: expect.stringContaining('3 records') }])
   const warnings = await rollBack('shared')
@@ -286,11 +297,43 @@ it('lists the schemas that were registered on Naru, and copies them on request',
   const value = JSON.stringify({ ...version, id: 7, schema: '"string"' })
   await naru.producer().send({ topic: '_schemas', key, value })
   await reverse('typed')
-  expect(await rollBack('typed', { dryRun: true })).toContain('version 1 of subject typed-value')
+  expect(await rollBack('typed', { dryRun: true })).toContain('typed-value version 1')
   await call(backward, 'typed/add', { topics: ['_schemas'] })
   expect(await rollBack('typed')).not.toContain('typed-value')
   expect(await valuesIn(kafka, '_schemas')).toContain(value)
   await deleteMirrors('typed')
+})
+
+it('starts at the marker of a promotion that has stored no offsets', async () => {
+  await mirrorToNaru('manual')
+  for (const state of ['promoting', 'none'])
+    await naru.admin.alterTopicConfigs('manual', { 'naru.mirror.state': state })
+  await call(forward, 'manual/promote')
+  await write(naru, 'manual', 'd')
+  await reverse('manual')
+  expect(await rollBack('manual')).not.toContain('manual')
+  expect(await valuesIn(kafka, 'manual')).toBe('abcd')
+  await deleteMirrors('manual')
+})
+
+it('stops a promotion that would revive a key whose tombstone Naru has removed', async () => {
+  await migrate('erased', ['erased'], { 'cleanup.policy': 'compact' })
+  const eager = {
+    'segment.ms': '100',
+    'delete.retention.ms': '0',
+    'min.cleanable.dirty.ratio': '0',
+  }
+  await naru.admin.alterTopicConfigs('erased', eager)
+  await naru.producer().send({ topic: 'erased', key: 'a', value: null })
+  await eventually('Naru has removed the tombstone', async () => {
+    await write(naru, 'erased', 'z')
+    return (await recordsIn(naru, 'erased')).every(({ key }) => key !== 'a') || undefined
+  })
+  await reverse('erased')
+  await untilCaughtUp(backward, 'erased')
+  const { message } = await attempt(backward, 'erased/promote')
+  expect(message).toContain('Kafka has 1 key that Naru lacks, the first at offset 0')
+  await deleteMirrors('erased')
 })
 
 it('promotes by force what has returned when Naru is lost', async () => {

@@ -8,6 +8,7 @@ const reservedTopics = new Set([
   schemasTopic,
   '_idempotency_keys',
   '_mirror-configs',
+  '_mirror-offsets',
   '_mirror-state',
   'connect-configs',
   'connect-offsets',

@@ -1,6 +1,9 @@
 /** Makes this cluster, the former source of a promoted mirror, the target of the same mirror. */
 import type { Client, TopicView } from '@naru/client'
+import { batchApi } from '@naru/client/internal'
+import { mirrorStateConfig } from '@naru/model'
 import { HttpError, type Static, Type } from '@naru/service-kit'
+import { required, zip } from '../comparison/result.ts'
 import {
   type Definition,
   isRequested,
@@ -35,7 +38,7 @@ import {
   stateTopic,
 } from '../store.ts'
 import { type GroupReset, requireEmpty } from '../sync/group-alignment.ts'
-import { mirrorStateOf } from '../sync/topic-configs.ts'
+import { configValue, mirrorStateOf } from '../sync/topic-configs.ts'
 import { isNaru } from '../sync/topic-sync.ts'
 import { defineMirror, validateMirror } from './definitions.ts'
 
@@ -170,20 +173,23 @@ async function readOriginal(
   const [mirrors, links, stored] = [mirrorTable(), linkTable(), promotionTable()]
   if (views.some((view) => view.name === configTopic))
     await readTables(source, configTopic, [mirrors, links, stored])
-  const promotions: Original['promotions'][number][] = []
+  const linked: Original['promotions'][number][] = []
   for (const view of views.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
     const promotion = stored.get(view.topicId)
     const link = links.get(linkKey({ mirror: name, topic: view.name })) ?? promotion?.link
     const isOwn = link?.mirror === name && link.targetTopicId === view.topicId
     if (!isOwn || !isRequested(patterns, view.name)) continue
-    if ((await mirrorStateOf(source, view.name)) !== 'none') continue
     // A promotion without a worker leaves no record, or that of an earlier epoch.
     const known = promotion?.link.epoch === link.epoch ? promotion : undefined
-    promotions.push({ include: [], partitions: [], ...known, link, view })
+    linked.push({ include: [], partitions: [], ...known, link, view })
   }
   const existing = new Set(views.map(({ topicId }) => topicId))
   const deleted = [...links.values()].filter(
     (link) => link.mirror === name && link.isPromoted && !existing.has(link.targetTopicId),
+  )
+  const configs = await source[batchApi].topics().configs(linked.map(({ view }) => view.name))
+  const promotions = zip(linked, configs).flatMap(([promotion, entries]) =>
+    configValue(required(entries), mirrorStateConfig) === 'none' ? [promotion] : [],
   )
   const unknown = patterns.find(
     (entry) => !promotions.some(({ view }) => matches(entry, view.name)),

@@ -1,4 +1,4 @@
-/** The part of a rollback's comparison that reads records: offset maps, gaps and schemas. */
+/** The part of a rollback's comparison that reads records: offset maps and gaps. */
 import { mapConcurrently } from '@naru/async'
 import { max } from '@naru/base'
 import { type CommittedOffset, formatPartition } from '@naru/client'
@@ -10,8 +10,13 @@ import { targetEndOf } from '../copy/offset-runs.ts'
 import { skippedBelow } from '../copy/transactional-copy.ts'
 import type { Mirror, WorkerContext } from '../mirror.ts'
 import { type Checkpoint, checkpointOf, forkOf, type Link, partitionKey } from '../store.ts'
-import { missingSchemas } from '../sync/schema-sync.ts'
-import { configFindings, foreignFindings, lossFindings, type Reader } from './findings.ts'
+import {
+  configFindings,
+  foreignFindings,
+  groupConfigFindings,
+  lossFindings,
+  type Reader,
+} from './findings.ts'
 import { foreignRecordsOf } from './foreign-records.ts'
 import { translatorOf } from './offset-pages.ts'
 
@@ -70,12 +75,11 @@ export async function completeComparison(
     const translated = group.untranslated.flatMap((entry) => copies.get(entry) ?? [])
     return { ...group, translated, untranslated: group.untranslated.filter((e) => !copies.has(e)) }
   })
-  const schemas = await settle(missingSchemas(mirror, comparison), signal)
   const omissions = [
     ...comparison.omissions,
     ...findings.flat(),
     ...topics.flatMap(configFindings),
-    ...(schemas instanceof Error ? [`Cannot compare the schemas: ${schemas.message}`] : schemas),
+    ...groupConfigFindings(comparison),
   ]
   return { ...comparison, groups, omissions, foreignRecords }
 }

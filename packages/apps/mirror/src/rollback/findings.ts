@@ -1,10 +1,12 @@
 /** Describes in what Kafka will differ from Naru after a rollback. */
 import { pluralize } from '@naru/base'
 import { formatPartition, type TopicPartition } from '@naru/client'
+import type { Comparison } from '../comparison/comparison.ts'
 import { known, type Result } from '../comparison/result.ts'
 import type { TopicComparison } from '../comparison/topic-comparison.ts'
 import type { ForeignRecords } from '../store.ts'
 import { configChanges, configValue } from '../sync/topic-configs.ts'
+import { listed } from '../sync/warnings.ts'
 import { describeForeignRecords, maxForeignRecords } from './foreign-records.ts'
 
 /** The offset of a group in one partition. */
@@ -60,4 +62,16 @@ export function configFindings({ topic, source, target }: TopicComparison): stri
   if (configValue(kafka, 'message.timestamp.type') === 'LogAppendTime')
     findings.push(`Topic ${topic} uses LogAppendTime, so its records get new timestamps on Kafka`)
   return findings
+}
+
+export function groupConfigFindings({ source, target, groups }: Comparison): string[] {
+  const differing = groups.flatMap(({ groupId }) => {
+    const [naru = {}, kafka = {}] = [source, target].map(({ groupConfigs }) =>
+      known(known(groupConfigs)?.get(groupId)),
+    )
+    return Object.keys(naru)
+      .filter((name) => naru[name] !== kafka[name])
+      .map((name) => `${name} of ${groupId}`)
+  })
+  return listed('These group configs are not copied to Kafka', differing)
 }

@@ -1,7 +1,7 @@
 /**
  * Counts *foreign* records: those that other producers have committed on Kafka after the fork.
  *
- * The copy notes each gap between its own batches that its commit marker does not explain. A gap may
+ * The copy notes each gap between its batches that its commit marker does not explain. A gap may
  * also hold aborted records, or a transaction that is still open, so it is read once it is stable.
  */
 import { type Client, formatPartition, type TopicPartition } from '@naru/client'

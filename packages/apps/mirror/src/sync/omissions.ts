@@ -55,7 +55,7 @@ function deadLetterOmissions({ definition, source, groups }: Comparison): string
  * again. A busy queue always has a few. This reports a start offset that has not moved since it was
  * copied, as behind a delayed job, and that of a queue whose workers have stopped.
  */
-function repeatedJobs({ topics, groups }: Comparison): string[] {
+export function repeatedJobs({ topics, groups }: Comparison): string[] {
   const active = new Map(
     topics.filter(({ phase }) => phase === 'active').map((it) => [it.topic, it]),
   )

@@ -1,8 +1,8 @@
 import type { Comparison } from '../comparison/comparison.ts'
-import { includes, type Resource, resources } from '../definition.ts'
+import { type Definition, includes, type Resource, resources } from '../definition.ts'
 import type { Mirror } from '../mirror.ts'
 import { syncGroupConfigs } from './group-config-sync.ts'
-import { standbyOmissions } from './omissions.ts'
+import { repeatedJobs, standbyOmissions } from './omissions.ts'
 import { syncSchemas } from './schema-sync.ts'
 import { syncAcls, syncQuotas } from './security-sync.ts'
 import { serviceOmissions } from './service-omissions.ts'
@@ -13,11 +13,11 @@ type Step = (mirror: Mirror, comparison: Comparison) => Promise<string[]>
 const syncs: Record<Resource, Step> = { acls: syncAcls, quotas: syncQuotas, schemas: syncSchemas }
 
 /** For a target that is meant to take over the source's applications. */
-const standbySteps: readonly Step[] = [
-  syncGroupConfigs,
-  serviceOmissions,
-  async (_, comparison) => standbyOmissions(comparison),
-]
+const standbySteps: Record<Definition['mode'], readonly Step[]> = {
+  preserve: [syncGroupConfigs, serviceOmissions, async (_, compared) => standbyOmissions(compared)],
+  rollback: [serviceOmissions, async (_, compared) => repeatedJobs(compared)],
+  prefixed: [],
+}
 
 /**
  * Copies ACLs, quotas, schemas and group configs, and returns warnings about what the target still
@@ -26,7 +26,7 @@ const standbySteps: readonly Step[] = [
 export async function syncResources(mirror: Mirror, comparison: Comparison): Promise<string[]> {
   const { definition } = mirror
   const steps = resources.filter((it) => includes(definition, it)).map((it) => syncs[it])
-  if (definition.mode === 'preserve' && mirror.activeLinks.length > 0) steps.push(...standbySteps)
+  if (mirror.activeLinks.length > 0) steps.push(...standbySteps[definition.mode])
   const passes = steps.map((step) => step(mirror, comparison))
   await Promise.allSettled(passes)
   return (await Promise.all(passes)).flat()

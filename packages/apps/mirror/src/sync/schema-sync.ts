@@ -2,19 +2,14 @@
  * Copies schemas into the topic of the target's registry, which may be running. The mirror writes
  * like one more instance of that registry: both fence each other, and read before they decide.
  */
-
-import { isDeepStrictEqual } from 'node:util'
 import type { Client } from '@naru/client'
 import { CompactedTopic, FencedWriter, type StoreRecord } from '@naru/service-kit'
-import type { Comparison } from '../comparison/comparison.ts'
-import { known, required } from '../comparison/result.ts'
-import { includes, schemasTopic } from '../definition.ts'
+import { schemasTopic } from '../definition.ts'
 import { messageOf } from '../errors.ts'
 import type { Mirror } from '../mirror.ts'
 import { mergeSchemas, SchemaLog } from './schema-merge.ts'
 
 const isolationLevel = 'read_committed'
-const maxNamed = 10
 
 /** The last successful pass of each mirror. It need not be repeated while `inputs` are the same. */
 const lastPasses = new WeakMap<Mirror, { inputs: string; warnings: string[] }>()
@@ -26,54 +21,20 @@ export async function syncSchemas(mirror: Mirror): Promise<string[]> {
     (await admin.listTopics()).find(({ name }) => name === schemasTopic)?.topicId
   const topicId = await topicIdIn(source)
   if (topicId === undefined) return []
-  const end = await endOf(source)
+  const end = (await source.offsets(schemasTopic, 'latest', [0], isolationLevel)).get(0) ?? 0n
   const inputs = [topicId, end, await topicIdIn(mirror.context.target)].join()
   const last = lastPasses.get(mirror)
   if (last?.inputs === inputs) return last.warnings
-  const originals = await readSchemas(source, end)
+  const originals = new SchemaLog()
+  const range = { partitions: [0], from: 'earliest', until: end, isolationLevel } as const
+  for await (const { key, value, offset } of source.consume(schemasTopic, range))
+    originals.apply({ key: String(key), value: value && String(value) }, offset)
   if (originals.entries.size > 0) await write(mirror, originals, { topicId, end })
   const warnings = originals.hasUnsupportedRecords
     ? ["The target's registry skips the source's records of unsupported types"]
     : []
   lastPasses.set(mirror, { inputs, warnings })
   return warnings
-}
-
-/** Names the schemas that the target lacks, for a mirror that does not copy them. */
-export async function missingSchemas(
-  mirror: Mirror,
-  { definition, source, target }: Comparison,
-): Promise<string[]> {
-  if (includes(definition, 'schemas') || !known(source.topicNames)?.includes(schemasTopic))
-    return []
-  const [from, to] = [await mirror.source(), mirror.context.target]
-  const sourceEnd = await endOf(from)
-  const targetEnd = required(target.topicNames).includes(schemasTopic) ? await endOf(to) : 0n
-  const inputs = [sourceEnd, targetEnd].join()
-  const last = lastPasses.get(mirror)
-  if (last?.inputs === inputs) return last.warnings
-  const [originals, copies] = [await readSchemas(from, sourceEnd), await readSchemas(to, targetEnd)]
-  const missing = [...originals.entries].flatMap(([key, { name, schema }]) =>
-    schema && !isDeepStrictEqual(schema, copies.entries.get(key)?.schema) ? [name] : [],
-  )
-  const others = missing.length > maxNamed ? ` and ${missing.length - maxNamed} more` : ''
-  const warning = `The target's schema registry lacks ${missing.slice(0, maxNamed).join(', ')}${others}. To copy schemas, stop that registry and run naru mirror add ${definition.name} ${schemasTopic}`
-  const warnings = missing.length > 0 ? [warning] : []
-  lastPasses.set(mirror, { inputs, warnings })
-  return warnings
-}
-
-async function endOf(client: Client): Promise<bigint> {
-  return (await client.offsets(schemasTopic, 'latest', [0], isolationLevel)).get(0) ?? 0n
-}
-
-async function readSchemas(client: Client, end: bigint): Promise<SchemaLog> {
-  const log = new SchemaLog()
-  if (end === 0n) return log
-  const range = { partitions: [0], from: 'earliest', until: end, isolationLevel } as const
-  for await (const { key, value, offset } of client.consume(schemasTopic, range))
-    log.apply({ key: String(key), value: value && String(value) }, offset)
-  return log
 }
 
 async function write(
