@@ -2,10 +2,13 @@
 import { mapConcurrently } from '@naru/async'
 import { max } from '@naru/base'
 import { type CommittedOffset, formatPartition } from '@naru/client'
-import type { Comparison } from '../comparison/comparison.ts'
-import type { CopiedOffset } from '../comparison/group-comparison.ts'
+import type { CopiedOffset, GroupComparison } from '../comparison/group-comparison.ts'
 import { known, settle } from '../comparison/result.ts'
-import type { PartitionComparison } from '../comparison/topic-comparison.ts'
+import type {
+  Observation,
+  PartitionComparison,
+  TopicComparison,
+} from '../comparison/topic-comparison.ts'
 import { targetEndOf } from '../copy/offset-runs.ts'
 import { skippedBelow } from '../copy/transactional-copy.ts'
 import type { Mirror, WorkerContext } from '../mirror.ts'
@@ -24,12 +27,19 @@ const concurrency = 32
 
 type LinkedPartition = PartitionComparison & { readonly link: Link; readonly topic: string }
 
+/** The parts of a comparison that this step uses. */
+interface Compared extends Pick<Observation, 'source' | 'target'> {
+  readonly topics: readonly TopicComparison[]
+  readonly groups: readonly GroupComparison[]
+  readonly omissions: readonly string[]
+}
+
 /** Translates the groups' offsets, and adds what Kafka will not have as Naru has it. */
-export async function completeComparison(
+export async function completeComparison<Comparison extends Compared>(
   mirror: Mirror,
   comparison: Comparison,
   signal: AbortSignal,
-): Promise<Comparison> {
+): Promise<Comparison & { readonly foreignRecords: number }> {
   const { context } = mirror
   const topics = comparison.topics.filter(({ phase }) => phase === 'active')
   const partitions = topics.flatMap(({ topic, link, partitions }) =>
@@ -79,7 +89,7 @@ export async function completeComparison(
     ...comparison.omissions,
     ...findings.flat(),
     ...topics.flatMap(configFindings),
-    ...groupConfigFindings(comparison),
+    ...groupConfigFindings(comparison, groups),
   ]
   return { ...comparison, groups, omissions, foreignRecords }
 }

@@ -1,9 +1,9 @@
 /** Describes in what Kafka will differ from Naru after a rollback. */
 import { pluralize } from '@naru/base'
 import { formatPartition, type TopicPartition } from '@naru/client'
-import type { Comparison } from '../comparison/comparison.ts'
+import type { GroupComparison } from '../comparison/group-comparison.ts'
 import { known, type Result } from '../comparison/result.ts'
-import type { TopicComparison } from '../comparison/topic-comparison.ts'
+import type { Observation, TopicComparison } from '../comparison/topic-comparison.ts'
 import type { ForeignRecords } from '../store.ts'
 import { configChanges, configValue } from '../sync/topic-configs.ts'
 import { listed } from '../sync/warnings.ts'
@@ -64,7 +64,10 @@ export function configFindings({ topic, source, target }: TopicComparison): stri
   return findings
 }
 
-export function groupConfigFindings({ source, target, groups }: Comparison): string[] {
+export function groupConfigFindings(
+  { source, target }: Pick<Observation, 'source' | 'target'>,
+  groups: readonly GroupComparison[],
+): string[] {
   const differing = groups.flatMap(({ groupId }) => {
     const [naru = {}, kafka = {}] = [source, target].map(({ groupConfigs }) =>
       known(known(groupConfigs)?.get(groupId)),
