@@ -30,7 +30,7 @@ function setUp({ policy = 'compact', sourceHasKey = true, state = 'mirroring' } 
     admin: { describeTopicConfigs: async () => configs },
     offsets: async () => new Map([[0, 0n]]),
     consume: (_: string, { from }: { from: unknown }) =>
-      hasKey && from === 'earliest' ? [{ ...record, offset: 0n }] : [],
+      hasKey && from === 0n ? [{ ...record, offset: 0n }] : [],
   })
   const stored = new Map<string, Audit>()
   const store = {
