@@ -26,7 +26,8 @@ const standbySteps: Record<Definition['mode'], readonly Step[]> = {
 export async function syncResources(mirror: Mirror, comparison: Comparison): Promise<string[]> {
   const { definition } = mirror
   const steps = resources.filter((it) => includes(definition, it)).map((it) => syncs[it])
-  if (mirror.activeLinks.length > 0) steps.push(...standbySteps[definition.mode])
+  const isCopying = comparison.topics.some(({ phase }) => phase === 'new' || phase === 'active')
+  if (isCopying) steps.push(...standbySteps[definition.mode])
   const passes = steps.map((step) => step(mirror, comparison))
   await Promise.allSettled(passes)
   return (await Promise.all(passes)).flat()
