@@ -16,7 +16,7 @@ import { callJson, ServiceProcess } from '../support/service-process.ts'
 type Site = Awaited<ReturnType<typeof startSite>>
 
 const resources = new AsyncDisposableStack()
-const patience = { timeout: 60_000, interval: 200 }
+const polling = { timeout: 60_000, interval: 200 }
 let primary: Site
 let standby: Site
 
@@ -63,7 +63,7 @@ it('is not throttled by a default quota that it has copied', async () => {
   await primary.admin.quotas.alter({ clientId: 'loader' }, { producer_byte_rate: 1e9 })
   await primary.admin.quotas.alter(everyone, { producer_byte_rate: 10_000 })
   await protect(topic)
-  await expect.poll(() => standby.admin.quotas.list(everyone), patience).toHaveLength(1)
+  await expect.poll(() => standby.admin.quotas.list(everyone), polling).toHaveLength(1)
   await using loader = await connect(primary.cluster.bootstrap, { clientId: 'loader' })
   // Under the quota, these would take a quarter of an hour.
   for (let count = 0; count < 10; count++) {
@@ -71,7 +71,7 @@ it('is not throttled by a default quota that it has copied', async () => {
     await untilCaughtUp(standby.worker, topic)
   }
   await primary.admin.quotas.alter(everyone, { producer_byte_rate: null })
-  await expect.poll(() => standby.admin.quotas.list(everyone), patience).toEqual([])
+  await expect.poll(() => standby.admin.quotas.list(everyone), polling).toEqual([])
   await post(standby, `${topic}/promote`)
 }, 90_000)
 
@@ -82,9 +82,9 @@ it('follows settings until the first promotion, and then reports their differenc
   for (const topic of ['first', 'second']) await primary.admin.createTopic(topic, { partitions: 1 })
   await primary.admin.configs.alter(group, { ...ordered, 'naru.share.paused': 'true' })
   await protect('staged', ['first'])
-  await expect.poll(configs, patience).toHaveProperty(['naru.share.paused'])
+  await expect.poll(configs, polling).toHaveProperty(['naru.share.paused'])
   await primary.admin.configs.alter(group, { 'naru.share.paused': undefined })
-  await expect.poll(configs, patience).toEqual(ordered)
+  await expect.poll(configs, polling).toEqual(ordered)
 
   await post(standby, 'staged/promote')
   await post(standby, 'staged/remove', { topics: ['first'] })
@@ -111,7 +111,7 @@ it('continues a queue after a failover, and after the failback', async () => {
   await untilCaughtUp(standby.worker, name)
   await untilStartOffset(standby.client, name, 2n)
   await expect
-    .poll(() => overridesOf(standby, 'group', name), patience)
+    .poll(() => overridesOf(standby, 'group', name), polling)
     .toEqual({
       'naru.share.defaults': 'queue',
       'errors.deadletterqueue.topic.name': 'dlq.mail',
@@ -166,7 +166,7 @@ it('leaves no config and no unprotected topic after a failback', async () => {
   const { topics } = await untilCaughtUp(standby.worker, name)
   expect(topics).toMatchObject([name, kept].map((topic) => ({ topic, state: 'mirroring' })))
   await primary.admin.quotas.alter({ user: name }, { producer_byte_rate: 1 })
-  await expect.poll(() => standby.admin.quotas.list({ user: name }), patience).toHaveLength(1)
+  await expect.poll(() => standby.admin.quotas.list({ user: name }), polling).toHaveLength(1)
 }, 120_000)
 
 it('lists what only the source has, even after the source is lost', async () => {

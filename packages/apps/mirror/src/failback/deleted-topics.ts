@@ -20,7 +20,7 @@ export async function survivorWarnings(
 }
 
 /**
- * The links of the promoted topics that this cluster has deleted. When it becomes the standby again,
+ * The links of the promoted topics that this cluster has deleted. Once it is the standby again,
  * such a link would keep the original from being copied, and would still count as a promotion.
  * `gone` has the names that the source lacks too.
  */
