@@ -1,7 +1,8 @@
 import { silentLogger } from '@naru/base'
 import type { BatchPoll } from '@naru/client/internal'
-import { batchApi } from '@naru/client/internal'
+import { batchApi, brokerError } from '@naru/client/internal'
 import { SeededRandom, SimulatedClock } from '@naru/fakes'
+import { kafkaErrors } from '@naru/model'
 import { fillerBatch } from '@naru/records'
 import { expect, it } from 'vitest'
 import type { Mirror } from '../mirror.ts'
@@ -43,7 +44,7 @@ function setUp(partitions: number) {
     source: async () => source,
     context: { clock, random: new SeededRandom(1), logger: silentLogger, target, store },
   } as unknown as Mirror
-  return { clock, poll, mirror }
+  return { clock, poll, mirror, source, store }
 }
 
 it('does not resume a regained partition while its previous write is in flight', async () => {
@@ -97,4 +98,28 @@ it('starts all writes of a fetch together, though one waits for the audit of a g
   poll.resolve({ fetched, failures: [] })
   await clock.drive(clock.sleep(1000))
   expect(startsMs).toEqual([dueMs, dueMs])
+})
+
+it.each([
+  { title: 'does not report reads that the log start keeps overtaking', step: 10n, fails: false },
+  { title: 'reports reads that stay out of range at the same log start', step: 0n, fails: true },
+])('$title', async ({ step, fails }) => {
+  const { clock, mirror, source, store } = setUp(1)
+  const reported: unknown[] = []
+  Object.assign(store.failures, { record: (_key: string, failure: unknown) => failure })
+  Object.assign(store, { report: async (failure: unknown) => reported.push(failure) })
+  let attempts = 0n
+  source.offsets = async () => new Map([[0, step * attempts]])
+  const strategy: CopyStrategy = {
+    isolationLevel: 'read_committed',
+    async resume() {
+      attempts++
+      throw brokerError(kafkaErrors.OFFSET_OUT_OF_RANGE, 'read orders:0')
+    },
+    async [Symbol.asyncDispose]() {},
+  }
+  void new Copier(mirror, strategy, () => true).run()
+  await clock.drive(clock.sleep(10_000))
+  expect(attempts).toBeGreaterThan(3n)
+  expect(reported.length > 0).toBe(fails)
 })

@@ -3,8 +3,8 @@
 import { assert, backoffMs, isAssertionFailure, sleep } from '@naru/base'
 import { type Client, formatPartition, LogTruncationError, type TopicPartition } from '@naru/client'
 import { type BatchConsumer, batchApi, type FetchedBatches } from '@naru/client/internal'
-import { firstLeaderEpochOf, historyOf } from '@naru/model'
-import { DivergenceError, messageOf, recreatedError } from '../errors.ts'
+import { firstLeaderEpochOf, historyOf, kafkaErrors } from '@naru/model'
+import { DivergenceError, hasKafkaError, messageOf, recreatedError } from '../errors.ts'
 import { offsetOf } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
 import { allShards, shardOf } from '../shards.ts'
@@ -28,6 +28,10 @@ interface Task extends MirroredPartition, TopicPartition {
   failures: number
   /** The source offset up to which `copy` has been given batches. */
   position: bigint
+  /** The source's log start offset when the task last resumed. */
+  sourceStart?: bigint
+  /** The value of `sourceStart` when a read was last out of range. */
+  outOfRangeStart?: bigint | undefined
   readonly audit: GapAudit
   /** The message of a failed assertion. This worker does not resume the task after one. */
   haltReason?: string
@@ -234,6 +238,7 @@ export class Copier {
       throw new Error(`Target topic ${link.targetTopic} was deleted`)
     // In this order, progress by another worker cannot look like a truncation.
     const start = await offsetOf(source, task, 'earliest')
+    task.sourceStart = start
     const copy = await this.#strategy.resume(task, source, start)
     const end = await offsetOf(source, task, 'latest')
     const { offset } = copy
@@ -297,6 +302,15 @@ export class Copier {
     const isPermanent = error instanceof DivergenceError
     this.#consumer?.unassign(task)
     task.copy = undefined
+    // Kafka Streams deletes the records of a repartition topic soon after they are written, so the
+    // log start can overtake a healthy copy again and again. That is no failure as long as each
+    // attempt finds a new log start.
+    const isOutOfRange = hasKafkaError(error, kafkaErrors.OFFSET_OUT_OF_RANGE)
+    if (isOutOfRange && task.outOfRangeStart !== task.sourceStart) {
+      task.outOfRangeStart = task.sourceStart
+      task.sinceMs = clock.monotonic() + tickMs
+      return
+    }
     // Jitter separates a failing partition from those that share its transactions.
     const backoff = { initialMs: tickMs, maxMs: maxBackoffMs, random }
     task.sinceMs = clock.monotonic() + backoffMs(backoff, task.failures++)
