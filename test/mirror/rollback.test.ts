@@ -108,6 +108,17 @@ async function writeTransactions(topic: string, from: number, to: number): Promi
   }
 }
 
+it('names a quota that only Naru has, and does not copy it', async () => {
+  await migrate('limited')
+  await naru.admin.quotas.alter({ user: 'ada' }, { producer_byte_rate: 1000 })
+  await reverse('limited')
+  const warnings = await rollBack('limited')
+  await naru.admin.quotas.alter({ user: 'ada' }, { producer_byte_rate: null })
+  expect(warnings).toContain('these differ: producer_byte_rate of user ada')
+  expect(await kafka.admin.quotas.list()).toEqual([])
+  await deleteMirrors('limited')
+})
+
 it('returns committed records once, and gives lagging groups their exact positions', async () => {
   await migrate('exact', ['exact'], { 'cleanup.policy': 'compact' })
   await writeTransactions('exact', 0, 120)

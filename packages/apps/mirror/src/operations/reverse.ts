@@ -220,9 +220,13 @@ function reversedDefinition(
   const base = isSame ? existing : { ...blank, groups, excludedTopics }
   const names = promotions.map(({ link }) => link.topic)
   const wildcards = patterns.length > 0 ? [] : topics.filter((entry) => entry.includes('*'))
-  // Copying ACLs and quotas back would undo the revocations that keep producers away from Kafka.
-  if (blank.mode === 'rollback')
-    return { ...withTopics(base, [...wildcards, ...names]), include: existing?.include ?? [] }
+  if (blank.mode === 'rollback') {
+    // With `hasPromoted`, ACLs and quotas are only compared. Copying them back would undo the
+    // revocations that keep producers away from Kafka.
+    const compared = promotions.flatMap(({ include }) => include).filter((r) => r !== 'schemas')
+    const include = [...new Set([...(existing?.include ?? []), ...compared])]
+    return { ...withTopics(base, [...wildcards, ...names]), include, hasPromoted: true }
+  }
   // Until its last topic is promoted, the original mirror still copies the included resources.
   const isCopiedThere = (definition?.include?.length ?? 0) > 0
   const included = isCopiedThere ? [] : promotions.flatMap(({ include }) => include)
