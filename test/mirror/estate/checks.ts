@@ -1,4 +1,4 @@
-/** Judges the estate by the contents of records alone. Offsets and mirrors play no part. */
+/** Checks the estate by the contents of records alone. Offsets and mirrors play no part. */
 import { expect } from 'vitest'
 import { type Estate, type KeyValue, outputs } from './estate.ts'
 
