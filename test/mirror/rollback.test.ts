@@ -299,6 +299,42 @@ it('fences the copy, and supports a second migration and rollback', async () => 
   await deleteMirrors('twice')
 })
 
+it('stops a second migration at a topic that the first has left on Naru', async () => {
+  await migrate('stale')
+  await reverse('stale')
+  await rollBack('stale')
+  await write(kafka, 'stale', 'd')
+  await deleteMirrors('stale')
+  await kafka.admin.createTopic('stale-new', { partitions: 1 })
+  await createMirror(forward, { name: 'stale', source: kafkaBootstrap, topics: ['stale*'] })
+  await untilStatus(forward, 'stale', ({ topics }) => topics.some(({ lag }) => lag === 0))
+  expect((await attempt(forward, 'stale/promote')).message).toContain('stale already exists')
+  await naru.admin.deleteTopic('stale')
+  await untilCaughtUp(forward, 'stale')
+  await call(forward, 'stale/promote')
+  expect(await valuesIn(naru, 'stale')).toBe('abcd')
+  await callJson(forward, 'DELETE /mirrors/stale')
+})
+
+it('migrates again once a rollback that was never promoted is deleted', async () => {
+  await migrate('undone')
+  await reverse('undone')
+  await callJson(forward, 'DELETE /mirrors/undone')
+  await naru.admin.deleteTopic('undone')
+  await createMirror(forward, { name: 'undone', source: kafkaBootstrap, topics: ['undone*'] })
+  const { warnings } = await callJson(forward, 'GET /mirrors/undone')
+  expect(warnings.join()).toContain('Topic undone is not copied')
+  await callJson(backward, 'DELETE /mirrors/undone')
+  await untilCaughtUp(forward, 'undone')
+  await call(forward, 'undone/promote')
+  await naru.admin.describeTopic('undone')
+  await write(naru, 'undone', 'd')
+  await reverse('undone')
+  await rollBack('undone')
+  expect(await valuesIn(kafka, 'undone')).toBe('abcd')
+  await deleteMirrors('undone')
+})
+
 it('lists the schemas that were registered on Naru, and copies them on request', async () => {
   await migrate('typed')
   const configs = { 'cleanup.policy': 'compact' }

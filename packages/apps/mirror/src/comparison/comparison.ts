@@ -2,7 +2,7 @@
 import { type Definition, selectsGroup, selectsTopic, targetTopicOf } from '../definition.ts'
 import { linksOf, type Mirror } from '../mirror.ts'
 import { completeComparison } from '../rollback/comparison.ts'
-import { configTopic, linkTable, readTables } from '../store.ts'
+import { configTopic, linkTable, mirrorTable, readTables } from '../store.ts'
 import { compareGroups, type GroupComparison } from './group-comparison.ts'
 import { known, required, settle } from './result.ts'
 import { type ClusterSnapshot, readCluster, unreachableCluster } from './snapshot.ts'
@@ -100,13 +100,17 @@ export async function compareClusters(
 
 export async function readLineage(mirror: Mirror, snapshot: ClusterSnapshot): Promise<Lineage> {
   const client = await mirror.source()
-  const table = linkTable()
+  const [mirrors, table] = [mirrorTable(), linkTable()]
   const hasWorkers = required(snapshot.topicNames).includes(configTopic)
   const [source, target] = await Promise.all([
     client.admin.cluster.describe(),
     mirror.context.target.admin.cluster.describe(),
-    hasWorkers && readTables(client, configTopic, [table]),
+    hasWorkers && readTables(client, configTopic, [mirrors, table]),
   ])
-  const links = Map.groupBy(table.values(), ({ targetTopic }) => targetTopic)
+  // Deleting a rollback ends it as a promotion does: Kafka's topics are the originals again.
+  const current = table
+    .values()
+    .map((link) => (link.forks && !mirrors.has(link.mirror) ? { ...link, isPromoted: true } : link))
+  const links = Map.groupBy(current, ({ targetTopic }) => targetTopic)
   return { sourceId: source.clusterId, targetId: target.clusterId, links }
 }

@@ -74,6 +74,7 @@ export function compareTopics(observation: Observation) {
   const topics: TopicComparison[] = []
   const sourceTopics = known(source.topicNames)
   const omissions = sourceTopics === undefined ? [] : selectionWarnings(definition, sourceTopics)
+  const isReversed = observation.links.some((link) => phaseOf(observation, link) === 'reversed')
   for (const topic of [...names].sort()) {
     const link = links.get(topic)
     const isLinked = link !== undefined && link.targetTopicId !== ''
@@ -85,9 +86,17 @@ export function compareTopics(observation: Observation) {
         continue
       }
       const upstream = known(lineage)
-      // A rollback has created the source topic from the target's.
-      if (upstream?.links.get(topic)?.some((l) => l.forks && l.topicId === copy?.topicId)) continue
-      if (upstream !== undefined && originsOf(definition, upstream, topic) === undefined) continue
+      const rollback = upstream?.links.get(topic)?.find(({ forks }) => forks)
+      // This mirror's rollback has created the source topic from the target's. A later migration
+      // must not skip such a topic, because the target's is out of date by then.
+      if (isReversed && rollback && rollback.topicId === copy?.topicId) continue
+      if (upstream !== undefined && originsOf(definition, upstream, topic) === undefined) {
+        if (rollback && !isReversed)
+          omissions.push(
+            `Topic ${topic} is not copied, because mirror ${rollback.mirror} of the source is rolling it back`,
+          )
+        continue
+      }
     }
     topics.push(compareTopic(observation, topic, isLinked ? link : undefined))
   }
