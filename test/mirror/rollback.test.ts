@@ -335,6 +335,23 @@ it('migrates again once a rollback that was never promoted is deleted', async ()
   await deleteMirrors('undone')
 })
 
+it('stops a rollback that lacks a topic which was added by name and promoted later', async () => {
+  await migrate('early')
+  await reverse('early')
+  await kafka.admin.createTopic('later', { partitions: 1 })
+  await call(forward, 'early/add', { topics: ['later'] })
+  await untilCaughtUp(forward, 'early')
+  await call(forward, 'early/promote')
+  await write(naru, 'later', 'a')
+  expect((await untilCaughtUp(backward, 'early')).warnings.join()).toContain('reverse again: later')
+  expect((await attempt(backward, 'early/promote')).message).toMatch(/later.*naru mirror reverse/)
+  await rollBack('early', { topics: ['early'], dryRun: true })
+  await reverse('early')
+  await rollBack('early')
+  expect(await valuesIn(kafka, 'later')).toBe('a')
+  await deleteMirrors('early')
+})
+
 it('lists the schemas that were registered on Naru, and copies them on request', async () => {
   await migrate('typed')
   const configs = { 'cleanup.policy': 'compact' }

@@ -19,6 +19,8 @@ export interface Comparison {
   readonly groups: readonly GroupComparison[]
   /** What the mirror leaves out, as sentences. */
   readonly omissions: readonly string[]
+  /** In a rollback, the topics that Naru has promoted and that are neither selected nor removed. */
+  readonly unreversed?: readonly string[]
   /** In a rollback, the records that other producers have written on Kafka. */
   readonly foreignRecords?: number
 }
@@ -77,7 +79,9 @@ export async function compareClusters(
   const originals = [...(known(source.topics)?.keys() ?? [])]
   const names = [...originals, ...byTopic.keys(), ...definition.topics]
   const copies = new Set(names.map((topic) => targetTopicOf(definition, topic)))
-  const needsLineage = originals.some((topic) => byTopic.get(topic)?.isPromoted !== false)
+  const needsLineage =
+    definition.mode === 'rollback' ||
+    originals.some((topic) => byTopic.get(topic)?.isPromoted !== false)
   const [target, lineage] = await Promise.all([
     readCluster(context.target, {
       ...selection,
@@ -89,8 +93,8 @@ export async function compareClusters(
   signal.throwIfAborted()
 
   const observation = { definition, links, store, source, target, lineage, nowMs: clock.now() }
-  const { topics, omissions } = compareTopics(observation)
-  const compared = { topics, groups: compareGroups(observation, topics), omissions }
+  const { topics, omissions, unreversed } = compareTopics(observation)
+  const compared = { topics, groups: compareGroups(observation, topics), omissions, unreversed }
   const comparison = { definition, readAtMs, source, target, ...compared }
   if (definition.mode !== 'rollback') return comparison
   const completed = await completeComparison(mirror, comparison, deadlineOf('target', timeoutMs))

@@ -1,10 +1,10 @@
 /** Compares the topics of two snapshots. */
 import { max } from '@naru/base'
 import { mirrorStateConfig } from '@naru/model'
-import { type Definition, selectsTopic, targetTopicOf } from '../definition.ts'
+import { type Definition, matches, selectsTopic, targetTopicOf } from '../definition.ts'
 import { deletedError, recreatedError } from '../errors.ts'
 import { partitionsOf } from '../mirror.ts'
-import { selectionWarnings } from '../selection.ts'
+import { listNames, selectionWarnings } from '../selection.ts'
 import { checkpointOf, type Link, type Store } from '../store.ts'
 import { configValue } from '../sync/topic-configs.ts'
 import { known, lookUp, type Result } from './result.ts'
@@ -26,7 +26,7 @@ export interface Observation {
   readonly store: Pick<Store, 'checkpoints' | 'failures' | 'promotions' | 'offsetTimes'>
   readonly source: ClusterSnapshot
   readonly target: ClusterSnapshot
-  /** Undefined if every topic is being copied, in which case it makes no difference. */
+  /** Undefined if it makes no difference: every topic is being copied, and not in a rollback. */
   readonly lineage: Result<Lineage> | undefined
   readonly nowMs: number
 }
@@ -100,7 +100,23 @@ export function compareTopics(observation: Observation) {
     }
     topics.push(compareTopic(observation, topic, isLinked ? link : undefined))
   }
-  return { topics, omissions }
+  const unreversed = unreversedTopics(observation)
+  if (unreversed.length > 0)
+    omissions.push(
+      `These topics are promoted on Naru, but not copied back until you run naru mirror reverse again: ${listNames(unreversed)}`,
+    )
+  return { topics, omissions, unreversed }
+}
+
+function unreversedTopics({ definition, source, lineage }: Observation): string[] {
+  if (definition.mode !== 'rollback') return []
+  const isPromoted = (link: Link) => link.mirror === definition.name && link.isPromoted
+  return (known(source.topicNames) ?? []).filter(
+    (topic) =>
+      known(lineage)?.links.get(topic)?.some(isPromoted) &&
+      !selectsTopic(definition, topic) &&
+      !definition.excludedTopics.some((pattern) => matches(pattern, topic)),
+  )
 }
 
 /** Returns undefined if copying the topic would return records to a cluster that has them. */

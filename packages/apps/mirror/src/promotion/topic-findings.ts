@@ -64,7 +64,7 @@ export function copiedEndOf(
 }
 
 export function topicObstacles(
-  { definition, source, topics: all }: Comparison,
+  { definition, source, topics: all, unreversed = [] }: Comparison,
   tables: Tables,
   { topics, patterns }: { topics: readonly LinkedTopic[]; patterns: readonly string[] },
 ): Obstacle[] {
@@ -75,7 +75,12 @@ export function topicObstacles(
       },
     ]
   const uncopied = all.filter(({ phase, topic }) => phase === 'new' && isRequested(patterns, topic))
-  return [...uncopied, ...topics].flatMap((entry): Obstacle | Obstacle[] => {
+  const unreturned = unreversed
+    .filter((topic) => isRequested(patterns, topic))
+    .map((topic) => ({
+      message: `Topic ${topic} is promoted on Naru, but not copied back; run naru mirror reverse again, or name the topics to promote`,
+    }))
+  const obstacles = [...uncopied, ...topics].flatMap((entry): Obstacle | Obstacle[] => {
     const { topic, link, error, partitions } = entry
     const removal = `To leave it out, run naru mirror remove ${definition.name} ${topic}`
     if (error !== undefined) return { message: `${error.message}. ${removal}` }
@@ -84,6 +89,7 @@ export function topicObstacles(
       return { message: `Topic ${topic} has partitions that are not copied yet`, isTransient: true }
     return partitions.flatMap((at) => partitionObstacle(tables, { ...entry, link }, at) ?? [])
   })
+  return [...unreturned, ...obstacles]
 }
 
 function partitionObstacle(
