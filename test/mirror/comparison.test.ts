@@ -134,3 +134,9 @@ it('knows the age of offsets after losing both the source and the worker', async
   for (const name of ['lag_seconds', 'offset_age_seconds'])
     expect(await metric(worker, name, 'dr')).toBeGreaterThanOrEqual(minAgeMs / 1000)
 })
+
+it('rejects a preserving mirror of its own cluster', async () => {
+  await using worker = await startWorker(targetCluster.bootstrap)
+  const request = { name: 'self', source: targetCluster.bootstrap, topics: ['self'] }
+  expect((await callJson(worker, 'POST /mirrors', request)).message).toContain('own cluster')
+})

@@ -17,7 +17,7 @@ import { messageOf } from '../errors.ts'
 import { hasPromoted, linksOf, Mirror, type WorkerContext } from '../mirror.ts'
 import { rejectRegularExpressions } from '../selection.ts'
 import { requireAllowedPath } from '../source-config.ts'
-import { type Link, linkKey, type Store } from '../store.ts'
+import { configTopic, type Link, linkKey, type Store } from '../store.ts'
 import { isNaru } from '../sync/topic-sync.ts'
 
 export function requireMirror({ mirrors }: Store, name: string): Definition {
@@ -65,7 +65,17 @@ export async function validateMirror(
   await mirror.source().catch((error: unknown) => {
     throw new HttpError(422, `Cannot connect to the source: ${messageOf(error)}`)
   })
+  if (definition.mode !== 'prefixed') await requireOtherCluster(mirror)
   await validatePatterns(mirror, definition.topics)
+}
+
+/** Compares topic ids, because two clusters may be configured with the same cluster id. */
+async function requireOtherCluster(mirror: Mirror): Promise<void> {
+  const { topicId } = await mirror.context.target.admin.describeTopic(configTopic)
+  const sourceTopics = await (await mirror.source()).admin.listTopics()
+  if (!sourceTopics.some((topic) => topic.topicId === topicId)) return
+  const message = `The source ${mirror.definition.source} is this worker's own cluster. --source must name the cluster to copy from, and --url a worker of the cluster to copy to`
+  throw new HttpError(422, message)
 }
 
 /** Needs the source only for a pattern that may be meant as a regular expression. */

@@ -94,7 +94,6 @@ export async function reverse(
   const blank: Definition = { ...defineMirror(context, { ...request, name, topics: [] }), mode }
   await validateMirror(context, blank)
   await using connection = new Mirror(context, blank)
-  await requireOtherCluster(connection)
   const original = await readOriginal(await connection.source(), name, request.topics)
   const definitionOf = () => reversedDefinition(context, blank, original, request.topics)
   await using mirror = new Mirror(context, definitionOf())
@@ -153,14 +152,6 @@ async function appendToKafka(mirror: Mirror, request: ReversalPlan): Promise<Rev
     const resumeOffsets = link?.forks?.map(({ source }) => source) ?? []
     return { topic, savedRecords: 0, savedTopic: null, resumeOffsets, resets: [], warnings }
   })
-}
-
-async function requireOtherCluster(mirror: Mirror): Promise<void> {
-  const source = await (await mirror.source()).admin.cluster.describe()
-  const target = await mirror.context.target.admin.cluster.describe()
-  if (source.clusterId !== target.clusterId) return
-  const message = `The source ${mirror.definition.source} is this worker's own cluster. ${usage}`
-  throw new HttpError(422, message)
 }
 
 /** Selects the promoted topics that match `patterns`, sorted by name. */
