@@ -101,6 +101,30 @@ it('reports writes to the source after a promotion, also in a new partition', as
   expect(stderr).toContain('Topic late is promoted, but the source has 2 offsets')
 })
 
+it('rejects a preserving mirror of its own cluster', async () => {
+  await using worker = await startWorker(targetCluster.bootstrap)
+  const request = { name: 'self', source: targetCluster.bootstrap, topics: ['self'] }
+  expect((await callJson(worker, 'POST /mirrors', request)).message).toContain('own cluster')
+})
+
+it('warns about extra partitions of a copy, late writes and a recreated original', async () => {
+  await using worker = await startWorker(targetCluster.bootstrap)
+  const topic = 'drift'
+  const promote = async () =>
+    (await callJson(worker, 'POST /mirrors/drift/promote', { topics: [] })).warnings.join()
+  await createApplication(topic)
+  await createMirror(worker, { name: topic, source: sourceCluster.bootstrap, topics: [topic] })
+  await untilCaughtUp(worker, topic)
+  await target.admin.createPartitions(topic, 3)
+  expect(await promote()).toContain('3 partitions on the target, but 1 on the source')
+  await source.producer().send({ topic, value: 'late' })
+  expect(await promote()).toContain('1 offset that the target lacks')
+  await source.admin.deleteTopic(topic)
+  await createApplication(topic)
+  const { warnings } = await callJson(worker, 'GET /mirrors/drift')
+  expect(warnings.join()).toContain('records in a new topic of that name')
+})
+
 it('knows the age of offsets after losing both the source and the worker', async () => {
   await createApplication('orders')
   await commitOffset(source, 'trial', 'orders', 1n)
@@ -133,10 +157,4 @@ it('knows the age of offsets after losing both the source and the worker', async
   expect(trial.offsetAgeMs).toBeLessThan(Date.now() - createdAtMs)
   for (const name of ['lag_seconds', 'offset_age_seconds'])
     expect(await metric(worker, name, 'dr')).toBeGreaterThanOrEqual(minAgeMs / 1000)
-})
-
-it('rejects a preserving mirror of its own cluster', async () => {
-  await using worker = await startWorker(targetCluster.bootstrap)
-  const request = { name: 'self', source: targetCluster.bootstrap, topics: ['self'] }
-  expect((await callJson(worker, 'POST /mirrors', request)).message).toContain('own cluster')
 })

@@ -1,5 +1,5 @@
 /** Compares the topics of two snapshots. */
-import { max } from '@naru/base'
+import { max, pluralize } from '@naru/base'
 import { mirrorStateConfig } from '@naru/model'
 import { type Definition, matches, selectsTopic, targetTopicOf } from '../definition.ts'
 import { deletedError, recreatedError } from '../errors.ts'
@@ -100,12 +100,19 @@ export function compareTopics(observation: Observation) {
     }
     topics.push(compareTopic(observation, topic, isLinked ? link : undefined))
   }
+  if (definition.mode !== 'prefixed') omissions.push(...topics.flatMap(partitionCountWarning))
   const unreversed = unreversedTopics(observation)
   if (unreversed.length > 0)
     omissions.push(
       `These topics are promoted on Naru, but not copied back until you run naru mirror reverse again: ${listNames(unreversed)}`,
     )
   return { topics, omissions, unreversed }
+}
+
+function partitionCountWarning({ topic, phase, error, target, partitions }: TopicComparison) {
+  const count = known(target)?.partitions.length ?? 0
+  if (phase !== 'active' || error !== undefined || count <= partitions.length) return []
+  return `Topic ${topic} has ${count} partitions on the target, but ${partitions.length} on the source, so its keys will map to other partitions`
 }
 
 function unreversedTopics({ definition, source, lineage }: Observation): string[] {
@@ -136,6 +143,21 @@ export function originsOf(
 export function lateWritesOf({ phase, partitions }: TopicComparison): number {
   if (phase !== 'promoted') return 0
   return partitions.reduce((sum, { lag = 0n }) => sum + Number(lag), 0)
+}
+
+export function lateWriteWarning(topic: TopicComparison): string[] {
+  const original = topic.phase === 'promoted' ? known(topic.source) : undefined
+  // A forgotten producer may create the original again after the operator has deleted it.
+  const isRecreated = original !== undefined && original.topicId !== topic.link?.topicId
+  if (isRecreated && original.partitions.some((log) => known(log)?.end))
+    return [
+      `Topic ${topic.topic} is promoted, but the source has records in a new topic of that name; stop its producers there`,
+    ]
+  const count = lateWritesOf(topic)
+  if (count === 0) return []
+  return [
+    `Topic ${topic.topic} is promoted, but the source has ${pluralize(count, 'offset')} that the target lacks; stop its producers there`,
+  ]
 }
 
 function compareTopic(observation: Observation, topic: string, link?: Link): TopicComparison {

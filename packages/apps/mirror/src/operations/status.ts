@@ -3,7 +3,7 @@ import { pluralize } from '@naru/base'
 import { type Comparison, compareClusters } from '../comparison/comparison.ts'
 import type { GroupComparison } from '../comparison/group-comparison.ts'
 import { known } from '../comparison/result.ts'
-import { lateWritesOf, type TopicComparison } from '../comparison/topic-comparison.ts'
+import { lateWriteWarning, type TopicComparison } from '../comparison/topic-comparison.ts'
 import type { Definition, Resource } from '../definition.ts'
 import { describeDeletedKeys } from '../deleted-keys.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
@@ -146,14 +146,6 @@ function staleOffsetWarning(groups: readonly GroupStatus[], syncIntervalMs: numb
   const names = listNames(stale.map(({ group }) => group))
   return [
     `The copied offsets of these groups are over ${Math.floor(limitMs / 1000)} s old: ${names}`,
-  ]
-}
-
-function lateWriteWarning(topic: TopicComparison): string[] {
-  const count = lateWritesOf(topic)
-  if (count === 0) return []
-  return [
-    `Topic ${topic.topic} is promoted, but the source has ${pluralize(count, 'offset')} that the target lacks; stop its producers there`,
   ]
 }
 

@@ -3,6 +3,7 @@ import { hash } from 'node:crypto'
 import { sleep } from '@naru/base'
 import { type Comparison, compareClusters } from '../comparison/comparison.ts'
 import { known, required, settle } from '../comparison/result.ts'
+import { lateWriteWarning } from '../comparison/topic-comparison.ts'
 import { isRequested, selectsTopic } from '../definition.ts'
 import { deletedKeysOf, describeDeletedKeys } from '../deleted-keys.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
@@ -138,7 +139,11 @@ function planOf(mirror: Mirror, comparison: Comparison, request: PromotionReques
     ...groups.obstacles,
     ...topicObstacles(comparison, store, { topics, patterns }),
   ]
-  const warnings = [...groups.warnings, ...omissions]
+  const warnings = [
+    ...groups.warnings,
+    ...omissions,
+    ...comparison.topics.flatMap(lateWriteWarning),
+  ]
   const names = new Set(requested.map(({ topic }) => topic))
   // A staged migration learns at its last stage what no stage has covered.
   const isLast = comparison.topics.every(
