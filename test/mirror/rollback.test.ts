@@ -352,6 +352,18 @@ it('stops a rollback that lacks a topic which was added by name and promoted lat
   await deleteMirrors('early')
 })
 
+it('returns partitions that were empty at the promotion', async () => {
+  await kafka.admin.createTopic('empty', { partitions: 2 })
+  await migrate('empty', [])
+  await write(naru, 'empty', 'ab')
+  await commitOffset(naru, 'empty', 'empty', 1n)
+  expect(await reverse('empty')).toMatchObject([{ resumeOffsets: [0, 0], warnings: [] }])
+  await rollBack('empty')
+  expect(await valuesIn(kafka, 'empty')).toBe('ab')
+  expect(await backlogOf(kafka, 'empty')).toEqual(['b'])
+  await deleteMirrors('empty')
+})
+
 it('lists the schemas that were registered on Naru, and copies them on request', async () => {
   await migrate('typed')
   const configs = { 'cleanup.policy': 'compact' }

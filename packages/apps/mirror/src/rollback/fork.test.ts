@@ -25,7 +25,11 @@ function forkIn(log: string, storedEnd: bigint | undefined, kafkaEnd: bigint) {
 
 it.each([
   ['an ordinary promotion', 'rrr|rr', 3n, 3n, 4, 3],
-  ['an empty partition', '|', 0n, 0n, 1, 0],
+  ['an empty partition', '', 0n, 0n, 0, 0],
+  ['an empty partition that both clusters have written since', 'rrr', 0n, 2n, 0, 0],
+  ['an empty partition whose first record is deleted', '-r', 0n, 0n, 0, 0],
+  ['an empty partition and no stored end', 'rr', undefined, 0n, 0, 0],
+  ['first batches that arrived after the end was stored', 'rr|r', 0n, 2n, 3, 2],
   ['batches that arrived after the end was stored', 'rrarc|r', 1n, 9n, 6, 5],
   ['transactions that the promotion aborted', 'rraa|r', 2n, 2n, 5, 2],
   ['a repeated promotion', 'r||r', 1n, 1n, 2, 1],

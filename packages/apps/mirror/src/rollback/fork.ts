@@ -22,6 +22,8 @@ export async function findFork(log: PromotedLog): Promise<Fork> {
   const { retained, storedEnd, kafkaEnd } = log
   const from = max(storedEnd ?? 0n, retained.from)
   const mayBeDeleted = retained.from > (storedEnd ?? 0n)
+  // A promotion writes no marker to a partition that has never had a record.
+  const mayLackMarker = mayBeDeleted || (storedEnd ?? kafkaEnd) === 0n
   /** The latest consecutive abort markers. A promotion writes some just before its reset marker. */
   let aborts: Range | undefined
   for await (const { bytes, header } of log.batchesIn({ from, to: retained.to })) {
@@ -31,10 +33,10 @@ export async function findFork(log: PromotedLog): Promise<Fork> {
       return { source: Number(baseOffset + 1n), target: Number(firstMarker) }
     if (isControl(attributes) && !decodeMarker(bytes, header)?.isCommit)
       aborts = { from: firstMarker, to: baseOffset + 1n }
-    else if (mayBeDeleted && baseOffset >= kafkaEnd) break
+    else if (mayLackMarker && baseOffset >= kafkaEnd) break
   }
-  if (!mayBeDeleted) throw new Error(`The log has no promotion marker from offset ${from} on`)
-  // The marker has been deleted, so all remaining records are local.
-  const target = Number(storedEnd ?? min(kafkaEnd, retained.from - 1n))
-  return { source: target + 1, target }
+  if (!mayLackMarker) throw new Error(`The log has no promotion marker from offset ${from} on`)
+  // Without a marker, all remaining records are local.
+  const target = Number(storedEnd ?? min(kafkaEnd, max(0n, retained.from - 1n)))
+  return { source: target === 0 ? 0 : target + 1, target }
 }
