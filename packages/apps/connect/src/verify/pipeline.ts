@@ -185,7 +185,8 @@ export class Pipeline {
     await this.awaitSource(tables, table)
     await this.#waitFor(problem, table, async () => {
       const origin = await this.#originOf(table)
-      return origin === undefined || !awaitsDescription(this.#sink.plan, origin)
+      // The source's status may not list a new table yet, but its catalog has shown it.
+      return !origin || !awaitsDescription(this.#sink.plan, { ...origin, isUnlisted: false })
     })
   }
 
