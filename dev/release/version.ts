@@ -15,7 +15,7 @@ const mentions: Readonly<Record<string, RegExp>> = {
   'package-lock.json': /(?<="name": "(naru|@naru\/[^"]+)",\s+"version": ")[^"]+/g,
   'deploy/helm/naru/Chart.yaml': /(?<=^(version|appVersion): ).+/gm,
   'packages/sdk/client/src/connection/connection.ts': /(?<=clientSoftwareVersion: ')[^']+/g,
-  'docs/guides/GETTING-STARTED.md': /(?<=^naru )\d\S+(?= · Node)/gm,
+  'docs/tutorials/GETTING-STARTED.md': /(?<=^naru )\d\S+(?= · Node)/gm,
   'docs/guides/KUBERNETES.md': /(?<=example\.com\/naru:)\S+/g,
 }
 

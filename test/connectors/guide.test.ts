@@ -8,7 +8,7 @@ import { root } from '../support/sources.ts'
 import { ConnectCluster, longTimeouts } from './connect-cluster.ts'
 import { installPostgres, startPostgres } from './servers/postgres.ts'
 
-const readGuide = (name: string) => readFileSync(join(root, 'docs/guides', name), 'utf8')
+const readGuide = (name: string) => readFileSync(join(root, 'docs', name), 'utf8')
 const naru = `exec ${process.execPath} ${join(root, 'packages/apps/cli/bin/naru.js')}`
 let cluster: ConnectCluster
 let postgres: Awaited<ReturnType<typeof startPostgres>>
@@ -73,7 +73,7 @@ async function shell(command: string, interruption?: () => Promise<unknown>) {
   return { exitCode, output: output.replace(/^\d+ records?, \d+\/s\n/gm, '') }
 }
 
-it.each(['CONNECT.md', 'DATABASE-COPY.md'])('the examples of %s work', async (guide) => {
+it.each(['guides/CONNECT.md', 'tutorials/DATABASE-COPY.md'])('the examples of %s work', async (guide) => {
   const page = readGuide(guide)
   saveFiles(page)
   const examples = [...page.matchAll(/^\$ ((?:'[^']*'|[^'\n])*)\n([\s\S]*?)(?=^\$ |^```)/gm)]

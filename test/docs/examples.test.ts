@@ -11,7 +11,7 @@ const pages = [
   ...globSync('packages/sdk/*/README.md', { cwd: root }),
   'docs/guides/ADMIN.md',
   'docs/guides/DATA-MODEL.md',
-  'docs/guides/FIRST-TEST.md',
+  'docs/tutorials/FIRST-TEST.md',
   'docs/guides/TEST-CLUSTERS.md',
   'docs/guides/TRACING.md',
   'docs/guides/TYPED-TOPICS.md',

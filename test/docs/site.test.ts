@@ -81,7 +81,7 @@ describe('in a browser', () => {
     const page = await openSite()
     await page.goto('/', { waitUntil: 'networkidle' })
     for (const [query, target] of [
-      ['first test', '/guides/first-test.html'],
+      ['first test', '/tutorials/first-test.html'],
       ['unclean.leader.election.enable', '/reference/config.html'],
       ['sendOffsets', '/api/client/classes/Transaction.html#sendoffsets'],
     ] as const) {

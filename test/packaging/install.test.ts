@@ -235,9 +235,9 @@ describe('a program that uses the alias, the client and the serdes', () => {
   testRuntimes(new Project(join(directory, 'portable')), toolchain, tarballOf)
 })
 
-it('a newcomer gets a passing test by following docs/guides/FIRST-TEST.md', async () => {
+it('a newcomer gets a passing test by following docs/tutorials/FIRST-TEST.md', async () => {
   const project = new Project(join(directory, 'newcomer'))
-  const guide = fs.readFileSync(join(root, 'docs/guides/FIRST-TEST.md'), 'utf8')
+  const guide = fs.readFileSync(join(root, 'docs/tutorials/FIRST-TEST.md'), 'utf8')
   // The tarballs exist already.
   const steps = guide.slice(guide.indexOf('## Create a project'))
   const blocks = /(?:this as `(.+)`:\n\n)?```\w+\n([\s\S]*?)```/g

@@ -43,7 +43,7 @@ function titleOf(step: Step): string {
   return step.kind === 'save' ? `save ${step.file}` : `press ${step.key}`
 }
 
-describe.each(['README.md', 'docs/guides/GETTING-STARTED.md'])('%s', (page) => {
+describe.each(['README.md', 'docs/tutorials/GETTING-STARTED.md'])('%s', (page) => {
   const resources = new AsyncDisposableStack()
   let cwd: string
   let shell: Shell
