@@ -6,7 +6,7 @@ type Item = DefaultTheme.SidebarItem
 
 /** The URL prefixes at which each `##` section of docs/README.md is the sidebar. */
 const sectionPrefixes: Readonly<Record<string, readonly string[]>> = {
-  Guides: ['/guides/', '/examples/', '/contents'],
+  Guides: ['/tutorials/', '/concepts/', '/guides/', '/examples/', '/contents'],
   Reference: ['/reference/', '/performance'],
   Internals: ['/internals/'],
 }

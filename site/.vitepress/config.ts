@@ -58,7 +58,11 @@ export default defineConfig({
   themeConfig: {
     logo: '/logo.svg',
     nav: [
-      { text: 'Guides', link: '/tutorials/getting-started', activeMatch: '^/(guides|examples)/' },
+      {
+        text: 'Guides',
+        link: '/tutorials/getting-started',
+        activeMatch: '^/(tutorials|concepts|guides|examples)/',
+      },
       { text: 'Reference', link: '/reference/guarantees', activeMatch: '^/reference/' },
       { text: 'API', link: '/api/', activeMatch: '^/api/' },
       { text: 'Internals', link: '/internals/architecture', activeMatch: '^/internals/' },
