@@ -142,7 +142,7 @@ describe('prose', () => {
 })
 
 it('tells the reader of each guide that runs a bare naru how to get that command', () => {
-  const guides = pages.filter(({ path }) => /^docs\/guides\/(?!INSTALL)/.test(path))
+  const guides = pages.filter(({ path }) => /^docs\/(guides|tutorials)\/(?!INSTALL)/.test(path))
   const unexplained = guides.filter(
     ({ text }) =>
       /^ *(\$ )?(.* \| )?naru [a-z]/m.test(text) && !text.includes('INSTALL.md#the-naru-command'),

@@ -31,7 +31,9 @@ interface Citation {
 function runsInCi({ path, title }: Citation): boolean {
   if (path !== 'test/readme/readme.test.ts') return titlePattern(title).test(sourcesOf(path))
   // The titles of that file are the commands of its pages.
-  return ['README.md', 'docs/tutorials/GETTING-STARTED.md'].some((file) => read(file).includes(title))
+  return ['README.md', 'docs/tutorials/GETTING-STARTED.md'].some((file) =>
+    read(file).includes(title),
+  )
 }
 
 it('every guarantee names a test', () => {

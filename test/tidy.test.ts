@@ -9,7 +9,7 @@ import { generatedPages } from '../dev/generated-pages.ts'
 import { descriptionOf } from '../dev/key-table.ts'
 import { protoTypes } from '../dev/proto-types.ts'
 import { components } from './components.ts'
-import { brokenReferences, markdownPages } from './support/markdown.ts'
+import { brokenReferences, markdownPages, resolves } from './support/markdown.ts'
 import {
   importsOf,
   root,
@@ -369,10 +369,10 @@ describe('documents', () => {
     expect(markdownPages().flatMap(brokenReferences)).toEqual([])
   })
 
-  it('cites only existing pages in source code', () => {
+  it('cites only existing pages and headings in source code', () => {
     const missing = files.flatMap(({ path, text }) =>
-      (text.match(/\bdocs\/[\w./-]+\.md\b/g) ?? [])
-        .filter((page) => !existsSync(join(root, page)))
+      (text.match(/\bdocs\/[\w./-]+\.md\b(#[\w-]+)?/g) ?? [])
+        .filter((page) => !resolves(page))
         .map((page) => `${path}: ${page}`),
     )
     expect(missing).toEqual([])

@@ -27,7 +27,8 @@ export function brokenReferences(page: string): string[] {
     .map((target) => `${page}: ${target}`)
 }
 
-function resolves(target: string): boolean {
+/** Whether a path from the repository root exists, and has the heading of its `#anchor`, if any. */
+export function resolves(target: string): boolean {
   const [path = '', anchor] = target.split('#')
   if (!existsSync(join(root, path))) return false
   return anchor === undefined || anchorsOf(path).includes(anchor)
