@@ -1,4 +1,5 @@
-// Every guarantee in docs/reference/GUARANTEES.md names a test that exists, and that CI runs.
+// Every guarantee in docs/reference/GUARANTEES.md has tests that exist, and that CI runs.
+// guarantees.json lists the titles of those tests, by the guarantee's heading and the test's file.
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -6,9 +7,15 @@ import { importsOf, root, sourceFiles } from './support/sources.ts'
 
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
 const page = read('docs/reference/GUARANTEES.md')
-/** A guarantee is an item of a top-level list, and its tests are the items nested in it. */
-const guarantees = page.match(/^- .*(\n {2}.*)*/gm) ?? []
-const citations = page.match(/^ +- .*/gm) ?? []
+const headings = page.match(/(?<=^### ).+/gm) ?? []
+const testsByHeading: Record<string, Record<string, string[]>> = JSON.parse(
+  read('test/guarantees.json'),
+)
+const citations = Object.entries(testsByHeading).flatMap(([heading, files]) =>
+  Object.entries(files).flatMap(([path, titles]) =>
+    titles.map((title) => ({ heading, path, title })),
+  ),
+)
 
 /** A test file and its shared suites, which are the modules that it imports from beside it. */
 function sourcesOf(path: string): string {
@@ -23,28 +30,15 @@ function titlePattern(title: string): RegExp {
   return new RegExp(String.raw`(?<!\.skip)\(\s*(['"\x60])${text}\1,`)
 }
 
-interface Citation {
-  readonly path: string
-  readonly title: string
-}
-
-function runsInCi({ path, title }: Citation): boolean {
-  if (path !== 'test/readme/readme.test.ts') return titlePattern(title).test(sourcesOf(path))
-  // The titles of that file are the commands of its pages.
-  return ['README.md', 'docs/tutorials/GETTING-STARTED.md'].some((file) =>
-    read(file).includes(title),
-  )
-}
-
-it('every guarantee names a test', () => {
-  expect(guarantees).not.toEqual([])
-  expect(guarantees.filter((guarantee) => !guarantee.includes('\n  - '))).toEqual([])
+it('lists tests for exactly the guarantees on the page', () => {
+  expect(headings).not.toEqual([])
+  expect([...new Set(citations.map(({ heading }) => heading))]).toEqual(headings)
 })
 
-it.each(citations)('%s exists and runs in CI', (citation) => {
-  const [, path = '', title = ''] = /^ {2}- `(.+?)`: "(.+)"$/.exec(citation) ?? []
+it.each(citations)('$path: $title exists and runs in CI', ({ path, title }) => {
   expect(path).toMatch(/^(test|packages\/[\w-]+\/[\w-]+\/src)\/.+\.test\.ts$/)
-  expect(runsInCi({ path, title }), `no test has the title "${title}"`).toBe(true)
+  expect(path, 'CI does not run the pod tests').not.toMatch(/^test\/pods\//)
+  expect(titlePattern(title).test(sourcesOf(path)), `${path} has no test "${title}"`).toBe(true)
 })
 
 it('no test runs only in the extended tier', () => {
