@@ -38,7 +38,7 @@ afterAll(() => resources.disposeAsync())
 
 // Runs first, because the guide starts with an empty registry.
 describe('the serdes guide', () => {
-  const guide = readFileSync(join(root, 'docs/guides/SERDES.md'), 'utf8')
+  const guide = readFileSync(join(root, 'docs/reference/SERDES.md'), 'utf8')
   const blocks = (language: string) =>
     guide
       .split(`\`\`\`${language}\n`)
@@ -47,7 +47,7 @@ describe('the serdes guide', () => {
 
   it('has commands that print what it shows', async () => {
     save('ticket.avsc', blocks('json')[0]!)
-    await runConsoleExamples('docs/guides/SERDES.md', env)
+    await runConsoleExamples('docs/reference/SERDES.md', env)
   })
 
   it.each(blocks('ts'))('has a program %# that prints what its comments show', async (source) => {

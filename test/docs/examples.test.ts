@@ -9,7 +9,7 @@ import { codeBlocksOf, programOf, scratchDirectory } from './programs.ts'
 /** The pages whose `ts` blocks form one program. */
 const pages = [
   ...globSync('packages/sdk/*/README.md', { cwd: root }),
-  'docs/guides/ADMIN.md',
+  'docs/reference/ADMIN.md',
   'docs/guides/DATA-MODEL.md',
   'docs/tutorials/FIRST-TEST.md',
   'docs/guides/TEST-CLUSTERS.md',

@@ -26,7 +26,9 @@ it('the examples of ADMIN.md print what the guide says', async () => {
     'super.users': 'User:ANONYMOUS',
   }
   await using cluster = await startCluster({ config })
-  await expectOutput(programOf('docs/guides/ADMIN.md').replace(defaultBootstrap, cluster.bootstrap))
+  await expectOutput(
+    programOf('docs/reference/ADMIN.md').replace(defaultBootstrap, cluster.bootstrap),
+  )
 })
 
 it('the examples of TYPED-TOPICS.md print what the guide says', async () => {

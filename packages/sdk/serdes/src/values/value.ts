@@ -1,7 +1,7 @@
 import type { Temporal } from 'temporal-polyfill'
 import type { Decimal } from './decimal.ts'
 
-/** A decoded value of any format. docs/guides/SERDES.md has the mapping. */
+/** A decoded value of any format. docs/reference/SERDES.md has the mapping. */
 export type Value =
   | null
   | boolean
