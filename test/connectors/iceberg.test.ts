@@ -224,7 +224,7 @@ it("keeps another engine's imported files, deletes and specs through merges and 
 })
 
 /** Changes a table in every way. All peers read each step, and the first compacts it. */
-async function checkMirror(table: string, peers: readonly [Peer, ...Peer[]]) {
+async function checkCopy(table: string, peers: readonly [Peer, ...Peer[]]) {
   const sink = resources.use(
     new SinkDriver(icebergSink, {
       ...config,
@@ -288,11 +288,11 @@ async function checkMirror(table: string, peers: readonly [Peer, ...Peer[]]) {
   return change
 }
 
-it('PyIceberg reads a mirror after upserts, deletes, DDL and its own compaction', async () => {
-  await checkMirror('db.mirror', [pyiceberg])
+it('PyIceberg reads a copy after upserts, deletes, DDL and its own compaction', async () => {
+  await checkCopy('db.copy', [pyiceberg])
 })
 
-it('other engines read the old rows and columns of a mirror until a reload is complete', async () => {
+it('other engines read the old rows and columns of a copy until a reload is complete', async () => {
   const table = 'db.reloaded'
   await using sink = new SinkDriver(icebergSink, {
     ...config,
@@ -331,7 +331,7 @@ it('other engines read the old rows and columns of a mirror until a reload is co
   }
 })
 
-it('a mirror that was dropped gets a reload', async () => {
+it('a copy that was dropped gets a reload', async () => {
   await using postgres = await startPostgres()
   await using source = await createPostgresDatabase(postgres.connection)
   await using cluster = await ConnectCluster.start({ settings: longTimeouts })
@@ -364,10 +364,10 @@ it('a mirror that was dropped gets a reload', async () => {
     .toEqual([0, 1, 2])
 })
 
-it("Iceberg's Java library reads a mirror, and its compaction cannot undo a delete", async () => {
+it("Iceberg's Java library reads a copy, and its compaction cannot undo a delete", async () => {
   const table = 'db.java'
   const java = startJava()
-  const change = await checkMirror(table, [java, pyiceberg])
+  const change = await checkCopy(table, [java, pyiceberg])
   await java('start_compaction', table)
   await change(11)
   expect(await java('commit_compaction', table)).toBe(false)

@@ -8,7 +8,7 @@ type Migrations = Record<string, () => Step[]>
 export function migration(table: SqlTable): Step[] {
   const { choices, dialect } = table
   const column = choices.pick(table.columns)
-  // No sink mirrors a table without a key, so it learns of a column only from a row.
+  // No sink copies a table without a key, so it learns of a column only from a row.
   if (table.keyKind === 'none')
     return [...choices.oneOf(safeMigrations(table, column))(), [table.insert()]]
   if (choices.uses('online schema change', 0.08))

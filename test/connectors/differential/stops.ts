@@ -25,6 +25,6 @@ export function objectionTo(
   const hasOwnKeys = features.has('second key') || features.has('key change of case only')
   const isUnexpected =
     (reason === 'Cannot process' && predictedRejection === undefined) ||
-    (reason === 'Cannot mirror' && !(hasOwnKeys && features.has('existing copy')))
+    (reason === 'Cannot copy' && !(hasOwnKeys && features.has('existing copy')))
   return isUnexpected ? `a valid record was rejected: ${stop}` : undefined
 }

@@ -23,7 +23,7 @@ export type Edit =
 
 export interface Store extends AsyncDisposable {
   readonly name: string
-  /** A sink that mirrors the tables of these cases, each under its id. */
+  /** A sink that copies the tables of these cases, each under its id. */
   sinkConfig(ids: readonly string[]): Settings
   read(table: string): Promise<StoredTable | undefined>
   /** Omits the edits that the table's types or constraints forbid. */

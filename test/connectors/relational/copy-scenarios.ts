@@ -5,8 +5,8 @@ import { noVersions, type TableVersion, tableVersionHeader } from '@naru/relatio
 import { expect, it } from 'vitest'
 import { readSnapshot, type Struct, type TestDatabase } from './test-database.ts'
 
-const mirror = { 'insert.mode': 'upsert', 'delete.enabled': 'true' }
-export const evolving = { ...mirror, 'schema.evolution': 'basic' }
+const copying = { 'insert.mode': 'upsert', 'delete.enabled': 'true' }
+export const evolving = { ...copying, 'schema.evolution': 'basic' }
 const tolerant = { tolerance: 'all' } as const
 const rows = 'SELECT * FROM test ORDER BY 1'
 
@@ -56,7 +56,7 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     expect(await db.sql(rows)).toEqual([row])
   })
 
-  it('refuses to mirror into the source table, or into one that a foreign key changes', async () => {
+  it('refuses to copy into the source table, or into one that a foreign key changes', async () => {
     await using db = await createDatabase()
     await db.sql(`CREATE TABLE test (id int PRIMARY KEY); INSERT INTO test VALUES (1);
       CREATE TABLE child (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES test (id) ON DELETE CASCADE)`)
@@ -106,7 +106,7 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     await using db = await createDatabase()
     await db.sql('CREATE TABLE test (id int PRIMARY KEY, a int UNIQUE)')
     const writing = db.sink(evolving, tolerant).put([1, 2].map((id) => at(1)('c', { id, a: 1 })))
-    await expect(writing).rejects.toMatchObject(stopped('Cannot mirror s.t'))
+    await expect(writing).rejects.toMatchObject(stopped('Cannot copy s.t'))
   })
 
   it('skips no change that violates a foreign key of its copy', async () => {
@@ -117,7 +117,7 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     await db.sink(evolving).put([1, 2].map((id) => at(1)('c', { id, a: 1 })))
     for (const change of [at(1)('c', { id: 3, a: 9 }), at(1)('d', { id: 1, a: 1 })]) {
       const writing = db.sink(evolving, tolerant).put([change])
-      await expect(writing).rejects.toMatchObject(stopped('Cannot mirror s.t'))
+      await expect(writing).rejects.toMatchObject(stopped('Cannot copy s.t'))
     }
   })
 
@@ -150,7 +150,7 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
         key: { schema: { type: 'struct', fields }, value: { g: 1, id: idOf(n) } },
         value: { schema: null, value },
       })
-      const sink = db.sink({ ...mirror, 'table.name.format': `t${index}` })
+      const sink = db.sink({ ...copying, 'table.name.format': `t${index}` })
       await sink.put([1, 2, 3, 4].map((n) => record(n, { n })))
       await sink.put([1, 3].map((n) => record(n, null)))
       await sink.put([record(4, null)])
@@ -254,11 +254,11 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     await expect(put(evolving, at(2, { rewritten: 2 })('c', row))).rejects.toMatchObject(
       stopped('did not read them again'),
     )
-    await expect(put(mirror, at(2, { cleared: 2 })('c', { id: 2, a: 2 }))).rejects.toMatchObject(
+    await expect(put(copying, at(2, { cleared: 2 })('c', { id: 2, a: 2 }))).rejects.toMatchObject(
       stopped('DROP COLUMN'),
     )
     const { headers, ...truncation } = at(1)('t', row)
-    await expect(put(mirror, { ...truncation, partition: 1 })).rejects.toMatchObject(
+    await expect(put(copying, { ...truncation, partition: 1 })).rejects.toMatchObject(
       stopped('2 partitions'),
     )
     expect(await db.sql(rows)).toEqual([{ id: 1, a: 1, b: 1 }])
@@ -271,15 +271,15 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     expect(await db.sql(rows)).toEqual([1, 2].map((id) => ({ id, a: id })))
 
     const renamed = at(3, reload(3))('c', { id: 1, z: 5 })
-    await expect(put(mirror, renamed)).rejects.toMatchObject(stopped('ADD COLUMN'))
+    await expect(put(copying, renamed)).rejects.toMatchObject(stopped('ADD COLUMN'))
     await db.sql('ALTER TABLE test RENAME COLUMN a TO z')
-    await db.sink(mirror).put([dropped])
-    await put(mirror, renamed)
+    await db.sink(copying).put([dropped])
+    await put(copying, renamed)
     expect(await db.sql(rows)).toEqual([
       { id: 1, z: 5 },
       { id: 2, z: 2 },
     ])
-    await expect(put({ ...mirror, 'pk.fields': 'k' }, renamed)).rejects.toMatchObject(
+    await expect(put({ ...copying, 'pk.fields': 'k' }, renamed)).rejects.toMatchObject(
       stopped('Cannot find the key'),
     )
   })
@@ -304,7 +304,7 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     await db.sql(`CREATE USER ${user} ${isPostgres ? 'PASSWORD' : 'IDENTIFIED BY'} 'secret';
       CREATE TABLE test (id int PRIMARY KEY); GRANT ALL ON test TO ${user}`)
     const login = { 'connection.user': user, 'connection.password': 'secret' }
-    const sink = db.sink({ ...mirror, ...login, 'truncate.enabled': 'true' })
+    const sink = db.sink({ ...copying, ...login, 'truncate.enabled': 'true' })
     await sink.put([at(1)('c', { id: 1 })])
     const truncated = at(2, { cleared: 2 })
     const records = [truncated('t', { id: 0 }), truncated('c', { id: 2 })]

@@ -1,7 +1,7 @@
 import { defineSink, type TaskContext } from '@naru/connect-api'
 import { systemRandom } from '@naru/platform'
 import { createFetch } from '@naru/platform/http'
-import { catalogProperties, icebergKeys, isMirror, validateConfig } from './keys.ts'
+import { catalogProperties, icebergKeys, keepsCopies, validateConfig } from './keys.ts'
 
 export const icebergSink = defineSink({
   name: 'IcebergSink',
@@ -11,7 +11,7 @@ export const icebergSink = defineSink({
   ],
   keys: icebergKeys,
   validate: validateConfig,
-  requiresAllRecords: isMirror,
+  requiresAllRecords: keepsCopies,
   async start(context) {
     const { IcebergTask } = await import('./task/iceberg-task.ts')
     return IcebergTask.start({ ...context, catalog: await connect(context), random: systemRandom })

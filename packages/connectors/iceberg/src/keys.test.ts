@@ -55,9 +55,9 @@ it.each([
   expect(() => configure(icebergSink, { ...base, [key]: value })).toThrow('JAVA-CONNECTORS.md')
 })
 
-it('requires a route to mirror several tables', () => {
-  const mirrors = { 'iceberg.tables': 'db.a,db.b', 'iceberg.tables.upsert-mode-enabled': 'true' }
-  expect(() => configure(icebergSink, { ...base, ...mirrors })).toThrow('route-field must be set')
+it('requires a route to copy several tables', () => {
+  const copies = { 'iceberg.tables': 'db.a,db.b', 'iceberg.tables.upsert-mode-enabled': 'true' }
+  expect(() => configure(icebergSink, { ...base, ...copies })).toThrow('route-field must be set')
 })
 
 it('requires a region to sign requests for', () => {

@@ -56,13 +56,13 @@ const tableKeys = {
     default: String(64 << 20),
     min: 1 << 20,
     documentation:
-      "The memory for a task's open files, or for the uncommitted changes of its mirrors.",
+      "The memory for a task's open files, or for the uncommitted changes of its copies.",
   },
   'iceberg.tables.upsert-mode-enabled': flag(
-    'Whether each table mirrors its source, with one row for each key.',
+    'Whether each table is a copy of its source, with one row for each key.',
   ),
   'iceberg.tables.default-id-columns': text(
-    "The key columns of a mirror. Default: the fields of the record's key, or else the table's identifier fields.",
+    "The key columns of a copy. Default: the fields of the record's key, or else the table's identifier fields.",
   ),
   'iceberg.tables.cdc-field': text(
     'The field, or dotted path, of a flat record that is `I`, `U` or `D`. Implies upsert mode.',
@@ -187,7 +187,7 @@ export function isSigned(properties: Properties): boolean {
 }
 
 /** Whether the tables keep one row for each key. Otherwise every record is appended. */
-export function isMirror(config: IcebergConfig): boolean {
+export function keepsCopies(config: IcebergConfig): boolean {
   return config['iceberg.tables.upsert-mode-enabled'] || config['iceberg.tables.cdc-field'] !== ''
 }
 
@@ -243,9 +243,9 @@ function checkTables(config: IcebergConfig, expect: Expect): void {
   const dynamic = 'iceberg.tables.dynamic-enabled'
   expect(tables.length > 0 !== isDynamic, 'iceberg.tables', `or ${dynamic} must be set, not both`)
   expect(!isDynamic || config[routeField] !== '', routeField, `must be set with ${dynamic}`)
-  // Each mirror would get the rows of every source table, and rows of one key would collide.
-  const isMixed = isMirror(config) && tables.length > 1 && config[routeField] === ''
-  expect(!isMixed, routeField, `must be set to mirror several tables, got ${tables.length}`)
+  // Each copy would get the rows of every source table, and rows of one key would collide.
+  const isMixed = keepsCopies(config) && tables.length > 1 && config[routeField] === ''
+  expect(!isMixed, routeField, `must be set to copy several tables, got ${tables.length}`)
   for (const table of tables) {
     expect(tableName.test(table), 'iceberg.tables', `must be NAMESPACE.TABLE names, got ${table}`)
     const isRouted = tableSettings(config, table).routeRegex !== undefined

@@ -111,8 +111,8 @@ export {
   waitsForTransactions,
 } from './polling/polling-config.ts'
 export { type ColumnLimits, integerLimits } from './sink/column-limits.ts'
+export { sourceLockOf } from './sink/copy-checks.ts'
 export { type JdbcUrl, parseJdbcUrl } from './sink/jdbc-url.ts'
-export { sourceLockOf } from './sink/mirror-checks.ts'
 export {
   jdbcSinkClasses,
   policyOf,

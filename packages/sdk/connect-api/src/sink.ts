@@ -32,7 +32,7 @@ export interface SinkTask {
   /** Partitions were revoked or lost. Discard what is buffered for them. */
   close?(partitions: readonly TopicPartition[]): Promise<void>
   /**
-   * For a task that mirrors tables, deletions and truncations included, so that a reload replaces
+   * For a task that copies tables, deletions and truncations included, so that a reload replaces
    * all earlier records. Returns undefined for a record without a table version.
    */
   readonly revisionOf?: ((record: SinkRecord) => TableRevision | undefined) | undefined

@@ -1,5 +1,5 @@
 /**
- * The copy of a log that is moving to this log directory (KIP-113). It mirrors the files of the
+ * The copy of a log that is moving to this log directory (KIP-113). It duplicates the files of the
  * source, so offsets, producer state and compaction progress carry over unchanged. Its contents
  * mean nothing until it is promoted: after a restart the copy starts over. See
  * docs/internals/JOURNAL.md.

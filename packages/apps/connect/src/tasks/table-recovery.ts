@@ -162,7 +162,7 @@ export class TableRecovery {
 
   /**
    * Sets aside the table of a record that a converter or a transform has rejected. Resolves with
-   * false if the task must fail instead, because the record is not that of a mirrored table.
+   * false if the task must fail instead, because the record is not that of a copied table.
    */
   async setAsideInvalid(task: SinkTask, input: ConsumedRecord, cause: unknown): Promise<boolean> {
     const { host, plan } = this.#run
@@ -211,13 +211,14 @@ export class TableRecovery {
   /** Resolves when `signal` aborts. Rejects if the task must fail. */
   async watch(task: SinkTask, signal: AbortSignal): Promise<void> {
     const { host, plan, clock } = this.#run
-    const isMirror = plan.connector.requiresAllRecords?.(plan.config)
+    const keepsCopies = plan.connector.requiresAllRecords?.(plan.config)
     for (let dueMs = 0; host.origins !== undefined && !signal.aborted; ) {
       const now = clock.monotonic()
       const isDue = this.#stops.values().some((it) => this.#isCurrent(it) && it.checkDueMs <= now)
       if (
         isDue ||
-        (now >= dueMs && (isMirror || this.#reported.size + this.#control.failedTopics().size > 0))
+        (now >= dueMs &&
+          (keepsCopies || this.#reported.size + this.#control.failedTopics().size > 0))
       ) {
         dueMs = now + idleRoundMs
         await this.#round(task, host.origins, signal).catch(

@@ -1,4 +1,4 @@
-/** Reads mirrored tables back for `naru connect verify`. */
+/** Reads copied tables back for `naru connect verify`. */
 import {
   ConnectError,
   DataError,
@@ -11,8 +11,8 @@ import {
 import { type SchemaAndValue, stringifyJson, type Value } from '@naru/data'
 import { keyTextOf } from '@naru/relational'
 import { MissingFileError, Table, type TableContext } from '../commit/table.ts'
-import { type IcebergConfig, isMirror, tableSettings } from '../keys.ts'
-import { type EventOptions, eventOf, fieldsOf, type Struct } from '../mirror/events.ts'
+import { type EventOptions, eventOf, fieldsOf, type Struct } from '../copy/events.ts'
+import { type IcebergConfig, keepsCopies, tableSettings } from '../keys.ts'
 import { initialSchema } from '../records/evolution.ts'
 import { nameMatcher } from '../records/names.ts'
 import { type RowConverter, rowConverter } from '../records/rows.ts'
@@ -47,7 +47,7 @@ export function icebergCopies(context: Context): SinkTables {
     const names = route(value.value)
     if (names.length > 1)
       throw new ConnectError(`The sink writes each row to ${names.join(' and ')}`)
-    if (names.length === 0 || isMirror(config)) return names[0]
+    if (names.length === 0 || keepsCopies(config)) return names[0]
     throw new ConnectError(
       'Without iceberg.tables.upsert-mode-enabled, the sink adds a row for each change',
     )

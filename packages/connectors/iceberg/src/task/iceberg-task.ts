@@ -14,7 +14,7 @@ import { isPermanent, isRepeat, revisionOf, withoutAdvice, withVersionOf } from 
 import { expireSnapshots } from '../commit/expiry.ts'
 import type { SourcePartition } from '../commit/offsets.ts'
 import type { TableContext } from '../commit/table.ts'
-import { type icebergKeys, isMirror } from '../keys.ts'
+import { type icebergKeys, keepsCopies } from '../keys.ts'
 import { OpenTables } from './open-tables.ts'
 import { type Router, routerOf } from './routing.ts'
 import type { PreparedWrite, TableWriter } from './table-writer.ts'
@@ -78,7 +78,7 @@ export class IcebergTask implements SinkTask {
   #hasFailed = false
 
   private constructor(context: IcebergContext) {
-    this.revisionOf = isMirror(context.config) ? revisionOf : undefined
+    this.revisionOf = keepsCopies(context.config) ? revisionOf : undefined
     this.#context = context
     this.#tables = context.resources.use(new OpenTables(context))
     this.#route = routerOf(context.config)
@@ -192,7 +192,7 @@ export class IcebergTask implements SinkTask {
   /** A record that does not fit one of its tables is written to none. */
   async #write(record: SinkRecord, source: Assignment, batch: unknown): Promise<void> {
     const { value: data, offset } = record
-    if (!isMirror(this.#context.config)) {
+    if (!keepsCopies(this.#context.config)) {
       if (data.value === null) return this.#context.reportDropped(record, 'it is a tombstone')
       if (isRepeat(record.headers))
         return this.#context.reportDropped(record, 'it repeats an earlier row')
@@ -223,7 +223,7 @@ export class IcebergTask implements SinkTask {
 
   /**
    * Gives partitions back to the worker, each from a record on.
-   * @throws `failure` unless it is permanent, and the records are those of mirrored tables.
+   * @throws `failure` unless it is permanent, and the records are those of copied tables.
    */
   #setAside(firsts: ReadonlyMap<Assignment, SinkRecord>, failure: unknown): void {
     const { setAside } = this.#context
@@ -278,7 +278,7 @@ export class IcebergTask implements SinkTask {
 
   async #spill(maxBytes: number): Promise<void> {
     for (const writer of this.#tables.writers) await writer.spill(maxBytes / 2)
-    // Only a commit frees the metadata of the finished files, and the changes of a mirror.
+    // Only a commit frees the metadata of the finished files, and the changes of a copy.
     if (this.#tables.usage.bytes > maxBytes * 0.75) await this.#commit()
   }
 

@@ -1,11 +1,11 @@
 import { ConnectError, DataError, RetriableError, type SinkRecord } from '@naru/connect-api'
 import { Table, type TableContext } from '../commit/table.ts'
-import { isMirror, tableSettings } from '../keys.ts'
+import { keepsCopies, tableSettings } from '../keys.ts'
 import { AppendWriter } from './append-writer.ts'
+import { checkFirstRecord, defineCopy } from './copy-table.ts'
+import { CopyWriter } from './copy-writer.ts'
 import type { MemoryUsage } from './data-file-writer.ts'
 import { defineTable } from './layout.ts'
-import { checkFirstRecord, defineMirror } from './mirror-table.ts'
-import { MirrorWriter } from './mirror-writer.ts'
 import type { TableWriter, WriterContext } from './table-writer.ts'
 
 type Context = TableContext & Omit<WriterContext, 'usage' | 'indexBudget'>
@@ -46,7 +46,7 @@ export class OpenTables implements AsyncDisposable {
     }
     const metadata = await catalog.load(name)
     if (metadata !== undefined) {
-      const Writer = isMirror(config) ? MirrorWriter : AppendWriter
+      const Writer = keepsCopies(config) ? CopyWriter : AppendWriter
       const writer = new Writer(new Table(name, metadata, this.#context), this.#context)
       this.#writers.set(name, writer)
       return writer
@@ -66,11 +66,11 @@ export class OpenTables implements AsyncDisposable {
     const { catalog, config, logger } = this.#context
     const existing = await this.load(name)
     if (existing !== undefined) return existing
-    const definition = isMirror(config)
-      ? await defineMirror(name, record, this.#context)
+    const definition = keepsCopies(config)
+      ? await defineCopy(name, record, this.#context)
       : defineTable(record.value, tableSettings(config, name).partitionBy, config)
     if (definition === undefined) return undefined
-    if (isMirror(config)) await checkFirstRecord(name, record, this.#context)
+    if (keepsCopies(config)) await checkFirstRecord(name, record, this.#context)
     logger.info('iceberg-table-creating', { table: name })
     await catalog.create(name, definition)
     // Another task may have created the table first, with other columns.

@@ -1,12 +1,12 @@
 import { ConnectError, type SinkRecord } from '@naru/connect-api'
 import { expect, it, vi } from 'vitest'
-import { MirrorHarness, type Origin } from '../testing/mirror-harness.ts'
+import { CopyHarness, type Origin } from '../testing/copy-harness.ts'
 
 const columns = { id: { type: 'int32' }, n: { type: 'int32' }, to: { type: 'string' } } as const
 
 /** Partition 0 has the events of `db.a`, and partition 1 those of `db.b`. */
 async function start() {
-  const harness = new MirrorHarness({
+  const harness = new CopyHarness({
     'iceberg.tables': '',
     'iceberg.tables.dynamic-enabled': 'true',
     'iceberg.tables.route-field': 'after.to',
@@ -26,7 +26,7 @@ async function start() {
   return { harness, task, emit, ids }
 }
 
-it('sets aside a mirror with an invalid row, and tests later states without storing them', async () => {
+it('sets aside a copy with an invalid row, and tests later states without storing them', async () => {
   const { harness, task, emit, ids } = await start()
   emit('a', 2)
   for (const n of ['bad', 'worse', 7]) emit('a', 3, n)
@@ -43,7 +43,7 @@ it('sets aside a mirror with an invalid row, and tests later states without stor
   ])
 })
 
-it('sets aside a mirror whose commit is rejected, and later stores all of its records', async () => {
+it('sets aside a copy whose commit is rejected, and later stores all of its records', async () => {
   const { harness, task, emit, ids } = await start()
   for (const table of ['a', 'b'] as const) for (const id of [2, 3]) emit(table, id)
   vi.spyOn(harness.catalog, 'commit').mockRejectedValueOnce(new ConnectError('Forbidden'))

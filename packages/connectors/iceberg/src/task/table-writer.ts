@@ -1,8 +1,8 @@
 import { RetriableError, type SinkRecord, type SinkTaskContext } from '@naru/connect-api'
 import { type OffsetRange, type SourcePartition, TableOffsets } from '../commit/offsets.ts'
 import type { Table } from '../commit/table.ts'
+import type { IndexBudget } from '../copy/key-index.ts'
 import type { icebergKeys } from '../keys.ts'
-import type { IndexBudget } from '../mirror/key-index.ts'
 import type { MemoryUsage } from './data-file-writer.ts'
 
 /** What the writers of a task share. */

@@ -45,7 +45,7 @@ export const mysqlSink = defineSink({
     },
   },
   validate: (config) => validateSink(config, settingsOf),
-  requiresAllRecords: (config) => policyOf(config).mirrors,
+  requiresAllRecords: (config) => policyOf(config).keepsCopies,
   openTables: async (context) =>
     sinkCopies(context.config, await openCopyDatabase(context, settingsOf(context.config))),
   async start(context) {

@@ -32,7 +32,7 @@ export const postgresSink = defineSink({
     },
   },
   validate: (config) => validateSink(config, settingsOf),
-  requiresAllRecords: (config) => policyOf(config).mirrors,
+  requiresAllRecords: (config) => policyOf(config).keepsCopies,
   openTables: async (context) =>
     sinkCopies(context.config, await openCopyDatabase(context, settingsOf(context.config))),
   async start(context) {

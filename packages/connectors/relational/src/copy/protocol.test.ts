@@ -9,7 +9,7 @@ import {
 } from '../capture/table-version.ts'
 import { advanceCopy, type CopyVersions, endingLoad, isObsolete } from './protocol.ts'
 
-const mirror = { mirrors: true, truncates: true }
+const copying = { keepsCopies: true, truncates: true }
 const policy = { nowMs: 0, mayClear: true, mayReload: true }
 const ids = [0, 1, 2, 3, 4]
 const partitions = [0, 1, 2]
@@ -156,12 +156,12 @@ class Sink {
 
   #apply({ op, id, value, versions }: Event): void {
     const hasRows = this.rows.size > 0 || this.#seen !== undefined
-    const step = advanceCopy(this.copy, versions, hasRows ? 'own' : 'none', mirror)
+    const step = advanceCopy(this.copy, versions, hasRows ? 'own' : 'none', copying)
     this.copy = step.versions
     if (step.clears) this.rows.clear()
     if (step.resetsSeen) this.#seen = new Map()
     if (this.#drafts && this.copy.load) this.#seen ??= new Map(this.rows)
-    if (op === 'none' || isObsolete(this.copy, versions.version, op, mirror)) return
+    if (op === 'none' || isObsolete(this.copy, versions.version, op, copying)) return
     for (const table of this.#drafts ? [this.#seen ?? this.rows] : [this.#seen, this.rows]) {
       if (op === 'write') table?.set(id, value)
       else table?.delete(id)
@@ -226,17 +226,17 @@ describe('a load that may lack rows', () => {
 
   it.each(['shared', 'undated', 'unclaimed'] as const)('does not sweep %s rows', (rows) => {
     const step = { obstacle: rows, clears: false, versions: { load: { sweeps: false } } }
-    expect(advanceCopy(copy, event, rows, mirror)).toMatchObject(step)
+    expect(advanceCopy(copy, event, rows, copying)).toMatchObject(step)
   })
 
   it('does not sweep a copy that ignores truncations', () => {
-    const { versions } = advanceCopy(copy, event, 'own', { ...mirror, truncates: false })
+    const { versions } = advanceCopy(copy, event, 'own', { ...copying, truncates: false })
     expect(versions.load).toEqual({ sweeps: false })
   })
 
   it("ends without a sweep if the source's offsets are reset", () => {
-    const loading = advanceCopy(copy, event, 'own', mirror).versions
-    const { versions } = advanceCopy(loading, { ...noVersions, version: 9 }, 'own', mirror)
+    const loading = advanceCopy(copy, event, 'own', copying).versions
+    const { versions } = advanceCopy(loading, { ...noVersions, version: 9 }, 'own', copying)
     expect([endingLoad(versions), versions.load]).toEqual([2, { sweeps: false }])
   })
 })

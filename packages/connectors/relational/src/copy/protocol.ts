@@ -18,7 +18,7 @@ export interface CopyVersions extends Versions {
 
 export interface CopyPolicy {
   /** The table is meant to equal the source's. */
-  readonly mirrors: boolean
+  readonly keepsCopies: boolean
   /** Whether it loses the rows that the source table has lost without delete events. */
   readonly truncates: boolean
 }
@@ -48,17 +48,17 @@ export function advanceCopy(
   copy: CopyVersions,
   event: Versions,
   rows: Rows,
-  { mirrors, truncates }: CopyPolicy,
+  { keepsCopies, truncates }: CopyPolicy,
 ): Step {
   const isNew = (name: keyof Versions) => event[name] > copy.version
-  const losesRows = truncates && (isNew('cleared') || (mirrors && isNew('replaced')))
+  const losesRows = truncates && (isNew('cleared') || (keepsCopies && isNew('replaced')))
   const deletes = losesRows && rows === 'own'
   const clears = deletes && isNew('cleared')
   // The numbers start again at 0 when the source's offsets are reset. The rest of an unfinished
   // load then never comes, so that load ends, and proves nothing about the unseen rows.
   const isCutShort = isNew('version') && event.reloaded === 0 && copy.loaded < copy.reloaded
   const sweeps = deletes || (copy.load?.sweeps === true && !isCutShort)
-  const isLoading = copy.load !== undefined || (mirrors && isNew('reloaded'))
+  const isLoading = copy.load !== undefined || (keepsCopies && isNew('reloaded'))
   const highest = (name: keyof Versions) => Math.max(copy[name], event[name])
   const versions = {
     version: highest('version'),
@@ -72,7 +72,7 @@ export function advanceCopy(
   const step = { versions, clears, resetsSeen: deletes && isLoading }
   if (rows === 'none' || clears) return step
   if (losesRows && rows !== 'own') return { ...step, obstacle: rows }
-  const isStale = mirrors && isNew('rewritten') && lacksRows(event)
+  const isStale = keepsCopies && isNew('rewritten') && lacksRows(event)
   return isStale ? { ...step, obstacle: 'not-reloaded' } : step
 }
 
@@ -85,10 +85,10 @@ export function isObsolete(
   copy: Versions,
   version: number,
   op: 'write' | 'delete',
-  { mirrors, truncates }: CopyPolicy,
+  { keepsCopies, truncates }: CopyPolicy,
 ): boolean {
   if (truncates && version < copy.cleared) return true
-  if (!mirrors) return false
+  if (!keepsCopies) return false
   return op === 'write' ? version < copy.reloaded : truncates && version < copy.replaced
 }
 

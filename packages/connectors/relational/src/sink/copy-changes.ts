@@ -74,7 +74,7 @@ export class CopyChanges {
     change: RowChange,
   ): Promise<ConnectError | undefined> {
     const { database, tables, config, policy } = this.#context
-    const follows = policy.mirrors && change.version !== undefined
+    const follows = policy.keepsCopies && change.version !== undefined
     const old = stateOf(copy.states, record, change)
     let table = await this.#describe()
     if (follows && old === undefined) await this.#requireBaseline(copy, table, record)

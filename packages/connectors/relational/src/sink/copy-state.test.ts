@@ -10,7 +10,7 @@ type Row = Record<string, unknown>
 type Type = 'int32' | 'string'
 type Event = RowChange & Origin
 
-const mirror: Policy = { mirrors: true, truncates: true, creates: true, evolves: true }
+const copying: Policy = { keepsCopies: true, truncates: true, creates: true, evolves: true }
 const initial: TableVersion = { ...noVersions, server: 'p', table: 's.t', version: 1 }
 
 /** A table and its events. Key columns hold the row's id, and an added column starts as null. */
@@ -92,7 +92,7 @@ class Copy {
   readonly #policy: Policy
   #states: CopyState[] = []
 
-  constructor(policy = mirror) {
+  constructor(policy = copying) {
     this.#policy = policy
   }
 
@@ -104,7 +104,7 @@ class Copy {
       const change = admit(this.#states, event, event, this.#policy)
       if (typeof change === 'string' || change.op === 'truncate') continue
       for (const { name, schema } of change.version ? [...change.key, ...change.cells] : []) {
-        if (this.#policy.mirrors) expect(this.columns.get(name)).toBe(schema?.type)
+        if (this.#policy.keepsCopies) expect(this.columns.get(name)).toBe(schema?.type)
       }
       const id = change.key[0]?.value
       const values = Object.fromEntries(change.cells.map(({ name, value }) => [name, value]))
@@ -219,7 +219,7 @@ describe('a copy', () => {
 
   it('follows a source under a new prefix once the state of the old one is deleted', () => {
     const step = (states: CopyState[], event: Event) =>
-      transition(states, event, event, { policy: mirror, hasRows: states.length > 0 })
+      transition(states, event, event, { policy: copying, hasRows: states.length > 0 })
     const old = step([], write(1, {})).state
     const current = step([old], write(1, { server: 'new' })).state
     const event = write(0, { server: 'new', version: 2, cleared: 2 }, truncation)
@@ -228,12 +228,12 @@ describe('a copy', () => {
   })
 
   it('clears the rows from before its first state only if truncate.enabled is set', () => {
-    const step = (states: CopyState[], event: Event, policy = mirror) =>
+    const step = (states: CopyState[], event: Event, policy = copying) =>
       transition(states, event, event, { policy, hasRows: true })
     const upgraded = step([], write(1, {})).state
     const event = write(0, { version: 2, cleared: 2 }, truncation)
     expect(() => step([upgraded], event)).toThrow('rows from before the sink kept table versions')
-    const { clears, state } = step([upgraded], event, { ...mirror, truncatesEarlierRows: true })
+    const { clears, state } = step([upgraded], event, { ...copying, truncatesEarlierRows: true })
     expect(clears).toBe(true)
     expect(step([state], write(0, { version: 3, cleared: 3 }, truncation)).clears).toBe(true)
   })
@@ -254,12 +254,12 @@ describe('a copy', () => {
   })
 
   it('keeps its rows and accepts earlier ones if truncations are disabled', () => {
-    const copy = new Copy({ ...mirror, truncates: false }).put(write(1, {}))
+    const copy = new Copy({ ...copying, truncates: false }).put(write(1, {}))
     expect(idsOf(copy.put(write(2, { version: 2, cleared: 2 }), write(3, {})))).toEqual([1, 2, 3])
   })
 
-  it('that does not mirror omits only the records before a truncation', () => {
-    const copy = new Copy({ ...mirror, mirrors: false }).put(write(1, {}))
+  it('that keeps no copies omits only the records before a truncation', () => {
+    const copy = new Copy({ ...copying, keepsCopies: false }).put(write(1, {}))
     const latest = write(2, { version: 4, cleared: 2, reloaded: 3, rewritten: 4 })
     expect(idsOf(copy.put(latest, write(3, {}), write(4, { version: 2, cleared: 2 })))).toEqual([
       2, 4,
@@ -279,7 +279,7 @@ it('retypes the column of an enum that becomes text, but not the reverse', () =>
   const text = cell('a', 'string', 'x')
   const label = { ...text, schema: { type: 'string', name: 'io.debezium.data.Enum' } } as const
   const retypedBy = (from: Cell, to: Cell) => {
-    const facts = { policy: mirror, hasRows: false }
+    const facts = { policy: copying, hasRows: false }
     const first = write(1, {}, { cells: [from] })
     const second = write(1, { version: 2, rewritten: 2, reloaded: 2 }, { cells: [to] })
     return transition([transition([], first, first, facts).state], second, second, facts).retyped

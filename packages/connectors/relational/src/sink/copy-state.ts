@@ -122,7 +122,7 @@ export function isReady(
   if (state === undefined || change.version === undefined) return state !== undefined
   const { version } = change.version
   if (version > state.version) return false
-  if (!policy.mirrors || isOvertaken(state, version, change, policy)) return true
+  if (!policy.keepsCopies || isOvertaken(state, version, change, policy)) return true
   if (change.key.length > 0 && version > state.key.version) return false
   if (change.fields === undefined || version < state.columns.version) return true
   // Within a version, only another config adds fields.
@@ -155,7 +155,7 @@ export function admit(
     )
     if (states.some((it) => it.hasEarlierRows)) requireConsent(policy, origin.originalTopic)
   }
-  if (state === undefined || !policy.mirrors || change.op !== 'write') return change
+  if (state === undefined || !policy.keepsCopies || change.op !== 'write') return change
   if (version < state.rewritten && lacksRows(state)) throw notReloaded(state)
   if (version >= state.columns.version) return change
   const names = namesOf(state)
@@ -198,7 +198,7 @@ export function transition(
   const isUnwritten = versions.load !== undefined && versions.reloaded > old.columns.version
   const replacesValues = hasRows && !step.clears && isUnwritten
   const rows = { ...step, replacesValues, isShared: others.length > 0 }
-  if (!policy.mirrors || change.version === undefined) {
+  if (!policy.keepsCopies || change.version === undefined) {
     return { ...rows, state: advanced, dropped: [], released: [], retyped: [] }
   }
   const cleared = policy.truncates ? Math.max(event.cleared, event.replaced) : 0

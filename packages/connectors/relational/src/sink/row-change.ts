@@ -84,7 +84,7 @@ function requireKey<T>(version: TableVersion | undefined, config: SinkConfig, re
   try {
     return read()
   } catch (cause) {
-    if (!(cause instanceof DataError) || !version || !policyOf(config).mirrors) throw cause
+    if (!(cause instanceof DataError) || !version || !policyOf(config).keepsCopies) throw cause
     throw new ConnectError(`Cannot find the key of ${version.table}: ${cause.message}`, {
       hint: "Add a primary key to the source table, or add the table to the source's table.exclude.list. If it has a key, correct pk.fields.",
     })

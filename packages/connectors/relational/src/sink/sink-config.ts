@@ -136,11 +136,12 @@ export interface Policy extends CopyPolicy {
 }
 
 export function policyOf(config: SinkConfig): Policy {
-  const mirrors = config['insert.mode'] === 'upsert' && config['delete.enabled']
+  const keepsCopies = config['insert.mode'] === 'upsert' && config['delete.enabled']
   const isBasic = config['schema.evolution'] === 'basic'
   return {
-    mirrors,
-    truncates: config['truncate.enabled'] === '' ? mirrors : config['truncate.enabled'] === 'true',
+    keepsCopies,
+    truncates:
+      config['truncate.enabled'] === '' ? keepsCopies : config['truncate.enabled'] === 'true',
     truncatesEarlierRows: config['truncate.enabled'] === 'true',
     creates: config['auto.create'] || isBasic,
     evolves: config['auto.evolve'] || isBasic,

@@ -24,7 +24,7 @@ export interface Target {
   readonly jsonFields: ReadonlySet<string>
   readonly integerFields: ReadonlySet<string>
   readonly keyLimits: readonly (ColumnLimits | undefined)[]
-  /** The types of a mirror's key columns that are `isInsensitive`, by their position in `key`. */
+  /** The types of a copy's key columns that are `isInsensitive`, by their position in `key`. */
   readonly insensitiveKey: ReadonlyMap<number, string>
   /** Whether a unique key lets an upsert find the row. */
   readonly canUpsert: boolean
@@ -94,11 +94,12 @@ export class SinkTables {
     }
     const unfit = change.op === 'write' ? cells.find(isUnfit) : undefined
     if (unfit === undefined) return this.#bind(name, table, change).target
-    const { evolves, mirrors } = this.#policy
+    const { evolves, keepsCopies } = this.#policy
     const column = findColumn(table, unfit.name)
     const subject = `Column ${column?.name} of ${this.#quoteTable(table.name)}`
     // A source that has widened a column has not sent bad data.
-    const Failure = mirrors && !evolves && change.version !== undefined ? ConnectError : DataError
+    const Failure =
+      keepsCopies && !evolves && change.version !== undefined ? ConnectError : DataError
     throw new Failure(`${subject} has type ${column?.type}, which cannot store the value exactly`, {
       hint: `Widen the column${evolves ? '' : ', set auto.evolve=true'}, or convert the field with a transform.`,
     })
@@ -170,7 +171,7 @@ export class SinkTables {
     const columns = [...key, ...cells].map((cell) => findColumn(table, cell.name))
     const insensitiveKey = new Map<number, string>()
     for (const [at, column] of columns.slice(0, key.length).entries()) {
-      if (this.#policy.mirrors && column?.isInsensitive) insensitiveKey.set(at, column.type)
+      if (this.#policy.keepsCopies && column?.isInsensitive) insensitiveKey.set(at, column.type)
     }
     const target = {
       table: this.#quoteTable(table.name),

@@ -15,6 +15,7 @@ import {
 import { isPermanent } from '../capture/table-revision.ts'
 import { endingLoad } from '../copy/protocol.ts'
 import { CopyChanges } from './copy-changes.ts'
+import { requireDistinctName, requireSafeTarget } from './copy-checks.ts'
 import {
   admit,
   governingState,
@@ -25,7 +26,6 @@ import {
   stateOf,
 } from './copy-state.ts'
 import { loadTableName } from './load-table.ts'
-import { requireDistinctName, requireSafeTarget } from './mirror-checks.ts'
 import type { RowChange } from './row-change.ts'
 import { type Policy, policyOf, type SinkConfig, type sinkKeys } from './sink-config.ts'
 import type { SinkDatabase } from './sink-database.ts'
@@ -73,7 +73,7 @@ export class TableCopies {
 
   /** Whether `admit` can decide on the change. Otherwise `advance` comes first. */
   isReady(name: string, record: SinkRecord, change: RowChange): boolean {
-    if (!this.#policy.mirrors && !this.#policy.truncates) return true
+    if (!this.#policy.keepsCopies && !this.#policy.truncates) return true
     const copy = this.#copies.get(name)
     if (copy === undefined) return false
     if (copy.text !== undefined) return isReady(copy.states, record, change, this.#policy)
@@ -83,7 +83,7 @@ export class TableCopies {
   /** @throws ConnectError, but never a DataError: skipping the record would skip the change. */
   async advance(name: string, record: SinkRecord, change: RowChange): Promise<void> {
     const { schema, name: table } = (await this.#tables.describe(name)).name
-    const source = this.#policy.mirrors ? change.version : undefined
+    const source = this.#policy.keepsCopies ? change.version : undefined
     if (source) await requireSafeTarget(this.#database, { schema, name: table }, source)
     const store = this.#stores.get(schema) ?? new StateTable(this.#database, schema)
     this.#stores.set(schema, store)
@@ -213,7 +213,7 @@ export class TableCopies {
       if (!isHandled && isPermanent(error)) {
         for (const name of await this.#droppedAmong(names)) this.#forget(name)
       }
-      throw isHandled || !this.#policy.mirrors ? error : withRemedy(error)
+      throw isHandled || !this.#policy.keepsCopies ? error : withRemedy(error)
     }
   }
 
@@ -260,8 +260,8 @@ export class TableCopies {
 
   #needsState({ version, op }: RowChange): boolean {
     if (version === undefined) return op === 'truncate' && this.#config['truncate.enabled'] === ''
-    const { mirrors, truncates } = this.#policy
-    return (truncates && version.cleared > 0) || (mirrors && version.rewritten > 0)
+    const { keepsCopies, truncates } = this.#policy
+    return (truncates && version.cleared > 0) || (keepsCopies && version.rewritten > 0)
   }
 
   get #context() {

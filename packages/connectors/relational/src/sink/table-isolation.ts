@@ -1,4 +1,4 @@
-/** Confines the failure of a mirror to the table that has caused it. See TABLE-STATES.md. */
+/** Confines the failure of a copying sink to the table that has caused it. See TABLE-STATES.md. */
 import { isDeepStrictEqual } from 'node:util'
 import type { ConnectError, SinkRecord, SinkTaskContext } from '@naru/connect-api'
 import { isPermanent, revisionOf, withoutAdvice, withVersionOf } from '../capture/table-revision.ts'
@@ -6,7 +6,7 @@ import { type Cell, rowChange } from './row-change.ts'
 import { policyOf, type sinkKeys } from './sink-config.ts'
 
 type Context = Pick<SinkTaskContext<typeof sinkKeys>, 'config' | 'setAside'>
-/** May have stored some of the records if it rejects. A mirror can store those again. */
+/** May have stored some of the records if it rejects. A copying sink can store those again. */
 type Write = (records: readonly SinkRecord[]) => Promise<void>
 
 export class TableIsolation {
@@ -42,7 +42,7 @@ export class TableIsolation {
   }
 
   get #canSetAside(): boolean {
-    return this.#context.setAside !== undefined && policyOf(this.#context.config).mirrors
+    return this.#context.setAside !== undefined && policyOf(this.#context.config).keepsCopies
   }
 
   /** Starts with a single record, because the first one is at fault when a table is tried again. */

@@ -68,8 +68,8 @@ export class TableSink implements SinkTask {
   readonly #backlog: Backlog = new Map()
 
   constructor(context: Context, database: SinkDatabase) {
-    const { mirrors, truncates } = policyOf(context.config)
-    this.revisionOf = mirrors && truncates ? revisionOf : undefined
+    const { keepsCopies, truncates } = policyOf(context.config)
+    this.revisionOf = keepsCopies && truncates ? revisionOf : undefined
     this.#context = context
     this.#isolation = new TableIsolation(context, (records) => this.#write(records))
     this.#database = database
@@ -166,8 +166,8 @@ export class TableSink implements SinkTask {
   /** The source has accepted a row that violates a key of its copy, so it is not to be skipped. */
   #reject({ version }: Write, cause: unknown): never {
     const isViolation = cause instanceof DataError && this.#database.isKeyViolation(cause)
-    if (!isViolation || !version || !policyOf(this.#context.config).mirrors) throw cause
-    throw new ConnectError(`Cannot mirror ${version.table}: ${cause.message}`, {
+    if (!isViolation || !version || !policyOf(this.#context.config).keepsCopies) throw cause
+    throw new ConnectError(`Cannot copy ${version.table}: ${cause.message}`, {
       cause,
       hint: "Events are ordered only by the primary key. Drop the copy's other unique keys and its foreign keys, and restart the task.",
     })
@@ -306,7 +306,7 @@ export class TableSink implements SinkTask {
     const [row] = await this.#database.select(...query)
     if (Number(row?.['n']) >= keys.length) return
     throw new ConnectError(
-      `Cannot mirror ${first.version?.table}: ${table} takes two keys for one, which differ only in case, accents or trailing spaces`,
+      `Cannot copy ${first.version?.table}: ${table} takes two keys for one, which differ only in case, accents or trailing spaces`,
       {
         hint: 'Give its key columns the collation utf8mb4_0900_bin in MySQL, utf8mb4_nopad_bin in MariaDB, or the type text in PostgreSQL, and restart the task.',
       },

@@ -38,7 +38,7 @@ export class GroupSession<K, V> {
   /** Aborts when no more records may be delivered. */
   readonly signal: AbortSignal
   readonly tracing: Cluster['tracing']
-  /** Mirrors the composite signal, whose `aborted` is too slow to read for every record. */
+  /** Tracks the composite signal, whose `aborted` is too slow to read for every record. */
   isStopping = false
   hasLeft = false
   readonly #cluster: Cluster

@@ -51,21 +51,21 @@ class RestRun {
   readonly #test: RestCase
   readonly #registry: CaseRegistry
   /** Repeats the statements without a server, to learn the topics and their formats. */
-  readonly #mirror: CaseEngine
+  readonly #shadow: CaseEngine
   readonly #signal = AbortSignal.timeout(timeoutMs)
 
   constructor(server: RestServer, test: RestCase, registry: CaseRegistry) {
     this.#server = server
     this.#test = test
     this.#registry = registry
-    this.#mirror = new CaseEngine(test)
+    this.#shadow = new CaseEngine(test)
   }
 
   async execute(): Promise<Json[]> {
     const { statements, inputConditions, testPullWithProtoFormat } = this.#test
     const { admin } = this.#server.client
     await Promise.all(
-      this.#mirror.topics
+      this.#shadow.topics
         .entries()
         .map(([name, { partitions }]) => admin.createTopic(name, { partitions })),
     )
@@ -73,7 +73,7 @@ class RestRun {
     const script = statements.slice(0, firstQuery < 0 ? undefined : firstQuery).join('\n')
     const entities = parseExact(await (await this.#post('/ksql', script)).text()) as Json[]
     const responses: Json[] = entities.map((entity) => ({ admin: entity }))
-    await this.#mirror.execute(script)
+    await this.#shadow.execute(script)
     if (!inputConditions?.waitForActivePushQuery) await this.#produce()
     for (const query of firstQuery < 0 ? [] : statements.slice(firstQuery)) {
       const response = await this.#post('/query', query)
@@ -107,7 +107,7 @@ class RestRun {
   }
 
   #formatOf(topic: string) {
-    return { ...this.#mirror.formatOf(topic), registry: this.#registry.client }
+    return { ...this.#shadow.formatOf(topic), registry: this.#registry.client }
   }
 
   async #post(path: string, ksql: string): Promise<Response> {
@@ -132,12 +132,12 @@ class RestRun {
         records.map((record) => ({ ...record, topic, timestamp: BigInt(record.timestamp) })),
       )
     }
-    const applications = await Array.fromAsync(this.#mirror.catalog.queries.keys(), async (id) => {
+    const applications = await Array.fromAsync(this.#shadow.catalog.queries.keys(), async (id) => {
       const [{ queryDescription }] = JSON.parse(
         await (await this.#post('/ksql', `EXPLAIN \`${id}\`;`)).text(),
       )
       const topics = (queryDescription.sources as string[]).map(
-        (name) => this.#mirror.catalog.sources.get(name)?.topic ?? '',
+        (name) => this.#shadow.catalog.sources.get(name)?.topic ?? '',
       )
       return { groupId: queryDescription.consumerGroupId as string, topics }
     })

@@ -44,7 +44,7 @@ export class LogArchive {
   }
 }
 
-/** A mirror of one Raft core's log: the entries loaded at startup plus every requested write. */
+/** A copy of one Raft core's log: the entries loaded at startup plus every requested write. */
 export class LogView {
   readonly #archive: LogArchive
   readonly #replica: ReplicaKey

@@ -1,4 +1,4 @@
-/** An in-memory mirror of one replica's log, built by observing its appends and truncations. */
+/** An in-memory copy of one replica's log, built by observing its appends and truncations. */
 import { crc32c } from '@naru/base'
 import { type Log, readableBytes } from '@naru/log'
 import {

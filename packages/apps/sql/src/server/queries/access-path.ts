@@ -27,18 +27,18 @@ const maxKeys = 10_000
  * larger than its text.
  */
 const maxAlternatives = 100_000
-const mirrored = { '=': '=', '<': '>', '<=': '>=', '>': '<', '>=': '<=' } as const
+const flipped = { '=': '=', '<': '>', '<=': '>=', '>': '<', '>=': '<=' } as const
 const unconstrained: readonly Binding[] = [new Map()]
 
 /** `node` as `column operator value`. */
 function comparisonOf(node: Typed, fold: Folder) {
-  if (node.kind !== 'comparison' || !(node.operator in mirrored)) return undefined
+  if (node.kind !== 'comparison' || !(node.operator in flipped)) return undefined
   const [left, right] = node.operands as [Typed, Typed]
   const operator = node.operator as Operator
   const [column, other] = left.kind === 'slot' ? [left, right] : [right, left]
   const value = column.kind === 'slot' ? fold(other) : undefined
   if (column.kind !== 'slot' || value === undefined) return undefined
-  return { index: column.index, operator: column === left ? operator : mirrored[operator], value }
+  return { index: column.index, operator: column === left ? operator : flipped[operator], value }
 }
 
 /** As in ksqlDB, the keys of an IN list follow the stricter rules of `=`. */

@@ -8,9 +8,9 @@ import { type Change, keyText } from './changes.ts'
 import type { Backfill } from './columns.ts'
 import { fieldsOf, type RowEvent, type Struct } from './events.ts'
 import {
+  type CopyState,
   decodeInitial,
   isOvertaken,
-  type MirrorState,
   type SourceState,
   sourceOf,
   survives,
@@ -37,7 +37,7 @@ export class RowShaper {
   readonly layout: Layout
   /** The key columns, or none if the table lacks one of them, and so has no rows. */
   readonly key: readonly Member[]
-  readonly #state: MirrorState
+  readonly #state: CopyState
   readonly #memberOf: (name: string) => Member | undefined
   readonly #required: readonly Member[]
   readonly #keyNames: readonly string[]
@@ -47,7 +47,7 @@ export class RowShaper {
   readonly #initials = new Map<string, string>()
   readonly #initialCells = new Map<string, Row>()
 
-  constructor(layout: Layout, state: MirrorState) {
+  constructor(layout: Layout, state: CopyState) {
     const { schema } = layout.definition
     const names = fileNamesOf(schema.fields)
     const members = new Map<Field | undefined, Member>(

@@ -1,5 +1,5 @@
 /**
- * Chooses the data files to rewrite, so that a mirrored table needs no other engine to stay small.
+ * Chooses the data files to rewrite, so that a copied table needs no other engine to stay small.
  */
 
 export interface FileUsage {

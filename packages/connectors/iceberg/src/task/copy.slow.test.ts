@@ -3,10 +3,10 @@ import { type DataSchema, Decimal, type Value } from '@naru/data'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { MissingFileError } from '../commit/table.ts'
+import { CopyHarness } from '../testing/copy-harness.ts'
 import { commitFaults } from '../testing/memory-catalog.ts'
-import { MirrorHarness } from '../testing/mirror-harness.ts'
 
-type Task = Awaited<ReturnType<MirrorHarness['start']>>
+type Task = Awaited<ReturnType<CopyHarness['start']>>
 type SourceRow = Record<string, Value>
 
 const types = {
@@ -31,10 +31,10 @@ class Source {
   /** The rows that the current reload has yet to send. */
   #unsent: SourceRow[] = []
   #names = new Set<string>()
-  readonly #harness: MirrorHarness
+  readonly #harness: CopyHarness
   readonly #below: (limit: number) => number
 
-  constructor(harness: MirrorHarness, below: (limit: number) => number) {
+  constructor(harness: CopyHarness, below: (limit: number) => number) {
     this.#harness = harness
     this.#below = below
   }
@@ -124,14 +124,14 @@ class Source {
     return Object.keys(this.columns).slice(2)
   }
 
-  #emit(op: Parameters<MirrorHarness['emit']>[1], row: Record<string, Value | undefined>): void {
+  #emit(op: Parameters<CopyHarness['emit']>[1], row: Record<string, Value | undefined>): void {
     const origin = { columns: this.columns, key: [this.#key], version: this.#version }
     this.#harness.emit(origin, op, row, Number(row[this.#key] ?? this.#below(3)) % 3)
   }
 }
 
 /** Returns a check that no row has left the table unless it has left the source. */
-function readerOf(harness: MirrorHarness, source: Source): () => Promise<void> {
+function readerOf(harness: CopyHarness, source: Source): () => Promise<void> {
   let seen: unknown[] = []
   return async () => {
     if (!harness.catalog.tables.has('db.t')) return
@@ -145,7 +145,7 @@ function readerOf(harness: MirrorHarness, source: Source): () => Promise<void> {
  * Tasks crash, lag and become zombies, while commits fail and another engine maintains the table.
  */
 async function simulate(seed: number): Promise<void> {
-  const harness = new MirrorHarness(
+  const harness = new CopyHarness(
     {
       'iceberg.control.commit.interval-ms': '1000',
       'iceberg.tables.default-partition-by': seed % 2 === 0 ? '' : 'bucket(id, 2)',
@@ -222,7 +222,7 @@ async function simulate(seed: number): Promise<void> {
   for (const snapshot of catalog.metadataOf('db.t').snapshots) await catalog.manifestsOf(snapshot)
 }
 
-it('a mirror equals its source, despite DDL, zombies, lost responses and a compactor', async () => {
+it('a copy equals its source, despite DDL, zombies, lost responses and a compactor', async () => {
   const numRuns = process.env['NARU_EXTENDED'] === '1' ? 25 : 4
   await fc.assert(fc.asyncProperty(fc.nat(), simulate), { numRuns, endOnFailure: true })
 })

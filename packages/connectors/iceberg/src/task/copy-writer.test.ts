@@ -5,7 +5,7 @@ import { SnapshotWriter } from '../commit/snapshot-writer.ts'
 import { manifestFormatOf } from '../read/live-files.ts'
 import { type DataFile, fileContent } from '../spec/manifest.ts'
 import { currentSchema, headOf } from '../spec/metadata.ts'
-import { MirrorHarness, type Origin } from '../testing/mirror-harness.ts'
+import { CopyHarness, type Origin } from '../testing/copy-harness.ts'
 
 const int = { type: 'int32' } as const
 const text = { type: 'string', optional: true } as const
@@ -14,15 +14,15 @@ const first: Origin = { ...plain, version: { version: 1 } }
 const schemaless = (value: Value) => ({ schema: null, value })
 
 /** A table of version 1 with the rows 1 to `count`. */
-async function filled(count: number, config = {}, origin = first): Promise<MirrorHarness> {
-  const harness = new MirrorHarness(config)
+async function filled(count: number, config = {}, origin = first): Promise<CopyHarness> {
+  const harness = new CopyHarness(config)
   for (let id = 1; id <= count; id++) harness.emit(origin, 'c', { id, v: `v${id}` })
   await harness.drain()
   return harness
 }
 
 /** Expects a failure that no `errors.tolerance` skips, and that leaves the table as it was. */
-async function expectStop(harness: MirrorHarness, message: string): Promise<ConnectError> {
+async function expectStop(harness: CopyHarness, message: string): Promise<ConnectError> {
   const before = harness.catalog.metadataOf('db.t')
   const error = await harness.drain().catch((error) => error)
   expect(error).toBeInstanceOf(ConnectError)
@@ -55,7 +55,7 @@ describe('rows', () => {
   })
 
   it('have identifier fields in a table that a truncation has created', async () => {
-    const harness = new MirrorHarness()
+    const harness = new CopyHarness()
     const origin = { ...plain, version: { version: 2, cleared: 2 } }
     harness.emit(origin, 't')
     await harness.drain()
@@ -92,7 +92,7 @@ describe('rows', () => {
     const each = <Item>(pick: (pair: [DataSchema, Value]) => Item) =>
       Object.fromEntries(Object.entries(toasted).map(([name, pair]) => [name, pick(pair)]))
     const origin = { ...first, columns: { ...first.columns, ...each(([schema]) => schema) } }
-    const harness = new MirrorHarness({ 'iceberg.tables.default-partition-by': 'v' })
+    const harness = new CopyHarness({ 'iceberg.tables.default-partition-by': 'v' })
     harness.emit(origin, 'c', { id: 1, v: 'a', ...each(([, value]) => value) })
     await harness.drain()
     const [before] = await harness.rows()
@@ -117,7 +117,7 @@ describe('rows', () => {
   })
 
   it('are read exactly from a row group that takes several batches', async () => {
-    const harness = new MirrorHarness()
+    const harness = new CopyHarness()
     const origin = { columns: { id: int, v: text, list: { type: 'array', items: int } } } as const
     const rowOf = (id: number) => ({
       id,
@@ -143,7 +143,7 @@ describe('rows', () => {
   })
 
   it('follow cdc-field and id-columns in flat records', async () => {
-    const harness = new MirrorHarness({
+    const harness = new CopyHarness({
       'iceberg.tables.upsert-mode-enabled': 'false',
       'iceberg.tables.cdc-field': '_cdc.op',
       'iceberg.table.db.t.id-columns': 'id, region',
@@ -221,7 +221,7 @@ describe('table-wide changes', () => {
   })
 
   it('a truncation may create the table, but does not decide its columns', async () => {
-    const harness = new MirrorHarness()
+    const harness = new CopyHarness()
     harness.emit({ ...cleared, columns: { id: int, v: int, later: int } }, 't')
     harness.emit(first, 'c', { id: 1, v: 'obsolete' }, 1)
     harness.emit(cleared, 'c', { id: 2, v: 'text' }, 1)
@@ -299,7 +299,7 @@ describe('table-wide changes', () => {
   })
 
   it('a source table without a key stops the task', async () => {
-    const harness = new MirrorHarness()
+    const harness = new CopyHarness()
     harness.emit({ ...first, key: [] }, 'c', { id: 1 })
     const error = await harness.drain().catch((error) => error)
     expect(error).not.toBeInstanceOf(DataError)

@@ -6,8 +6,8 @@ import { type DataSchema, nullData, type Value } from '@naru/data'
 import { noVersions, type TableVersion, tableVersionHeader } from '@naru/relational'
 import { SnapshotWriter } from '../commit/snapshot-writer.ts'
 import { Table } from '../commit/table.ts'
+import { writeRows } from '../copy/file-output.ts'
 import { icebergSink } from '../iceberg-sink.ts'
-import { writeRows } from '../mirror/file-output.ts'
 import { FileLister } from '../read/live-files.ts'
 import { scanTable } from '../read/scan.ts'
 import { currentSchema, defaultSpec, headOf, type TableChange } from '../spec/metadata.ts'
@@ -39,13 +39,13 @@ function asReplace({ requirements, updates }: TableChange): TableChange {
   return { requirements, updates: relabeled }
 }
 
-export class MirrorHarness extends Harness {
+export class CopyHarness extends Harness {
   constructor(config: RawConfig = {}, seed = 1) {
-    const mirror = {
+    const copying = {
       'iceberg.tables.upsert-mode-enabled': 'true',
       'iceberg.tables.evolve-schema-enabled': 'true',
     }
-    super({ ...mirror, ...config }, seed)
+    super({ ...copying, ...config }, seed)
   }
 
   /** Sends an envelope, or a tombstone for the `op` null. An undefined value is unavailable. */

@@ -18,10 +18,10 @@ import { type Backfill, type ColumnChanges, compareColumns } from './columns.ts'
 import { hasDiverged } from './draft.ts'
 import { fieldsOf, type NamedSchema, type RowEvent, type Struct } from './events.ts'
 import {
+  type CopyState,
+  copyPolicy,
   type Draft,
   isOvertaken,
-  type MirrorState,
-  mirrorPolicy,
   readState,
   type SourceState,
   sourceOf,
@@ -32,7 +32,7 @@ import {
 } from './state.ts'
 
 export interface Transition {
-  readonly state: MirrorState
+  readonly state: CopyState
   readonly evolution: Evolution | undefined
   /** Whether all rows are deleted: from the draft, if `state` has one. */
   readonly clears: boolean
@@ -127,7 +127,7 @@ export function identifierIdsOf(columns: readonly (Field | undefined)[]): number
 
 class Planner {
   readonly #table: TableMetadata
-  readonly #state: MirrorState
+  readonly #state: CopyState
   readonly #event: RowEvent
   readonly #options: TransitionOptions
   readonly #schema: Schema
@@ -139,12 +139,7 @@ class Planner {
   /** Whether the source sends all rows again, for a change that the columns do not have yet. */
   readonly #isResent: boolean
 
-  constructor(
-    table: TableMetadata,
-    state: MirrorState,
-    event: RowEvent,
-    options: TransitionOptions,
-  ) {
+  constructor(table: TableMetadata, state: CopyState, event: RowEvent, options: TransitionOptions) {
     this.#table = table
     this.#state = state
     this.#event = event
@@ -254,7 +249,7 @@ class Planner {
     const event = losesKey ? { ...header, replaced: header.reloaded } : header
     const from = losesKey ? Math.min(before.version, header.reloaded - 1) : before.version
     const rows = this.#rowsBefore(event)
-    const step = advanceCopy({ ...before, version: from }, event, rows, mirrorPolicy)
+    const step = advanceCopy({ ...before, version: from }, event, rows, copyPolicy)
     // The rows from between a truncation and a rewrite may be yet to come.
     if (this.#known && (step.obstacle === 'not-reloaded' || (step.clears && lacksRows(event))))
       this.#doubt('rows have changed without events, and the source cannot reload them')

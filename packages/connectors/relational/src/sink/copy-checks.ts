@@ -1,4 +1,4 @@
-/** Refuses the tables that a mirror would damage without an error of the database. */
+/** Refuses the tables that a copying sink would damage without an error of the database. */
 import { hash } from 'node:crypto'
 import { ConnectError } from '@naru/connect-api'
 import { sourceNameOf, type TableVersion } from '../capture/table-version.ts'
@@ -19,7 +19,7 @@ export async function requireSafeTarget(
 ): Promise<void> {
   // Each write would replace a newer row, and be captured again.
   if ((await database.nameInSource(table, sourceLockOf(source.server))) === source.table) {
-    throw new ConnectError(`Cannot mirror ${source.table}: its copy is the source table itself`, {
+    throw new ConnectError(`Cannot copy ${source.table}: its copy is the source table itself`, {
       hint: 'Correct connection.url or table.name.format.',
     })
   }
@@ -27,7 +27,7 @@ export async function requireSafeTarget(
   const keys = await database.cascadingKeys(table)
   if (keys.length === 0) return
   throw new ConnectError(
-    `Cannot mirror ${source.table}: its copy has an ON DELETE action in ${keys.join(', ')}`,
+    `Cannot copy ${source.table}: its copy has an ON DELETE action in ${keys.join(', ')}`,
     {
       hint: "Drop the copy's foreign keys, and restart the task. The source sends the rows that its own actions change.",
     },
@@ -52,7 +52,7 @@ export function requireDistinctName(
   const isAccident =
     config['table.name.format'].includes(`\${source.table}`) || fold(owner) === fold(name)
   if (!isAccident || !policyOf(config).truncates) return
-  throw new ConnectError(`Cannot mirror ${source.table}: its copy is that of ${owner}`, {
+  throw new ConnectError(`Cannot copy ${source.table}: its copy is that of ${owner}`, {
     hint: `Give each its own name, as with \${source.schema} or \${source.db} in table.name.format, or set truncate.enabled=false to merge them. ${retireHint}`,
   })
 }

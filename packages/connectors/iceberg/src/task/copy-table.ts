@@ -1,11 +1,9 @@
-/** What the config says about a mirrored table, and the table to create for a first event. */
+/** What the config says about a copied table, and the table to create for a first event. */
 import { ConnectError, type SinkRecord } from '@naru/connect-api'
 import { requireBaseline } from '@naru/relational'
-import type { TableDefinition } from '../io/catalog.ts'
-import { type IcebergConfig, tableSettings } from '../keys.ts'
-import { type EventOptions, eventOf, fieldsOf } from '../mirror/events.ts'
-import { RowShaper } from '../mirror/row-shaper.ts'
-import { stateProperty } from '../mirror/state.ts'
+import { type EventOptions, eventOf, fieldsOf } from '../copy/events.ts'
+import { RowShaper } from '../copy/row-shaper.ts'
+import { stateProperty } from '../copy/state.ts'
 import {
   columnFinder,
   fullRowOf,
@@ -13,7 +11,9 @@ import {
   planTransition,
   type Transition,
   type TransitionOptions,
-} from '../mirror/transition.ts'
+} from '../copy/transition.ts'
+import type { TableDefinition } from '../io/catalog.ts'
+import { type IcebergConfig, tableSettings } from '../keys.ts'
 import type { Properties, TableMetadata } from '../spec/metadata.ts'
 import { columnsOf } from '../spec/schema.ts'
 import { evolutionOptions, inferTable, Layout } from './layout.ts'
@@ -61,7 +61,7 @@ export function checkFirstRecord(
  *
  * @throws DataError if the record would not fit even that table.
  */
-export async function defineMirror(
+export async function defineCopy(
   name: string,
   record: SinkRecord,
   { config, partitionCount }: Pick<WriterContext, 'config' | 'partitionCount'>,

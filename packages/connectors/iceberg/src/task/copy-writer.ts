@@ -4,20 +4,20 @@ import type { DataSchema } from '@naru/data'
 import { endingLoad } from '@naru/relational'
 import type { OffsetRange } from '../commit/offsets.ts'
 import type { Table } from '../commit/table.ts'
-import { tableSettings } from '../keys.ts'
-import { type Change, collapse, type NetChanges } from '../mirror/changes.ts'
-import { redirect, withDraft } from '../mirror/draft.ts'
-import { type EventOptions, eventOf, type RowEvent } from '../mirror/events.ts'
-import { KeyIndex } from '../mirror/key-index.ts'
-import { type DeltaContext, RowDelta } from '../mirror/row-delta.ts'
-import { RowShaper } from '../mirror/row-shaper.ts'
-import { type MirrorState, readState, sourceOf, stateProperty } from '../mirror/state.ts'
+import { type Change, collapse, type NetChanges } from '../copy/changes.ts'
+import { redirect, withDraft } from '../copy/draft.ts'
+import { type EventOptions, eventOf, type RowEvent } from '../copy/events.ts'
+import { KeyIndex } from '../copy/key-index.ts'
+import { type DeltaContext, RowDelta } from '../copy/row-delta.ts'
+import { RowShaper } from '../copy/row-shaper.ts'
+import { type CopyState, readState, sourceOf, stateProperty } from '../copy/state.ts'
 import {
   identifiersOf,
   planCompletion,
   planTransition,
   type Transition,
-} from '../mirror/transition.ts'
+} from '../copy/transition.ts'
+import { tableSettings } from '../keys.ts'
 import { FileLister } from '../read/live-files.ts'
 import { schemaRequirements } from '../records/evolution.ts'
 import {
@@ -26,8 +26,8 @@ import {
   type TableChange,
   type TableMetadata,
 } from '../spec/metadata.ts'
+import { checkFirstRecord, eventOptionsOf, transitionOptionsOf } from './copy-table.ts'
 import { Layout } from './layout.ts'
-import { checkFirstRecord, eventOptionsOf, transitionOptionsOf } from './mirror-table.ts'
 import { type EndingLoad, TableWriter, type WriterContext } from './table-writer.ts'
 
 /** What the writer derives from one state of the table. */
@@ -51,7 +51,7 @@ const schemaless = {}
 const bytesPerEvent = 512
 
 /** Keeps one row for each key. The changes are held in memory until they are committed. */
-export class MirrorWriter extends TableWriter {
+export class CopyWriter extends TableWriter {
   readonly #delta: DeltaContext
   #view: View
   #buffer: Buffered[] = []
@@ -192,7 +192,7 @@ export class MirrorWriter extends TableWriter {
     return withDraft(this.table.metadata, this.#delta.branch)
   }
 
-  #redirection({ draft }: MirrorState): (change: TableChange) => TableChange {
+  #redirection({ draft }: CopyState): (change: TableChange) => TableChange {
     const { metadata } = this.table
     return (change) => redirect(metadata, this.#delta.branch, draft, change)
   }

@@ -1,5 +1,5 @@
 /**
- * What a mirrored table knows about its sources (TABLE-VERSIONS.md). Like the offsets, it is a
+ * What a copied table knows about its sources (TABLE-VERSIONS.md). Like the offsets, it is a
  * table property that changes only together with the branch, and so survives the expiry of
  * snapshots.
  */
@@ -44,7 +44,7 @@ export interface Draft {
   readonly schema?: { readonly id: number; readonly baseId: number }
 }
 
-export interface MirrorState {
+export interface CopyState {
   /** If there is one, the other members describe it. */
   readonly draft?: Draft | undefined
   /** The key columns, sorted. Empty until the first record with a key, also after a clear. */
@@ -52,7 +52,7 @@ export interface MirrorState {
   readonly sources: readonly SourceState[]
 }
 
-export const mirrorPolicy = { mirrors: true, truncates: true }
+export const copyPolicy = { keepsCopies: true, truncates: true }
 
 export const unknownInitial = 'unknown'
 
@@ -60,7 +60,7 @@ export function stateProperty(branch: string): string {
   return `naru.mirror.${branch}`
 }
 
-export function readState(properties: Properties, branch: string): MirrorState {
+export function readState(properties: Properties, branch: string): CopyState {
   const name = stateProperty(branch)
   try {
     const { key, sources, draft } = JSON.parse(properties[name] ?? '{"key":[],"sources":[]}')
@@ -71,7 +71,7 @@ export function readState(properties: Properties, branch: string): MirrorState {
 }
 
 /** The first version of a source continues the topic's records without versions. */
-export function sourceOf({ sources }: MirrorState, event: RowEvent): SourceState | undefined {
+export function sourceOf({ sources }: CopyState, event: RowEvent): SourceState | undefined {
   const { topic, version } = event
   if (version === undefined) return sources.find((source) => source.topic === topic)
   const name = sourceNameOf(version)
@@ -101,7 +101,7 @@ export function survives(name: string, version: number, source: SourceState): bo
 export function isOvertaken(event: RowEvent, source: SourceState | undefined): boolean {
   if (source === undefined) return false
   const op = event.op === 'write' ? 'write' : 'delete'
-  return isObsolete(source, versionOf(event, source), op, mirrorPolicy)
+  return isObsolete(source, versionOf(event, source), op, copyPolicy)
 }
 
 /** Returns undefined for null. Otherwise the value is the default of a schema in JSON. */
