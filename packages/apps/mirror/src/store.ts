@@ -69,11 +69,11 @@ const divergenceShape = Type.Object({
 })
 
 /**
- * The plan of a demotion. It is stored first, because the truncation destroys the records that it
+ * The plan of a reversal. It is stored first, because the truncation destroys the records that it
  * is derived from.
  */
-const demotionShape = Type.Object({
-  /** The epoch of the link that will follow the demotion. */
+const truncationPlanShape = Type.Object({
+  /** The epoch of the link that will follow the reversal. */
   epoch: Type.Integer(),
   /** Null if there is no record to save. */
   savedTopic: Type.Union([Type.String(), Type.Null()]),
@@ -145,7 +145,7 @@ export type Link = Static<typeof linkShape>
 export type PromotedPartition = Static<typeof promotedPartitionShape>
 export type StoredPromotion = Static<typeof promotionShape>
 export type Divergence = Static<typeof divergenceShape>
-export type Demotion = Static<typeof demotionShape>
+export type TruncationPlan = Static<typeof truncationPlanShape>
 export type Checkpoint = Static<typeof checkpointShape>
 export type Fork = Static<typeof forkShape>
 export type OffsetPage = Static<typeof offsetPageShape>
@@ -231,7 +231,8 @@ export class Store {
   /** The promotions by target topic id. */
   readonly promotions = promotionTable()
   /** By target topic id. */
-  readonly demotions = new Table('demotion', demotionShape)
+  /** The table keeps the name under which existing clusters have stored it. */
+  readonly truncationPlans = new Table('demotion', truncationPlanShape)
   /** By {@link partitionKey}. Preserving mirrors have no checkpoints. */
   readonly checkpoints = new Table('checkpoint', checkpointShape)
   /** The failures of partitions, by {@link partitionKey}. */
@@ -246,7 +247,10 @@ export class Store {
   readonly offsetTimes = new Table('offset-times', offsetTimesShape)
   /** By `MIRROR_ID/RESOURCE/KEY`: the ACLs and quotas that the mirror has written. */
   readonly copiedSettings = copiedSettingTable()
-  /** Holds `mirrors`, `links`, `promotions` and `demotions`, which change only through `writer`. */
+  /**
+   * Holds `mirrors`, `links`, `promotions` and `truncationPlans`, which change only through
+   * `writer`.
+   */
   configs!: CompactedTopic
   /** Increases with every record of `configs` that is applied. */
   configVersion = 0
@@ -273,8 +277,8 @@ export class Store {
       const options = { name, replicationFactor, configs, apply }
       return resources.use(await CompactedTopic.open(context, options))
     }
-    const { mirrors, links, promotions, demotions } = store
-    store.configs = await open(configTopic, [mirrors, links, promotions, demotions])
+    const { mirrors, links, promotions, truncationPlans } = store
+    store.configs = await open(configTopic, [mirrors, links, promotions, truncationPlans])
     const { checkpoints, failures, audits, syncErrors, copiedOffsets, copiedSettings } = store
     store.state = await open(stateTopic, [
       checkpoints,

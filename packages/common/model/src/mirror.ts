@@ -2,13 +2,17 @@
 
 export const mirrorStateConfig = 'naru.mirror.state'
 
-/** A mirror topic cycles through these states in order. Only `none` accepts ordinary writes. */
+/**
+ * A mirror topic cycles through these states in order. Only `none` accepts ordinary writes.
+ * `demoting` is the stored name of a reversal, in which `naru mirror reverse` turns an ordinary
+ * topic into a mirror topic.
+ */
 export const mirrorStates = ['mirroring', 'promoting', 'none', 'demoting'] as const
 
 export type MirrorState = (typeof mirrorStates)[number]
 
 /**
- * Where the logs of a demoted topic end. A request lists the offset of each partition, and the
+ * Where the logs of a reversed topic end. A request lists the offset of each partition, and the
  * controller stores `OFFSET:LEADER_EPOCH` for each.
  */
 export const mirrorTruncationConfig = 'naru.mirror.truncation'

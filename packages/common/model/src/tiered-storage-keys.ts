@@ -87,7 +87,9 @@ export interface TieringConfig {
 /** The value of `local.retention.*` that stands for the corresponding `retention.*`. */
 const sameAsRetention = -2
 
-/** A demotion suspends local retention, because a replica with an empty log would miss it. */
+/**
+ * A mirror reversal suspends local retention, because a replica with an empty log would miss it.
+ */
 export function parseTiering(
   setting: (name: (typeof tieredStorageKeys)[number]['name']) => string,
   total: TieringConfig['localRetention'],

@@ -411,7 +411,7 @@ type TopicSetting = (name: TopicConfigName) => string
 /** Parses the effective values; `setting` gives the topic's own value or the broker's default. */
 export function parseTopicConfig(setting: TopicSetting): TopicConfig {
   const mirrorState = setting(mirrorStateConfig) as MirrorState
-  // A topic that is being demoted holds the only copy of the records that are yet to be saved.
+  // A topic that is being reversed holds the only copy of the records that are yet to be saved.
   const policies = mirrorState === 'demoting' ? [] : listOf(setting('cleanup.policy'))
   const deletes = policies.includes('delete')
   const hasCompactPolicy = policies.includes('compact')

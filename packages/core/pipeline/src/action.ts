@@ -50,7 +50,7 @@ export function onTopicDeletion(name: string): Action {
 
 /**
  * What a change of these topic configs needs besides ALTER_CONFIGS on the topic. Only an
- * administrator may promote or demote a mirror topic.
+ * administrator may promote or reverse a mirror.
  */
 export function onTopicConfigKeys(configs: readonly { readonly name: string }[]): Action[] {
   return configs.some(({ name }) => name === mirrorStateConfig) ? [onCluster('ALTER')] : []

@@ -3,10 +3,10 @@ import type { LocalLog } from './lineage.ts'
 import type { Manifest, WriterEpoch } from './manifest.ts'
 import { advanceStart, claim, emptyManifest, markDiverged, truncateEnd } from './transitions.ts'
 
-/** Where the demotion of a topic to a mirror topic has ended a partition. */
+/** Where the reversal of a topic (`naru mirror reverse`) has ended a partition. */
 export interface Truncation {
   readonly offset: bigint
-  /** The first leader epoch after the demotion. */
+  /** The first leader epoch after the reversal. */
   readonly leaderEpoch: number
 }
 
@@ -40,7 +40,7 @@ export function decideClaim(found: Manifest, claimant: Claimant): Manifest | Fen
 
 /**
  * Rule T2: whether a cleanly elected `claimant` may leave its epoch to its first write. Its log has
- * whatever a deposed leader can still append, unless a demotion has truncated it. The first leader
+ * whatever a deposed leader can still append, unless a reversal has truncated it. The first leader
  * of a history does not wait, because its epoch tells a slow takeover that the partition is in use.
  */
 export function canDeferClaim(found: Manifest, { ownerEpoch, truncation }: Claimant): boolean {
@@ -73,7 +73,7 @@ export function discard(manifest: Manifest, local: Claimant['local']): Manifest 
   return { ...emptyManifest(local), sequence: manifest.sequence }
 }
 
-/** Truncates a manifest that no leader has claimed since the demotion. */
+/** Truncates a manifest that no leader has claimed since the reversal. */
 export function applyTruncation(manifest: Manifest, truncation: Truncation | undefined): Manifest {
   const { sequence, leaderEpoch } = manifest
   if (truncation === undefined || sequence === 0n || leaderEpoch >= truncation.leaderEpoch)

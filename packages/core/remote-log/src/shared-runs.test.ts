@@ -152,7 +152,7 @@ it('a fold does not mix two histories of a partition', () => {
   expect(continuing(manifest, [other.run(0, 5, 2), other.run(3, 5, 2)])).toEqual([])
 })
 
-it('an unclean leader, a demotion, a takeover and a deletion each void the earlier runs', () => {
+it('an unclean leader, a reversal, a takeover and a deletion each void the earlier runs', () => {
   const claimant = {
     ownerEpoch: 0,
     leaderEpoch: 2,

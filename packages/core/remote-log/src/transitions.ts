@@ -92,7 +92,7 @@ export function advanceStart(manifest: Manifest, offset: bigint): Manifest {
   return next(manifest, { startOffset, endOffset, epochs, extents })
 }
 
-/** Discards the records from `offset` on, for a demotion or because they are lost. */
+/** Discards the records from `offset` on, for a mirror reversal or because they are lost. */
 export function truncateEnd(manifest: Manifest, offset: bigint): Manifest {
   const endOffset = min(manifest.endOffset, offset)
   const startOffset = min(manifest.startOffset, endOffset)

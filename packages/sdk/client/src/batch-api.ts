@@ -85,7 +85,7 @@ export class BatchApi {
 
   /**
    * Appends batches at their own offsets to a mirror topic of a Naru cluster. Without batches,
-   * waits until a partition that is being demoted has committed its last record.
+   * waits until a partition that is being reversed has committed its last record.
    */
   writeMirrored(target: TopicPartition, batches: Buffer): Promise<void> {
     return writeMirrored(this.#cluster, target, batches)

@@ -5,7 +5,7 @@ import { batchApi } from '@naru/client/internal'
 import { mirrorStateConfig } from '@naru/model'
 import { AppendPlanner } from '../copy/append-planner.ts'
 import { type Batch, offsetOf } from '../logs.ts'
-import type { Demotion } from '../store.ts'
+import type { TruncationPlan } from '../store.ts'
 import { mirrorStateOf } from '../sync/topic-configs.ts'
 import { countCommitted, unmirroredBatches } from './divergence.ts'
 
@@ -28,10 +28,10 @@ export function savedTopicName(topic: string, used: ReadonlySet<string>): string
 export async function saveRecords(
   client: Client,
   topic: string,
-  demotion: Demotion,
+  plan: TruncationPlan,
 ): Promise<void> {
   const { admin } = client
-  const { savedTopic, partitions } = demotion
+  const { savedTopic, partitions } = plan
   if (savedTopic === null) return
   if ((await admin.findTopic(savedTopic)) === undefined) {
     const configs = {

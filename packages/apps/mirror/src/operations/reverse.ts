@@ -15,13 +15,13 @@ import {
 import { failbackGuide, messageOf } from '../errors.ts'
 import { obsoleteLinks, survivorWarnings } from '../failback/deleted-topics.ts'
 import {
-  beginDemotion,
-  type DemotedTopic,
-  type DemotionOutcome,
-  finishDemotion,
-  previewDemotion,
-  storedDemotion,
-} from '../failback/demotion.ts'
+  beginReversal,
+  finishReversal,
+  previewReversal,
+  type ReversalOutcome,
+  type ReversedTopic,
+  storedPlan,
+} from '../failback/topic-reversal.ts'
 import { linksOf, Mirror, partitionsOf, type WorkerContext } from '../mirror.ts'
 import { planRollback, startRollback } from '../rollback/start.ts'
 import {
@@ -98,31 +98,31 @@ export async function reverse(
   const definitionOf = () => reversedDefinition(context, blank, original, request.topics)
   await using mirror = new Mirror(context, definitionOf())
   const survivors = await survivorWarnings(context.target, original.deleted)
-  const apply = mode === 'rollback' ? appendToKafka : demote
+  const apply = mode === 'rollback' ? appendToKafka : reverseTopics
   const [first, ...rest] = await apply(mirror, { original, definitionOf, dryRun })
   return first === undefined
     ? []
     : [{ ...first, warnings: [...first.warnings, ...survivors] }, ...rest]
 }
 
-async function demote(
+async function reverseTopics(
   mirror: Mirror,
   { original, definitionOf, dryRun }: ReversalPlan,
 ): Promise<Reversal[]> {
   const { context } = mirror
-  const shared: DemotedTopic[] = []
-  for (const promotion of original.promotions) shared.push(...(await toDemote(mirror, promotion)))
+  const shared: ReversedTopic[] = []
+  for (const promotion of original.promotions) shared.push(...(await toReverse(mirror, promotion)))
   const pending = shared.filter((topic) => !isReversed(mirror, topic))
-  const outcomes = new Map<string, DemotionOutcome>()
+  const outcomes = new Map<string, ReversalOutcome>()
   try {
     const names = new Set(pending.map(({ link }) => link.topic))
     await requireEmpty(context.target, names)
     // All at once, because a transaction may span them.
-    if (!dryRun) for (const topic of pending) await beginDemotion(mirror, topic)
+    if (!dryRun) for (const topic of pending) await beginReversal(mirror, topic)
     for (const topic of pending)
       outcomes.set(
         topic.link.topic,
-        await (dryRun ? previewDemotion : finishDemotion)(mirror, topic),
+        await (dryRun ? previewReversal : finishReversal)(mirror, topic),
       )
     if (!dryRun) await startCopying(mirror, { original, pending, definitionOf })
   } catch (error) {
@@ -132,10 +132,10 @@ async function demote(
     )
   }
   return original.promotions.map(({ link: { topic } }) => {
-    const demoted = shared.find(({ link }) => link.topic === topic)
-    const { demotion = demoted && storedDemotion(mirror, demoted), resets = [] } =
+    const candidate = shared.find(({ link }) => link.topic === topic)
+    const { plan = candidate && storedPlan(mirror, candidate), resets = [] } =
       outcomes.get(topic) ?? {}
-    const { savedTopic = null, partitions = [] } = demotion ?? {}
+    const { savedTopic = null, partitions = [] } = plan ?? {}
     const savedRecords = partitions.reduce((sum, { records }) => sum + records, 0)
     const resumeOffsets = partitions.map(({ truncateTo }) => truncateTo)
     return { topic, savedRecords, savedTopic, resumeOffsets, resets, warnings: [] }
@@ -228,10 +228,10 @@ function reversedDefinition(
 }
 
 /** Returns nothing if this cluster has lost the topic. The mirror then copies it as a new one. */
-async function toDemote(
+async function toReverse(
   mirror: Mirror,
   { link: original, view: primary, partitions: promoted }: Original['promotions'][number],
-): Promise<DemotedTopic[]> {
+): Promise<ReversedTopic[]> {
   const { target, store } = mirror.context
   const { topic } = original
   const view = await target.admin.findTopic(topic)
@@ -253,7 +253,7 @@ async function toDemote(
     isPromoted: false,
     epoch: (original.epoch ?? 0) + 1,
   }
-  const demoted = { link, view, promoted }
+  const candidate = { link, view, promoted }
   const own = [current, store.promotions.get(view.topicId)?.link]
   const isNewer = own.some(
     (other) => other?.targetTopicId === view.topicId && (other.epoch ?? 0) >= link.epoch,
@@ -262,12 +262,12 @@ async function toDemote(
     const message = `Topic ${topic} was promoted here after it was on the source; reverse the mirror on the source instead`
     throw new HttpError(409, message)
   }
-  const isResumed = state === 'mirroring' && storedDemotion(mirror, demoted) !== undefined
-  if (state === 'none' || state === 'demoting' || isResumed) return [demoted]
+  const isResumed = state === 'mirroring' && storedPlan(mirror, candidate) !== undefined
+  if (state === 'none' || state === 'demoting' || isResumed) return [candidate]
   throw new HttpError(409, `Topic ${topic} is itself a mirror topic; promote it first`)
 }
 
-function isReversed({ context: { store } }: Mirror, { link }: DemotedTopic): boolean {
+function isReversed({ context: { store } }: Mirror, { link }: ReversedTopic): boolean {
   const current = store.links.get(linkKey(link))
   return current?.targetTopicId === link.targetTopicId && current.epoch === link.epoch
 }
@@ -280,7 +280,7 @@ async function startCopying(
     definitionOf,
   }: {
     original: Original
-    pending: readonly DemotedTopic[]
+    pending: readonly ReversedTopic[]
     definitionOf: () => Definition
   },
 ): Promise<void> {

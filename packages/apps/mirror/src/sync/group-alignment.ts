@@ -33,10 +33,10 @@ export interface Alignment {
 }
 
 /**
- * The changes that keep every group of a demoted topic within `commonEnds`, beyond which the
+ * The changes that keep every group of a reversed topic within `commonEnds`, beyond which the
  * offsets will refer to other records. A selected group also returns to the source's offset.
  */
-export async function planDemotedOffsets(
+export async function planReversedOffsets(
   mirror: Mirror,
   link: Link,
   commonEnds: readonly bigint[],

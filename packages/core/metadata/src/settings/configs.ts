@@ -18,7 +18,7 @@ import { changeContext, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord, RecordOf } from '../records/records.ts'
 import { validateRequiredConfig } from '../topics/coordinator-topics.ts'
 import {
-  completesDemotion,
+  completesReversal,
   resolveTruncations,
   validateMirrorState,
 } from '../topics/mirror-state.ts'
@@ -103,7 +103,7 @@ function changedPartitions(
   // Only clears `isFlushed`. Setting it requires the leader to confirm that all data is flushed.
   const isNoLongerFlushed = isAltered('naru.flush') && settingOf('naru.flush') !== 'ack'
   // Truncation invalidates the acknowledgements of all replicas.
-  const isWiped = completesDemotion(image, topic, records)
+  const isWiped = completesReversal(image, topic, records)
   if (!isMinIsrChange && !isNoLongerFlushed && !isWiped) return []
   const minIsrSetting = Number(settingOf('min.insync.replicas'))
   const context = { ...changeContext(image, topic, { settings }), minIsrSetting }

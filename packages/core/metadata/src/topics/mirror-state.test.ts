@@ -37,7 +37,7 @@ it('keeps the state when the other configs are replaced', () => {
   expect(toIncrementalChanges(cluster.image, 'orders', [])).toEqual([])
 })
 
-it('truncates a demoted topic in new leader epochs, and at no other time', () => {
+it('truncates a reversed topic in new leader epochs, and at no other time', () => {
   cluster.topic([1])
   const truncate = (value: string) => alter({ [name]: 'mirroring', [truncation]: value })
   expect(truncate('5')).toBe('INVALID_CONFIG')

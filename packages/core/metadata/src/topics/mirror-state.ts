@@ -17,7 +17,7 @@ import { remoteStartOffsetOf } from './remote-start-offsets.ts'
 
 type ConfigRecord = RecordOf<'config'>
 
-/** `demoting` to `promoting` abandons a demotion. */
+/** `demoting` to `promoting` abandons a reversal. */
 const nextStates: Record<MirrorState, readonly string[]> = {
   mirroring: ['promoting'],
   promoting: ['none'],
@@ -32,7 +32,7 @@ export function mirrorStateOf(image: MetadataImage, topic: string): MirrorState 
   return (overrideOf(image, topic, mirrorStateConfig) ?? 'none') as MirrorState
 }
 
-/** Where the latest demotion of the topic has truncated a partition, if there was one. */
+/** Where the latest reversal of the topic has truncated a partition, if there was one. */
 export function mirrorTruncationOf(
   image: MetadataImage,
   topic: string,
@@ -62,8 +62,8 @@ export function validateMirrorState(
   )
 }
 
-/** Whether `records` complete a demotion, which starts a new leader epoch in every partition. */
-export function completesDemotion(
+/** Whether `records` complete a reversal, which starts a new leader epoch in every partition. */
+export function completesReversal(
   image: MetadataImage,
   topic: string,
   records: readonly ConfigRecord[],
@@ -73,7 +73,7 @@ export function completesDemotion(
 }
 
 /**
- * Validates a change of `naru.mirror.truncation`, which accompanies the completion of a demotion,
+ * Validates a change of `naru.mirror.truncation`, which accompanies the completion of a reversal,
  * and adds the new leader epochs to it.
  */
 export function resolveTruncations(
@@ -84,7 +84,7 @@ export function resolveTruncations(
   const partitions = image.topics.get(topic)?.partitions ?? []
   const change = records.find(({ name }) => name === mirrorTruncationConfig)
   const subject = `${mirrorTruncationConfig} of topic ${topic}`
-  if (!completesDemotion(image, topic, records)) {
+  if (!completesReversal(image, topic, records)) {
     if (change === undefined || change.value === overrideOf(image, topic, change.name))
       return records
     if (change.value !== null) return invalid(`Cannot change ${subject}; use naru mirror reverse`)

@@ -55,7 +55,7 @@ it('is forgotten with its remote log', () => {
   expect(cluster.image.remoteStartOffsets.size).toBe(0)
 })
 
-it('keeps a demotion from truncating below it', () => {
+it('keeps a reversal from truncating below it', () => {
   update(5n)
   alter({ [mirrorStateConfig]: 'demoting' })
   const truncateTo = (offset: string) =>

@@ -186,7 +186,7 @@ export class TaskSet {
     const { state, deployment } = this.#options
     const assigned = new Set([...active, ...standby, ...warmup])
     for (const [id, local] of this.#tasks) {
-      if (!active.includes(id)) await this.#demote(local)
+      if (!active.includes(id)) await this.#deactivate(local)
       if (assigned.has(id)) continue
       state.close(local.replicas)
       this.#tasks.delete(id)
@@ -442,7 +442,7 @@ export class TaskSet {
     this.addRecords([])
   }
 
-  async #demote(local: LocalTask): Promise<void> {
+  async #deactivate(local: LocalTask): Promise<void> {
     const { phase } = local
     local.phase = { state: 'standby' }
     if (phase.state !== 'running') return

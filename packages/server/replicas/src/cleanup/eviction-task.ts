@@ -85,7 +85,7 @@ export class EvictionTask implements Disposable {
     const replica = this.#options.partitions.get(topic, partition)
     if (replica?.topicId !== topicId || this.#isClosed) return 0n
     const { leader, remoteLog, config, log } = replica
-    // A demotion needs the local records in order to find the open transactions.
+    // A mirror reversal needs the local records in order to find the open transactions.
     if (leader === undefined || config.mirrorState === 'demoting') return 0n
     const uploadedEndOffset = min(remoteLog?.evictableEndOffset ?? 0n, leader.highWatermark)
     remoteLog?.requestSegment(startOffset)

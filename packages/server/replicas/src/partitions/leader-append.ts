@@ -36,7 +36,7 @@ export function appendFromClient(
   const leaderReplica = writableLeader(replica, acks)
   if (isError(leaderReplica)) return leaderReplica
   if (isError(prepared)) return prepared
-  // The topic may have been demoted while the batch was being validated.
+  // The topic may have been reversed while the batch was being validated.
   const readOnly = rejectIfMirrored(replica)
   if (readOnly !== undefined) return readOnly
   const sequenceCheck = replica.state.producers.check(prepared.header)
@@ -95,7 +95,7 @@ export function appendFromCoordinator(
 export function appendMarker(replica: LocalReplica, marker: TransactionMarker): Result<AppendInfo> {
   const leaderReplica = writableLeader(replica, -1)
   if (isError(leaderReplica)) return leaderReplica
-  // The transactions that were open when a demotion began may still end.
+  // The transactions that were open when a reversal began may still end.
   const readOnly = replica.config.mirrorState === 'demoting' ? undefined : rejectIfMirrored(replica)
   const rejection = readOnly ?? replica.state.producers.checkMarker(marker)
   if (rejection !== undefined) return rejection

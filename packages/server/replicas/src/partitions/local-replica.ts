@@ -19,7 +19,6 @@ import type { FollowerReplica, LeaderReplica, WaitCallback } from '@naru/replica
 import { storageError } from '../storage-error.ts'
 import type { ActivePartitions } from './active-partitions.ts'
 import { CommitTracker, type CommittedPrefix } from './commit-tracker.ts'
-import { demotedEndOffset, truncateDemoted } from './demotion.ts'
 import { PartitionState } from './partition-state.ts'
 import {
   clientView,
@@ -38,6 +37,7 @@ import {
   type RoleStart,
 } from './replica-roles.ts'
 import { updateThrottle } from './replica-throttle.ts'
+import { reversedEndOffset, truncateReversed } from './reversal.ts'
 
 /** Dependencies shared by all replicas on this broker. */
 export interface ReplicaDependencies extends ReplicaOwner<LocalReplica> {
@@ -409,7 +409,7 @@ export class LocalReplica {
 
   #beginRole(assignment: PartitionAssignment): void {
     if (this.#awaitsRepair()) return
-    if (this.#beginDemotion(assignment)) return
+    if (this.#beginReversal(assignment)) return
     const onMoved = () => this.#onMoved()
     const start = { assignment, highWatermark: this.#commits.highWatermark, onMoved }
     if (this.isLeading) this.#makeLeader(start)
@@ -427,8 +427,8 @@ export class LocalReplica {
   }
 
   /** Returns true if the log must be truncated before the replica can take a role. */
-  #beginDemotion(assignment: PartitionAssignment): boolean {
-    const endOffset = demotedEndOffset(this.state, assignment)
+  #beginReversal(assignment: PartitionAssignment): boolean {
+    const endOffset = reversedEndOffset(this.state, assignment)
     if (endOffset === undefined) return false
     // A compacted replica restarts empty, so the new epoch must establish what is committed.
     this.#commits.highWatermark = 0n
@@ -436,7 +436,7 @@ export class LocalReplica {
     const { logStartOffset, logEndOffset } = this.log
     // An empty log has no epoch, even if it is recent. The barrier leaves no older one empty.
     if (logEndOffset <= endOffset || logEndOffset === logStartOffset) return false
-    this.#transitionAfter('truncating', truncateDemoted(this, endOffset))
+    this.#transitionAfter('truncating', truncateReversed(this, endOffset))
     return true
   }
 

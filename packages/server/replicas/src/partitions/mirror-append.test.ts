@@ -191,7 +191,7 @@ it('retains the producer reset marker through compaction', async () => {
   expect(header).toMatchObject({ producerId: producerResetMarker.producerId, recordCount: 1 })
 })
 
-describe('a demotion', () => {
+describe('a reversal', () => {
   const barrier = async () => (await send(Buffer.alloc(0), true)).error.name
 
   async function assign(leaderEpoch: number, offset: bigint): Promise<bigint> {

@@ -45,7 +45,7 @@ export async function prepareMirroredBatches(
 /**
  * Appends batches unchanged, provided that they start at the log end offset. Retries and zombie
  * workers therefore cannot duplicate or reorder records. An append without batches is the barrier
- * of a demotion.
+ * of a reversal.
  */
 export function appendFromMirror(
   replica: LocalReplica,

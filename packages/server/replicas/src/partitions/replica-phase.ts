@@ -21,7 +21,7 @@ export type ReplicaPhase = Readonly<
   | { name: 'idle' }
   /** Assigned to lead, but held, or waiting for the store's manifest (T6) or backup (B4). */
   | { name: 'waiting'; work?: Promise<void> }
-  /** A log is cut back by a demotion, restarts after the remote log (T6), or is replayed. */
+  /** A log is cut back by a mirror reversal, restarts after the remote log (T6), or is replayed. */
   | { name: 'truncating'; work: Promise<void> }
   | { name: 'leader'; role: LeaderReplica }
   | { name: 'follower'; role: FollowerReplica }

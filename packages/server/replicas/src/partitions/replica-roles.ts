@@ -36,7 +36,7 @@ export interface PartitionAssignment extends PartitionRegistration {
   readonly electionCause: ElectionCause
   readonly elr?: readonly NodeId[]
   readonly addingReplicas?: readonly NodeId[]
-  /** Set if the topic has been demoted to a mirror topic. */
+  /** Set if the topic has become a mirror topic through `naru mirror reverse`. */
   readonly truncation?: MirrorTruncation | undefined
   /** The cluster was held in this state, which must not be acted on once the hold has ended. */
   readonly isHeld?: boolean

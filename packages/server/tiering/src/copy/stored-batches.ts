@@ -85,7 +85,7 @@ async function* readSegment(
       const header = readBatchHeader(batch)
       if (header.lastOffset < startOffset || header.baseOffset >= endOffset) return []
       if (header.lastOffset < endOffset) return committedForm(batch, header, transactions)
-      // A demotion has cut the segment short.
+      // A mirror reversal has cut the segment short.
       return fillerBatch({ ...header, lastOffsetDelta: Number(endOffset - 1n - header.baseOffset) })
     }
     try {

@@ -348,7 +348,7 @@ it('an unclean leader with a longer log of other records continues after the rem
   expect([replica.log.logStartOffset, replica.log.logEndOffset]).toEqual([5n, 5n])
 })
 
-it('a demotion to a mirror topic truncates the remote log too', async () => {
+it('the reversal of a topic truncates the remote log too', async () => {
   const test = new TestPartition()
   const replica = await test.lead(1)
   await test.write(replica, 12)

@@ -37,7 +37,7 @@ export class BackupLoader {
   step(replica: LocalReplica): Promise<void> | undefined {
     const { metadata, logger } = this.#ports
     const { log, config } = replica
-    // A demotion suspends the cleanup policy.
+    // A mirror reversal suspends the cleanup policy.
     const mayHaveBackup = config.compaction !== undefined || config.mirrorState === 'demoting'
     if (!isRestoring(metadata.image) || !mayHaveBackup || replica.isTiered) return undefined
     const state = metadata.image.topicsById.get(replica.topicId)?.partitions[replica.partition]

@@ -55,7 +55,7 @@ function batchesWithin(extent: Extent, chunks: readonly Buffer[], startOffset: b
       throw new DecodeError(
         `The batch at offset ${baseOffset} must have no producer id and no marker`,
       )
-    // A demotion may have cut the segment short.
+    // A mirror reversal may have cut the segment short.
     const lastOffsetDelta = Number(endOffset - 1n - baseOffset)
     if (lastOffsetDelta < 0) break
     batches.push(lastOffset < endOffset ? batch : fillerBatch({ ...header, lastOffsetDelta }))

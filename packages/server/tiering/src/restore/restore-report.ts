@@ -116,7 +116,7 @@ export function describePartition(
   { retention, nowMs, authorEpoch, storedEndOffset, damagedRanges }: PartitionContext,
 ): Omit<RestoredPartition, 'isKept'> {
   const { startOffset, endOffset, extents, sequence, ownerEpoch, lostEndOffset } = manifest
-  // A demotion may have cut the last segment short.
+  // A mirror reversal may have cut the last segment short.
   const listedEndOffset = parseObjectName(extents.at(-1)?.name ?? '')?.endOffset ?? 0n
   const knownEndOffset = max(max(endOffset, listedEndOffset), lostEndOffset)
   const last = extents.findLast(({ maxTimestamp }) => maxTimestamp >= 0n)

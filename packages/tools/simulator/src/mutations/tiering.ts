@@ -116,7 +116,7 @@ export const tieringMutations: readonly Mutation[] = [
     detectedBy: leaderTests,
   },
   {
-    rule: 'T2: the first leader after a demotion does not defer its claim',
+    rule: 'T2: the first leader after a reversal does not defer its claim',
     file: core('claims'),
     from: 'truncation?.leaderEpoch ?? 0',
     to: '0',

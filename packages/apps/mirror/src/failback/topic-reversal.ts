@@ -11,19 +11,19 @@ import { deletedError } from '../errors.ts'
 import { offsetOf } from '../logs.ts'
 import type { Mirror } from '../mirror.ts'
 import {
-  type Demotion,
   type Divergence,
   type Link,
   linkKey,
   type PromotedPartition,
+  type TruncationPlan,
 } from '../store.ts'
-import { applyAlignment, type GroupReset, planDemotedOffsets } from '../sync/group-alignment.ts'
+import { applyAlignment, type GroupReset, planReversedOffsets } from '../sync/group-alignment.ts'
 import { configValue, hasPolicy, isTiered, mirrorStateOf } from '../sync/topic-configs.ts'
 import { findDivergence } from './divergence.ts'
 import { savedTopicName, saveRecords } from './saved-topic.ts'
 
 /** A topic that both clusters have. */
-export interface DemotedTopic {
+export interface ReversedTopic {
   /** The link that will copy it to the former primary. */
   readonly link: Link & { readonly epoch: number }
   /** The topic's metadata on the former primary. */
@@ -31,8 +31,8 @@ export interface DemotedTopic {
   readonly promoted: readonly PromotedPartition[]
 }
 
-export interface DemotionOutcome {
-  readonly demotion: Demotion
+export interface ReversalOutcome {
+  readonly plan: TruncationPlan
   readonly resets: readonly GroupReset[]
 }
 
@@ -40,12 +40,12 @@ const pollMs = 250
 const maxPolls = 80
 
 /** Makes the topic read-only. */
-export async function beginDemotion({ context }: Mirror, { link }: DemotedTopic): Promise<void> {
+export async function beginReversal({ context }: Mirror, { link }: ReversedTopic): Promise<void> {
   const { target, store } = context
   if ((await mirrorStateOf(target, link.topic)) !== 'none') return
   await store.update(() => [
-    // An abandoned demotion may have left a plan, and a promotion by hand an active link.
-    store.demotions.record(link.targetTopicId, null),
+    // An abandoned reversal may have left a plan, and a promotion by hand an active link.
+    store.truncationPlans.record(link.targetTopicId, null),
     ...[...store.links.values()]
       .filter(
         ({ targetTopicId, isPromoted }) => targetTopicId === link.targetTopicId && !isPromoted,
@@ -56,52 +56,55 @@ export async function beginDemotion({ context }: Mirror, { link }: DemotedTopic)
 }
 
 /** Saves the records that only the former primary has, and then truncates them. */
-export async function finishDemotion(
+export async function finishReversal(
   mirror: Mirror,
-  topic: DemotedTopic,
-): Promise<DemotionOutcome> {
+  topic: ReversedTopic,
+): Promise<ReversalOutcome> {
   const { target, store } = mirror.context
   const { link } = topic
-  let demotion = storedDemotion(mirror, topic)
+  let plan = storedPlan(mirror, topic)
   let resets: GroupReset[] = []
   if ((await mirrorStateOf(target, link.topic)) === 'demoting') {
     await endWrites(mirror, topic)
-    if (demotion === undefined) {
-      const planned = await planDemotion(mirror, topic)
-      const record = store.demotions.record(link.targetTopicId, planned)
-      await store.update(() => (storedDemotion(mirror, topic) === undefined ? [record] : []))
-      demotion = storedDemotion(mirror, topic) ?? planned
+    if (plan === undefined) {
+      const planned = await planTruncation(mirror, topic)
+      const record = store.truncationPlans.record(link.targetTopicId, planned)
+      await store.update(() => (storedPlan(mirror, topic) === undefined ? [record] : []))
+      plan = storedPlan(mirror, topic) ?? planned
     }
-    await saveRecords(target, link.topic, demotion)
-    const alignments = await planDemotedOffsets(mirror, link, commonEndsOf(demotion))
+    await saveRecords(target, link.topic, plan)
+    const alignments = await planReversedOffsets(mirror, link, commonEndsOf(plan))
     for (const alignment of alignments) await applyAlignment(mirror, alignment)
     resets = alignments.flatMap((alignment) => alignment.resets)
-    await truncate(mirror, topic, demotion)
+    await truncate(mirror, topic, plan)
   }
-  if (demotion === undefined) throw new Error(`Topic ${link.topic} was changed by another command`)
-  await awaitTruncation(mirror, link.topic, demotion)
-  return { demotion, resets }
+  if (plan === undefined) throw new Error(`Topic ${link.topic} was changed by another command`)
+  await awaitTruncation(mirror, link.topic, plan)
+  return { plan, resets }
 }
 
-/** Changes nothing. A topic that is still writable may change before it is demoted. */
-export async function previewDemotion(
+/** Changes nothing. A topic that is still writable may change before it is reversed. */
+export async function previewReversal(
   mirror: Mirror,
-  topic: DemotedTopic,
-): Promise<DemotionOutcome> {
+  topic: ReversedTopic,
+): Promise<ReversalOutcome> {
   const state = await mirrorStateOf(mirror.context.target, topic.link.topic)
-  const stored = state === 'none' ? undefined : storedDemotion(mirror, topic)
-  const demotion = stored ?? (await planDemotion(mirror, topic))
-  const alignments = await planDemotedOffsets(mirror, topic.link, commonEndsOf(demotion))
-  return { demotion, resets: alignments.flatMap(({ resets }) => resets) }
+  const stored = state === 'none' ? undefined : storedPlan(mirror, topic)
+  const plan = stored ?? (await planTruncation(mirror, topic))
+  const alignments = await planReversedOffsets(mirror, topic.link, commonEndsOf(plan))
+  return { plan, resets: alignments.flatMap(({ resets }) => resets) }
 }
 
-export function storedDemotion({ context }: Mirror, { link }: DemotedTopic): Demotion | undefined {
-  const demotion = context.store.demotions.get(link.targetTopicId)
-  return demotion?.epoch === link.epoch ? demotion : undefined
+export function storedPlan(
+  { context }: Mirror,
+  { link }: ReversedTopic,
+): TruncationPlan | undefined {
+  const plan = context.store.truncationPlans.get(link.targetTopicId)
+  return plan?.epoch === link.epoch ? plan : undefined
 }
 
 /** Resolves once every record is committed or aborted, and no other can follow. */
-async function endWrites(mirror: Mirror, { link: { topic }, view }: DemotedTopic): Promise<void> {
+async function endWrites(mirror: Mirror, { link: { topic }, view }: ReversedTopic): Promise<void> {
   const { target } = mirror.context
   const { transactions } = target.admin
   for (const { partition } of view.partitions) {
@@ -129,7 +132,7 @@ async function endWrites(mirror: Mirror, { link: { topic }, view }: DemotedTopic
   }
 }
 
-async function planDemotion(mirror: Mirror, { link, view, promoted }: DemotedTopic) {
+async function planTruncation(mirror: Mirror, { link, view, promoted }: ReversedTopic) {
   const { target: former, store, clock } = mirror.context
   const { topic, epoch } = link
   const source = await mirror.source()
@@ -152,13 +155,13 @@ async function planDemotion(mirror: Mirror, { link, view, promoted }: DemotedTop
   }
   const used = new Set([
     ...(await former.admin.listTopics()).map(({ name }) => name),
-    ...store.demotions.values().map(({ savedTopic }) => savedTopic ?? ''),
+    ...store.truncationPlans.values().map(({ savedTopic }) => savedTopic ?? ''),
   ])
   const hasRecords = partitions.some(({ records }) => records > 0)
   return { epoch, partitions, savedTopic: hasRecords ? savedTopicName(topic, used) : null }
 }
 
-async function truncate(mirror: Mirror, { link }: DemotedTopic, { partitions }: Demotion) {
+async function truncate(mirror: Mirror, { link }: ReversedTopic, { partitions }: TruncationPlan) {
   const { target } = mirror.context
   const { topic } = link
   const view = await target.admin.describeTopic(topic)
@@ -182,7 +185,7 @@ async function truncate(mirror: Mirror, { link }: DemotedTopic, { partitions }: 
 }
 
 /** A leader may lag behind the metadata. A copier would take its old log for a diverged copy. */
-async function awaitTruncation(mirror: Mirror, topic: string, { partitions }: Demotion) {
+async function awaitTruncation(mirror: Mirror, topic: string, { partitions }: TruncationPlan) {
   for (const [partition, { truncateTo }] of partitions.entries()) {
     const at = { topic, partition }
     const isTruncated = async () =>
@@ -191,7 +194,7 @@ async function awaitTruncation(mirror: Mirror, topic: string, { partitions }: De
   }
 }
 
-function commonEndsOf({ partitions }: Demotion): bigint[] {
+function commonEndsOf({ partitions }: TruncationPlan): bigint[] {
   return partitions.map(({ offset }) => BigInt(offset))
 }
 

@@ -1,4 +1,7 @@
-/** A replica's part in demoting a topic to a mirror topic. See docs/internals/MIRRORING.md. */
+/**
+ * A replica's part in a reversal, which turns an ordinary topic into a mirror topic. See
+ * docs/internals/MIRRORING.md.
+ */
 import { sleep } from '@naru/base'
 import { type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
 import type { PartitionState } from './partition-state.ts'
@@ -7,10 +10,10 @@ import type { PartitionAssignment, RoleDependencies } from './replica-roles.ts'
 const retryBackoffMs = 1000
 
 /**
- * The offset to which a demotion has truncated the partition, if the replica has no later leader
+ * The offset to which a reversal has truncated the partition, if the replica has no later leader
  * epoch. A replica truncates its log before it enters that epoch.
  */
-export function demotedEndOffset(
+export function reversedEndOffset(
   state: PartitionState,
   { truncation, leaderEpoch }: PartitionAssignment,
 ): bigint | undefined {
@@ -19,14 +22,14 @@ export function demotedEndOffset(
 }
 
 /** Durably truncates the log. After an I/O error, resolves when it is time for another attempt. */
-export async function truncateDemoted(
+export async function truncateReversed(
   { log, directory, deps }: { log: Log; directory: LogDirectory; deps: RoleDependencies },
   endOffset: bigint,
 ): Promise<void> {
   const { logEndOffset: previousEndOffset } = log
   try {
     await directory.truncate(log, endOffset)
-    deps.logger.info('replica-demoted', { log: log.name, previousEndOffset, endOffset })
+    deps.logger.info('replica-reversed', { log: log.name, previousEndOffset, endOffset })
   } catch (error) {
     if (!(error instanceof LogDirectoryError)) throw error
     await sleep(deps.clock, retryBackoffMs)
