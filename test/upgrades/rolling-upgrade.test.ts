@@ -158,7 +158,7 @@ it.runIf(hasHistory)(
     const assignments = [{ partition: 0, replicas: [3, 1, 2] }]
     await client.admin.createTopic('archive', { assignments, configs: tiered })
     await client.admin.createTopic('jobs', { assignments })
-    // The baseline obtains a retention hold for this job.
+    // The baseline obtains a retention lease for this job.
     const deliverAtMs = Date.now() + 30 * 86_400_000
     await client.producer().send({ topic: 'jobs', value: 'next month', deliverAtMs })
     const stages: string[] = []

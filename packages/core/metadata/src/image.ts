@@ -39,7 +39,7 @@ export type DeletedRemoteLog = Omit<RecordOf<'removeRemoteLog'>, 'type'>
 /** A log start offset that the store has not taken yet (rule T4 of tiered storage). */
 export type RemoteStartOffset = Omit<RecordOf<'remoteStartOffset'>, 'type'>
 
-export type RetentionHold = Omit<RecordOf<'retentionHold'>, 'type'>
+export type RetentionLease = Omit<RecordOf<'retentionLease'>, 'type'>
 
 export type TopicExpansions = Omit<RecordOf<'topicExpansions'>, 'type'>
 
@@ -67,7 +67,7 @@ export interface MetadataImage {
   /** An index of the groups' configs. See `queuesOf`. */
   readonly queuesByTopic: Map<string, Set<string>>
   /** Only brokers of the baseline use these. */
-  readonly retentionHolds: Map<TopicId, RetentionHold>
+  readonly retentionLeases: Map<TopicId, RetentionLease>
   readonly topicExpansions: Map<TopicId, TopicExpansions>
   /**
    * Tombstones, kept until every replica has confirmed the deletion. A topic that is merely absent
@@ -119,7 +119,7 @@ export function emptyImage(): MetadataImage {
     normalizedTopicNames: new Map(),
     configs: new Map(),
     queuesByTopic: new Map(),
-    retentionHolds: new Map(),
+    retentionLeases: new Map(),
     topicExpansions: new Map(),
     deletedTopics: new Map(),
     deletedIds: new Set(),
@@ -179,7 +179,7 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     normalizedTopicNames: new Map(image.normalizedTopicNames),
     configs: new Map(image.configs),
     queuesByTopic: new Map([...image.queuesByTopic].map(([name, ids]) => [name, new Set(ids)])),
-    retentionHolds: new Map(image.retentionHolds),
+    retentionLeases: new Map(image.retentionLeases),
     topicExpansions: new Map(image.topicExpansions),
     deletedTopics: new Map(image.deletedTopics),
     deletedIds: new Set(image.deletedIds),

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 import { retainedBatches } from './producer-entry.ts'
 import { ProducerState } from './producer-state.ts'
 import {
-  maxHolds,
+  maxDeferrals,
   maxRejections,
   mayFollowGap,
   RejectedBatches,
@@ -94,7 +94,7 @@ it('a producer that retries gets only retriable errors, and each batch is stored
 })
 
 it('a producer that gives up on a rejected batch learns of the gap', () => {
-  const laterSequences = fc.array(fc.integer({ min: 2, max: 6 }), { minLength: maxHolds + 1 })
+  const laterSequences = fc.array(fc.integer({ min: 2, max: 6 }), { minLength: maxDeferrals + 1 })
   fc.assert(
     fc.property(laterSequences, (sequences) => {
       const leader = new Leader()
@@ -102,7 +102,7 @@ it('a producer that gives up on a rejected batch learns of the gap', () => {
       leader.write(1, diskFull)
       expect(sequences.map((sequence) => leader.write(sequence)?.name)).toEqual(
         sequences.map((_, index) =>
-          index < maxHolds ? 'NOT_ENOUGH_REPLICAS' : 'OUT_OF_ORDER_SEQUENCE_NUMBER',
+          index < maxDeferrals ? 'NOT_ENOUGH_REPLICAS' : 'OUT_OF_ORDER_SEQUENCE_NUMBER',
         ),
       )
     }),
@@ -136,7 +136,7 @@ it('a new leader reports a gap that the retries do not fill', () => {
   const leader = new Leader()
   leader.write(0)
   leader.elect()
-  for (let hold = 0; hold <= maxHolds; hold++) expect(leader.write(2)?.retriable).toBe(true)
+  for (let count = 0; count <= maxDeferrals; count++) expect(leader.write(2)?.retriable).toBe(true)
   expect(leader.write(2)?.name).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER')
   expect(leader.write(2)?.name).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER')
 })

@@ -36,7 +36,7 @@ interface Rejection {
   /** The leader epoch in which the rejection was inferred, if it was not observed. */
   readonly inferredIn?: number
   readonly expiresMs: number
-  holdsLeft: number
+  deferralsLeft: number
 }
 
 /** Java, librdkafka and franz-go retry this error unchanged, and know that nothing was written. */
@@ -48,7 +48,7 @@ const heldBack = kafkaErrors.NOT_ENOUGH_REPLICAS.withMessage(
  * Covers the batches in flight on a connection and on the one that it replaced. A producer that
  * sends more without retrying the rejected batch has given up on it, and must learn of the gap.
  */
-export const maxHolds = 2 * retainedBatches
+export const maxDeferrals = 2 * retainedBatches
 /** A pipelined batch arrives sooner, even on a throttled connection. */
 export const rejectionRetentionMs = 60_000
 export const maxRejections = 10_000
@@ -82,8 +82,8 @@ export class RejectedBatches {
   holdBack(target: TopicPartition, batch: Batch, nowMs: number): KafkaError | undefined {
     if (this.#rejections.size === 0 || !hasSequence(batch)) return undefined
     const rejection = this.#get(keyOf(target, batch), nowMs)
-    if (!rejection?.holdsLeft || !isBehind(batch, rejection)) return undefined
-    rejection.holdsLeft--
+    if (!rejection?.deferralsLeft || !isBehind(batch, rejection)) return undefined
+    rejection.deferralsLeft--
     return heldBack
   }
 
@@ -115,10 +115,14 @@ export class RejectedBatches {
     return heldBack
   }
 
-  #add(key: string, rejection: Omit<Rejection, 'expiresMs' | 'holdsLeft'>, nowMs: number): void {
+  #add(
+    key: string,
+    rejection: Omit<Rejection, 'expiresMs' | 'deferralsLeft'>,
+    nowMs: number,
+  ): void {
     const expiresMs = nowMs + rejectionRetentionMs
     this.#rejections.delete(key)
-    this.#rejections.set(key, { ...rejection, expiresMs, holdsLeft: maxHolds })
+    this.#rejections.set(key, { ...rejection, expiresMs, deferralsLeft: maxDeferrals })
     if (this.#rejections.size > maxRejections) this.#rejections.delete(this.#oldestKey)
   }
 

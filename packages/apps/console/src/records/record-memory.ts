@@ -4,7 +4,7 @@ import { HttpError } from '@naru/service-kit'
 
 const maxBatchBytes = 32 << 20
 /** A reader that has held memory for this long must yield it when it runs out. */
-const maxHoldMs = 5000
+const maxReservationMs = 5000
 
 interface Reader {
   readonly principal: string
@@ -53,7 +53,7 @@ export class RecordMemory {
   #reclaim(principal: string): boolean {
     if (this.#bytes.allows(principal)) return true
     const isFull = this.#bytes.used >= this.#bytes.capacity
-    const cutoffMs = this.#clock.monotonic() - maxHoldMs
+    const cutoffMs = this.#clock.monotonic() - maxReservationMs
     const overdue = [...this.#readers]
       .filter(({ heldBytes, heldSinceMs }) => heldBytes > 0 && heldSinceMs <= cutoffMs)
       .filter((reader) => isFull || reader.principal === principal)

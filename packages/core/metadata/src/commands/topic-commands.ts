@@ -12,12 +12,12 @@ import {
 } from '@naru/protocol'
 import type { ControllerSettings } from '../controller-settings.ts'
 import type { TopicImage } from '../image.ts'
-import { retentionHold } from '../records/records.ts'
+import { retentionLease } from '../records/records.ts'
 import { validateNotHeld } from '../restore/cluster-restore.ts'
 import { validateDeletion } from '../topics/coordinator-topics.ts'
 import { expansionRecords } from '../topics/expansions.ts'
 import { retainRemoteLog } from '../topics/retained-logs.ts'
-import { raiseRetentionHold } from '../topics/retention-holds.ts'
+import { raiseRetentionLease } from '../topics/retention-leases.ts'
 import {
   decideCreatePartitions,
   decideCreateTopic,
@@ -97,17 +97,17 @@ export const topicCommands = {
       return { records: validateOnly ? [] : [...expansion, ...result], response: {} }
     },
   }),
-  /** Only brokers of the baseline send this. See `retention-holds.ts`. */
+  /** Only brokers of the baseline send this, and by this name. See `retention-leases.ts`. */
   holdRetention: defineCommand({
-    request: retentionHold,
+    request: retentionLease,
     response: struct({}),
     isIdempotent: true,
     decide(image, request, { nowMs }) {
-      const current = image.retentionHolds.get(request.topicId)
-      const hold = raiseRetentionHold(current, request, nowMs)
-      const isSame = hold.retentionMs === current?.retentionMs && hold.untilMs === current.untilMs
-      if (isSame || !image.topicsById.has(hold.topicId)) return { records: [], response: {} }
-      return { records: [{ type: 'retentionHold', ...hold }], response: {} }
+      const current = image.retentionLeases.get(request.topicId)
+      const lease = raiseRetentionLease(current, request, nowMs)
+      const isSame = lease.retentionMs === current?.retentionMs && lease.untilMs === current.untilMs
+      if (isSame || !image.topicsById.has(lease.topicId)) return { records: [], response: {} }
+      return { records: [{ type: 'retentionLease', ...lease }], response: {} }
     },
   }),
 }

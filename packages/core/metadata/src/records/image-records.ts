@@ -22,7 +22,7 @@ export function captureImage(image: MetadataImage): Iterable<MetadataRecord> {
     deletionRecords(image),
     topicRecords(topics),
     configRecords([...image.configs]),
-    [...image.retentionHolds.values()].values().map((it) => ({ type: 'retentionHold', ...it })),
+    [...image.retentionLeases.values()].values().map((it) => ({ type: 'retentionLease', ...it })),
     [...image.topicExpansions.values()].values().map((it) => ({ type: 'topicExpansions', ...it })),
     [...image.acls.values()].values().map((acl) => ({ type: 'acl', acl })),
     [...image.clientQuotas.values()].values().map(quotaRecord),

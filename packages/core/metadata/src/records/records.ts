@@ -46,7 +46,7 @@ export const restoreChoice = enumeration(['store', 'disks', 'none'])
  * Until the wall-clock time `untilMs`, the topic keeps its records for at least `retentionMs`. That
  * is a total, not an extension, so lowering `retention.ms` does not delete held records.
  */
-export const retentionHold = struct({ topicId: uuid, retentionMs: int64, untilMs: int64 })
+export const retentionLease = struct({ topicId: uuid, retentionMs: int64, untilMs: int64 })
 
 const schemas = {
   cluster: struct({ clusterId: string }),
@@ -216,7 +216,7 @@ const schemas = {
     /** The epoch of the leader that has deleted the records. */
     leaderEpoch: int32,
   }),
-  retentionHold,
+  retentionLease,
   /** The recent additions of partitions to a topic, oldest first. Replaces the previous list. */
   topicExpansions: struct({
     topicId: uuid,
@@ -272,7 +272,7 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
   demotions: [baselineLevel],
   history: [baselineLevel],
   remoteStartOffset: [baselineLevel],
-  retentionHold: [baselineLevel],
+  retentionLease: [baselineLevel],
   topicExpansions: [firstReleaseLevel],
 }
 

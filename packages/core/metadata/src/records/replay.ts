@@ -98,7 +98,7 @@ const handlers: ReplayHandlers = {
     image.topics.delete(topic.name)
     image.normalizedTopicNames.delete(normalizeTopicName(topic.name))
     image.configs.delete(configKey(resourceTypes.topic, topic.name))
-    image.retentionHolds.delete(topicId)
+    image.retentionLeases.delete(topicId)
     image.topicExpansions.delete(topicId)
     trackDeletedId(image, topicId)
     const remoteLogId = image.remoteLogIds.get(topicId)
@@ -133,10 +133,10 @@ const handlers: ReplayHandlers = {
     else image.configs.delete(key)
     if (topics) indexQueue(image, resourceName, topics)
   },
-  retentionHold(image, { type: _, ...hold }) {
-    const { topicId } = hold
-    assert(image.topicsById.has(topicId), `retentionHold record for unknown topic ${topicId}`)
-    image.retentionHolds.set(topicId, hold)
+  retentionLease(image, { type: _, ...lease }) {
+    const { topicId } = lease
+    assert(image.topicsById.has(topicId), `retentionLease record for unknown topic ${topicId}`)
+    image.retentionLeases.set(topicId, lease)
   },
   topicExpansions(image, { topicId, expansions }) {
     assert(image.topicsById.has(topicId), `topicExpansions record for unknown topic ${topicId}`)
@@ -148,11 +148,12 @@ const handlers: ReplayHandlers = {
   feature(image, { name, level }) {
     image.features.set(name, level)
     if (name !== naruVersion) return
-    // A snapshot at a lower level cannot hold them.
+    // A snapshot at a lower level cannot contain them.
     if (level < firstReleaseLevel) image.topicExpansions.clear()
-    // The log may hold a downgrade below the baseline, and a later upgrade. Brokers of the baseline
-    // commit drop what the lower level lacks, and every node must arrive at the same image.
-    if (level !== 14) image.retentionHolds.clear()
+    // The log may contain a downgrade below the baseline, and a later upgrade. Brokers of the
+    // baseline commit drop what the lower level lacks, and every node must arrive at the same
+    // image.
+    if (level !== 14) image.retentionLeases.clear()
     if (level < 8) image.staticConfigs.clear()
     if (level < 6) image.storageStamps.clear()
     if (level >= 10) return

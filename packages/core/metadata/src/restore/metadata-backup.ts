@@ -90,7 +90,7 @@ export const metadataBackup = struct({
   otherTopicDefaults: tagged(1, 0, configList, []),
   /** The log start offsets that the manifests may lack. */
   remoteStartOffsets: tagged(2, 0, startOffsetList, []),
-  // Tag 3 had the retention holds of the baseline.
+  // Tag 3 had the retention leases of the baseline.
 })
 
 export type BackupTopic = ReadonlyDeep<ValueOf<typeof backupTopic>>

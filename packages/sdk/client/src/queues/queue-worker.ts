@@ -43,7 +43,7 @@ const leaveReserveMs = 2_000
 /** Also bounds a shutdown without a timeout, once its handlers have ended. */
 const maxLeaveMs = 30_000
 /** Delays follow the wall clock, which may jump, and may exceed the range of a timer. */
-const maxHoldStepMs = 60_000
+const maxSleepMs = 60_000
 const accepted: Outcome = { type: 'accept' }
 /** The consumers of each event loop. A handler that blocks it holds up those of all queues. */
 const consumersByClock = new WeakMap<Clock, Set<ShareConsumer>>()
@@ -175,7 +175,7 @@ export class QueueWorker<K, V> {
   async #hold({ signal }: AcquiredRecord, untilMs: number): Promise<boolean> {
     const { clock } = this.#cluster
     while (!signal.aborted && clock.now() < untilMs)
-      await sleep(clock, Math.ceil(Math.min(untilMs - clock.now(), maxHoldStepMs)), signal)
+      await sleep(clock, Math.ceil(Math.min(untilMs - clock.now(), maxSleepMs)), signal)
     return !signal.aborted
   }
 

@@ -49,7 +49,7 @@ class AsyncProcessor<K, V> implements Processor<K, V>, AsyncStage {
     this.#timeoutMs = timeoutMs
     this.#keys = keys
     context.task.asyncStages.push(this)
-    context.time?.hold(() => (this.#emitting ?? this.#calls[0])?.time ?? Infinity)
+    context.time?.addBound(() => (this.#emitting ?? this.#calls[0])?.time ?? Infinity)
   }
 
   get isEmpty(): boolean {

@@ -96,7 +96,7 @@ class PaneBuffer implements Processor, UpdateBuffer {
     this.#keys = context.codec(options.keySerde, `${options.name}-repartition`, 'key')
     context.task.updateBuffers.push(this)
     const { time } = context
-    time?.hold(() => this.#dueAt + time.delayMs - 1)
+    time?.addBound(() => this.#dueAt + time.delayMs - 1)
   }
 
   get isEmpty(): boolean {

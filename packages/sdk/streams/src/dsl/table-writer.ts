@@ -60,7 +60,7 @@ export class TableWriter implements UpdateBuffer {
     this.#isCaching = emission.mode === 'onCommit' && mayCache
     if (!this.#isCaching) return
     context.task.updateBuffers.push(this)
-    context.time?.hold(() => this.#heldTime)
+    context.time?.addBound(() => this.#heldTime)
   }
 
   get isEmpty(): boolean {

@@ -8,29 +8,29 @@ import type { Step } from './step-runner.ts'
 import { Watermark } from './watermarks.ts'
 
 /** The time at which an operator received the oldest record that it has yet to pass on. */
-export interface Hold {
+export interface TimeBound {
   (): number
   /** Tells an operator that has restarted that it had passed on everything before `time`. */
   resumeAt?(time: number): void
 }
 
-/** The event time that has reached a node: that of its slowest input, or of a hold before it. */
+/** The event time that has reached a node: that of its slowest input, or of a bound before it. */
 export class NodeTime {
   readonly inputs: readonly Input[]
   readonly delayMs: number
-  /** The holds upstream of the node. */
-  readonly #holds: readonly Hold[]
-  /** The holds that apply to the node's children. */
-  readonly #outputHolds: Hold[]
-  /** The holds of jobs, here and upstream. No input bypasses them, because none is taken. */
-  readonly #jobHolds: Hold[]
+  /** The bounds upstream of the node. */
+  readonly #bounds: readonly TimeBound[]
+  /** The bounds that apply to the node's children. */
+  readonly #outputBounds: TimeBound[]
+  /** The bounds of jobs, here and upstream. No input bypasses them, because none is taken. */
+  readonly #jobBounds: TimeBound[]
 
   constructor(inputs: readonly Input[], parents: readonly NodeTime[], delayMs: number) {
     this.inputs = inputs
     this.delayMs = delayMs
-    this.#holds = [...new Set(parents.flatMap((parent) => parent.#outputHolds))]
-    this.#outputHolds = [...this.#holds]
-    this.#jobHolds = [...new Set(parents.flatMap((parent) => parent.#jobHolds))]
+    this.#bounds = [...new Set(parents.flatMap((parent) => parent.#outputBounds))]
+    this.#outputBounds = [...this.#bounds]
+    this.#jobBounds = [...new Set(parents.flatMap((parent) => parent.#jobBounds))]
   }
 
   get time(): number {
@@ -38,17 +38,17 @@ export class NodeTime {
   }
 
   /** The time at which a record arrives that queues up behind the jobs of `own`. */
-  timeWithout(own: Hold | undefined): number {
+  timeWithout(own: TimeBound | undefined): number {
     let time = this.inputs.length === 0 ? -1 : Infinity
     for (const input of this.inputs) time = Math.min(time, input.time)
-    return this.#held(time, own)
+    return this.#bounded(time, own)
   }
 
   /** The place of the node's records in the next merge. Ahead of `time` while an input is idle. */
   get mergeTime(): number {
     let time = this.time
     for (const input of this.inputs) time = Math.max(time, input.mergeTime)
-    return this.#held(time, undefined)
+    return this.#bounded(time, undefined)
   }
 
   /** No record that is in order has an earlier timestamp. */
@@ -56,26 +56,26 @@ export class NodeTime {
     return this.time - this.delayMs
   }
 
-  hold(hold: Hold): void {
+  addBound(bound: TimeBound): void {
     // If the node's topics lack this partition, it gets no time, and would hold that of a merge.
-    if (this.inputs.length > 0) this.#outputHolds.push(hold)
+    if (this.inputs.length > 0) this.#outputBounds.push(bound)
   }
 
-  /** Unlike `hold`, this applies to the node itself too. */
-  holdForJobs(hold: Hold): void {
-    if (!this.#jobHolds.includes(hold)) this.#jobHolds.push(hold)
+  /** Unlike `addBound`, this applies to the node itself too. */
+  addJobBound(bound: TimeBound): void {
+    if (!this.#jobBounds.includes(bound)) this.#jobBounds.push(bound)
   }
 
   /** After a restart, restores a time that the node had reached. */
   resumeAt(time: number): void {
     for (const input of this.inputs) input.time = Math.max(input.time, time)
-    for (const hold of this.#holds) hold.resumeAt?.(time)
+    for (const bound of this.#bounds) bound.resumeAt?.(time)
   }
 
-  #held(reached: number, own: Hold | undefined): number {
+  #bounded(reached: number, own: TimeBound | undefined): number {
     let time = reached
-    for (const hold of this.#holds) time = Math.min(time, hold())
-    for (const hold of this.#jobHolds) if (hold !== own) time = Math.min(time, hold())
+    for (const bound of this.#bounds) time = Math.min(time, bound())
+    for (const bound of this.#jobBounds) if (bound !== own) time = Math.min(time, bound())
     return time
   }
 }
@@ -90,7 +90,7 @@ export class OperatorTime {
   /** The time up to which the operator has emitted all that has become due. */
   readonly #released: Watermark
   #release: ((position: Step['position'], before: number) => void) | undefined
-  readonly #hold: Hold = () => this.#released.time + (this.#node?.delayMs ?? 0)
+  readonly #bound: TimeBound = () => this.#released.time + (this.#node?.delayMs ?? 0)
   readonly #limit: FutureLimit
   readonly #gate: TimeGate
   #tickedAt = -1
@@ -106,7 +106,7 @@ export class OperatorTime {
     this.#watermark = watermark
     this.#node = node
     this.#released = new Watermark(journal)
-    this.#hold.resumeAt = (time) => this.markReleased(time - (node?.delayMs ?? 0))
+    this.#bound.resumeAt = (time) => this.markReleased(time - (node?.delayMs ?? 0))
   }
 
   get now(): number {
@@ -140,7 +140,7 @@ export class OperatorTime {
     release: (position: Step['position'], before: number) => void,
   ): void {
     this.#release ??= release
-    node?.hold(this.#hold)
+    node?.addBound(this.#bound)
   }
 
   /** Reports that the results that were due before `time` have been emitted. */

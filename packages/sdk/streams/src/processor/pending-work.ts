@@ -56,7 +56,7 @@ interface Queue {
   readonly store: StateStore
   readonly kinds: Map<string, Kind>
   readonly jobs: Job[]
-  readonly hold: () => number
+  readonly bound: () => number
   /** The index of the first asynchronous stage that may be downstream. */
   readonly firstStage: number
 }
@@ -98,15 +98,15 @@ export class PendingWork {
   /** @param store Keeps the cursors, which so have the durability of the state they refer to. */
   register<C, S>(store: StateStore, node: NodeTime | undefined, work: Resumable<C, S>): Jobs<C> {
     const queue = this.#queueOf(store)
-    const { jobs, hold } = queue
+    const { jobs, bound } = queue
     queue.kinds.set(work.kind ?? '', { work, node })
-    node?.holdForJobs(hold)
+    node?.addJobBound(bound)
     return {
       get size() {
         return jobs.length
       },
       add: (cursor, origin = this.#runner.current as Step) => {
-        const job = this.#enqueue(queue, work, cursor, origin, node?.timeWithout(hold) ?? Infinity)
+        const job = this.#enqueue(queue, work, cursor, origin, node?.timeWithout(bound) ?? Infinity)
         this.#runner.defer(this.#run(queue, job))
       },
     }
@@ -161,8 +161,8 @@ export class PendingWork {
     const known = this.#queues.find((queue) => queue.store === store)
     if (known !== undefined) return known
     const jobs: Job[] = []
-    const hold = () => (jobs.length === 0 ? Infinity : (jobs[0] as Job).time)
-    const queue = { store, kinds: new Map(), jobs, hold, firstStage: this.#stages.length }
+    const bound = () => (jobs.length === 0 ? Infinity : (jobs[0] as Job).time)
+    const queue = { store, kinds: new Map(), jobs, bound, firstStage: this.#stages.length }
     this.#queues.push(queue)
     return queue
   }

@@ -1,5 +1,5 @@
 /** Bounds the delay of a task that is ahead, and the wait for one that is stuck. */
-const maxHoldMs = 500
+const maxPauseMs = 500
 /** A longer gap between updates, such as a commit, says nothing about a task's progress. */
 const maxStepMs = 50
 
@@ -33,7 +33,7 @@ export class Alignment {
       const known = previous.get(id)
       const waitedMs = known?.time === time ? known.waitedMs + stepMs : 0
       this.#progress.set(id, { time, waitedMs })
-      return waitedMs < maxHoldMs
+      return waitedMs < maxPauseMs
     })
     const slowest = new Map<number, number>()
     for (const { group, time, hasBacklog } of advancing) {

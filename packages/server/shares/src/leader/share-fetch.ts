@@ -66,7 +66,7 @@ export class ShareFetch implements Waiter {
   /** The partitions whose acquisitions were cancelled because a later read was slow. */
   readonly #deferred = new Set<Entry>()
   /** From the first acquisition to its commit. Other reads may use up to half of it. */
-  readonly #holdMs: number
+  readonly #maxDelayMs: number
   #acquiredAtMs = 0
   /** What the response may still take in this pass. */
   #room = { maxRecords: 0, maxBytes: 0 }
@@ -77,7 +77,7 @@ export class ShareFetch implements Waiter {
   constructor(options: ShareFetchOptions) {
     this.#options = options
     // A lock must not expire here: an outage would use up the attempts of unsent records.
-    this.#holdMs = Math.min(commitTimeoutMs, options.lockDurationMs / 2)
+    this.#maxDelayMs = Math.min(commitTimeoutMs, options.lockDurationMs / 2)
   }
 
   /** Waits for records or an error. Its acquisitions are committed, and must be sent at once. */
@@ -127,7 +127,7 @@ export class ShareFetch implements Waiter {
   cancelIfLate(): void {
     const { clock, lockDurationMs } = this.#options
     const heldMs = clock.monotonic() - this.#acquiredAtMs
-    if (heldMs >= this.#holdMs + lockDurationMs / 2) this.#cancelAll()
+    if (heldMs >= this.#maxDelayMs + lockDurationMs / 2) this.#cancelAll()
   }
 
   wake(granted?: TurnQueue): void {
@@ -167,7 +167,9 @@ export class ShareFetch implements Waiter {
     const { maxRecords, maxBytes } = this.#room
     if (this.#isAborted || maxRecords <= 0) return false
     if (this.#pending.size === 0) return true
-    return maxBytes > 0 && this.#options.clock.monotonic() < this.#acquiredAtMs + this.#holdMs / 4
+    return (
+      maxBytes > 0 && this.#options.clock.monotonic() < this.#acquiredAtMs + this.#maxDelayMs / 4
+    )
   }
 
   async #takeTurn(entry: Entry, leader: ShareLeader): Promise<void> {
@@ -179,7 +181,9 @@ export class ShareFetch implements Waiter {
     const turn = delivery.beginTurn({ memberId, maxRecords, isRecordLimit, keepsLocks, isPrefetch })
     while (turn.reads > 0 && this.#mayRead) {
       const holdsLocks = this.#pending.size > 0
-      const timer = holdsLocks ? clock.setTimer(this.#holdMs / 4, () => this.#defer()) : undefined
+      const timer = holdsLocks
+        ? clock.setTimer(this.#maxDelayMs / 4, () => this.#defer())
+        : undefined
       try {
         await this.#acquire(entry, { leader, delivery }, turn)
       } finally {
@@ -240,7 +244,7 @@ export class ShareFetch implements Waiter {
   /** Leaves only the acquisitions that may be sent. */
   async #commit(): Promise<void> {
     const { clock, authorize } = this.#options
-    const deadlineMs = this.#acquiredAtMs + this.#holdMs
+    const deadlineMs = this.#acquiredAtMs + this.#maxDelayMs
     const timeLeftMs = () => Math.max(0, deadlineMs - clock.monotonic())
     const commits = [...this.#pending].map(async ([entry, { delivery }]) => {
       if ((await delivery.writer.commit(timeLeftMs())) !== undefined) this.#cancel(entry)

@@ -2,7 +2,7 @@ import { assert } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { Account, type Lease, minHoldMs, ReadBudget } from './read-budget.ts'
+import { Account, type Lease, minLeaseMs, ReadBudget } from './read-budget.ts'
 import { readLimitsOf } from './read-limits.ts'
 
 const capacityBytes = 1 << 20
@@ -53,7 +53,7 @@ it('gives each reader its share, although earlier ones never read what they hold
       readers.push(startReader(test, { ...arrival, readMs: forever }))
       await test.wait(200)
     }
-    await test.wait(2 * minHoldMs)
+    await test.wait(2 * minLeaseMs)
     const groups = Map.groupBy(readers, ({ account }) => account.principal)
     for (const group of groups.values())
       for (const { account, bytes } of group) {
@@ -61,7 +61,7 @@ it('gives each reader its share, although earlier ones never read what they hold
         expect(account.leasedBytes + bytes).toBeGreaterThan(shareBytes)
       }
     const revocations = readers.map((it) => it.revocations)
-    await test.wait(5 * minHoldMs)
+    await test.wait(5 * minLeaseMs)
     expect(readers.map((it) => it.revocations)).toEqual(revocations)
   })
   await fc.assert(property, { numRuns: 50 })
@@ -77,7 +77,7 @@ it('starves no reader, even one whose block exceeds the capacity', async () => {
     const test = setUp()
     const readers = arrivals.map((arrival) => startReader(test, arrival))
     // At worst, the turn of each principal comes once for each reader, and takes a whole hold.
-    await test.wait(3 * readers.length * 1.5 * minHoldMs)
+    await test.wait(3 * readers.length * 1.5 * minLeaseMs)
     for (const { grants } of readers) expect(grants).toBeGreaterThan(0)
   })
   await fc.assert(property, { numRuns: 30 })

@@ -3,8 +3,8 @@ import type { Clock, Timer } from '@naru/base'
 import type { ReadLimits } from './read-limits.ts'
 
 /** For how long after its download a lease cannot be revoked for another account. */
-export const minHoldMs = 1_000
-const revocationRetryMs = minHoldMs / 4
+export const minLeaseMs = 1_000
+const revocationRetryMs = minLeaseMs / 4
 
 /** One reader's use of the budget. Only the budget changes it. */
 export class Account {
@@ -215,7 +215,7 @@ export class ReadBudget {
    * their shares lose one only if none is beyond, when the claim itself exceeds a share.
    */
   #revokeOne(): boolean {
-    const maxDownloadedMs = this.#clock.monotonic() - minHoldMs
+    const maxDownloadedMs = this.#clock.monotonic() - minLeaseMs
     const isRevocable = ({ downloadedMs = Infinity, onRevoked }: Lease) =>
       onRevoked !== undefined && downloadedMs <= maxDownloadedMs
     const loadOf = (account: Account) => account.leasedBytes / this.shareOf(account)

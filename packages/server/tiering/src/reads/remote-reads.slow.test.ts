@@ -439,7 +439,7 @@ describe('a cache that is too small', () => {
       }
     })
     await broker.clock.drive(Promise.all(readers))
-    // The clock is simulated. A hold that no read ends takes at least 1 s.
+    // The clock is simulated. A lease that no read ends takes at least 1 s.
     expect(broker.clock.monotonic() - startMs).toBeLessThan(1_000)
   })
 

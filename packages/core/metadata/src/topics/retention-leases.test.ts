@@ -12,42 +12,42 @@ beforeEach(() => {
   cluster.topic([1])
 })
 
-/** Returns the topic's hold afterwards, or the name of a rejection. */
-function hold(retentionMs: bigint, untilMs: bigint) {
+/** Returns the topic's lease afterwards, or the name of a rejection. */
+function lease(retentionMs: bigint, untilMs: bigint) {
   const error = cluster.errorOf({ type: 'holdRetention', topicId, retentionMs, untilMs })
-  const held = cluster.image.retentionHolds.get(topicId)
-  return error ?? (held && [held.retentionMs, held.untilMs])
+  const granted = cluster.image.retentionLeases.get(topicId)
+  return error ?? (granted && [granted.retentionMs, granted.untilMs])
 }
 
-it('a request only raises either value, until the hold lapses', () => {
-  expect(hold(50n, 2_000n)).toEqual([50n, 2_000n])
-  expect(hold(40n, 3_000n)).toEqual([50n, 3_000n])
-  expect(hold(60n, 2_500n)).toEqual([60n, 3_000n])
-  expect(hold(60n, 3_000n)).toEqual([60n, 3_000n])
+it('a request only raises either value, until the lease lapses', () => {
+  expect(lease(50n, 2_000n)).toEqual([50n, 2_000n])
+  expect(lease(40n, 3_000n)).toEqual([50n, 3_000n])
+  expect(lease(60n, 2_500n)).toEqual([60n, 3_000n])
+  expect(lease(60n, 3_000n)).toEqual([60n, 3_000n])
   expect(cluster.records).toEqual([])
   cluster.nowMs = 3_000
-  expect(hold(10n, 4_000n)).toEqual([10n, 4_000n])
+  expect(lease(10n, 4_000n)).toEqual([10n, 4_000n])
 })
 
 it('survives a snapshot and the replacement of the topic configs', () => {
-  hold(50n, 2_000n)
+  lease(50n, 2_000n)
   const replacement = { topic: 'orders', configs: [], validateOnly: false }
   cluster.runOrThrow({ type: 'replaceTopicConfig', ...replacement })
   const restored = emptyImage()
   restoreImage(restored, imageRecords(cloneImage(cluster.image)))
-  expect([...restored.retentionHolds.values()]).toEqual([
+  expect([...restored.retentionLeases.values()]).toEqual([
     { topicId, retentionMs: 50n, untilMs: 2_000n },
   ])
 })
 
 it('is removed with its topic, and is not granted afterwards', () => {
-  hold(50n, 2_000n)
+  lease(50n, 2_000n)
   cluster.runOrThrow({ type: 'deleteTopic', name: null, topicId })
-  expect(hold(60n, 2_000n)).toBeUndefined()
+  expect(lease(60n, 2_000n)).toBeUndefined()
 })
 
 it('is removed when the upgrade is finalized', () => {
-  hold(50n, 2_000n)
+  lease(50n, 2_000n)
   replay(cluster.image, { type: 'feature', name: 'naru.version', level: 15 })
-  expect(cluster.image.retentionHolds.size).toBe(0)
+  expect(cluster.image.retentionLeases.size).toBe(0)
 })
