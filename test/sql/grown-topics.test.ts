@@ -23,7 +23,7 @@ const write = (ids: number[], v: number | null, timestamp: number, count: number
 
 const before = keys.flatMap((round) => write(keys, 2, round, 2))
 const after = [...write(kept, 3, 30, 5), ...write(deleted, null, 30, 5)]
-const history = [...before, ...after]
+const backlog = [...before, ...after]
 
 const table = (options = '') =>
   `CREATE TABLE t (k INT PRIMARY KEY, v INT, ts BIGINT) WITH (KAFKA_TOPIC = 't'${options});`
@@ -32,7 +32,7 @@ const copy = 'CREATE TABLE out AS SELECT k, v FROM t;'
 const groups = 'CREATE TABLE out AS SELECT v, COUNT(*) AS n FROM t GROUP BY v;'
 const latest = Object.fromEntries(kept.map((key) => [key, { V: 3 }]))
 
-async function simulate(script: string, seed: number, count = 5, records = history) {
+async function simulate(script: string, seed: number, count = 5, records = backlog) {
   const engine = new TestEngine()
   Object.assign(engine.runtime.properties, { 'naru.query.failure.policy': 'stop' })
   const partitions = (topic: string) => (topic === 's' ? 2 : count)

@@ -180,7 +180,7 @@ it('running queries learn of a wider column, another writer and a join of their 
     DROP STREAM enriched; DROP TABLE sums; DROP TABLE seconds;`)
 })
 
-it('a chain of queries counts an ordered history exactly, and waits for a paused query', async () => {
+it('a chain of queries counts an ordered backlog exactly, and waits for a paused query', async () => {
   const size = isExtended ? 4000 : 1200
   const source = (name: string) => stream(name).replace('PARTITIONS=2', 'PARTITIONS=4')
   await executeSql(server, `${source('early')} ${source('held')}`)

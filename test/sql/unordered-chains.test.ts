@@ -47,7 +47,7 @@ const recordOf = (topic: string, key: number, value: object, timestamp: number) 
   timestamp,
 })
 
-/** Five days, which is more than the history of a join. */
+/** Five days, which is more than the retained versions of a join. */
 const times = Array.from({ length: 120 }, (_, id) => id)
 const events = times.map((id) => ({
   ...recordOf('events', id, { g: id % 5, h: (id * id) % 7 }, id * hour + 1),

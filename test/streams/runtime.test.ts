@@ -333,7 +333,7 @@ describeOnNaruAndKafka((broker) => {
     expect(app.restores.map(({ startOffset }) => startOffset)).toContain(0n)
   })
 
-  it('counts an ordered history exactly after a repartitioning, and reports a late record', async () => {
+  it('counts an ordered backlog exactly after a repartitioning, and reports a late record', async () => {
     const app = await application()
     const [size, start, lateRecordTopic] = [8000, Date.now() - 3_600_000, `${app.id}-late`]
     await broker.client.admin.createTopic(lateRecordTopic, { partitions: 1 })
@@ -478,7 +478,7 @@ describeOnNaruAndKafka((broker) => {
     expect(await client.admin.findTopic(`${app.id}-output-ordered-repartition`)).toBeDefined()
   })
 
-  it('reads an added partition from its start, even if it has skipped the history', async () => {
+  it('reads an added partition from its start, even if it has skipped the backlog', async () => {
     const app = await application()
     await (await app.start(regroup, { autoOffsetReset: 'latest' })).close()
     await broker.client.admin.createPartitions(app.topic, 3)

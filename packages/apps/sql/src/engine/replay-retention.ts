@@ -1,12 +1,14 @@
 import type { Source } from '../catalog/source.ts'
 import type { Environment, NewTopic, QueryStart } from './plan.ts'
 
-/** No record outlives Kafka's default `retention.ms` plus `segment.ms`. Older rows are history. */
-const historyAgeMs = 14 * 86_400_000
+/**
+ * No record outlives Kafka's default `retention.ms` plus `segment.ms`. Older rows are a backfill.
+ */
+const backfillAgeMs = 14 * 86_400_000
 
 /**
  * Results carry their event time, by which brokers would delete those of a replay within minutes.
- * A new sink without a retention of its own therefore has none if its query replays history.
+ * A new sink without a retention of its own therefore has none if its query replays old rows.
  */
 export async function withReplayRetention(
   topic: NewTopic | undefined,
@@ -21,7 +23,7 @@ export async function withReplayRetention(
   const isEarliest = environment.properties['ksql.streams.auto.offset.reset'] === 'earliest'
   if (start === undefined ? !isEarliest : since === undefined) return unchanged
   for (const source of sources.filter(({ kind, window }) => kind === 'STREAM' || window)) {
-    const time = await environment.findOldRow?.(source, historyAgeMs, since)
+    const time = await environment.findOldRow?.(source, backfillAgeMs, since)
     if (time === undefined) continue
     const warning = `Topic ${topic.name} keeps its rows without a time limit, because ${source.name} has rows from ${new Date(time).toISOString()}, whose results brokers could otherwise delete at once. To choose a limit, set RETENTION_MS, or the topic's retention.ms.`
     const configs = { ...topic.configs, 'retention.ms': '-1' }

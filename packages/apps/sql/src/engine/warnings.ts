@@ -10,11 +10,11 @@ export function withWarnings(
   { properties }: Environment,
 ): StatementPlan {
   const { sources = [], queries = [] } = plan.command ?? {}
-  const readsHistory = plan.start || properties['ksql.streams.auto.offset.reset'] === 'earliest'
+  const readsBacklog = plan.start || properties['ksql.streams.auto.offset.reset'] === 'earliest'
   const warnings = [
     ...sources.flatMap(([, source]) => (source ? lagWarnings(source, catalog) : [])),
     ...queries.flatMap(([id, query]) =>
-      query && readsHistory && !catalog.queries.has(id) ? historyWarnings(query, catalog) : [],
+      query && readsBacklog && !catalog.queries.has(id) ? backlogWarnings(query, catalog) : [],
     ),
   ]
   return warnings.length > 0 ? { ...plan, warnings: [...(plan.warnings ?? []), ...warnings] } : plan
@@ -31,7 +31,7 @@ function lagWarnings({ name, watermarkLagMs }: Source, { sources, queries }: Cat
   ]
 }
 
-function historyWarnings({ versionedTopics }: PersistentQuery, catalog: Catalog): string[] {
+function backlogWarnings({ versionedTopics }: PersistentQuery, catalog: Catalog): string[] {
   return [...tableWritersOf(catalog, versionedTopics)]
     .filter(({ ordering }) => ordering === undefined)
     .map(

@@ -110,10 +110,10 @@ export class Resolver {
       aliasesOf(field).some((alias) => alias === name || alias.toUpperCase() === name)
     const field = named ?? (own ? traced?.get(writer) : membersOf(writer).find(isAliased))
     const convertFrom = ({ schema }: Field) => {
-      const history = versions.flatMap((version) => traced?.get(version)?.schema ?? [])
+      const tracedSchemas = versions.flatMap((version) => traced?.get(version)?.schema ?? [])
       const isKnown = origin === declared || named === undefined
       const lineage = { writer: schema, declared: isKnown ? own?.schema : undefined }
-      return this.value(type, { ...lineage, versions: history, isTruncated }, name)
+      return this.value(type, { ...lineage, versions: tracedSchemas, isTruncated }, name)
     }
     if (field !== undefined) {
       const convert = convertFrom(field)

@@ -110,9 +110,9 @@ const statelessKinds: readonly Step['kind'][] = [
 ]
 
 /**
- * Turns a view of the latest rows of a stream into a table of all its rows, whose history finds the
- * latest as of any time. Undefined for other tables. That includes a view after an operator with
- * state, since a history takes the last update of such a table for its latest.
+ * Turns a view of the latest rows of a stream into a table of all its rows, whose version store
+ * finds the latest as of any time. Undefined for other tables. That includes a view after an
+ * operator with state, since a version store takes the last update of such a table for its latest.
  */
 function withEveryRow(step: Step): Step | undefined {
   if (step.kind === 'subquery') return withEveryRow(step.input)

@@ -219,8 +219,8 @@ class SortedPartitions {
   }
 
   /**
-   * The updates for a history, after a row of a stream. A row that precedes an earlier update may
-   * have had any number until then, so all rows are repeated at its time.
+   * The updates for a version store, after a row of a stream. A row that precedes an earlier update
+   * may have had any number until then, so all rows are repeated at its time.
    */
   versions(partition: string, timestamp: number, updates: Update[]): Update[] {
     const id = partition + updateTimeSuffix

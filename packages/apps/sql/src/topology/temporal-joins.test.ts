@@ -186,7 +186,7 @@ describe('the processing log has', () => {
     position: expect.objectContaining({ topic }),
   })
 
-  it('a row that is older than the history', async () => {
+  it('a row that is older than the retained versions', async () => {
     const statement = converted('rates r HISTORY RETENTION 1 SECOND')
     const inputs = [rate(0, 1), rate(2000, 2), ...[2500, 1500, 1499].map(payment)]
     const log = [entry('late', 'HISTORY RETENTION', 'payments')]

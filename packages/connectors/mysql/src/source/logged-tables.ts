@@ -1,6 +1,7 @@
 import { DataError, type SourcePosition } from '@naru/connect-api'
 import { copyBytes } from '@naru/connect-api/internal'
 import type { CapturedTable } from '@naru/relational'
+import type { AddedColumnTracker } from './added-column-tracker.ts'
 import type { AddedColumn } from './added-columns.ts'
 import { codecOf } from './binlog/columns.ts'
 import type { FilePosition } from './binlog/events.ts'
@@ -9,7 +10,6 @@ import { decodeTableMap, describeColumns, type TableMap } from './binlog/table-m
 import { type Catalog, type Description, quoteTable } from './catalog.ts'
 import type { Charsets } from './charsets.ts'
 import type { ColumnDefinition } from './column-definition.ts'
-import type { ColumnHistory } from './column-history.ts'
 import { type LaterDdl, redefines } from './later-ddl.ts'
 import { isHiddenColumn } from './mariadb-catalog.ts'
 import { type Definition, type TableName, touches } from './statement.ts'
@@ -33,20 +33,25 @@ export class LoggedTables {
   readonly #catalog: Catalog
   readonly #charsets: Charsets
   readonly #laterDdl: LaterDdl
-  readonly #history: ColumnHistory
+  readonly #columnTracker: AddedColumnTracker
   /** By the bytes of the table map. Table ids are reused after a server restart. */
   readonly #tables = new Map<string, LoggedTable>()
 
-  constructor(catalog: Catalog, charsets: Charsets, laterDdl: LaterDdl, history: ColumnHistory) {
+  constructor(
+    catalog: Catalog,
+    charsets: Charsets,
+    laterDdl: LaterDdl,
+    columnTracker: AddedColumnTracker,
+  ) {
     this.#catalog = catalog
     this.#charsets = charsets
     this.#laterDdl = laterDdl
-    this.#history = history
+    this.#columnTracker = columnTracker
   }
 
   /** What offsets must carry besides the position. */
   get state(): SourcePosition | undefined {
-    const added = this.#history.pending
+    const added = this.#columnTracker.pending
     return added === undefined ? undefined : { added }
   }
 
@@ -84,7 +89,7 @@ export class LoggedTables {
     for (const [key, table] of this.#tables) {
       if (redefines(definition, table)) this.#tables.delete(key)
     }
-    this.#history.apply(definition, (table) => this.#catalog.isCaptured(table))
+    this.#columnTracker.apply(definition, (table) => this.#catalog.isCaptured(table))
   }
 
   /** Returns the catalog's description, if it has not changed since `at`. */
@@ -103,7 +108,7 @@ export class LoggedTables {
     for (const table of tables) {
       await this.#catalog.awaitDdl(table)
       const { columns, ...rest } = await this.#catalog.describe(table)
-      const added = this.#history.added(table)
+      const added = this.#columnTracker.added(table)
       const withAdded = (column: ColumnDefinition) => ({
         ...column,
         added: addedTo(column, added?.get(column.name.toLowerCase())),
@@ -144,7 +149,7 @@ export class LoggedTables {
 
   async #defaults(table: TableName, { columns }: Description, at: FilePosition) {
     const later = await this.#laterDdl.of(table, at)
-    const addedColumns = this.#history.publish(table)
+    const addedColumns = this.#columnTracker.publish(table)
     return (name: string): Pick<ColumnDefinition, 'default' | 'isComputed' | 'added'> => {
       const isTouched = later.some((definition) => touches(definition, name))
       const present = isTouched ? undefined : columns.find((column) => column.name === name)

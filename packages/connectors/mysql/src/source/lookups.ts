@@ -1,11 +1,11 @@
 import type { SourcePosition } from '@naru/connect-api'
 import type { Session } from '../connection.ts'
+import { AddedColumnTracker } from './added-column-tracker.ts'
 import type { FilePosition, StatementEvent } from './binlog/events.ts'
 import { type BinlogPosition, locate } from './binlog-position.ts'
 import type { BinlogFiles } from './binlog-stream.ts'
 import { Catalog } from './catalog.ts'
 import { Charsets } from './charsets.ts'
-import { ColumnHistory } from './column-history.ts'
 import { LaterDdl } from './later-ddl.ts'
 import { LoggedTables } from './logged-tables.ts'
 import type { SourceContext } from './source-config.ts'
@@ -31,7 +31,7 @@ export function createLookups(
   const charsets = new Charsets(session)
   const parse = statementParser(charsets, foldsNames)
   const laterDdl = new LaterDdl(binlog, parse, catalog)
-  const history = new ColumnHistory(start['added'])
-  const tables = new LoggedTables(catalog, charsets, laterDdl, history)
+  const columnTracker = new AddedColumnTracker(start['added'])
+  const tables = new LoggedTables(catalog, charsets, laterDdl, columnTracker)
   return { catalog, tables, laterDdl, parse, locate: (position) => locate(session, position) }
 }

@@ -38,7 +38,7 @@ export interface Description {
 }
 
 /** What a task has seen of the tables, by OID. The catalog itself has only the present. */
-class History {
+class SeenTables {
   readonly ancestors = new Map<number, readonly TableName[]>()
   /** The columns that the publication omitted when the tables were listed. */
   readonly unpublished = new Map<number, readonly string[]>()
@@ -60,28 +60,28 @@ const ancestorsQuery = `SELECT ${ancestorsExpression} AS ancestors FROM pg_class
 export class Catalog {
   readonly #context: SourceContext
   readonly #client: pg.Client
-  readonly #history: History
+  readonly #seen: SeenTables
   readonly #filter: TableFilter
   readonly #fixedTypes = new Map<number, PostgresType>()
 
-  constructor(context: SourceContext, client: pg.Client, history = new History()) {
+  constructor(context: SourceContext, client: pg.Client, seen = new SeenTables()) {
     this.#context = context
     this.#client = client
-    this.#history = history
+    this.#seen = seen
     this.#filter = tableFilter(context.config)
   }
 
   /** The catalog as another connection of the same task sees it. */
   on(client: pg.Client): Catalog {
-    return new Catalog(this.#context, client, this.#history)
+    return new Catalog(this.#context, client, this.#seen)
   }
 
   async listTables(): Promise<ListedTable[]> {
     const tables = await listTables(this.#context.config, this.#client)
     for (const { oid, ancestors, columns, published } of tables) {
-      this.#history.ancestors.set(oid, ancestors)
+      this.#seen.ancestors.set(oid, ancestors)
       const omitted = columns.filter((name) => published?.attnames?.includes(name) === false)
-      this.#history.unpublished.set(oid, omitted)
+      this.#seen.unpublished.set(oid, omitted)
     }
     return tables
   }
@@ -135,7 +135,7 @@ export class Catalog {
   }
 
   async #ancestorsOf(table: TableName): Promise<readonly TableName[]> {
-    const { ancestors } = this.#history
+    const { ancestors } = this.#seen
     const [row] = (await this.#client.query(ancestorsQuery, [table.oid])).rows
     if (row !== undefined) ancestors.set(table.oid, row.ancestors)
     const known = ancestors.get(table.oid)
@@ -208,21 +208,21 @@ export class Catalog {
 
   #originOf(oid: number, column: CatalogColumn, isRewritten: boolean) {
     const id = `${oid}.${column.number}`
-    const origin = this.#history.origins.get(id) ?? { column, isRewritten }
-    this.#history.origins.set(id, origin)
+    const origin = this.#seen.origins.get(id) ?? { column, isRewritten }
+    this.#seen.origins.set(id, origin)
     return origin
   }
 
   /** Prefers what the task saw earlier to what a later transaction has changed or dropped. */
   #columnsAsOfChange(oid: number, current: CatalogTable): CatalogColumn[] {
-    const earlier = this.#history.columns.get(oid) ?? []
+    const earlier = this.#seen.columns.get(oid) ?? []
     const present = current.columns.map((column) => {
       const seen = earlier.find(({ number }) => number === column.number)
       return column.laterXid !== null && seen?.laterXid === null ? seen : column
     })
     const dropped = earlier.filter(({ number }) => !present.some((it) => it.number === number))
     const columns = [...present, ...dropped]
-    this.#history.columns.set(oid, columns)
+    this.#seen.columns.set(oid, columns)
     return columns
   }
 
@@ -237,7 +237,7 @@ export class Catalog {
     const key = facts
       .filter(({ keyPosition, number }) => keyPosition !== null && isKnown(current, number))
       .sort((a, b) => Number(a.keyPosition) - Number(b.keyPosition))
-    const omitted = this.#history.unpublished.get(relation.oid) ?? []
+    const omitted = this.#seen.unpublished.get(relation.oid) ?? []
     const unpublished = key.find(
       ({ name, isGenerated }) =>
         (isGenerated || omitted.includes(name)) && !relation.columns.some((it) => it.name === name),

@@ -51,7 +51,7 @@ interface Discrepancy {
   readonly sinceMs: number
 }
 
-interface BrokerHistory {
+interface TrackedBroker {
   report: HealthReport
   reportedMs: number
   /** When the broker's reports began, or resumed after a gap. */
@@ -63,7 +63,7 @@ interface BrokerHistory {
 
 export class DemotionPolicy {
   readonly #image: MetadataImage
-  readonly #histories = new Map<NodeId, BrokerHistory>()
+  readonly #tracked = new Map<NodeId, TrackedBroker>()
   /** The brokers for which a command is in flight. */
   readonly #pending = new Set<NodeId>()
   /** The demotions that would be in force. Undefined while automatic demotion is enabled. */
@@ -86,10 +86,10 @@ export class DemotionPolicy {
   onReport(nodeId: NodeId, report: HealthReport, nowMs: number): DemotionCommand[] {
     this.#observedMs += Math.min(nowMs - (this.#lastInputMs ?? nowMs), maxStepMs)
     this.#lastInputMs = nowMs
-    const history = this.#histories.get(nodeId) ?? newHistory(report)
-    const hasReturned = this.#observedMs - history.reportedMs > maxReportAgeMs
-    if (hasReturned) history.returnedMs = this.#observedMs
-    this.#histories.set(nodeId, Object.assign(history, { report, reportedMs: this.#observedMs }))
+    const tracked = this.#tracked.get(nodeId) ?? newTrackedBroker(report)
+    const hasReturned = this.#observedMs - tracked.reportedMs > maxReportAgeMs
+    if (hasReturned) tracked.returnedMs = this.#observedMs
+    this.#tracked.set(nodeId, Object.assign(tracked, { report, reportedMs: this.#observedMs }))
     if (this.#observedMs - this.#evaluatedMs < evaluationIntervalMs) return []
     this.#evaluatedMs = this.#observedMs
     const commands = this.#isEnabled ? this.#demote() : this.#warn()
@@ -152,21 +152,21 @@ export class DemotionPolicy {
       diagnoses.get(broker.nodeId)?.every(({ reason }) => reason !== 'disk-full')
     if (this.#reporting.some(isSpared)) this.#allFullMs = this.#observedMs
     const commands: DemotionCommand[] = []
-    for (const [nodeId, history] of this.#histories) {
-      history.discrepancies = this.#discrepancies(nodeId, history, diagnoses.get(nodeId))
-      const due = history.discrepancies.find(
-        (discrepancy) => this.#dueMs(discrepancy, history) <= this.#observedMs,
+    for (const [nodeId, tracked] of this.#tracked) {
+      tracked.discrepancies = this.#discrepancies(nodeId, tracked, diagnoses.get(nodeId))
+      const due = tracked.discrepancies.find(
+        (discrepancy) => this.#dueMs(discrepancy, tracked) <= this.#observedMs,
       )
       if (due !== undefined && !this.#pending.has(nodeId))
-        commands.push(this.#resolve(nodeId, history, due))
+        commands.push(this.#resolve(nodeId, tracked, due))
     }
     return commands
   }
 
   *#reportingBrokers(): Generator<ReportingBroker> {
-    for (const [nodeId, { report, reportedMs }] of this.#histories) {
+    for (const [nodeId, { report, reportedMs }] of this.#tracked) {
       const broker = this.#image.brokers.get(nodeId)
-      if (broker === undefined) this.#histories.delete(nodeId)
+      if (broker === undefined) this.#tracked.delete(nodeId)
       else if (!broker.isFenced && this.#observedMs - reportedMs <= maxReportAgeMs)
         yield { broker, report }
     }
@@ -175,7 +175,7 @@ export class DemotionPolicy {
   /** A broker without a diagnosis keeps its demotions, and its probation starts again. */
   #discrepancies(
     nodeId: NodeId,
-    { discrepancies, returnedMs }: BrokerHistory,
+    { discrepancies, returnedMs }: TrackedBroker,
     diagnosis: readonly Demotion[] | undefined,
   ): Discrepancy[] {
     if (diagnosis === undefined) return []
@@ -200,29 +200,29 @@ export class DemotionPolicy {
   /** When a discrepancy that lasts is to be resolved. */
   #dueMs(
     { demotion: { reason }, isDemoted, sinceMs }: Discrepancy,
-    history: BrokerHistory,
+    tracked: TrackedBroker,
   ): number {
-    if (isDemoted) return sinceMs + history.probationMs
-    return Math.max(sinceMs + (persistenceMs[reason] ?? 0), this.#graceEndsMs(history)[reason] ?? 0)
+    if (isDemoted) return sinceMs + tracked.probationMs
+    return Math.max(sinceMs + (persistenceMs[reason] ?? 0), this.#graceEndsMs(tracked)[reason] ?? 0)
   }
 
   /**
    * A symptom outlasts its cause until it is measured again. After a cause that demotes no broker,
    * the symptom therefore has a grace period, in which it does not demote one either.
    */
-  #graceEndsMs({ returnedMs }: BrokerHistory): TimesByReason {
+  #graceEndsMs({ returnedMs }: TrackedBroker): TimesByReason {
     return { 'disk-full': this.#allFullMs + recoverySkewMs, network: returnedMs + reprobeMs }
   }
 
-  #resolve(nodeId: NodeId, history: BrokerHistory, due: Discrepancy): DemotionCommand {
+  #resolve(nodeId: NodeId, tracked: TrackedBroker, due: Discrepancy): DemotionCommand {
     const { demotion, isDemoted } = due
-    if (isDemoted) history.reinstatedMs = this.#observedMs
-    else if (history.reinstatedMs > Number.NEGATIVE_INFINITY) {
-      const isRelapse = this.#observedMs - history.reinstatedMs <= relapseWindowMs
-      history.probationMs = isRelapse
-        ? Math.min(2 * history.probationMs, probation.maxMs)
+    if (isDemoted) tracked.reinstatedMs = this.#observedMs
+    else if (tracked.reinstatedMs > Number.NEGATIVE_INFINITY) {
+      const isRelapse = this.#observedMs - tracked.reinstatedMs <= relapseWindowMs
+      tracked.probationMs = isRelapse
+        ? Math.min(2 * tracked.probationMs, probation.maxMs)
         : probation.initialMs
-      history.reinstatedMs = Number.NEGATIVE_INFINITY
+      tracked.reinstatedMs = Number.NEGATIVE_INFINITY
     }
     return setDemotion(nodeId, demotion, !isDemoted)
   }
@@ -237,7 +237,7 @@ function automaticOf(demotions: readonly Demotion[]): Demotion[] {
   return demotions.filter(({ reason }) => reason !== 'operator')
 }
 
-function newHistory(report: HealthReport): BrokerHistory {
+function newTrackedBroker(report: HealthReport): TrackedBroker {
   return {
     report,
     reportedMs: Number.NEGATIVE_INFINITY,

@@ -138,7 +138,8 @@ function register(join: Join, right: TableView): Operator<unknown, Binary> {
         const timestamp = Math.max(record.timestamp, row?.timestamp ?? -1, changedAt)
         const response = pack([replyTo, data, action])
         context.emit(derive(record, primaryKey, response, timestamp))
-        // The earlier repetition tells a history that it lacks the versions between the two times.
+        // The earlier repetition tells a version store that it lacks the versions between the two
+        // times.
         if (emitsVersions && timestamp > record.timestamp)
           context.emit(derive(record, primaryKey, response))
       },

@@ -40,7 +40,7 @@ export type Lookup = (key: unknown) => Timestamped<unknown> | null
 export type WriteObserver = (id: Binary, replaced: Replaced, timestamp: number) => void
 export type WriteObservers = ((context: NodeContext) => WriteObserver)[]
 
-export interface History {
+export interface VersionStore {
   /** Keeps the versions of the store that `writer` fills, and returns a view of them. */
   keep(writer: string, table: StoreDefinition, observers: WriteObservers): TableView
 }
@@ -49,8 +49,10 @@ export interface History {
 export interface TableView {
   readonly stores: readonly string[]
   open(context: NodeContext): Lookup
-  /** A view of the rows as of the time of `history`. Undefined if the table has no versions. */
-  readonly asOf?: ((history: History) => TableView) | undefined
+  /**
+   * A view of the rows as of the time of `versionStore`. Undefined if the table has no versions.
+   */
+  readonly asOf?: ((versionStore: VersionStore) => TableView) | undefined
 }
 
 export interface TableFlow extends Flow {

@@ -118,7 +118,7 @@ describe('a record joins the version of its timestamp, in whatever order the top
         return random.chance(0.5) ? rows : rows.sort((a, b) => a.key.localeCompare(b.key))
       }
       const [rows, others, stream]: [Row[], Row[], Row[]] = [[], [], []]
-      // The second load finds idle inputs, and a history that has partly expired.
+      // The second load finds idle inputs, and a version store that has partly expired.
       for (const start of [0, spanMs]) {
         const [ownRows, ownOthers] = [versionsFrom(start), versionsFrom(start)]
         const ownEvents = Array.from({ length: 40 }, (_, index) => ({
@@ -245,8 +245,8 @@ class LiveJoin extends TaskHarness {
     return this.late.map(({ reason, timestamp }) => `${reason} ${timestamp}`)
   }
 
-  /** The entries of the history, without its horizon. */
-  get historySize(): number {
+  /** The entries of the version store, without its horizon. */
+  get versionCount(): number {
     const log = this.sent.filter(({ topic }) => topic === 'app-j-history-changelog')
     const entries = new Map(log.map(({ key, value }) => [key!.toString('hex'), value]))
     return [...entries].filter(([key, value]) => key !== '68' && value !== null).length
@@ -328,11 +328,11 @@ describe('an aggregate', () => {
     expect(join.reasons).toEqual(['versionUnknown 19'])
     await join.write('rows', 'k', 102)
     await join.join('k', 200, 201)
-    expect(join.historySize).toBe(0)
+    expect(join.versionCount).toBe(0)
   })
 })
 
-describe('the history', () => {
+describe('the version store', () => {
   const range = (count: number) => Array.from({ length: count }, (_, index) => index + 1)
 
   it('joins an older record only with the latest version of a row', async () => {
@@ -349,10 +349,10 @@ describe('the history', () => {
     const join = new LiveJoin({ historyRetentionMs: 10 })
     await join.write('rows', 'k', ...range(100).reverse())
     await join.write('rows', 'deleted', 5, -6)
-    expect(join.historySize).toBeGreaterThan(100)
+    expect(join.versionCount).toBeGreaterThan(100)
     await join.join('k', ...range(200))
-    // The last write is the oldest version, so the newest one stays in the history.
-    expect([join.historySize, join.values().at(-1)]).toEqual([1, '200 100'])
+    // The last write is the oldest version, so the newest one stays in the version store.
+    expect([join.versionCount, join.values().at(-1)]).toEqual([1, '200 100'])
     const restarted = await join.restart({ historyRetentionMs: 1000 })
     await restarted.join('k', 50)
     expect([restarted.values(), restarted.reasons]).toEqual([[], ['historyExpired 50']])
@@ -370,7 +370,7 @@ describe('the history', () => {
     const join = new LiveJoin({ historyRetentionMs: 10 })
     await join.wait(86_400_001)
     await join.write('rows', 'k', ...range(200))
-    expect(join.historySize).toBeLessThanOrEqual(20)
+    expect(join.versionCount).toBeLessThanOrEqual(20)
   })
 
   it('starts from the store of an application that had none', async () => {

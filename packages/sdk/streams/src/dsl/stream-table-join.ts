@@ -12,14 +12,14 @@ import {
 } from './graph-builder.ts'
 import type { GlobalJoined, Joiner, JoinType, TableJoined } from './options.ts'
 import { alignedWith, apply, partitionedByKey } from './stateless.ts'
-import { defaultHistoryRetentionMs, TableHistory } from './table-history.ts'
 import { storeView } from './tables.ts'
+import { defaultHistoryRetentionMs, JoinVersionStore } from './version-store.ts'
 
 type Options<K> = TableJoined<K, unknown>
 
 interface Lookup<K, L> extends Partial<GlobalJoined<K, L, unknown>> {
   readonly view: TableView
-  readonly history?: TableHistory
+  readonly versionStore?: JoinVersionStore
   readonly onBeforeFirstVersion?: Options<K>['onBeforeFirstVersion']
   readonly timing?: Partial<ProcessorTiming>
   /** Whether only a merge of the topics keeps a record from getting a later row. */
@@ -48,11 +48,11 @@ function lookUp<K, L, R>(
   const { name, key: keyOf, view, timing = {} } = options
   const operator: Operator<K, L> = (context) => {
     const lookup = view.open(context)
-    const history = options.history?.open(context)
+    const versionStore = options.versionStore?.open(context)
     const { onBeforeFirstVersion = (_, time) => logBeforeFirstVersion(context, time) } = options
     let hasWarned = false
     return {
-      init: () => history?.start(context.time),
+      init: () => versionStore?.start(context.time),
       process(record) {
         const { key, value, timestamp } = record
         const tableKey = keyOf === undefined || value === null ? key : (keyOf(key, value) ?? null)
@@ -60,13 +60,13 @@ function lookUp<K, L, R>(
           context.countDropped()
           return
         }
-        history?.seek(timestamp)
+        versionStore?.seek(timestamp)
         const row = tableKey === null ? null : lookup(tableKey)
-        if (history?.lateReason) {
-          context.task.lateRecords.add(context.name, timestamp, history.lateReason)
+        if (versionStore?.lateReason) {
+          context.task.lateRecords.add(context.name, timestamp, versionStore.lateReason)
           return
         }
-        if (history?.isBeforeFirstVersion && !hasWarned) {
+        if (versionStore?.isBeforeFirstVersion && !hasWarned) {
           hasWarned = true
           onBeforeFirstVersion(key, timestamp)
         }
@@ -126,8 +126,8 @@ export function joinStreamTable<K, L, R>(
   const current = table.view()
   // One record can then change the table and be joined, and the order of the log decides.
   const isOwnTable = graph.topology.sharesTopic(input.node, table.node)
-  const needsHistory = (options.historyRetentionMs ?? options.graceMs) !== undefined
-  const isVersioned = needsHistory || (current.asOf !== undefined && !isOwnTable)
+  const needsVersions = (options.historyRetentionMs ?? options.graceMs) !== undefined
+  const isVersioned = needsVersions || (current.asOf !== undefined && !isOwnTable)
   const { asOf = isVersioned ? 'eventTime' : 'streamTime', onBeforeFirstVersion } = options
   const unversioned = ['processingTime', 'streamTime']
   if (current.asOf === undefined)
@@ -141,8 +141,12 @@ export function joinStreamTable<K, L, R>(
   const { historyRetentionMs = defaultHistoryRetentionMs, graceMs = 0 } = options
   checkInteger('historyRetentionMs', historyRetentionMs, 0)
   checkInteger('graceMs', graceMs, 0)
-  const history = new TableHistory(graph, name, historyRetentionMs)
-  const view = current.asOf(history)
-  for (const writer of history.writers) graph.requireVersions(writer)
-  return join(view, { graceMs, versionedBy: history.writers }, { history, onBeforeFirstVersion })
+  const versionStore = new JoinVersionStore(graph, name, historyRetentionMs)
+  const view = current.asOf(versionStore)
+  for (const writer of versionStore.writers) graph.requireVersions(writer)
+  return join(
+    view,
+    { graceMs, versionedBy: versionStore.writers },
+    { versionStore, onBeforeFirstVersion },
+  )
 }

@@ -19,7 +19,7 @@ function joinedView(left: TableView, right: TableView, join: RowJoiner): TableVi
     asOf:
       leftAsOf &&
       rightAsOf &&
-      ((history) => joinedView(leftAsOf(history), rightAsOf(history), join)),
+      ((versionStore) => joinedView(leftAsOf(versionStore), rightAsOf(versionStore), join)),
     open(context) {
       const lookups = [left.open(context), right.open(context)]
       return (key) => {

@@ -69,7 +69,7 @@ export class TableWriter implements UpdateBuffer {
 
   /**
    * The timestamp of an aggregate after `cause`: the latest that it combines. A version has that of
-   * its cause instead, which tells a history since when its earlier versions lack a record.
+   * its cause instead, which tells a version store since when its earlier versions lack a record.
    */
   aggregateTime(cause: StreamRecord, previous = 0, window?: Window): number {
     if (this.#emitsVersions && window === undefined) return cause.timestamp

@@ -82,7 +82,7 @@ export function storedTable(
       if (store.kind !== 'keyValue') return storeView(store.name)
       return {
         ...storeView(store.name),
-        asOf: (history) => history.keep(node, store, emission.observers),
+        asOf: (versionStore) => versionStore.keep(node, store, emission.observers),
       }
     },
   }
@@ -209,14 +209,14 @@ function mapRows<K, V>(
       const newValue = map(record.key, record.value.newValue)
       const oldValue = sendsOldValues ? mapOld(record.key, record.value.oldValue) : null
       const isUnchanged = isFilter && sendsOldValues && newValue === null && oldValue === null
-      // In a history, the tombstone also ends a version that has yet to arrive.
+      // In a version store, the tombstone also ends a version that has yet to arrive.
       if (isUnchanged && !context.emitsVersions) return
       context.emit(derive(record, record.key, { newValue, oldValue: oldValue ?? null }))
     },
   }))
   const view = ({ stores, open, asOf }: TableView): TableView => ({
     stores,
-    asOf: asOf && ((history) => view(asOf(history))),
+    asOf: asOf && ((versionStore) => view(asOf(versionStore))),
     open(context) {
       const lookup = open(context)
       return (key) => {

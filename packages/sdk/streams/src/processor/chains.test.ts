@@ -12,7 +12,7 @@ function topologyOf(topic: string, define: (input: Stream) => void, delayMs = 0)
   return builder.build()
 }
 
-const history = (count: number) =>
+const backlog = (count: number) =>
   Array.from({ length: count }, (_, time) => ({
     topic: 'in',
     key: Buffer.from(`k${time % 11}`),
@@ -42,7 +42,7 @@ describe('an ordered output', () => {
     )
     const partitions = (topic: string) => (topic === 'out' ? count : 4)
     using simulator = new TaskSimulator(topology, { seed: count, partitions })
-    simulator.produce(history(200))
+    simulator.produce(backlog(200))
     await simulator.run()
     const records = simulator.records('out')
     expect(records).toHaveLength(200)
@@ -65,7 +65,7 @@ describe('an ordered output', () => {
       input.to('out', { valueSerde, ordering: 'repartition' }),
     )
     using simulator = new TaskSimulator(topology, { seed: 1, partitions: 1 })
-    simulator.produce(history(1))
+    simulator.produce(backlog(1))
     await simulator.run()
     expect(simulator.records('out').map(({ value }) => `${value}`)).toEqual(['out'])
   })
@@ -90,7 +90,7 @@ describe('an ordered output', () => {
     const second = topologyOf('counts', sum, first.outputDelayMs('counts'))
     const options = { seed, partitions: 4, idleTimeoutMs: 0, idleWatermarkLagMs: 3_600_000 }
     using simulator = new TaskSimulator([first, second], options)
-    simulator.produce(history(200))
+    simulator.produce(backlog(200))
     await simulator.run()
     // A task that has restarted waits for the whole lag again before it follows the clock.
     simulator.stopKills()
@@ -114,7 +114,7 @@ it.each([1, 2, 3])('the clock of a reader waits for an early result (seed %i)', 
   const second = topologyOf('counts', count('out'), first.outputDelayMs('counts'))
   const options = { seed, partitions: 1, idleWatermarkLagMs: 1000, maxFutureMs: 3_600_000 }
   using simulator = new TaskSimulator([first, second], options)
-  simulator.produce(history(2).map((it, index) => ({ ...it, timestamp: 3_000_000 + index * 100 })))
+  simulator.produce(backlog(2).map((it, index) => ({ ...it, timestamp: 3_000_000 + index * 100 })))
   await simulator.run()
   for (let round = 0; round < 3; round++) await simulator.advanceWallClockTime(7_200_000)
   expect([simulator.records('out').length, simulator.metrics.lateRecords]).toEqual([2, 0])
@@ -141,7 +141,7 @@ it.each([1, 2, 3])('a join never takes a skipped version for absent (seed %i)', 
     .to('out')
   const join = builder.build()
   using simulator = new TaskSimulator([counts({}), join], { seed, partitions: 3 })
-  const records = history(220)
+  const records = backlog(220)
   simulator.produce(records.slice(0, 110))
   await simulator.run()
   simulator.replace([counts({ ordering: 'inPlace' }), join])
@@ -167,7 +167,7 @@ it('a failure or a late record names its input record after repartitionings', as
   )
   const options = { seed: 1, partitions: 3, deadLetterTopic: 'dead', lateRecordTopic: 'late' }
   using simulator = new TaskSimulator(topology, options)
-  const records = history(30).map((record) => ({ ...record, partition: 2 }))
+  const records = backlog(30).map((record) => ({ ...record, partition: 2 }))
   for (const batch of [records, [records[0]!]]) {
     simulator.produce(batch)
     await simulator.run()

@@ -135,7 +135,7 @@ describe('an upstream task', () => {
     expect(pipeline.downstream.values()).toEqual(['1'])
   })
 
-  it('whose filter drops an earlier history is not idle', async () => {
+  it('whose filter drops an earlier backlog is not idle', async () => {
     const pipeline = new Pipeline({}, (stream) => stream.filter((_, value) => value % 10 === 0))
     for (const harness of [...pipeline.upstream, pipeline.downstream]) harness.now = 60_000
     await pipeline.write(0, 50)

@@ -190,7 +190,7 @@ export class InputMerge {
 
   /**
    * After a lull, every input is idle. The first to get a record must still wait for the others,
-   * because a load of history reaches them all at about the same time.
+   * because a backfill reaches them all at about the same time.
    */
   #detectLull(): void {
     const { clock, timeoutMs } = this.#idleness

@@ -71,7 +71,7 @@ export class NodeContext implements ProcessorContext {
     return this.emitsVersions || time?.nodes.get(this.name)?.emitsEagerly === true
   }
 
-  /** Whether the updates of a table here become versions in the history of a join. */
+  /** Whether the updates of a table here become versions in the version store of a join. */
   get emitsVersions(): boolean {
     return this.task.options.subtopology.versionedNodes.has(this.name)
   }

@@ -13,7 +13,7 @@ import type { AssignableTask } from './assignor.ts'
 import { changelogsOf, rerouted, rerouteTopicsOf } from './choose-reroutes.ts'
 import type { StreamsConfig } from './config.ts'
 import { ignoring, StaleAssignmentError } from './failures.ts'
-import { findInputHistory } from './input-history.ts'
+import { findInputChanges } from './input-changes.ts'
 import { ensureInternalTopics } from './internal-topics.ts'
 import { findPartitioners } from './key-samples.ts'
 import type { TopicLimits } from './topic-limits.ts'
@@ -106,9 +106,9 @@ export async function deploy(
   )
   const { manifestId: incarnation } = internal
   const inputs = plan.inputTopics.map((name) => topics.get(name) as TopicView)
-  const history = await findInputHistory(client, config.applicationId, incarnation, inputs)
+  const inputChanges = await findInputChanges(client, config.applicationId, incarnation, inputs)
   const partitioners = await findPartitioners(client, inputClient, plan, topics, config)
-  const found = { ...history, partitioners, incarnation }
+  const found = { ...inputChanges, partitioners, incarnation }
   return { plan, declaredPlan, gatheredOutputs, tasks, topics, limits, ...found }
 }
 

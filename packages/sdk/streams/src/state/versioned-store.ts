@@ -38,23 +38,23 @@ interface Span {
 /** Rows are addressed by their IDs in the table's store. */
 export class VersionedStore {
   readonly #table: TypedStore
-  readonly #history: StateStore
+  readonly #replaced: StateStore
   readonly #journal: Journal
   /** A key is queued once for all of its writes in a span of this length. */
   readonly #queueStepMs: number
   /** No queued key is due earlier. */
   #nextDue = 0
 
-  constructor(table: TypedStore, history: StateStore, journal: Journal, retentionMs: number) {
+  constructor(table: TypedStore, replaced: StateStore, journal: Journal, retentionMs: number) {
     this.#table = table
-    this.#history = history
+    this.#replaced = replaced
     this.#journal = journal
     this.#queueStepMs = Math.max(1, Math.floor(retentionMs / 16))
   }
 
   /** `get` is exact from this time on. It is stored with the deletions that it stands for. */
   get horizon(): number {
-    const { data } = this.#history.entry(horizonId)
+    const { data } = this.#replaced.entry(horizonId)
     return data === null ? 0 : readInt64(data, 0)
   }
 
@@ -116,14 +116,14 @@ export class VersionedStore {
   /** The unknown spans that end at or after `time`, oldest first. They do not overlap. */
   *#spans(row: Binary, time: number): Generator<Span> {
     const prefix = spansOf(row)
-    for (const { id, data } of this.#history.scan(prefix + int64(time), prefixEnd(prefix)))
+    for (const { id, data } of this.#replaced.scan(prefix + int64(time), prefixEnd(prefix)))
       yield { id, start: readInt64(data as Binary, 0), end: readInt64(id, prefix.length) }
   }
 
   #enqueue(id: Binary, obsoleteAt: number, timestamp: number): void {
     const due = Math.min(Math.ceil(obsoleteAt / this.#queueStepMs) * this.#queueStepMs, maxTime)
     const queued = queuePrefix + int64(due) + keyOfId(id)
-    if (this.#history.entry(queued).data === null) this.#write(queued, '', timestamp)
+    if (this.#replaced.entry(queued).data === null) this.#write(queued, '', timestamp)
     this.#nextDue = Math.min(this.#nextDue, due)
   }
 
@@ -149,7 +149,7 @@ export class VersionedStore {
       this.#nextDue = 0
     })
     let budget = deletionsPerCall
-    for (const { id } of this.#history.scan(queuePrefix, prefixEnd(queuePrefix))) {
+    for (const { id } of this.#replaced.scan(queuePrefix, prefixEnd(queuePrefix))) {
       this.#nextDue = readInt64(id, queuePrefix.length)
       if (horizon < this.#nextDue) return
       this.advanceHorizon(horizon, timestamp)
@@ -182,10 +182,10 @@ export class VersionedStore {
     if (isReplaced || (newest.data === tombstone && hidesNothing)) yield newest.id
   }
 
-  /** The versions in the history up to `time`, newest first. */
+  /** The versions in the version store up to `time`, newest first. */
   #versions(id: Binary, time: number): Generator<Entry> {
     const prefix = versionsOf(id)
-    return this.#history.scan(prefix + inverted(time), prefixEnd(prefix))
+    return this.#replaced.scan(prefix + inverted(time), prefixEnd(prefix))
   }
 
   /** The timestamp of the row in the table's store, or -1. */
@@ -195,6 +195,6 @@ export class VersionedStore {
   }
 
   #write(id: Binary, data: Binary | null, timestamp: number): void {
-    this.#history.write(this.#history.entry(id), data, timestamp, this.#journal)
+    this.#replaced.write(this.#replaced.entry(id), data, timestamp, this.#journal)
   }
 }

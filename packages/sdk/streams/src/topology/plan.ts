@@ -48,7 +48,7 @@ export interface Subtopology {
   readonly keyedGroups: readonly (readonly string[])[]
   /** The other input topics of which that is expected, because they are read as tables. */
   readonly upsertTopics: readonly string[]
-  /** The nodes whose output becomes versions in the history of a join. */
+  /** The nodes whose output becomes versions in the version store of a join. */
   readonly versionedNodes: ReadonlySet<string>
   /** Undefined if watermarks are disabled, or no operator here or downstream needs them. */
   readonly time: TimePlan | undefined

@@ -34,7 +34,7 @@ export interface ProcessorContext<K = unknown, V = unknown> {
    */
   readonly watermark: number | undefined
   /**
-   * Whether the output becomes versions in the history of a join.
+   * Whether the output becomes versions in the version store of a join.
    *
    * @internal
    */

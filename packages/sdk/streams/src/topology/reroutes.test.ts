@@ -15,7 +15,7 @@ function topologyOf(define: Definition, topic = 'in') {
 }
 
 /** One record for each time, which is in its value. */
-const history = (from: number, to: number, topic = 'in') =>
+const backlog = (from: number, to: number, topic = 'in') =>
   Array.from({ length: to - from }, (_, index) => ({
     topic,
     key: Buffer.from(`k${(from + index) % 10}`),
@@ -53,12 +53,12 @@ describe.each([1, 2, 3, 4])('with seed %i', (seed) => {
     )
     using simulator = new TaskSimulator(topology, { seed, partitions })
     for (const [round, count] of [4, 7].entries()) {
-      simulator.produce(history(60 * round, 60 * round + 20))
+      simulator.produce(backlog(60 * round, 60 * round + 20))
       await simulator.run()
       // The old partitions still have a backlog.
-      simulator.produce(history(60 * round + 20, 60 * round + 40))
+      simulator.produce(backlog(60 * round + 20, 60 * round + 40))
       simulator.addPartitions('in', count)
-      simulator.produce(history(60 * round + 40, 60 * round + 60))
+      simulator.produce(backlog(60 * round + 40, 60 * round + 60))
       await simulator.run()
     }
     const timesOf = (key: number) => Array.from({ length: 12 }, (_, it) => 10 * it + key)
@@ -72,7 +72,7 @@ describe.each([1, 2, 3, 4])('with seed %i', (seed) => {
     using simulator = new TaskSimulator(topology, { seed, partitions })
     for (const [round, count] of [partitions, 5].entries()) {
       simulator.addPartitions('in', count)
-      simulator.produce(history(20 * round, 20 * round + 20))
+      simulator.produce(backlog(20 * round, 20 * round + 20))
       await simulator.run()
     }
     expect(simulator.records('out')).toHaveLength(40)
@@ -85,12 +85,12 @@ describe.each([1, 2, 3, 4])('with seed %i', (seed) => {
       finalCounts(input.flatMapValues(skipsThird), builder),
     )
     using simulator = new TaskSimulator(topology, { seed, partitions })
-    simulator.produce(history(0, 80))
+    simulator.produce(backlog(0, 80))
     await simulator.run()
     simulator.addPartitions('in', 5)
-    simulator.produce(history(50, 51))
+    simulator.produce(backlog(50, 51))
     await simulator.run()
-    simulator.produce(history(80, 140))
+    simulator.produce(backlog(80, 140))
     await simulator.run()
     expect(simulator.records('out').map(({ value }) => `${value}`)).toEqual(Array(30).fill('3'))
     expect(simulator.metrics.lateRecords).toBe(1)
@@ -101,10 +101,10 @@ describe.each([1, 2, 3, 4])('with seed %i', (seed) => {
       input.join(builder.table<string, number>('table'), (_, row) => row).to('out'),
     )
     using simulator = new TaskSimulator(topology, { seed, partitions })
-    simulator.produce([...history(0, 10, 'table'), ...history(10, 20)])
+    simulator.produce([...backlog(0, 10, 'table'), ...backlog(10, 20)])
     await simulator.run()
     simulator.addPartitions(topic, 5)
-    simulator.produce([...history(20, 25, 'table'), ...history(30, 40)])
+    simulator.produce([...backlog(20, 25, 'table'), ...backlog(30, 40)])
     await simulator.run()
     expect(simulator.records('out')).toHaveLength(20)
     expect(latestOf(simulator)).toEqual(byKey((key) => (key < 5 ? 20 + key : key)))
@@ -120,12 +120,12 @@ describe.each([1, 2, 3, 4])('with seed %i', (seed) => {
     async (ordering, what) => {
       const topology = topologyOf((input) => input.to('out', { ordering }))
       using simulator = new TaskSimulator(topology, { seed, partitions: 3 })
-      simulator.produce(history(0, 50))
+      simulator.produce(backlog(0, 50))
       await simulator.run()
       const isGrown = what !== 'the partitioner'
       if (isGrown) simulator.addPartitions(what, 4)
       const partitionOf = (key: Buffer) => (isGrown ? undefined : crc32(key) % 3)
-      simulator.produce(history(50, 150).map((it) => ({ ...it, partition: partitionOf(it.key) })))
+      simulator.produce(backlog(50, 150).map((it) => ({ ...it, partition: partitionOf(it.key) })))
       await simulator.run()
       const records = simulator.records('out')
       expect(records).toHaveLength(150)
@@ -147,7 +147,7 @@ describe.each([1, 2, 3, 4])('with seed %i', (seed) => {
     )
     const topologies = [copy('a', 'both'), copy('b', 'both'), copy('both', 'copied'), reader]
     using simulator = new TaskSimulator(topologies, { seed, partitions })
-    simulator.produce([...history(0, 140, 'a'), ...history(0, 140, 'b')])
+    simulator.produce([...backlog(0, 140, 'a'), ...backlog(0, 140, 'b')])
     await simulator.run()
     expect(simulator.records('out').map(({ value }) => `${value}`)).toEqual(Array(40).fill('6'))
     expect(simulator.metrics.lateRecords).toBe(0)
@@ -157,7 +157,7 @@ describe.each([1, 2, 3, 4])('with seed %i', (seed) => {
 it('state whose keys murmur2 has not placed stops before it reads a grown input', async () => {
   const topology = topologyOf((input) => input.groupByKey().count())
   using simulator = new TaskSimulator(topology, { seed: 1, partitions: 3 })
-  simulator.produce(history(0, 10).map((it) => ({ ...it, partition: crc32(it.key) % 3 })))
+  simulator.produce(backlog(0, 10).map((it) => ({ ...it, partition: crc32(it.key) % 3 })))
   await simulator.run()
   simulator.addPartitions('in', 4)
   await expect(simulator.run()).rejects.toThrow('in has 4 partitions, but its state has 3')
@@ -176,7 +176,7 @@ it('an input that grows within the tasks of a larger one is regrouped too', asyn
   using simulator = new TaskSimulator(topology, { seed: 1, partitions })
   for (const count of [1, 3]) {
     simulator.addPartitions('in', count)
-    simulator.produce(history(10 * count, 10 * count + 10))
+    simulator.produce(backlog(10 * count, 10 * count + 10))
     await simulator.run()
   }
   expect(latestOf(simulator)).toEqual(byKey(() => 2))
@@ -191,7 +191,7 @@ it('a grown table with a custom partitioner names the option that gives its late
       .toStream()
       .to('out')
     const simulator = new TaskSimulator(builder.build(), { seed: 1, partitions: 2 })
-    simulator.produce(history(0, 200, 'table'))
+    simulator.produce(backlog(0, 200, 'table'))
     return simulator
   }
   using plain = start(false)
@@ -200,7 +200,7 @@ it('a grown table with a custom partitioner names the option that gives its late
   await expect(plain.run()).rejects.toThrow('Set hasMixedPartitioners on its source, and then')
   using mixed = start(true)
   mixed.addPartitions('table', 5)
-  mixed.produce(history(200, 210, 'table'))
+  mixed.produce(backlog(200, 210, 'table'))
   await mixed.run()
   expect(latestOf(mixed)).toEqual(byKey((key) => 200 + key))
 })
@@ -213,7 +213,7 @@ it('a table that was started without a check of its keys continues so', async ()
   }
   using simulator = new TaskSimulator(topologyWith(true), { seed: 1, partitions: 3 })
   for (const from of [0, 10]) {
-    simulator.produce(history(from, from + 10, 'table').map((it) => ({ ...it, partition: 0 })))
+    simulator.produce(backlog(from, from + 10, 'table').map((it) => ({ ...it, partition: 0 })))
     await simulator.run()
     simulator.replace(topologyWith(false))
   }

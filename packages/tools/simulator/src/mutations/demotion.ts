@@ -113,17 +113,17 @@ const policyRules: readonly Mutation[] = [
     test: policy,
   }),
   rule('a demotion ends by itself', policy, {
-    from: 'sinceMs + history.probationMs',
+    from: 'sinceMs + tracked.probationMs',
     to: 'Infinity',
   }),
   rule('a demotion outlasts its diagnosis', policy, {
-    from: 'sinceMs + history.probationMs',
+    from: 'sinceMs + tracked.probationMs',
     to: 'sinceMs',
     test: policy,
   }),
   rule('a relapse doubles the probation', policy, {
-    from: '2 * history.probationMs',
-    to: 'history.probationMs',
+    from: '2 * tracked.probationMs',
+    to: 'tracked.probationMs',
     test: policy,
   }),
   rule("only an operator ends an operator's demotion", policy, {

@@ -12,7 +12,7 @@ const maxPendingTables = 100
  * Remembers what ADD COLUMN gave the existing rows, which a sink needs in order to add the column.
  * Until a change of the table has been published, offsets carry that across restarts.
  */
-export class ColumnHistory {
+export class AddedColumnTracker {
   readonly #tables = new Map<string, Columns>()
   readonly #pendingTables = new Set<string>()
   #pending: string | undefined

@@ -6,7 +6,7 @@ import type { Client, TopicView } from '@naru/client'
 import { readInputIds, updateInputIds } from './manifest.ts'
 
 /** A recreated input counts as such while it has partitions without an offset. */
-export async function findInputHistory(
+export async function findInputChanges(
   client: Client,
   applicationId: string,
   manifestId: string,

@@ -12,8 +12,8 @@ import { storesOf } from '../topology/graph.ts'
 import {
   binaryStore,
   type GraphBuilder,
-  type History,
   type TableView,
+  type VersionStore,
   type WriteObservers,
 } from './graph-builder.ts'
 
@@ -49,9 +49,9 @@ interface Versions {
   readonly lookups: RecentLookups
 }
 
-/** The history of one join in one task. The join and the writers of its table share it. */
-export class TaskHistory {
-  /** Set if the lookups since `seek` needed a version that the history lacks. */
+/** The version store of one join in one task. The join and the writers of its table share it. */
+export class TaskVersionStore {
+  /** Set if the lookups since `seek` needed a version that the version store lacks. */
   lateReason: LateRecord['reason']
   /** Whether they found a key whose versions are all later. */
   isBeforeFirstVersion = false
@@ -89,7 +89,8 @@ export class TaskHistory {
     const isNew = this.#joinedBefore.time < 0
     const joinedBefore = this.#joinedBefore.advance(0)
     const { committed = [], clock } = this.#task.options
-    // A task that has run without this history has lost the versions that were replaced until now.
+    // A task that has run without this version store has lost the versions that were replaced until
+    // now.
     const times = committed.map(({ metadata }) => partitionTimeOf(metadata))
     const start = Math.min(Math.max(0, ...times), this.#task.futureLimit.latestTime)
     for (const { store, lookups } of this.#versions.values()) {
@@ -104,16 +105,17 @@ export class TaskHistory {
     this.lateReason = undefined
     this.isBeforeFirstVersion = false
     this.#activeAt = this.#task.options.clock.monotonic()
-    // A record from the future does not advance the stream time, and must not expire the history.
+    // A record from the future does not advance the stream time, and must not expire the version
+    // store.
     const { streamTime, futureLimit } = this.#task
     const isUnrelated = this.#node === undefined && !futureLimit.isEarly(time)
     this.#joinedBefore.advance((isUnrelated ? time : Math.min(time, streamTime)) + 1)
   }
 
-  versionsOf(context: NodeContext, table: string, history: string): Versions {
+  versionsOf(context: NodeContext, table: string, versionStore: string): Versions {
     let versions = this.#versions.get(table)
     if (versions !== undefined) return versions
-    const [rows, { raw }] = [context.typedStore(table), context.typedStore(history)]
+    const [rows, { raw }] = [context.typedStore(table), context.typedStore(versionStore)]
     const store = new VersionedStore(rows, raw, this.#task.runner, this.#retentionMs)
     versions = { table: rows, store, lookups: new RecentLookups() }
     this.#versions.set(table, versions)
@@ -165,15 +167,15 @@ export class TaskHistory {
   }
 }
 
-/** The history of one join, while its topology is built. */
-export class TableHistory implements History {
+/** The version store of one join, while its topology is built. */
+export class JoinVersionStore implements VersionStore {
   /** The nodes that write the stores that the table is computed from. */
   readonly writers: string[] = []
   readonly #graph: GraphBuilder
   readonly #name: string
   readonly #retentionMs: number
   readonly #views = new Map<string, TableView>()
-  readonly #tasks = new WeakMap<TaskScope, TaskHistory>()
+  readonly #tasks = new WeakMap<TaskScope, TaskVersionStore>()
 
   constructor(graph: GraphBuilder, name: string, retentionMs: number) {
     this.#graph = graph
@@ -181,10 +183,11 @@ export class TableHistory implements History {
     this.#retentionMs = retentionMs
   }
 
-  open({ task }: NodeContext): TaskHistory {
-    const history = this.#tasks.get(task) ?? new TaskHistory(this.#name, this.#retentionMs, task)
-    this.#tasks.set(task, history)
-    return history
+  open({ task }: NodeContext): TaskVersionStore {
+    const versionStore =
+      this.#tasks.get(task) ?? new TaskVersionStore(this.#name, this.#retentionMs, task)
+    this.#tasks.set(task, versionStore)
+    return versionStore
   }
 
   keep(writer: string, table: StoreDefinition, observers: WriteObservers): TableView {
@@ -195,8 +198,8 @@ export class TableHistory implements History {
     // Stores are logged in reverse, so a crash cannot keep a write but lose what it has replaced.
     this.#graph.topology.connectStore(writer, store)
     const open = (context: NodeContext) => {
-      const history = this.open(context)
-      return [history, history.versionsOf(context, table.name, store.name)] as const
+      const versionStore = this.open(context)
+      return [versionStore, versionStore.versionsOf(context, table.name, store.name)] as const
     }
     const upstream = this.#graph.topology.upstreamOf(writer)
     // An update of a computed table includes all before it, though its timestamp can be earlier.
@@ -211,7 +214,7 @@ export class TableHistory implements History {
       (it) => it.kind === 'source' && (it.timestampExtractor || it.estimatesDeletions),
     )
     observers.push((context) => {
-      const [history, versions] = open(context)
+      const [versionStore, versions] = open(context)
       return (id, replaced, timestamp) => {
         // A row with a fast clock would otherwise return after its tombstone, and stay.
         const isVoid =
@@ -219,18 +222,23 @@ export class TableHistory implements History {
           !isComputed &&
           replaced.timestamp > timestamp &&
           versions.table.raw.entry(id).data === null
-        history.onWrite(versions, id, isVoid ? { ...replaced, data: null } : replaced, timestamp)
+        versionStore.onWrite(
+          versions,
+          id,
+          isVoid ? { ...replaced, data: null } : replaced,
+          timestamp,
+        )
         const mayBeHidden = replaced.data === null || replaced.timestamp > timestamp
         if (!mayBeHidden) return
-        if (isComputed) history.supersede(versions, id, replaced, timestamp)
+        if (isComputed) versionStore.supersede(versions, id, replaced, timestamp)
         else if (estimatesDeletions) versions.store.discardAfter(id, timestamp, true)
       }
     })
     const view: TableView = {
       stores: [table.name, store.name],
       open(context) {
-        const [history, versions] = open(context)
-        return (key) => history.lookUp(versions, key, isComputed)
+        const [versionStore, versions] = open(context)
+        return (key) => versionStore.lookUp(versions, key, isComputed)
       },
     }
     this.#views.set(table.name, view)
