@@ -28,7 +28,7 @@ x-cluster: &cluster
   KAFKA_INTER_BROKER_LISTENER_NAME: SASL_SSL
   KAFKA_LOG_DIRS: /data
   NARU_HTTP_LISTENERS: :9392
-  # Schema validation needs a login for the registry; see docs/guides/SCHEMA-VALIDATION.md.
+  # Schema validation needs a login for the registry; see docs/reference/services/registry.md.
   KAFKA_CONFLUENT_SCHEMA_REGISTRY_URL: ''
 
 services:

@@ -27,7 +27,7 @@ export function configPage(): string {
     'begins with `naru.` or is within two edits of a known key. Other unknown keys and variables are logged (`configs-ignored`,',
     '`variables-ignored`). Kubernetes service-link variables are ignored.',
     '',
-    'The [services](../guides/SERVICES.md#configuration), [connectors](../guides/CONNECT.md#connectors) and [transforms](CONNECT-TRANSFORMS.md) list their keys on their own pages.',
+    'The [services](services/common.md#configuration), [connectors](services/connect.md#connectors) and [transforms](CONNECT-TRANSFORMS.md) list their keys on their own pages.',
     'The keys for tests, container images and the journal are [internal](../internals/INTERNAL-CONFIG.md).',
     '',
     '## Broker',

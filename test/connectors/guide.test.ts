@@ -73,37 +73,37 @@ async function shell(command: string, interruption?: () => Promise<unknown>) {
   return { exitCode, output: output.replace(/^\d+ records?, \d+\/s\n/gm, '') }
 }
 
-it.each(['guides/CONNECT.md', 'tutorials/DATABASE-COPY.md'])(
-  'the examples of %s work',
-  async (guide) => {
-    const page = readGuide(guide)
-    saveFiles(page)
-    const examples = [...page.matchAll(/^\$ ((?:'[^']*'|[^'\n])*)\n([\s\S]*?)(?=^\$ |^```)/gm)]
-    expect(examples).toHaveLength(page.match(/^\$ /gm)!.length)
-    const compact = (text: string) =>
-      text.replace(/\s|\^C/g, '').replace(/127\.0\.0\.1:\d+/g, 'worker')
-    for (const [, command = '', expected = ''] of examples) {
-      const pattern = new RegExp(
-        `^${compact(expected).split('...').map(RegExp.escape).join('.*')}$`,
-      )
-      const topic = command.includes('shout') ? 'shouts' : 'notes'
-      const interruption = expected.includes('^C')
-        ? () => cluster.waitForValues(topic, 2)
-        : undefined
-      let result = await shell(command, interruption)
-      // The effects of earlier commands take a moment to show.
-      if (/ (status|list)\b|^curl -s \S+$/.test(command)) {
-        await eventually(command, async () => {
-          if (pattern.test(compact(result.output))) return true
-          result = await shell(command)
-          return undefined
-        }).catch(() => {})
-      }
-      expect(compact(result.output), `${command}\n${result.output}`).toMatch(pattern)
-      expect(result.exitCode, command).toBe(0)
+// The reference pages use the file and the topic that CONNECT.md creates.
+it.each([
+  'guides/CONNECT.md',
+  'reference/services/connect.md',
+  'reference/CONNECT-TRANSFORMS.md',
+  'guides/WRITING-CONNECTORS.md',
+  'tutorials/DATABASE-COPY.md',
+])('the examples of %s work', async (guide) => {
+  const page = readGuide(guide)
+  saveFiles(page)
+  const examples = [...page.matchAll(/^\$ ((?:'[^']*'|[^'\n])*)\n([\s\S]*?)(?=^\$ |^```)/gm)]
+  expect(examples).toHaveLength(page.match(/^\$ /gm)!.length)
+  const compact = (text: string) =>
+    text.replace(/\s|\^C/g, '').replace(/127\.0\.0\.1:\d+/g, 'worker')
+  for (const [, command = '', expected = ''] of examples) {
+    const pattern = new RegExp(`^${compact(expected).split('...').map(RegExp.escape).join('.*')}$`)
+    const topic = command.includes('shout') ? 'shouts' : 'notes'
+    const interruption = expected.includes('^C') ? () => cluster.waitForValues(topic, 2) : undefined
+    let result = await shell(command, interruption)
+    // The effects of earlier commands take a moment to show.
+    if (/ (status|list)\b|^curl -s \S+$/.test(command)) {
+      await eventually(command, async () => {
+        if (pattern.test(compact(result.output))) return true
+        result = await shell(command)
+        return undefined
+      }).catch(() => {})
     }
-  },
-)
+    expect(compact(result.output), `${command}\n${result.output}`).toMatch(pattern)
+    expect(result.exitCode, command).toBe(0)
+  }
+})
 
 it('DATABASE-COPY.md leaves nothing in the source database', async () => {
   const leftovers = `SELECT slot_name FROM pg_replication_slots UNION SELECT pubname FROM pg_publication

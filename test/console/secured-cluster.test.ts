@@ -686,7 +686,7 @@ it('the flow of a narrow user names nothing that is hidden, and reports no fault
   })
 })
 
-it('the guide lists every config key', () => {
-  const text = readFileSync(join(root, 'docs/guides/CONSOLE.md'), 'utf8')
+it('the reference lists every config key', () => {
+  const text = readFileSync(join(root, 'docs/reference/services/console.md'), 'utf8')
   expect(Object.keys(consoleKeys).filter((key) => !text.includes(`| \`${key}\` |`))).toEqual([])
 })

@@ -10,7 +10,7 @@ import { codeBlocksOf, programOf, scratchDirectory } from './programs.ts'
 const pages = [
   ...globSync('packages/sdk/*/README.md', { cwd: root }),
   'docs/reference/ADMIN.md',
-  'docs/guides/DATA-MODEL.md',
+  'docs/reference/DATA-MODEL.md',
   'docs/tutorials/FIRST-TEST.md',
   'docs/guides/TEST-CLUSTERS.md',
   'docs/guides/TRACING.md',

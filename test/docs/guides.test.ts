@@ -15,9 +15,9 @@ async function expectOutput(program: string): Promise<void> {
   expect(output.trimEnd().split('\n')).toEqual(program.match(/(?<=\/\/ prints ).*/g))
 }
 
-it.each(['DATA-MODEL.md', 'TEST-CLUSTERS.md', 'WRITING-CONNECTORS.md'])(
+it.each(['reference/DATA-MODEL.md', 'guides/TEST-CLUSTERS.md', 'guides/WRITING-CONNECTORS.md'])(
   'the examples of %s print what the guide says',
-  (guide) => expectOutput(programOf(`docs/guides/${guide}`)),
+  (guide) => expectOutput(programOf(`docs/${guide}`)),
 )
 
 it('the examples of ADMIN.md print what the guide says', async () => {

@@ -17,6 +17,7 @@ import { callJson } from '../support/service-process.ts'
 import { root } from '../support/sources.ts'
 
 const guide = 'docs/guides/SCHEMA-REGISTRY.md'
+const reference = 'docs/reference/services/registry.md'
 const directory = mkdtempSync(join(tmpdir(), 'naru-registry-'))
 let launcher: ReturnType<typeof startNaru>
 let bootstrap: string
@@ -59,13 +60,15 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-it.skipIf(!isInstalled('curl'))("the guide's examples print the documented output", () =>
-  runCurlExamples(guide, { 'localhost:8081': registry.url }),
-)
+it.skipIf(!isInstalled('curl'))("the guide's examples print the documented output", async () => {
+  const addresses = { 'localhost:8081': registry.url }
+  await runCurlExamples(guide, addresses)
+  await runCurlExamples(reference, addresses)
+})
 
 it.each([
-  [guide, schemaRegistry.keys],
-  ['docs/guides/SERVICES.md', commonKeys],
+  [reference, schemaRegistry.keys],
+  ['docs/reference/services/common.md', commonKeys],
 ])('%s lists every config key', (page, keys) => {
   const text = readFileSync(join(root, page), 'utf8')
   expect(Object.keys(keys).filter((key) => !text.includes(`| \`${key}\` |`))).toEqual([])

@@ -25,6 +25,7 @@ import { sampleOf } from '../support/schema-samples/index.ts'
 import { root } from '../support/sources.ts'
 
 const guide = 'docs/guides/REST-PROXY.md'
+const reference = 'docs/reference/services/rest.md'
 const directory = mkdtempSync(join(tmpdir(), 'naru-rest-'))
 const schemas = {
   avro: '{"type":"record","name":"R","fields":[{"name":"id","type":"long"}]}',
@@ -73,12 +74,14 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-it.skipIf(!isInstalled('curl'))("the guide's examples print the documented output", () =>
-  runCurlExamples(guide, { 'localhost:8082': new URL(proxy.url).host, CLUSTER: clusterId }),
-)
+it.skipIf(!isInstalled('curl'))("the guide's examples print the documented output", async () => {
+  const addresses = { 'localhost:8082': new URL(proxy.url).host, CLUSTER: clusterId }
+  await runCurlExamples(guide, addresses)
+  await runCurlExamples(reference, addresses)
+})
 
-it('the guide lists every config key', () => {
-  const text = readFileSync(join(root, guide), 'utf8')
+it('the reference lists every config key', () => {
+  const text = readFileSync(join(root, reference), 'utf8')
   for (const key of Object.keys(restProxy.keys)) expect(text).toContain(`| \`${key}\` |`)
 })
 

@@ -119,7 +119,7 @@ describe('a v3 stream of a declared length', () => {
   it.runIf(isInstalled('nginx'))(
     "passes through nginx with the guide's configuration",
     async () => {
-      const guide = readFileSync(join(root, 'docs/guides/REST-PROXY.md'), 'utf8')
+      const guide = readFileSync(join(root, 'docs/reference/services/rest.md'), 'utf8')
       const location = /```nginx(.*?)```/s.exec(guide)?.[1]?.replace(/http:[^;]+/, proxy.url)
       const address = `127.0.0.1:${await reservePort()}`
       const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(

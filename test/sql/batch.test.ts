@@ -45,7 +45,7 @@ beforeAll(async () => {
 afterAll(() => resources.disposeAsync())
 
 it('the guide has commands that print what it shows', async () => {
-  await runConsoleExamples('docs/guides/SQL-SHELL.md', env)
+  await runConsoleExamples('docs/guides/SQL.md', env, { section: 'Batch queries' })
   expect(readdirSync(env.TMPDIR).filter((name) => name.startsWith('naru-sql-'))).toEqual([])
 })
 

@@ -16,6 +16,7 @@ import { root } from '../support/sources.ts'
 import { executeSql, fromEarliest, openQuery, postJson, queryRows } from '../support/sql-client.ts'
 
 const guide = 'docs/guides/SQL.md'
+const reference = 'docs/reference/services/sql.md'
 const poll = { timeout: 50_000, interval: 150 }
 const resources = new AsyncDisposableStack()
 let cluster: Cluster
@@ -56,7 +57,8 @@ beforeAll(async () => {
   )
   const extensions = join(cluster.directory, 'extensions')
   mkdirSync(extensions)
-  const [, module = ''] = /^```js\n(.*?)^```/ms.exec(readFileSync(join(root, guide), 'utf8')) ?? []
+  const [, module = ''] =
+    /^```js\n(.*?)^```/ms.exec(readFileSync(join(root, reference), 'utf8')) ?? []
   writeFileSync(join(extensions, 'functions.mjs'), module)
   server = resources.use(await startServer('default_', { 'ksql.extension.dir': extensions }))
 })
@@ -69,7 +71,7 @@ it('the guide has commands that print what it shows', { timeout: 180_000 }, asyn
     NARU_SQL_URL: server.url,
     INIT_CWD: cluster.directory,
   })
-  await runCurlExamples(guide, { 'http://localhost:8088': server.url })
+  await runCurlExamples(reference, { 'http://localhost:8088': server.url })
   await executeSql(
     server,
     'CREATE TABLE udf AS SELECT customer, LONGEST(SHOUT(item)) AS item FROM purchases GROUP BY customer;',

@@ -65,7 +65,7 @@ export function siteOf(
 }
 
 export function invalidSetting(cluster: string, message: string): ConfigError {
-  const hint = 'docs/guides/CONSOLE.md describes the settings of the console'
+  const hint = 'docs/reference/services/console.md describes the settings of the console'
   return new ConfigError('NARU-CFG-003', { message, where: `cluster ${cluster}`, hint })
 }
 

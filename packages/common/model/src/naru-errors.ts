@@ -282,7 +282,7 @@ const table = {
   INVALID_CONNECTOR: [
     'NARU-CON-003',
     'The config of a connector is invalid',
-    'Correct the config: docs/guides/CONNECT.md links to the keys of each connector',
+    'Correct the config: docs/reference/services/connect.md links to the keys of each connector',
   ],
   CONNECTOR_FAILED: [
     'NARU-CON-004',

@@ -52,7 +52,8 @@ export async function loadFunctions(directory: string): Promise<FunctionRegistry
     }
   } catch (error) {
     const message = `Cannot load functions: ${(error as Error).message}`
-    throw new ConfigError('NARU-CFG-003', { message, where, hint: 'See docs/guides/SQL.md' })
+    const hint = 'See "User-defined functions" in docs/reference/services/sql.md'
+    throw new ConfigError('NARU-CFG-003', { message, where, hint })
   }
   return functions
 }

@@ -1,4 +1,4 @@
-/** Checks the schema ids of a batch before it is appended (docs/guides/SCHEMA-VALIDATION.md). */
+/** Checks the schema ids of a batch before it is appended (docs/guides/SCHEMA-REGISTRY.md). */
 import { isError, type KafkaError, kafkaErrors, type RecordError } from '@naru/model'
 import { hasSequence } from '@naru/partition'
 import { type BatchHeader, maxRecordErrors } from '@naru/records'
