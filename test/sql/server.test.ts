@@ -84,6 +84,17 @@ it('the guide has commands that print what it shows', { timeout: 180_000 }, asyn
       ['bob', 'TEA!'],
     ])
   await executeSql(server, 'DROP TABLE udf;')
+
+  const scripts = readFileSync(join(root, guide), 'utf8').match(/(?<=^```sql\n)CREATE[^`]*/gm)!
+  await executeSql(server, scripts.join(''))
+  for (const source of [
+    'STREAM hourly_revenue',
+    'STREAM converted',
+    'STREAM payments',
+    'TABLE rates',
+  ]) {
+    await executeSql(server, `DROP ${source} DELETE TOPIC;`)
+  }
 })
 
 it('a rejected write is skipped, is a dead letter or stops its query, as the policy says', async () => {
