@@ -8,9 +8,9 @@ import { systemClock } from '@naru/platform'
 import { startService } from '@naru/service-kit'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { aclsOf } from '../../packages/apps/cli/src/security/service-acls.ts'
-import type { LagHistory } from '../../packages/apps/console/src/history-types.ts'
+import type { LagTrend } from '../../packages/apps/console/src/trend-types.ts'
 import { allow, basicAuth, connectAs, startAclBroker, superUser } from '../support/acl-broker.ts'
-import { historyTopic } from '../support/console/history.ts'
+import { trendTopic } from '../support/console/trends.ts'
 
 const resources = new AsyncDisposableStack()
 const json = { 'content-type': 'application/json' }
@@ -259,10 +259,10 @@ async function startConsoleAs(user: string) {
 
 const polling = { timeout: 60_000 }
 
-it('works without rights of its own, and says why it has no history', async () => {
+it('works without rights of its own, and says why it has no trends', async () => {
   await using service = await startConsoleAs('naru-console')
   await expect
-    .poll(() => service.read('history/cluster', superUser), polling)
+    .poll(() => service.read('trends/cluster', superUser), polling)
     .toMatchObject({ notes: [expect.stringContaining('naru security services')], health: [] })
   expect(await service.read('cluster', superUser)).toMatchObject({ health: 'healthy' })
   expect(await service.read('cluster', 'alice')).toMatchObject({ health: 'unknown' })
@@ -281,17 +281,17 @@ it('records with the rights of its service user, and shows each user only its ow
   await admin.applyRecordDeletion(await admin.planRecordDeletion('trimmed', { before: 2n }))
   await using service = await startConsoleAs('naru-console')
   const latest = async (group: string, caller: string) => {
-    const { lags } = (await service.read(`history/groups/${group}`, caller)) as LagHistory
+    const { lags } = (await service.read(`trends/groups/${group}`, caller)) as LagTrend
     return lags.map((line) => `${line.label} ${line.values.at(-1)}`)
   }
   for (const group of ['shared', 'jobs'])
     await expect.poll(() => latest(group, superUser), polling).toEqual(['idle 0', 'trimmed 3'])
   await expect.poll(() => latest('shared', 'alice'), polling).toEqual(['idle 0'])
-  for (const path of ['history/groups/private', 'history/topics/trimmed'])
+  for (const path of ['trends/groups/private', 'trends/topics/trimmed'])
     expect((await service.get(path, 'alice')).status, path).toBe(403)
-  const totals = await service.read('history/cluster', 'alice')
+  const totals = await service.read('trends/cluster', 'alice')
   expect(totals).toMatchObject({ records: [{ label: 'Your topics' }] })
   expect(totals).not.toHaveProperty('health')
-  const saved = async () => (await client.offsets(historyTopic, 'latest').catch(() => {}))?.get(0)
+  const saved = async () => (await client.offsets(trendTopic, 'latest').catch(() => {}))?.get(0)
   await expect.poll(saved, polling).toBeTruthy()
 })

@@ -6,7 +6,7 @@ import type { Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
 import { audit, openBrowser } from '../support/console/browser.ts'
 import { flowNode } from '../support/console/flow.ts'
-import { historyTopic } from '../support/console/history.ts'
+import { trendTopic } from '../support/console/trends.ts'
 import { smallInternalTopics } from '../support/internal-topics.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 
@@ -238,7 +238,7 @@ it('keeps working through the loss of the quorum, and has no buttons to kill bro
   await see('1 of 3')
   await see('Cluster critical')
   const outage = /The quorum is unavailable|did not respond to the console/
-  await page.locator('.health-history li').getByText(outage).first().waitFor()
+  await page.locator('.health-trend li').getByText(outage).first().waitFor()
   await audit(page, 'overview-no-quorum')
   await Promise.all([cluster.restart(1), cluster.restart(2)])
   await see('every replica in sync')
@@ -246,16 +246,16 @@ it('keeps working through the loss of the quorum, and has no buttons to kill bro
 
 it('remembers the outage after a restart, despite corrupt records in its topic', async () => {
   const outages = async () => {
-    const { health } = await (await page.request.get('/api/history/cluster?range=1h')).json()
+    const { health } = await (await page.request.get('/api/trends/cluster?range=1h')).json()
     return health.filter((span: { health: string }) => /critical|unresponsive/.test(span.health))
   }
   const { fromMs } = (await outages()).at(-1)
-  for await (const { value } of client.consume(historyTopic, { from: 'earliest' }))
+  for await (const { value } of client.consume(trendTopic, { from: 'earliest' }))
     if (JSON.parse(String(value)).atMs >= fromMs) break
   await using producer = client.producer({ compression: 'gzip' })
-  await producer.send({ topic: historyTopic, key: 'text', value: 'no frame' })
-  await producer.send({ topic: historyTopic, key: 'bomb', value: Buffer.alloc(8 << 20) })
-  const end = async () => (await client.offsets(historyTopic, 'latest')).get(0)!
+  await producer.send({ topic: trendTopic, key: 'text', value: 'no frame' })
+  await producer.send({ topic: trendTopic, key: 'bomb', value: Buffer.alloc(8 << 20) })
+  const end = async () => (await client.offsets(trendTopic, 'latest')).get(0)!
   await service.terminate('SIGKILL')
   const before = await end()
   await startConsole()

@@ -6,7 +6,7 @@ import { startService } from '@naru/service-kit'
 import { startCluster } from '@naru/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { SampleTraffic } from '../../packages/apps/console/src/api-types.ts'
-import type { ClusterHistory } from '../../packages/apps/console/src/history-types.ts'
+import type { ClusterTrends } from '../../packages/apps/console/src/trend-types.ts'
 import { audit, openBrowser } from '../support/console/browser.ts'
 import { smallInternalTopics } from '../support/internal-topics.ts'
 
@@ -64,7 +64,7 @@ it('starts on an empty console, continues through a failover, and stops', async 
     .first()
     .waitFor()
   const charted = async () =>
-    ((await get('history/cluster')) as ClusterHistory).records.flatMap(({ values }) => values)
+    ((await get('trends/cluster')) as ClusterTrends).records.flatMap(({ values }) => values)
   await expect.poll(async () => (await charted()).some(Boolean), polling).toBe(true)
   await audit(page, 'sample-traffic-running')
   await page.goto('/#/timeline')

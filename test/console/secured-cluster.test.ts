@@ -10,11 +10,11 @@ import { consoleKeys } from '@naru/console'
 import { leasePorts } from '@naru/launcher'
 import type { Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest'
-import type { Throughput } from '../../packages/apps/console/src/history-types.ts'
+import type { Throughput } from '../../packages/apps/console/src/trend-types.ts'
 import { audit, openBrowser } from '../support/console/browser.ts'
 import { flowNode, flowNodes } from '../support/console/flow.ts'
-import { recordDay } from '../support/console/history.ts'
 import { openShop, shipmentSchemas } from '../support/console/shop.ts'
+import { recordDay } from '../support/console/trends.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { root } from '../support/sources.ts'
@@ -159,7 +159,7 @@ it('creates, configures and deletes a topic', async () => {
   )
 })
 
-it('accepts the history that another console has recorded', () => recordDay(client, startMs))
+it('accepts the trends that another console has recorded', () => recordDay(client, startMs))
 
 it('registers schemas, shows their difference, and round-trips an int64 through Avro', async () => {
   await visit('/schemas')
@@ -535,17 +535,17 @@ it('shows the brokers and the progress of a reassignment', async () => {
 it('shows the throughput, lag and health of the last 24 hours', async () => {
   await visit('/')
   await click('24h')
-  await page.locator('.health-history [title*="The quorum is unavailable"]').waitFor()
-  await audit(page, 'history-24h')
+  await page.locator('.health-trend [title*="The quorum is unavailable"]').waitFor()
+  await audit(page, 'trends-24h')
   await click('1h')
   await see('1 hour ago')
-  await audit(page, 'history-1h')
+  await audit(page, 'trends-1h')
   await visit('/topics/orders?tab=throughput&range=24h')
   await page.getByRole('img', { name: /^Records per second: orders \d/ }).waitFor()
-  await audit(page, 'history-topic')
+  await audit(page, 'trends-topic')
   await visit('/groups/billing?range=24h')
   await page.getByRole('img', { name: /^Lag: orders \d/ }).waitFor()
-  await audit(page, 'history-group')
+  await audit(page, 'trends-group')
 })
 
 it('draws the flow, leads to its pages, and hides the topics and groups of the services', async () => {
@@ -622,17 +622,17 @@ it('a new user sees only what its ACLs allow', async () => {
   expect(killing.status()).toBe(403)
 })
 
-it('shows a narrow user the history of its topics, and no fault for what it may not check', async () => {
-  const history = async (path: string) =>
-    (await page.request.get(`/api/history/${path}?range=24h`)).json()
+it('shows a narrow user the trends of its topics, and no fault for what it may not check', async () => {
+  const trends = async (path: string) =>
+    (await page.request.get(`/api/trends/${path}?range=24h`)).json()
   const past = ({ fromMs, stepMs, records }: Throughput) =>
     records[0]!.values.filter((value, index) => {
       const ageMs = startMs - (fromMs + index * stepMs)
       return value !== null && ageMs > 2 * hourMs && ageMs < 20 * hourMs
     })
-  const totals = past(await history('cluster'))
+  const totals = past(await trends('cluster'))
   expect(totals.length).toBeGreaterThan(100)
-  expect(totals).toEqual(past(await history('topics/orders')))
+  expect(totals).toEqual(past(await trends('topics/orders')))
 
   await visit('/?range=24h')
   await page.getByRole('img', { name: /^Records per second: Your topics/ }).waitFor()

@@ -106,7 +106,7 @@ describe.for([
     publicRoute: 'GET /api/site',
     // Listings show what the user may see. The SQL server and mirror worker are not configured.
     unrestricted:
-      /\/api\/(session|cluster|sql|mirror)|^GET \/api\/(topics|groups|flow|sample-traffic|history\/cluster|registry\/(schemas|config))$/,
+      /\/api\/(session|cluster|sql|mirror)|^GET \/api\/(topics|groups|flow|sample-traffic|trends\/cluster|registry\/(schemas|config))$/,
   },
   {
     service: 'registry',

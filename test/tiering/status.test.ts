@@ -268,7 +268,7 @@ it('a verification fails for an intact backup of other records', async () => {
 
 it('no health report is healthy during an outage of the store', async () => {
   const config = { 'bootstrap.servers': cluster.bootstrap, listeners: 'http://127.0.0.1:0' }
-  // The history's topic would add its own backups to the reports of this test and later ones.
+  // The trend topic would add its own backups to the reports of this test and later ones.
   await using service = await startService(webConsole(), {
     config: { ...config, 'history.topic': '' },
   })

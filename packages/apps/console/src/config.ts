@@ -52,7 +52,7 @@ export const clusterKeys = {
     default: '_naru-console-history',
     format: { pattern: /^[\w.-]{0,249}$/, description: 'a topic name, or empty' },
     documentation:
-      'The topic that keeps the history of the charts. If empty, a restart discards the history.',
+      'The topic that keeps the trends that the charts show. If empty, a restart discards them.',
   },
   ...oidcKeys,
 } as const satisfies ServiceKeys

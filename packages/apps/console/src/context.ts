@@ -2,9 +2,9 @@ import type { Access, ServiceContext } from '@naru/service-kit'
 import type { Site } from './api-types.ts'
 import type { Monitors } from './cluster/monitor.ts'
 import type { consoleKeys } from './config.ts'
-import type { History } from './history/recorder.ts'
 import type { EventStreams } from './http/event-streams.ts'
 import type { RecordMemory } from './records/record-memory.ts'
+import type { Trends } from './trends/recorder.ts'
 
 export interface BrokerExit {
   readonly nodeId: number
@@ -34,7 +34,7 @@ export interface ConsoleContext
   > {
   readonly site: Pick<Site, 'cluster' | 'clusters'>
   /** Covers the whole cluster, so a route must filter it by the caller's permissions. */
-  readonly history: History
+  readonly trends: Trends
   readonly memory: RecordMemory
   readonly monitors: Monitors
   readonly streams: EventStreams

@@ -5,13 +5,13 @@ import { Monitors } from './cluster/monitor.ts'
 import { keyOfCluster, otherClusters, prefixOf, siteOf } from './clusters.ts'
 import { consoleKeys } from './config.ts'
 import type { ConsoleContext, Supervisor } from './context.ts'
-import { startHistory } from './history/start-history.ts'
 import { toConsoleError } from './http/errors.ts'
 import { EventStreams } from './http/event-streams.ts'
 import { addSecurityHeaders } from './http/security-headers.ts'
 import { Logins } from './login/logins.ts'
 import { RecordMemory } from './records/record-memory.ts'
 import { addApi } from './routes/index.ts'
+import { startTrends } from './trends/start-trends.ts'
 
 /** With a `supervisor`, the timeline can kill and restart brokers. */
 export function webConsole(supervisor?: Supervisor) {
@@ -71,7 +71,7 @@ async function addCluster(
     clock,
     random,
     resources,
-    history: startHistory(service),
+    trends: startTrends(service),
     memory,
     monitors,
     streams,

@@ -5,7 +5,7 @@ import { replicas } from './cluster/demo-cluster.ts'
 import { stallTimeoutMs, waitFor } from './wait.ts'
 
 /** Reaches back to the creation of the demo's topic, however long the stream takes to open. */
-const historyMs = 2 * stallTimeoutMs
+const maxEventAgeMs = 2 * stallTimeoutMs
 
 /** Collects cluster events. Their timestamps come from the controller's clock. */
 export class EventFeed {
@@ -62,7 +62,7 @@ export class EventFeed {
     const { signal } = this.#stop
     // A client reopens a broken stream only for its request timeout.
     await using client = await connectTo(cluster, { requestTimeoutMs: stallTimeoutMs, signal })
-    const request = { maxAgeMs: historyMs, follow: true, signal }
+    const request = { maxAgeMs: maxEventAgeMs, follow: true, signal }
     for await (const event of client.admin.cluster.events(request)) this.#events.push(event)
   }
 }

@@ -40,7 +40,7 @@ const needs: Record<Grantee, Needs> = {
     shared: { ALL: anyData, ALTER: [cluster], ALTER_CONFIGS: [cluster] },
     copiesInternal: true,
   },
-  // Only its history uses these. DESCRIBE_CONFIGS finds the brokers' gRPC listeners.
+  // Only its trends use these. DESCRIBE_CONFIGS finds the brokers' gRPC listeners.
   console: {
     internal: [resource('TOPIC', '_naru-console-history')],
     shared: { DESCRIBE: [cluster, anyTopic, resource('GROUP', '*')], DESCRIBE_CONFIGS: [cluster] },

@@ -10,7 +10,7 @@ import { renderSnapshot } from './snapshot-view.ts'
 export const sampleTimeoutMs = 2_000
 export const sampleIntervalMs = 1_000
 /** Maximum age of the events loaded at startup. */
-const eventHistoryMs = 600_000
+const maxEventAgeMs = 600_000
 const maxEvents = 100
 
 /** Runs until `signal` aborts. `footer` lists the key bindings. */
@@ -96,7 +96,7 @@ async function watchEvents(
   dashboard: Dashboard,
   signal: AbortSignal,
 ): Promise<void> {
-  for (let maxAgeMs = eventHistoryMs; !signal.aborted; maxAgeMs = sampleIntervalMs) {
+  for (let maxAgeMs = maxEventAgeMs; !signal.aborted; maxAgeMs = sampleIntervalMs) {
     try {
       const events = client.admin.cluster.events({ maxAgeMs, follow: true, signal })
       for await (const event of events) dashboard.addEvent(event)

@@ -4,8 +4,8 @@ import { measured } from '@naru/monitoring'
 import { type Caller, HttpError } from '@naru/service-kit'
 import { expect, it, vi } from 'vitest'
 import type { ConsoleContext } from '../context.ts'
-import { fine, outageFrame, type Row, stepStart } from '../history/frame.ts'
-import { HistoryStore } from '../history/history-store.ts'
+import { fine, outageFrame, type Row, stepStart } from '../trends/frame.ts'
+import { TrendStore } from '../trends/trend-store.ts'
 import { readGroups } from './group-facts.ts'
 import { Latest } from './latest.ts'
 import { readConnect, withActiveTopics } from './service-facts.ts'
@@ -79,8 +79,8 @@ it('measures the lag in 1,000 topics at once, from the log start if that is late
   expect(admin.availableEndOffsets.mock.calls.map(([topics]) => topics.length)).toEqual([1000])
 })
 
-it('a visible topic has the rate of the latest step of the history, while that is current', async () => {
-  const [clock, store] = [new SimulatedClock(), new HistoryStore()]
+it('a visible topic has the rate of the latest step of the trends, while that is current', async () => {
+  const [clock, store] = [new SimulatedClock(), new TrendStore()]
   const recorded = { batched: 10, opened: 0, started: 0, hidden: 7 }
   const live = { batched: measured(0), opened: null, started: measured(3) }
   const rows = Object.entries(recorded).map(([name, rate]): Row => [name, rate, 0])
@@ -92,7 +92,7 @@ it('a visible topic has the rate of the latest step of the history, while that i
   const sources = new FlowSources({
     clock,
     config: { 'connect.url': '', 'mirror.url': '', 'sql.url': '' },
-    history: { store },
+    trends: { store },
     monitors: { of: () => ({ observe: async () => ({ snapshot: { topics } }) }) },
   } as unknown as ConsoleContext)
   const ratesAfterStep = async () => {

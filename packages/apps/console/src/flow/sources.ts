@@ -19,7 +19,7 @@ import {
 
 const timeoutMs = 10_000
 
-type Context = Pick<ConsoleContext, 'anonymousFetch' | 'clock' | 'config' | 'history' | 'monitors'>
+type Context = Pick<ConsoleContext, 'anonymousFetch' | 'clock' | 'config' | 'trends' | 'monitors'>
 
 /** Gathers the facts of the flow. Each caller has its own, read with its own credentials. */
 export class FlowSources {
@@ -62,11 +62,11 @@ export class FlowSources {
 
   /**
    * The live rate spans about a second, so it is often 0 between the batches of a busy producer,
-   * and it is unknown when a page opens. It serves only for writes that the history lacks.
+   * and it is unknown when a page opens. It serves only for writes that the trends lack.
    */
   #rateOf(topic: string, live: Measure): Measure {
-    const { clock, history } = this.#context
-    const recorded = measured(history.store.currentRate(topic, clock.now()))
+    const { clock, trends } = this.#context
+    const recorded = measured(trends.store.currentRate(topic, clock.now()))
     return recorded?.value ? recorded : (live ?? recorded)
   }
 

@@ -4,7 +4,6 @@ import type { Logins } from '../login/logins.ts'
 import { addClusterRoutes } from './cluster-routes.ts'
 import { addFlowRoutes } from './flow-routes.ts'
 import { addGroupRoutes } from './group-routes.ts'
-import { addHistoryRoutes } from './history-routes.ts'
 import { addPartitionRoutes } from './partition-routes.ts'
 import { addRecordRoutes } from './record-routes.ts'
 import { addSampleTrafficRoutes } from './sample-traffic-routes.ts'
@@ -13,12 +12,13 @@ import { addServiceRoutes } from './service-routes.ts'
 import { addSessionRoutes } from './session-routes.ts'
 import { addTimelineRoutes } from './timeline-routes.ts'
 import { addTopicRoutes } from './topic-routes.ts'
+import { addTrendRoutes } from './trend-routes.ts'
 
 export function addApi(context: ConsoleContext, logins: Logins): void {
   const sources = new FlowSources(context)
   addSessionRoutes(context, logins)
   addClusterRoutes(context)
-  addHistoryRoutes(context)
+  addTrendRoutes(context)
   addTimelineRoutes(context)
   addTopicRoutes(context, sources)
   addPartitionRoutes(context)

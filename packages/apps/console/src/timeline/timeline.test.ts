@@ -165,13 +165,13 @@ const incident = fc.record({
 
 it('attributes to a failover exactly the events that its failure caused', () => {
   const property = fc.property(fc.array(incident, { maxLength: 12 }), (incidents) => {
-    const history = [event(1, 'quorumLeaderElected', { nodeId: 1, cause: 'election' })]
+    const recorded = [event(1, 'quorumLeaderElected', { nodeId: 1, cause: 'election' })]
     const observedExits: typeof exits = []
     const expected: object[] = []
     let [nowMs, controller] = [1, 1]
     const emit = (type: ClusterEvent['type'], fields: object) => {
       nowMs += 7
-      history.push(event(nowMs, type, fields))
+      recorded.push(event(nowMs, type, fields))
     }
     for (const { kind, nodeId, gapMs, batches } of incidents) {
       const other = (nodeId % 3) + 1
@@ -212,7 +212,7 @@ it('attributes to a failover exactly the events that its failure caused', () => 
       nowMs += 1000
       emit('brokerUnfenced', { nodeId })
     }
-    const failovers = buildTimeline(state, history, observedExits).failovers.map((failover) => {
+    const failovers = buildTimeline(state, recorded, observedExits).failovers.map((failover) => {
       const hasElection = failover.steps.some(({ label }) => label === 'Controller elected')
       return { ...failover, hasElection }
     })

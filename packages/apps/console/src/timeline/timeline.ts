@@ -10,7 +10,7 @@ import { failoversOf } from './failovers.ts'
 import { plannedEvents } from './planned-stops.ts'
 import { countsOf, phasesOf, type TimedEvent } from './tracks.ts'
 
-const historyMs = 24 * 3_600_000
+const maxEventAgeMs = 24 * 3_600_000
 const maxEvents = 50_000
 const maxListedEvents = 500
 const frameIntervalMs = 200
@@ -87,7 +87,7 @@ export async function* watchTimeline(
   let received = 0
   let failure: unknown
   const read = async () => {
-    const request = { maxAgeMs: historyMs, follow: true, signal }
+    const request = { maxAgeMs: maxEventAgeMs, follow: true, signal }
     for await (const event of caller.client.admin.cluster.events(request)) {
       received++
       if (events.push(event) > maxEvents) events.splice(0, maxEvents / 10)

@@ -1,4 +1,6 @@
-/** Reconstructs the history of each broker from the current metadata and the events before it. */
+/**
+ * Reconstructs the past states of each broker from the current metadata and the events before it.
+ */
 import { type BrokerView, type ClusterEvent, formatPartition, type TopicView } from '@naru/client'
 import { formatDemotion } from '@naru/model'
 import type { BrokerPhase, BrokerTrack } from '../api-types.ts'
@@ -26,7 +28,7 @@ export function phasesOf(
   planned: ReadonlySet<ClusterEvent>,
 ): BrokerTrack['phases'] {
   const lifecycle = lifecycleOf(broker, events, exits, planned)
-  const demotions = demotionHistory(broker, events)
+  const demotions = demotionChanges(broker, events)
   const times = new Set([...lifecycle, ...demotions].map(({ atMs }) => atMs))
   const phases = [...times]
     .sort((a, b) => a - b)
@@ -39,7 +41,7 @@ export function phasesOf(
 }
 
 /** The events may be newer than the metadata, and may start after a demotion. */
-function demotionHistory({ nodeId, demotions = [] }: BrokerView, events: readonly TimedEvent[]) {
+function demotionChanges({ nodeId, demotions = [] }: BrokerView, events: readonly TimedEvent[]) {
   const changes = events.flatMap((event) => {
     const isChange = event.type === 'brokerDemoted' || event.type === 'brokerReinstated'
     if (!isChange || event.nodeId !== nodeId) return []
@@ -49,12 +51,12 @@ function demotionHistory({ nodeId, demotions = [] }: BrokerView, events: readonl
   const current = new Set(demotions.map(formatDemotion))
   const apply = (key: string, isOn: boolean) => (isOn ? current.add(key) : current.delete(key))
   for (const { key, isStart } of changes.toReversed()) apply(key, !isStart)
-  const history = [{ atMs: 0, isDemoted: current.size > 0 }]
+  const series = [{ atMs: 0, isDemoted: current.size > 0 }]
   for (const { atMs, key, isStart } of changes) {
     apply(key, isStart)
-    history.push({ atMs, isDemoted: current.size > 0 })
+    series.push({ atMs, isDemoted: current.size > 0 })
   }
-  return history
+  return series
 }
 
 function lifecycleOf(
@@ -112,9 +114,9 @@ export function countsOf(
   for (const replicas of partitions.values()) count(replicas, 1)
 
   // Undoes the events, newest first.
-  const history = new Map(nodeIds.map((nodeId) => [nodeId, [] as BrokerTrack['counts'][number][]]))
+  const series = new Map(nodeIds.map((nodeId) => [nodeId, [] as BrokerTrack['counts'][number][]]))
   const record = (atMs: number) => {
-    for (const [nodeId, total] of totals) history.get(nodeId)?.push({ atMs, ...total })
+    for (const [nodeId, total] of totals) series.get(nodeId)?.push({ atMs, ...total })
   }
   for (const [atMs, batch] of Map.groupBy(events.toReversed(), (event) => event.timestampMs)) {
     record(atMs)
@@ -126,7 +128,7 @@ export function countsOf(
     }
   }
   record(0)
-  return new Map([...history].map(([nodeId, counts]) => [nodeId, changesOf(counts.toReversed())]))
+  return new Map([...series].map(([nodeId, counts]) => [nodeId, changesOf(counts.toReversed())]))
 }
 
 function keyOf({ topicId, partition }: { topicId: string; partition: number }): string {

@@ -1,6 +1,6 @@
 import { useContext, useEffect, useRef } from 'preact/hooks'
 import uPlot from 'uplot'
-import type { Line, Period } from '../../src/history-types.ts'
+import type { Line, Period } from '../../src/trend-types.ts'
 import { ThemeContext } from '../lib/contexts.ts'
 import { formatBytes, formatStep } from '../lib/format.ts'
 

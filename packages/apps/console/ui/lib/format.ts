@@ -84,7 +84,7 @@ export function formatTime(ms: number): string {
   return localIso(ms).slice(11, 19)
 }
 
-/** The time of a step of the history, with seconds only if the steps have any. */
+/** The time of a step of the trends, with seconds only if the steps have any. */
 export function formatStep(ms: number, stepMs: number): string {
   return formatTime(ms).slice(0, stepMs < 60_000 ? 8 : 5)
 }

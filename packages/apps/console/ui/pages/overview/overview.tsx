@@ -1,16 +1,16 @@
 import { useContext } from 'preact/hooks'
 import { type Cluster, isRunning } from '../../../src/api-types.ts'
-import type { ClusterHistory } from '../../../src/history-types.ts'
-import { History, HistoryRange, ThroughputCharts } from '../../components/history.tsx'
+import type { ClusterTrends } from '../../../src/trend-types.ts'
 import { Card, Page, Stats } from '../../components/layout.tsx'
 import { Quantity } from '../../components/quantity.tsx'
 import { SampleTrafficControl } from '../../components/sample-traffic.tsx'
 import { Loaded, Notice, toneOf } from '../../components/status.tsx'
+import { ThroughputCharts, TrendRange, Trends } from '../../components/trends.tsx'
 import { ClusterContext } from '../../lib/contexts.ts'
 import { formatBytes, formatCompact, formatCount, formatName, perSecond } from '../../lib/format.ts'
 import { BrokerTable } from '../brokers/broker-table.tsx'
 import { ControllerTable } from '../brokers/controller-table.tsx'
-import { HealthHistory } from './health-history.tsx'
+import { HealthTrend } from './health-trend.tsx'
 
 export function Overview() {
   const query = useContext(ClusterContext)
@@ -18,7 +18,7 @@ export function Overview() {
     <Page
       title="Overview"
       description={query.data && `Cluster ${query.data.clusterId}`}
-      actions={<HistoryRange />}
+      actions={<TrendRange />}
     >
       <Loaded query={query}>
         {(cluster) => (
@@ -61,14 +61,14 @@ export function Overview() {
 /** Needs no current state, so it is there during an outage too. */
 function Recent() {
   return (
-    <History<ClusterHistory> url="/cluster">
-      {(history) => (
+    <Trends<ClusterTrends> url="/cluster">
+      {(trends) => (
         <>
-          <ThroughputCharts history={history} />
-          <HealthHistory history={history} />
+          <ThroughputCharts trends={trends} />
+          <HealthTrend trends={trends} />
         </>
       )}
-    </History>
+    </Trends>
   )
 }
 

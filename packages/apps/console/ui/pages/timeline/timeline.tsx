@@ -72,7 +72,7 @@ function Unavailable() {
     <div class="card">
       <Empty icon="timeline" title="The timeline is unavailable for this cluster">
         <p>
-          Apache Kafka keeps no history of its failovers. With Naru, the brokers need a gRPC
+          Apache Kafka keeps no record of its failovers. With Naru, the brokers need a gRPC
           listener.
         </p>
       </Empty>

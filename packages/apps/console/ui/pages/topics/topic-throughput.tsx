@@ -1,16 +1,16 @@
-import type { Throughput } from '../../../src/history-types.ts'
-import { History, HistoryRange, ThroughputCharts } from '../../components/history.tsx'
+import type { Throughput } from '../../../src/trend-types.ts'
+import { ThroughputCharts, TrendRange, Trends } from '../../components/trends.tsx'
 import { path } from '../../lib/api.ts'
 
 export function TopicThroughput({ topic }: { topic: string }) {
   return (
     <>
       <div class="cluster">
-        <HistoryRange />
+        <TrendRange />
       </div>
-      <History<Throughput> url={path`/topics/${topic}`}>
-        {(history) => <ThroughputCharts history={history} />}
-      </History>
+      <Trends<Throughput> url={path`/topics/${topic}`}>
+        {(trends) => <ThroughputCharts trends={trends} />}
+      </Trends>
     </>
   )
 }

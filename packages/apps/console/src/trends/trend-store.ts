@@ -4,11 +4,11 @@ import {
   type FrameHeader,
   fine,
   healthStates,
-  historyMs,
   parseLagName,
   type Row,
   slotOf,
   stepStart,
+  trendRetentionMs,
 } from './frame.ts'
 import { isActive, SeriesTable } from './series-table.ts'
 
@@ -22,7 +22,7 @@ export interface Omissions {
  * The frames of the last 24 hours, in rings of a fixed size. They are also the buffer of what the
  * topic lacks, so an outage of any length needs no further memory.
  */
-export class HistoryStore {
+export class TrendStore {
   readonly brokers = new SeriesTable(2, 'mean')
   readonly topics = new SeriesTable(2, 'mean', (slots) => this.#markPartial(slots))
   readonly lags = new SeriesTable(1, 'max')
@@ -50,7 +50,7 @@ export class HistoryStore {
   /** Adds a frame from the topic, which any console may have written. */
   load(frame: Frame, nowMs: number): void {
     const { atMs } = frame
-    if (atMs > nowMs + fine.stepMs || atMs < nowMs - historyMs) return
+    if (atMs > nowMs + fine.stepMs || atMs < nowMs - trendRetentionMs) return
     // Compaction would keep the worse frame, because it is the later one.
     if (this.#put(frame, nowMs, true) === undefined) this.#unsaved.add(slotOf(frame))
   }

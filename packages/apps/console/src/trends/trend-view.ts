@@ -1,16 +1,16 @@
-import { type HealthSpan, type HistoryRange, historyRanges, type Line } from '../history-types.ts'
+import { type HealthSpan, type Line, type TrendRange, trendRanges } from '../trend-types.ts'
 import { coarse, type FrameHeader, fine, slotOf, stepStart } from './frame.ts'
-import type { HistoryStore } from './history-store.ts'
 import type { SeriesTable } from './series-table.ts'
+import type { TrendStore } from './trend-store.ts'
 
 /** Reads one range of a store. A step without a response from the cluster is a gap. */
-export class HistoryView {
+export class TrendView {
   readonly period: { readonly fromMs: number; readonly toMs: number; readonly stepMs: number }
   readonly #headers: (FrameHeader | undefined)[]
   readonly #slots: (number | undefined)[]
 
-  constructor(store: HistoryStore, range: HistoryRange, nowMs: number) {
-    const lengthMs = historyRanges[range]
+  constructor(store: TrendStore, range: TrendRange, nowMs: number) {
+    const lengthMs = trendRanges[range]
     const tier = lengthMs <= fine.stepMs * fine.slots ? fine : coarse
     const { stepMs } = tier
     const toMs = stepStart(tier, nowMs) + stepMs

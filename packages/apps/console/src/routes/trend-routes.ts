@@ -1,44 +1,44 @@
-/** The history has been sampled as the console, so each route checks what its caller may see. */
+/** The trends have been sampled as the console, so each route checks what its caller may see. */
 import { type Caller, HttpError, Type } from '@naru/service-kit'
 import { type ConsoleContext, requires } from '../context.ts'
-import { maxGroups } from '../history/cluster-source.ts'
-import { maxSeries, parseLagName } from '../history/frame.ts'
-import { HistoryView, hasValues } from '../history/history-view.ts'
+import { isUserTopic } from '../internal-names.ts'
 import {
-  type ClusterHistory,
-  type HistoryRange,
-  historyRanges,
-  type LagHistory,
+  type ClusterTrends,
+  type LagTrend,
   type Line,
   type Throughput,
-} from '../history-types.ts'
-import { isUserTopic } from '../internal-names.ts'
+  type TrendRange,
+  trendRanges,
+} from '../trend-types.ts'
+import { maxGroups } from '../trends/cluster-source.ts'
+import { maxSeries, parseLagName } from '../trends/frame.ts'
+import { hasValues, TrendView } from '../trends/trend-view.ts'
 import { groupParams } from './group-routes.ts'
 import { topicParams } from './topic-routes.ts'
 
-const ranges = Object.keys(historyRanges) as HistoryRange[]
+const ranges = Object.keys(trendRanges) as TrendRange[]
 const querystring = Type.Object({
   range: Type.Optional(Type.Union(ranges.map((range) => Type.Literal(range)))),
 })
 const maxLagLines = 6
 const count = (value: number) => value.toLocaleString('en')
-const topicLimit = `the history keeps up to ${count(maxSeries)} topics`
-const groupLimit = `the history keeps up to ${count(maxGroups)} groups, and ${count(maxSeries)} pairs of a group and a topic`
+const topicLimit = `the trends keep up to ${count(maxSeries)} topics`
+const groupLimit = `the trends keep up to ${count(maxGroups)} groups, and ${count(maxSeries)} pairs of a group and a topic`
 
-export function addHistoryRoutes({ app, clock, history }: ConsoleContext): void {
-  const { brokers, topics, lags } = history.store
-  const viewOf = ({ range = '15m' }: { range?: HistoryRange }) =>
-    new HistoryView(history.store, range, clock.now())
-  const periodOf = (view: HistoryView, ...notes: (string | false)[]) => ({
+export function addTrendRoutes({ app, clock, trends }: ConsoleContext): void {
+  const { brokers, topics, lags } = trends.store
+  const viewOf = ({ range = '15m' }: { range?: TrendRange }) =>
+    new TrendView(trends.store, range, clock.now())
+  const periodOf = (view: TrendView, ...notes: (string | false)[]) => ({
     ...view.period,
-    notes: [...history.notes, ...notes.filter((note) => note !== false)],
+    notes: [...trends.notes, ...notes.filter((note) => note !== false)],
   })
 
   app.get(
-    '/api/history/cluster',
+    '/api/trends/cluster',
     { config: requires.user, schema: { querystring } },
-    async ({ caller, query }): Promise<ClusterHistory> => {
-      const names = [...topics.names(), ...history.omitted.topics]
+    async ({ caller, query }): Promise<ClusterTrends> => {
+      const names = [...topics.names(), ...trends.omitted.topics]
       const [allowed, seesCluster] = await Promise.all([
         caller.allowedTopics('DESCRIBE', names),
         mayDescribeCluster(caller),
@@ -59,14 +59,14 @@ export function addHistoryRoutes({ app, clock, history }: ConsoleContext): void 
   )
 
   app.get(
-    '/api/history/topics/:topic',
+    '/api/trends/topics/:topic',
     { config: requires.topic('describe'), schema: { params: topicParams, querystring } },
     ({ params: { topic }, query }): Throughput => {
       const view = viewOf(query)
       return {
         ...periodOf(
           view,
-          history.omitted.topics.has(topic) && `This topic is not recorded, because ${topicLimit}.`,
+          trends.omitted.topics.has(topic) && `This topic is not recorded, because ${topicLimit}.`,
           !isUserTopic(topic) && 'The throughput of internal topics is not recorded.',
         ),
         records: [view.line(topic, topics, topic, 0)],
@@ -76,9 +76,9 @@ export function addHistoryRoutes({ app, clock, history }: ConsoleContext): void 
   )
 
   app.get(
-    '/api/history/groups/:group',
+    '/api/trends/groups/:group',
     { config: requires.user, schema: { params: groupParams, querystring } },
-    async ({ caller, params: { group }, query }): Promise<LagHistory> => {
+    async ({ caller, params: { group }, query }): Promise<LagTrend> => {
       // The coordinator checks the caller's permission.
       if (caller.isAuthenticated) await caller.client.admin.groups.describe(group)
       const own = lags
@@ -96,8 +96,8 @@ export function addHistoryRoutes({ app, clock, history }: ConsoleContext): void 
         .filter(hasValues)
       const period = periodOf(
         view,
-        history.omitted.groups.has(group) && `Some lag is not recorded, because ${groupLimit}.`,
-        history.deniedGroups.has(group) &&
+        trends.omitted.groups.has(group) && `Some lag is not recorded, because ${groupLimit}.`,
+        trends.deniedGroups.has(group) &&
           "This group is not recorded, because the console's own user may not describe it.",
         lines.length > maxLagLines &&
           `These are the ${maxLagLines} of ${count(lines.length)} topics with the highest peaks.`,

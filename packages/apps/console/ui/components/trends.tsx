@@ -1,6 +1,6 @@
 /** What the pages with charts share. The range is in the URL. */
 import type { ComponentChildren } from 'preact'
-import { historyRanges, type Period, type Throughput } from '../../src/history-types.ts'
+import { type Period, type Throughput, trendRanges } from '../../src/trend-types.ts'
 import { formatBytes, formatCompact } from '../lib/format.ts'
 import { useQuery } from '../lib/query.ts'
 import { useParam } from '../lib/router.ts'
@@ -9,7 +9,7 @@ import { Card } from './layout.tsx'
 import { RangeChoice } from './range-choice.tsx'
 import { Loaded, Notice } from './status.tsx'
 
-const ranges = Object.keys(historyRanges)
+const ranges = Object.keys(trendRanges)
 const refreshMs = 5000
 
 function useRange(): string {
@@ -17,37 +17,37 @@ function useRange(): string {
   return ranges.includes(range) ? range : '15m'
 }
 
-export function HistoryRange() {
+export function TrendRange() {
   return <RangeChoice ranges={ranges} current={useRange()} />
 }
 
 /** Loads the selected range, and says why any of it is missing. */
-export function History<T extends Period>(props: {
+export function Trends<T extends Period>(props: {
   url: string
-  children: (history: T) => ComponentChildren
+  children: (trends: T) => ComponentChildren
 }) {
-  const query = useQuery<T>(`/history${props.url}?range=${useRange()}`, refreshMs)
+  const query = useQuery<T>(`/trends${props.url}?range=${useRange()}`, refreshMs)
   return (
     <Loaded query={query}>
-      {(history) => (
+      {(trends) => (
         <>
-          {history.notes.length > 0 && <Notice tone="neutral">{history.notes.join('\n')}</Notice>}
-          {props.children(history)}
+          {trends.notes.length > 0 && <Notice tone="neutral">{trends.notes.join('\n')}</Notice>}
+          {props.children(trends)}
         </>
       )}
     </Loaded>
   )
 }
 
-export function ThroughputCharts({ history }: { history: Throughput }) {
-  const { records, bytes } = history
+export function ThroughputCharts({ trends }: { trends: Throughput }) {
+  const { records, bytes } = trends
   return (
     <div class="columns">
       <Card title="Records written per second">
-        <Chart label="Records per second" period={history} lines={records} format={formatCompact} />
+        <Chart label="Records per second" period={trends} lines={records} format={formatCompact} />
       </Card>
       <Card title="Bytes written per second">
-        <Chart label="Bytes per second" period={history} lines={bytes} format={formatBytes} />
+        <Chart label="Bytes per second" period={trends} lines={bytes} format={formatBytes} />
       </Card>
     </div>
   )

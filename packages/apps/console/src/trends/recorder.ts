@@ -3,8 +3,8 @@ import { NaruError, type TopicPartition, type TopicView } from '@naru/client'
 import type { ClusterSample } from '@naru/monitoring'
 import { HealthTracker } from '../cluster/health.ts'
 import { decodeFrame, encodeFrame, fine, outageFrame, type Row, stepStart } from './frame.ts'
-import { HistoryStore, type Omissions } from './history-store.ts'
 import { firstWritten, sampleFrame, type TimedSample } from './sample-frame.ts'
+import { type Omissions, TrendStore } from './trend-store.ts'
 
 export interface LagReading {
   readonly groupId: string
@@ -30,10 +30,10 @@ export interface Archive {
   write(record: { key: string; value: string }): Promise<void>
 }
 
-/** The history of one cluster, as the routes see it. */
-export interface History {
-  readonly store: HistoryStore
-  /** Why the history is absent, or will not survive a restart. */
+/** The trends of one cluster, as the routes see it. */
+export interface Trends {
+  readonly store: TrendStore
+  /** Why the trends are absent, or will not survive a restart. */
   readonly notes: readonly string[]
   /** As of the latest sample. */
   readonly omitted: Omissions
@@ -48,14 +48,14 @@ const phaseMs = 100
 const minIntervalMs = 1000
 
 const deniedNote =
-  "No history is recorded, because the console's own user may not describe the cluster and all topics. `naru security services` grants that."
+  "No trends are recorded, because the console's own user may not describe the cluster and all topics. `naru security services` grants that."
 
 /**
  * Samples a cluster at every step, and exchanges frames with the archive. Each console does so on
  * its own, so replicas need no leader, and fill each other's gaps.
  */
-export class Recorder implements History {
-  readonly store = new HistoryStore()
+export class Recorder implements Trends {
+  readonly store = new TrendStore()
   omitted: Omissions = { topics: new Set(), groups: new Set() }
   deniedGroups: ReadonlySet<string> = new Set()
   readonly #source: Source
@@ -161,7 +161,7 @@ export class Recorder implements History {
     const topics = firstWritten(last.sample, now)
     if (topics.length === 0) return last
     const reading = this.#source.startOffsets(topics, deadline).catch((error: unknown) => {
-      if (!NaruError.is(error)) this.#logger.error('history-failed', { err: error })
+      if (!NaruError.is(error)) this.#logger.error('trends-failed', { err: error })
       return []
     })
     const starts = (await Promise.race([reading, expiryOf(deadline)])) ?? []
@@ -178,7 +178,7 @@ export class Recorder implements History {
       try {
         for await (const reading of this.#source.lags(topics, deadline)) readings.push(reading)
       } catch (error) {
-        if (!NaruError.is(error)) this.#logger.error('history-failed', { err: error })
+        if (!NaruError.is(error)) this.#logger.error('trends-failed', { err: error })
       }
       this.#isReadingLags = false
     }
@@ -189,7 +189,7 @@ export class Recorder implements History {
   #onFailure(atMs: number, error: unknown): void {
     const isOutage = NaruError.is(error) && error.isRetriable
     if (isOutage && this.#hasResponded) this.#recordOutage(atMs)
-    else this.#report('sampling', `No history is recorded: ${(error as Error).message}`)
+    else this.#report('sampling', `No trends are recorded: ${(error as Error).message}`)
   }
 
   #recordOutage(atMs: number): void {
@@ -208,7 +208,7 @@ export class Recorder implements History {
       if (state !== 'missing') await this.#exchange(archive, shutdown)
       this.#report('saving', undefined)
     } catch (error) {
-      const problem = `A restart of the console would lose the history that ${archive.name} lacks`
+      const problem = `A restart of the console would lose the trends that ${archive.name} lacks`
       if (!shutdown.aborted) this.#report('saving', `${problem}: ${(error as Error).message}`)
     }
     this.#isLoading = false
@@ -227,7 +227,7 @@ export class Recorder implements History {
       await new Promise<void>((resolve) => clock.setImmediate(resolve))
     }
     this.#isLoading = false
-    if (skipped > 0) this.#logger.warn('history-records-skipped', { topic: archive.name, skipped })
+    if (skipped > 0) this.#logger.warn('trend-records-skipped', { topic: archive.name, skipped })
     for (const header of this.store.unsaved(clock.now())) {
       const frame = this.store.frame(header)
       if (frame === undefined || shutdown.aborted) continue
@@ -238,7 +238,7 @@ export class Recorder implements History {
 
   #report(kind: 'sampling' | 'saving', reason: string | undefined): void {
     if (reason === undefined) return void this.#problems.delete(kind)
-    if (!this.#problems.has(kind)) this.#logger.warn('history-unavailable', { reason })
+    if (!this.#problems.has(kind)) this.#logger.warn('trends-unavailable', { reason })
     this.#problems.set(kind, reason)
   }
 }

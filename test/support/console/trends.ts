@@ -1,8 +1,8 @@
-/** A day in the life of the shop, in the format of the console's history topic. */
+/** A day in the life of the shop, in the format of the console's trend topic. */
 import type { Client } from '@naru/client'
 import { eventually } from '../eventually.ts'
 
-export const historyTopic = '_naru-console-history'
+export const trendTopic = '_naru-console-history'
 
 const [minuteMs, hourMs] = [60_000, 3_600_000]
 const shares = { orders: 10, payments: 5, 'page-views': 30 }
@@ -10,14 +10,14 @@ const recordBytes = 110
 
 /** Writes the 24 hours before `endMs`, with an outage of the cluster and one of the console. */
 export async function recordDay(client: Client, endMs: number): Promise<void> {
-  await eventually('the history topic', () => client.admin.findTopic(historyTopic))
+  await eventually('the trend topic', () => client.admin.findTopic(trendTopic))
   await using producer = client.producer({ allowAutoTopicCreation: false, lingerMs: 50 })
   const fineMs = endMs - hourMs - (endMs % 300_000)
   const sends: Promise<unknown>[] = []
   for (let atMs = fineMs - 23 * hourMs; atMs < endMs; ) {
     const stepMs = atMs < fineMs ? 300_000 : 10_000
     const frame = frameAt(atMs, stepMs, (endMs - atMs) / minuteMs)
-    const record = { topic: historyTopic, key: `${atMs}`, value: JSON.stringify(frame) }
+    const record = { topic: trendTopic, key: `${atMs}`, value: JSON.stringify(frame) }
     if (frame !== undefined) sends.push(producer.send(record))
     atMs += stepMs
   }

@@ -1,12 +1,12 @@
 import { type Client, NaruError, type Producer, type TopicView } from '@naru/client'
 import { unlimitedBudget } from '@naru/client/internal'
-import { historyMs } from './frame.ts'
+import { trendRetentionMs } from './frame.ts'
 import type { Archive } from './recorder.ts'
 
 /** Compaction keeps one frame per slot. The retention also holds if the cleaner falls behind. */
 const configs = {
   'cleanup.policy': 'compact,delete',
-  'retention.ms': String(historyMs + 3_600_000),
+  'retention.ms': String(trendRetentionMs + 3_600_000),
   'retention.bytes': String(256 << 20),
   'segment.ms': String(3_600_000),
   'segment.bytes': String(16 << 20),
@@ -15,7 +15,7 @@ const limits = { maxBytes: 512 << 10, budget: { ...unlimitedBudget, maxBatchByte
 const unreadable = ['CORRUPT_MESSAGE', 'MESSAGE_TOO_LARGE', 'INVALID_RECORD']
 
 /** Keeps frames in partition 0 of a topic. */
-export class HistoryTopic implements Archive, Disposable {
+export class TrendTopic implements Archive, Disposable {
   readonly name: string
   readonly #client: Client
   #producer: Producer | undefined

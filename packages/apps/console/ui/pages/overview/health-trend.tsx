@@ -1,4 +1,4 @@
-import type { ClusterHistory, HealthSpan } from '../../../src/history-types.ts'
+import type { ClusterTrends, HealthSpan } from '../../../src/trend-types.ts'
 import { Card } from '../../components/layout.tsx'
 import { Badge, type Tone } from '../../components/status.tsx'
 import { formatDuration, formatStep, plural } from '../../lib/format.ts'
@@ -13,10 +13,10 @@ const states: Readonly<Record<HealthSpan['health'], { label: string; tone: Tone 
 }
 const maxListed = 3
 
-export function HealthHistory({ history }: { history: ClusterHistory }) {
-  const { health: spans, fromMs, toMs, stepMs } = history
+export function HealthTrend({ trends }: { trends: ClusterTrends }) {
+  const { health: spans, fromMs, toMs, stepMs } = trends
   if (spans === undefined)
-    return <p class="muted">The history of the cluster's health needs DESCRIBE on the cluster.</p>
+    return <p class="muted">The trend of the cluster's health needs DESCRIBE on the cluster.</p>
   const percent = (ms: number) => `${(ms / (toMs - fromMs)) * 100}%`
   const timeOf = (span: HealthSpan) =>
     `${formatStep(span.fromMs, stepMs)} – ${formatStep(span.toMs, stepMs)}`
@@ -30,7 +30,7 @@ export function HealthHistory({ history }: { history: ClusterHistory }) {
   const hint = `Worst state per ${formatDuration(stepMs)}. Hatched: not recorded`
   return (
     <Card title="Health" actions={<small class="muted">{hint}</small>}>
-      <div class="health-history">
+      <div class="health-trend">
         <div role="img" aria-label={`Health: ${plural(incidents.length, 'period')} with faults`}>
           {spans.map((span) => (
             <i

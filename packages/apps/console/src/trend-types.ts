@@ -1,9 +1,9 @@
-/** The responses of `/api/history`, shared with the UI. Times are epoch milliseconds. */
+/** The responses of `/api/trends`, shared with the UI. Times are epoch milliseconds. */
 import type { Cluster } from './api-types.ts'
 
-export const historyRanges = { '15m': 900_000, '1h': 3_600_000, '24h': 86_400_000 } as const
+export const trendRanges = { '15m': 900_000, '1h': 3_600_000, '24h': 86_400_000 } as const
 
-export type HistoryRange = keyof typeof historyRanges
+export type TrendRange = keyof typeof trendRanges
 
 /** `unresponsive`: the cluster has not responded to the console. */
 export type RecordedHealth = Cluster['health'] | 'unresponsive'
@@ -18,7 +18,7 @@ export interface Period {
   readonly fromMs: number
   readonly toMs: number
   readonly stepMs: number
-  /** Why the history is absent or incomplete. */
+  /** Why the trends are absent or incomplete. */
   readonly notes: readonly string[]
 }
 
@@ -37,12 +37,12 @@ export interface HealthSpan {
   readonly summary: string
 }
 
-export interface ClusterHistory extends Throughput {
+export interface ClusterTrends extends Throughput {
   /** Oldest first, with gaps. Absent if the user may not describe the cluster. */
   readonly health?: readonly HealthSpan[]
 }
 
-export interface LagHistory extends Period {
+export interface LagTrend extends Period {
   /** The highest lag of each step, by topic. */
   readonly lags: readonly Line[]
 }

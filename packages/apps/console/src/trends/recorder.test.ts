@@ -3,10 +3,10 @@ import { NaruError } from '@naru/client'
 import { SimulatedClock } from '@naru/fakes'
 import type { ClusterSample } from '@naru/monitoring'
 import { beforeEach, expect, it } from 'vitest'
-import type { HistoryRange } from '../history-types.ts'
+import type { TrendRange } from '../trend-types.ts'
 import { encodeFrame, fine, outageFrame, slotCount, stepStart } from './frame.ts'
-import { HistoryView } from './history-view.ts'
 import { type Archive, Recorder, type Source } from './recorder.ts'
+import { TrendView } from './trend-view.ts'
 
 const [minute, hour] = [60_000, 3_600_000]
 const unreachable = new NaruError('NARU_UNREACHABLE', 'No broker responds')
@@ -64,20 +64,20 @@ class World {
     const shutdown = new AbortController()
     void recorder.run(shutdown.signal)
     const { store } = recorder
-    const view = (range: HistoryRange) => new HistoryView(store, range, now())
+    const view = (range: TrendRange) => new TrendView(store, range, now())
     return {
       recorder,
       stop: () => shutdown.abort(),
-      rates: (range: HistoryRange) => view(range).total('', store.topics, ['orders'], 0).values,
-      lags: (range: HistoryRange) => view(range).line('', store.lags, 'orders billing').values,
-      health: (range: HistoryRange) => view(range).health(),
+      rates: (range: TrendRange) => view(range).total('', store.topics, ['orders'], 0).values,
+      lags: (range: TrendRange) => view(range).line('', store.lags, 'orders billing').values,
+      health: (range: TrendRange) => view(range).health(),
     }
   }
 
   #archive(check: () => void): Archive {
     let [log, offset] = [[] as World['log'], 0]
     return {
-      name: 'history',
+      name: 'trends',
       open: async (mayCreate) => {
         check()
         if (this.log.length === 0 && !mayCreate) return 'missing'
@@ -228,7 +228,7 @@ it('skips corrupt and hostile records', async () => {
   expect(recorder.notes).toEqual([])
 })
 
-it('writes its history again if the topic has been deleted', async () => {
+it('writes its trends again if the topic has been deleted', async () => {
   world.startConsole()
   await world.pass(20 * minute)
   const { length } = world.log

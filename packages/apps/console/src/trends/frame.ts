@@ -1,12 +1,12 @@
-/** A frame is what the console knows about one step of time, and a record of the history topic. */
+/** A frame is what the console knows about one step of time, and a record of the trend topic. */
 import { compileParser, type Static, Type } from '@naru/service-kit'
-import type { RecordedHealth } from '../history-types.ts'
+import type { RecordedHealth } from '../trend-types.ts'
 
 /** Each tier is a ring of frames. The coarse one summarizes the fine one. */
 export const fine = { stepMs: 10_000, slots: 360, firstSlot: 0 } as const
 export const coarse = { stepMs: 300_000, slots: 288, firstSlot: fine.slots } as const
 export const slotCount = fine.slots + coarse.slots
-export const historyMs = coarse.stepMs * coarse.slots
+export const trendRetentionMs = coarse.stepMs * coarse.slots
 
 export type Tier = typeof fine | typeof coarse
 

@@ -1,4 +1,4 @@
-import { historyMs, maxNameBytes, maxSeries, type Row, slotCount } from './frame.ts'
+import { maxNameBytes, maxSeries, type Row, slotCount, trendRetentionMs } from './frame.ts'
 
 /** A value is NaN where its subject did not exist, and negative where it was not measured. */
 const unknown = -1
@@ -62,7 +62,7 @@ export class SeriesTable {
     const victims = [...this.#series]
       .filter(([, { activeAtMs }]) => activeAtMs < atMs - minIdleMs)
       .sort(([, a], [, b]) => b.activeAtMs - a.activeAtMs)
-    const expired = victims.filter(([, { seenAtMs }]) => seenAtMs < atMs - historyMs)
+    const expired = victims.filter(([, { seenAtMs }]) => seenAtMs < atMs - trendRetentionMs)
     const omitted: Row[] = []
     for (const row of [...added.filter(isActive), ...added.filter((row) => !isActive(row))]) {
       if (this.#update(slot, atMs, row)) continue

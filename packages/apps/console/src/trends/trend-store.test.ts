@@ -9,12 +9,12 @@ import {
   outageFrame,
   type Row,
 } from './frame.ts'
-import { HistoryStore } from './history-store.ts'
-import { HistoryView } from './history-view.ts'
+import { TrendStore } from './trend-store.ts'
+import { TrendView } from './trend-view.ts'
 
 const startMs = 1_000_000 * coarse.stepMs
 
-function record(store: HistoryStore, step: number, fields: Partial<Frame>) {
+function record(store: TrendStore, step: number, fields: Partial<Frame>) {
   const atMs = startMs + step * fine.stepMs
   return store.record({ ...outageFrame(atMs), responses: 1, health: 'healthy', ...fields }, atMs)
 }
@@ -23,7 +23,7 @@ const rows = (count: number, row: (index: number) => Row) =>
   Array.from({ length: count }, (_, index) => row(index))
 
 it('summarizes a coarse step by the mean rate, the highest lag and the worst health', () => {
-  const store = new HistoryStore()
+  const store = new TrendStore()
   record(store, 0, { topics: [['a', 10, 0]], lags: [['a g', 3]] })
   record(store, 1, { topics: [['a', null, 0]], health: 'degraded', summary: 'Broker 2 is down.' })
   record(store, 2, {
@@ -33,11 +33,11 @@ it('summarizes a coarse step by the mean rate, the highest lag and the worst hea
     ],
     lags: [['a g', 1]],
   })
-  const view = new HistoryView(store, '24h', startMs)
+  const view = new TrendView(store, '24h', startMs)
   expect(view.total('', store.topics, ['a', 'b'], 0).values.at(-1)).toBe(15 + 2)
   expect(view.line('', store.lags, 'a g').values.at(-1)).toBe(3)
   expect(view.health()).toMatchObject([{ health: 'degraded', summary: 'Broker 2 is down.' }])
-  const details = new HistoryView(store, '15m', startMs + 2 * fine.stepMs)
+  const details = new TrendView(store, '15m', startMs + 2 * fine.stepMs)
   expect(details.total('', store.topics, ['a', 'b'], 0).values.slice(-4)).toEqual([
     null,
     10,
@@ -47,7 +47,7 @@ it('summarizes a coarse step by the mean rate, the highest lag and the worst hea
 })
 
 it('names the series beyond its limit, and replaces only those that are idle', () => {
-  const store = new HistoryStore()
+  const store = new TrendStore()
   const old = rows(maxSeries, (index) => [`old-${index}`, 1, 1])
   record(store, 0, { topics: old })
   const added: Row[] = [
@@ -57,7 +57,7 @@ it('names the series beyond its limit, and replaces only those that are idle', (
   expect(record(store, 1, { topics: [...added, ...old] })?.topics).toEqual(
     new Set(['busy', 'idle']),
   )
-  expect(new HistoryView(store, '1h', startMs + fine.stepMs).isPartial).toBe(true)
+  expect(new TrendView(store, '1h', startMs + fine.stepMs).isPartial).toBe(true)
 
   const later = record(store, 100, { topics: [...added, ['old-0', 0, 0], ...old.slice(1)] })
   expect(later?.topics).toEqual(new Set(['idle']))
@@ -69,7 +69,7 @@ it('names the series beyond its limit, and replaces only those that are idle', (
 it.each([10, 120, 249])(
   'keeps a frame in one record, with ever new names of length %i',
   (length) => {
-    const store = new HistoryStore()
+    const store = new TrendStore()
     for (const step of [0, 100, 101]) {
       const name = (index: number) => `${step}-${index}`.padEnd(length, 'x')
       const value = 123_456_789e9
@@ -89,16 +89,16 @@ it.each([10, 120, 249])(
 )
 
 it('keeps the rates of a step in which another console takes its first sample', () => {
-  const store = new HistoryStore()
+  const store = new TrendStore()
   record(store, 0, { topics: [['a', 10, 100]] })
   store.load({ ...outageFrame(startMs), responses: 1, topics: [['a', null, null]] }, startMs)
-  expect(new HistoryView(store, '15m', startMs).line('', store.topics, 'a').values.at(-1)).toBe(10)
+  expect(new TrendView(store, '15m', startMs).line('', store.topics, 'a').values.at(-1)).toBe(10)
 })
 
 it('does not summarize a topic as idle if its only records were not counted', () => {
-  const store = new HistoryStore()
+  const store = new TrendStore()
   const latest = () =>
-    new HistoryView(store, '24h', startMs).line('', store.topics, 'a').values.at(-1)
+    new TrendView(store, '24h', startMs).line('', store.topics, 'a').values.at(-1)
   record(store, 0, { topics: [['a', null, null]] })
   record(store, 1, { topics: [['a', 0, 0]] })
   expect(latest()).toBe(0)
