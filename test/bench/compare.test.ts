@@ -9,7 +9,7 @@ import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { isExtended } from '../support/run-length.ts'
 import { root } from '../support/sources.ts'
-import { baselineCommit, entryPointOf, hasHistory } from '../upgrades/installed-commit.ts'
+import { baselineCommit, entryPointOf, hasGitHistory } from '../upgrades/installed-commit.ts'
 
 const script = `${root}/packages/tools/bench/src/main.ts`
 const timeoutMs = 300_000
@@ -71,7 +71,7 @@ it('cleans up when it is interrupted', { timeout: timeoutMs }, async () => {
   expect(clustersIn(directory.path)).toEqual([])
 })
 
-describe.runIf(hasHistory)('with the Git history', () => {
+describe.runIf(hasGitHistory)('with the Git history', () => {
   beforeAll(() => entryPointOf(baselineCommit))
 
   it('compares with a commit', { timeout: timeoutMs }, async () => {

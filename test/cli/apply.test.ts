@@ -143,7 +143,7 @@ async function populate({ admin, registry, worker }: Platform): Promise<void> {
   ])
   await admin.quotas.alter({ user: 'alice', clientId: null }, { producer_byte_rate: 1_024 })
   await admin.quotas.alter({ clientId: 'batch' }, { request_percentage: 12.5 })
-  // A history with a gap, and with a version that the current level would reject.
+  // A subject with a gap, and with a version that the current level would reject.
   await registry('PUT /config', { compatibility: 'NONE' })
   for (const type of ['int', 'long', 'string'])
     await registry('POST /subjects/money/versions', { schema: record('Money', type) })

@@ -63,12 +63,12 @@ interface SnapshotInfo {
   readonly filesPerManifest: readonly number[]
 }
 
-const historyOf = (table: string): Promise<SnapshotInfo[]> => pyiceberg('history', table)
+const snapshotsOf = (table: string): Promise<SnapshotInfo[]> => pyiceberg('history', table)
 
 /** Each commit adds a snapshot and a manifest, so there are fewer only after expiry and a merge. */
-function isMaintained(history: readonly SnapshotInfo[]): boolean {
-  const { sequence = 0, filesPerManifest = [] } = history.at(-1) ?? {}
-  return history.length < sequence && filesPerManifest.length < sequence
+function isMaintained(lineage: readonly SnapshotInfo[]): boolean {
+  const { sequence = 0, filesPerManifest = [] } = lineage.at(-1) ?? {}
+  return lineage.length < sequence && filesPerManifest.length < sequence
 }
 
 const byId = (a: { id: number }, b: { id: number }) => a.id - b.id
@@ -100,7 +100,7 @@ it('PyIceberg reads every record once after faults, while it commits to the same
       if (ids.length > 0 && (++attempts % 3 === 1 || ids[0] === 0))
         await pyiceberg('append', table, [{ id: Math.min(ids[0] as number, 0) - 1, text: 'other' }])
       // The faults wait for a table with both writers, several partitions, a merge and an expiry.
-      isReady ||= Number(ids[0]) < 0 && ids.includes(300) && isMaintained(await historyOf(table))
+      isReady ||= Number(ids[0]) < 0 && ids.includes(300) && isMaintained(await snapshotsOf(table))
       return isReady ? ids.filter((id) => id >= 0) : []
     },
   })
@@ -111,7 +111,7 @@ it('PyIceberg reads every record once after faults, while it commits to the same
   const filtered = await pyiceberg('scan', table, 'id >= 95 and id < 105')
   expect(idsOf(filtered)).toEqual(range(95, 105))
   expect(filtered.files).toBeLessThan(all.files)
-  const foreign = (await historyOf(table)).filter(({ connector }) => connector === null)
+  const foreign = (await snapshotsOf(table)).filter(({ connector }) => connector === null)
   expect(foreign, "PyIceberg's snapshots remain").toHaveLength(-Number(ids[0]))
 })
 
@@ -217,7 +217,7 @@ it("keeps another engine's imported files, deletes and specs through merges and 
   await put([8, 9, 10], { n: 2 ** 40, added: 'x' })
   expect(idsOf(await pyiceberg('scan', table))).toEqual([0, 1, 3, 4, 5, 6, 7, 8, 9, 10])
   expect(idsOf(await pyiceberg('scan', table, 'n = 1'))).toEqual([5, 6, 7])
-  expect((await historyOf(table)).at(-1)?.filesPerManifest).toContain(3)
+  expect((await snapshotsOf(table)).at(-1)?.filesPerManifest).toContain(3)
   await pyiceberg('delete', table, 'id = 8')
   await put([11, 12], { n: 2 ** 40 })
   expect(idsOf(await pyiceberg('scan', table, 'id > 7'))).toEqual([9, 10, 11, 12])
@@ -379,7 +379,7 @@ it("Iceberg's Java library reads a copy, and its compaction cannot undo a delete
   for (const [index, peer] of [java, pyiceberg].entries()) {
     lake.overtakeCommit(() => peer('maintain', table))
     await change(14 + index, { id: 16 + index, region: 'moved' })
-    const writers = (await historyOf(table)).map(({ connector }) => connector !== null)
+    const writers = (await snapshotsOf(table)).map(({ connector }) => connector !== null)
     expect(writers, "the engine's snapshot, and then the sink's").toEqual([false, true])
   }
 })

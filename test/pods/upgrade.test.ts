@@ -6,7 +6,7 @@ import { expect } from 'vitest'
 import { commandsOf } from '../support/guide-examples.ts'
 import { run } from '../support/run.ts'
 import { root } from '../support/sources.ts'
-import { baselineCommit, hasHistory } from '../upgrades/installed-commit.ts'
+import { baselineCommit, hasGitHistory } from '../upgrades/installed-commit.ts'
 import { image, imageValues, previousImage } from './context.ts'
 import { type Release, useRelease } from './release.ts'
 
@@ -21,7 +21,7 @@ async function installPrevious(release: Release): Promise<void> {
 }
 
 function missing(): string | undefined {
-  if (!hasHistory) return `the Git history does not reach commit ${baselineCommit}`
+  if (!hasGitHistory) return `the Git history does not reach commit ${baselineCommit}`
   return previousImage
     ? undefined
     : `NARU_POD_PREVIOUS_IMAGE does not name ${baselineCommit}'s image`

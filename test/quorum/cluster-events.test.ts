@@ -1,4 +1,4 @@
-// `naru events` reads the cluster's event history from any voter, and survives the failure of the
+// `naru events` reads the cluster's timeline from any voter, and survives the failure of the
 // controller or of the serving broker.
 
 import { connect } from '@naru/client'
@@ -87,13 +87,13 @@ it('lists fencing and leader elections in order after the controller is killed',
   expect(election.text).toBe(`leader ${leaderId}, previously ${controller.id}, epoch 1`)
 
   await controller.start()
-  const history = await eventually('the old controller rejoins every ISR', async () => {
+  const timeline = await eventually('the old controller rejoins every ISR', async () => {
     const events = await eventsAt(survivor.bootstrap)
     const expansions = events.slice(fenced.length).filter(({ event }) => event === 'isrExpanded')
     return expansions.length === 3 ? events : undefined
   })
-  expect(history.slice(0, fenced.length)).toEqual(fenced)
-  const later = history.slice(fenced.length).filter(isBrokerEvent)
+  expect(timeline.slice(0, fenced.length)).toEqual(fenced)
+  const later = timeline.slice(fenced.length).filter(isBrokerEvent)
   expect(later.map(({ event }) => event)).toEqual([
     'brokerRegistered',
     'brokerUnfenced',
@@ -101,24 +101,24 @@ it('lists fencing and leader elections in order after the controller is killed',
     'isrExpanded',
     'isrExpanded',
   ])
-  const indexes = history.map(({ index }) => BigInt(index))
+  const indexes = timeline.map(({ index }) => BigInt(index))
   expect(indexes).toEqual(indexes.toSorted((a, b) => (a < b ? -1 : 1)))
-  expect(history[0]).toMatchObject({ event: 'featureChanged', cause: 'new cluster' })
-  const times = history.map(({ time }) => Date.parse(time))
+  expect(timeline[0]).toMatchObject({ event: 'featureChanged', cause: 'new cluster' })
+  const times = timeline.map(({ time }) => Date.parse(time))
   expect(times.every((time) => time > killedMs - 600_000 && time <= Date.now())).toBe(true)
 
-  // Every voter has the same history, including the restarted one.
+  // Every voter has the same timeline, including the restarted one.
   for (const { bootstrap } of cluster.brokers) {
     await eventually('the same events', async () => {
       // A busy machine may add further events.
-      const events = (await eventsAt(bootstrap)).slice(0, history.length)
-      return JSON.stringify(events) === JSON.stringify(history) ? true : undefined
+      const events = (await eventsAt(bootstrap)).slice(0, timeline.length)
+      return JSON.stringify(events) === JSON.stringify(timeline) ? true : undefined
     })
   }
   await cluster.killAll()
   await cluster.startAll()
   const stored = await eventsAt(survivor.bootstrap)
-  expect(stored.slice(0, history.length)).toEqual(history)
+  expect(stored.slice(0, timeline.length)).toEqual(timeline)
   const lines = (await naru(['events', '-b', survivor.bootstrap])).stdout.split('\n')
   expect(lines).toContainEqual(
     expect.stringMatching(
@@ -147,8 +147,8 @@ it('--follow fails over to another voter', async () => {
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line) as EventItem)
-  const history = await eventsAt(second.bootstrap)
-  expect(streamed).toEqual(history.slice(0, streamed.length))
+  const timeline = await eventsAt(second.bootstrap)
+  expect(streamed).toEqual(timeline.slice(0, streamed.length))
 })
 
 it('reads from a voter when bootstrapped at an observer, and fails if no voter serves gRPC', async () => {

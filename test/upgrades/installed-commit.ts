@@ -7,7 +7,7 @@ import { root } from '../support/sources.ts'
 export { baselineCommit }
 
 /** False in a source archive or a shallow clone. */
-export const hasHistory =
+export const hasGitHistory =
   spawnSync('git', ['-C', root, 'cat-file', '-e', baselineCommit]).status === 0
 
 /** Returns the commit's `naru start`. Installs it in the cache of `npm run bench -- compare`. */

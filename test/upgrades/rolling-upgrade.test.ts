@@ -13,7 +13,7 @@ import { naru } from '../support/naru.ts'
 import { auditRecords } from '../support/record-audit.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
 import { isExtended } from '../support/run-length.ts'
-import { baselineCommit, entryPointOf, hasHistory } from './installed-commit.ts'
+import { baselineCommit, entryPointOf, hasGitHistory } from './installed-commit.ts'
 
 const topic = 'orders'
 const partitions = 3
@@ -35,7 +35,7 @@ let baseline: readonly string[]
 const current = undefined
 
 beforeAll(async () => {
-  if (hasHistory) baseline = await entryPointOf(baselineCommit)
+  if (hasGitHistory) baseline = await entryPointOf(baselineCommit)
 })
 
 /** Writes one aborted and one committed record to a partition that `leader` leads. */
@@ -117,7 +117,7 @@ async function startGroupMember(bootstrap: string): Promise<Set<string> & AsyncD
   return Object.assign(seen, { [Symbol.asyncDispose]: () => consumer.disconnect() })
 }
 
-it.runIf(hasHistory)(
+it.runIf(hasGitHistory)(
   'rolls forward, back and forward under load, with a queue and a tiered topic',
   async () => {
     await using cluster = await prepareCluster({ settings })

@@ -31,7 +31,7 @@ export function checkCompatibility(
     (direction) => level.startsWith(direction) || level.startsWith('FULL'),
   )
   const versions = [...previous.entries()].slice(level.endsWith('_TRANSITIVE') ? 0 : -1)
-  const total = new Budget(limits.maxStepsPerHistory)
+  const total = new Budget(limits.maxStepsPerSubject)
   for (const [previousIndex, other] of versions.reverse()) {
     const incompatibilities = directions.flatMap((direction) => {
       const isReader = direction === 'BACKWARD'

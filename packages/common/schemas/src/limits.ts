@@ -7,7 +7,7 @@ export const limits = {
   maxNameLength: 1024,
   maxDepth: 256,
   maxSteps: 2_000_000,
-  maxStepsPerHistory: 10_000_000,
+  maxStepsPerSubject: 10_000_000,
   maxIncompatibilities: 100,
 } as const
 

@@ -1,5 +1,5 @@
 /**
- * The voter set history. A change takes effect when appended and is reverted if its entry is
+ * The successive voter sets. A change takes effect when appended and is reverted if its entry is
  * truncated (Raft thesis §4.1), so every set in the log is retained.
  */
 import { assert } from '@naru/base'

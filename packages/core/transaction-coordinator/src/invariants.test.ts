@@ -77,7 +77,11 @@ function run(firstEpoch: number, steps: readonly Step[]) {
     coordinator.finishMarkers()
   }
   const acknowledged = requests.filter(({ reply }) => reply.outcome === 'ok')
-  return { history: coordinator.history as Transaction[], markers: [...markers], acknowledged }
+  return {
+    storedStates: coordinator.storedStates as Transaction[],
+    markers: [...markers],
+    acknowledged,
+  }
 }
 
 it('every transaction ends with one durable outcome, in all its partitions', () => {
@@ -86,15 +90,15 @@ it('every transaction ends with one durable outcome, in all its partitions', () 
     fc.constantFrom(0, maxProducerEpoch - 2),
     steps,
     (firstEpoch, steps) => {
-      const { history, markers, acknowledged } = run(firstEpoch, steps)
-      history.reduce((before, after) => {
+      const { storedStates, markers, acknowledged } = run(firstEpoch, steps)
+      storedStates.reduce((before, after) => {
         expect(successors[before.state]).toContain(after.state)
         expect(rank(after)).toBeGreaterThanOrEqual(rank(before))
         if (isPrepared(after)) expect(after.partitions).toEqual(before.partitions)
         return after
       })
-      expect(history.at(-1)?.state).toMatch(/Empty|Complete/)
-      const decisions = history.filter(isPrepared)
+      expect(storedStates.at(-1)?.state).toMatch(/Empty|Complete/)
+      const decisions = storedStates.filter(isPrepared)
       for (const marker of markers) expect(decisions).toContainEqual(marker)
       for (const decision of decisions) expect(markers).toContainEqual(decision)
       for (const { action, sender, amount, reply } of acknowledged) {

@@ -43,7 +43,7 @@ const step = fc.record({
   amount: fc.nat(30),
 })
 
-it('the shares add up to the size of the transaction state after any history', () => {
+it('the shares add up to the size of the transaction state after any sequence of operations', () => {
   const property = fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
     const coordinator = new Harness()
     const shares = () => principals.map((principal) => coordinator.sizeBytes(principal))
@@ -58,7 +58,7 @@ it('the shares add up to the size of the transaction state after any history', (
       else if (action === 'markers') coordinator.finishMarkers()
       else if (action === 'wait') coordinator.advance((amount * timeoutMs) / 20)
       else coordinator.failOver()
-      const latest = new Map(coordinator.history.map((each) => [each!.transactionalId, each!]))
+      const latest = new Map(coordinator.storedStates.map((each) => [each!.transactionalId, each!]))
       const bytes = latest.values().reduce((total, each) => total + sizeOf(each), 0)
       expect(shares().reduce((total, share) => total + share)).toBe(bytes)
       expect(Math.min(...shares())).toBeGreaterThanOrEqual(0)

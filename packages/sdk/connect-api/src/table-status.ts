@@ -24,7 +24,7 @@ export type TableStatus =
   | { readonly state: 'LOADING' | 'FOLLOWING' }
   | ({ readonly state: 'SET_ASIDE' } & TableProblem)
 
-/** A point in the history of a source table. Versions never fall within a partition. */
+/** A point in the life of a source table. Versions never fall within a partition. */
 export interface TableRevision {
   /** Distinguishes the tables of one name in several sources. */
   readonly server: string

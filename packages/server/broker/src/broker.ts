@@ -3,7 +3,7 @@
 import {
   BrokerConfigs,
   BrokerHealth,
-  PartitionHistory,
+  PartitionChangeTracker,
   serveRestartProblems,
   serveRetentionWarnings,
   serveSymptoms,
@@ -136,10 +136,10 @@ async function startNode(options: BrokerContext, components: BrokerComponents): 
   const schemas = await createSchemaValidator(options, disposables)
   const { storage, identity } = await acquireStorage(options, disposables)
   const http = await startHttpListener(options, disposables)
-  const history = new PartitionHistory()
+  const changeTracker = new PartitionChangeTracker()
   const stamps = await StorageStamps.open(options, identity.directoryId)
   disposables.defer(() => stamps.onClosed())
-  const hooks = metadataHooks(options, components, { history, stamps })
+  const hooks = metadataHooks(options, components, { changeTracker, stamps })
   const metadata = disposables.use(await openMetadata(options, identity, hooks))
   components.metadata = metadata
   disposables.use(stamps)
@@ -159,7 +159,7 @@ async function startNode(options: BrokerContext, components: BrokerComponents): 
   components.role = role
   const addresses = isController
     ? { listeners: [], grpc: undefined, http }
-    : await startBroker(options, { ...node, directoryId, components, schemas, history, http })
+    : await startBroker(options, { ...node, directoryId, components, schemas, changeTracker, http })
 
   const stop = disposables.move()
   return {
@@ -182,14 +182,14 @@ type BrokerDependencies = Parameters<typeof startPartitions>[2] & {
   readonly metadata: MetadataRuntime
   /** The id of the metadata directory. */
   readonly directoryId: string
-  readonly history: PartitionHistory
+  readonly changeTracker: PartitionChangeTracker
   readonly http: BoundAddresses['http']
 }
 
 /** Starts what a dedicated controller lacks: the replicas, the coordinators and the client APIs. */
 async function startBroker(
   options: BrokerContext,
-  { metadata, directoryId, history, http, ...dependencies }: BrokerDependencies,
+  { metadata, directoryId, changeTracker, http, ...dependencies }: BrokerDependencies,
 ): Promise<BoundAddresses> {
   const { fileSystem, logger, health, metrics, operations } = options
   const { components, disposables, storage, stamps } = dependencies
@@ -208,7 +208,7 @@ async function startBroker(
     metadata,
     storage,
     health,
-    history,
+    changeTracker,
   })
   components.watches = services.watches
   const directories = [...services.directories.values()]
@@ -299,7 +299,7 @@ async function startClientListeners(
 function metadataHooks(
   { config, policy, security, health, metrics, operations }: BrokerContext,
   components: BrokerComponents,
-  { history, stamps }: { history: PartitionHistory; stamps: StorageStamps },
+  { changeTracker, stamps }: { changeTracker: PartitionChangeTracker; stamps: StorageStamps },
 ): Parameters<typeof openMetadata>[2] {
   return {
     localStamp: stamps,
@@ -308,7 +308,7 @@ function metadataHooks(
     },
     configDefault: (name) => defaultTopicConfig(config.topicDefaults, name),
     onEvents: (events) => {
-      history.record(events)
+      changeTracker.record(events)
       metrics.onEvents(events)
       components.groups?.onEvents(events)
       components.shareCoordinators?.onEvents(events)

@@ -6,7 +6,7 @@ import {
   EventWatches,
   MetadataWatches,
   PartitionAdmin,
-  type PartitionHistory,
+  type PartitionChangeTracker,
   StorageAdmin,
   servePartitionDamage,
   Topics,
@@ -28,7 +28,7 @@ interface Dependencies extends PartitionComponents {
   readonly storage: BrokerStorage
   readonly logDirs: LogDirAdmin
   readonly health: BrokerHealth
-  readonly history: PartitionHistory
+  readonly changeTracker: PartitionChangeTracker
 }
 
 /** The protocol-independent components behind the Kafka and gRPC APIs. */
@@ -49,7 +49,8 @@ export function createServices(
   { config, clock, random, logger, fileSystem, operations, objectStore }: BrokerContext,
   dependencies: Dependencies,
 ): Services {
-  const { metadata, partitions, history, topicConfigs, markers, logDirs, storage } = dependencies
+  const { metadata, partitions, changeTracker, topicConfigs, markers, logDirs, storage } =
+    dependencies
   const logEnds = new ReplicaLogEnds({ metadata, operations, partitions })
   serveHandovers(operations, partitions)
   const directories = [...dependencies.directories.values()]
@@ -73,7 +74,7 @@ export function createServices(
       metadata,
       logEnds: (replicas) => fetchCandidates(operations, replicas),
       damageOf: servePartitionDamage(config.nodeId, operations, repairs),
-      history,
+      changeTracker,
       topicConfigs,
       partitions,
     }),

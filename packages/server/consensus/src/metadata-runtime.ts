@@ -140,7 +140,7 @@ export class MetadataRuntime implements AsyncDisposable {
     return this.#node.term
   }
 
-  /** The cluster event history. Undefined on a node that stores no events. */
+  /** The timeline of cluster events. Undefined on a node that stores no events. */
   get timeline() {
     return this.#node.timeline
   }

@@ -81,7 +81,7 @@ export class MetadataStateMachine implements StateMachine {
     return this.#followedIndex
   }
 
-  /** Logs the events of later entries. Called after startup, which replays the history. */
+  /** Logs the events of later entries. Called after startup, which replays the earlier entries. */
   startLogging(logger: Logger): void {
     this.#logger = logger
   }

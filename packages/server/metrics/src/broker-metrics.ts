@@ -55,7 +55,7 @@ export class BrokerMetrics implements AsyncDisposable {
     this.scrape = memoize(options.clock, scrapeMaxAgeMs, () => this.#scrape())
   }
 
-  /** Called once the metadata has caught up. Earlier events are a replay of history. */
+  /** Called once the metadata has caught up. Earlier events are replayed. */
   attachMetadata(metadata: ClusterSources['metadata']): void {
     this.#metadata = new MetadataMetrics(this.#options.nodeId, metadata)
   }

@@ -14,7 +14,7 @@ import { closeConnection } from './handler.ts'
 import { InFlightRequests } from './in-flight-requests.ts'
 import { prepareLogin } from './login-dispatch.ts'
 import { Mute } from './mute.ts'
-import { ConnectionHistory, type RequestClasses, type RequestOutline } from './request-classes.ts'
+import { ConnectionCost, type RequestClasses, type RequestOutline } from './request-classes.ts'
 import { RequestReader } from './request-reader.ts'
 import { type ResponseResources, ResponseWriter } from './response-writer.ts'
 
@@ -53,7 +53,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
   readonly #requests: InFlightRequests
   readonly #writer: ResponseWriter
   readonly #mute: Mute
-  readonly #history = new ConnectionHistory()
+  readonly #cost = new ConnectionCost()
   readonly #unwatch: () => void
   #state: State = 'open'
   #isPaused = false
@@ -180,14 +180,14 @@ export class Connection implements MemoryHolder<MemoryKind> {
   /** Unless the connection may use the event loop now, makes it wait for a turn. */
   #mayRun(request: RequestOutline): boolean {
     if (this.#isDeferred) return false
-    const slicer = this.#options.classes.slicerOf(request, this.#history)
+    const slicer = this.#options.classes.slicerOf(request, this.#cost)
     if (!slicer.shouldYield()) return true
     this.#isDeferred = true
     slicer.defer(() => {
       this.#isDeferred = false
       this.#startRequests()
       this.#read()
-    }, this.#history.recordTurn)
+    }, this.#cost.recordTurn)
     return false
   }
 
@@ -207,7 +207,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
   #acceptNext(): boolean {
     const { dispatcher, session, login } = this.#options
     const { frame, reservation } = this.#reader.take()
-    this.#history.recordRequest()
+    this.#cost.recordRequest()
     try {
       const sasl = login && prepareLogin(login, frame)
       this.#requests.add(sasl ?? dispatcher.prepare(frame, session), reservation)

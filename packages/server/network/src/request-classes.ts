@@ -19,7 +19,7 @@ const latestTurnWeight = 1 / 4
 const setupRequests = 8
 
 /** What a connection has cost recently. */
-export class ConnectionHistory {
+export class ConnectionCost {
   #requestCount = 0
   #averageTurnMs = 0
 
@@ -54,7 +54,7 @@ export class RequestClasses {
     this.#clock = clock
   }
 
-  slicerOf({ apiKey, frameBytes }: RequestOutline, { costLevel }: ConnectionHistory): TimeSlicer {
+  slicerOf({ apiKey, frameBytes }: RequestOutline, { costLevel }: ConnectionCost): TimeSlicer {
     const api = Math.min(apiKey, maxApiKey)
     const size = levelOf(frameBytes / minFrameBytes)
     const key = (api * levelCount + size) * (levelCount + 1) + costLevel

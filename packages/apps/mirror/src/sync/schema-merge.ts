@@ -28,7 +28,7 @@ export class SchemaLog {
   /** The latest record of each key, in offset order. Keys are normalized. */
   readonly entries = new Map<string, Entry>()
   /** `KEY/ID` for every id that a subject version has had. */
-  readonly history = new Set<string>()
+  readonly everRegistered = new Set<string>()
 
   /** Ignores malformed records, as a registry does. */
   apply(record: StoreRecord, offset: bigint): void {
@@ -43,7 +43,7 @@ export class SchemaLog {
     const key = JSON.stringify([keytype, subject, version, rest])
     this.entries.delete(key)
     this.entries.set(key, { record, offset, isSupported, name, schema })
-    if (schema !== undefined) this.history.add(`${key}/${schema.id}`)
+    if (schema !== undefined) this.everRegistered.add(`${key}/${schema.id}`)
   }
 
   get hasUnsupportedRecords(): boolean {
@@ -61,7 +61,7 @@ export function mergeSchemas(source: SchemaLog, target: SchemaLog, from: bigint)
   return [...source.entries].flatMap(([key, { record, offset, name, schema }]) => {
     const current = target.entries.get(key)
     if (offset < from || record.value === (current?.record.value ?? null)) return []
-    const isLocal = current?.schema && !source.history.has(`${key}/${current.schema.id}`)
+    const isLocal = current?.schema && !source.everRegistered.has(`${key}/${current.schema.id}`)
     if (schema === undefined) return isLocal && from === 0n ? [] : record
     if (byId.get(schema.id)?.every(({ content }) => content !== schema.content))
       throw new Error(`Schema id ${schema.id} stands for another schema on the target`)

@@ -23,7 +23,7 @@ it.each([
       analyze('check', {
         config: { level: 'FULL' },
         source: { schemaType, schema: after },
-        history: [{ schemaType, schema: before, version: 1 }],
+        priorVersions: [{ schemaType, schema: before, version: 1 }],
       }),
     )
   },

@@ -55,7 +55,7 @@ export async function withAnalysis<T>(
     const known = results.size > 0 ? results.get(keyOf(name, input)) : undefined
     if (known !== undefined) return known
     if ('source' in input) preloadLibraries(input.source)
-    if ('history' in input) input.history.forEach(preloadLibraries)
+    if ('priorVersions' in input) input.priorVersions.forEach(preloadLibraries)
     try {
       return withTimeout(name, inlineTimeoutMs, () => tasks[name](input as never))
     } catch (error) {

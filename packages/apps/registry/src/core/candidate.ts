@@ -28,7 +28,7 @@ export interface SchemaRequest extends Contract {
 
 /** With the rest of its record, a schema fits into Kafka's default `max.message.bytes`. */
 const maxSchemaBytes = 1_000_000
-/** How much of a subject's history one request parses to find a version in another spelling. */
+/** How much of a subject's schemas one request parses to find a version in another spelling. */
 const maxSearchBytes = 1 << 20
 
 /** Each stored version is parsed for comparison at most once. */
@@ -117,16 +117,16 @@ export class Candidate {
     return this.#equivalents.find((entry) => candidates.has(entry))
   }
 
-  /** Describes each violation of the subject's config. `history` is oldest first. */
+  /** Describes each violation of the subject's config. `priorVersions` is oldest first. */
   incompatibilities(
     contract: Contract,
-    history = visible(this.#state.versions(this.#subject)),
+    priorVersions = visible(this.#state.versions(this.#subject)),
   ): string[] {
     const config = effectiveConfig(this.#state, this.#subject)
     const { compatibilityLevel: level, compatibilityPolicy: policy, compatibilityGroup } = config
-    const problems = config.validateFields ? this.#reservations(contract, history.at(-1)) : []
+    const problems = config.validateFields ? this.#reservations(contract, priorVersions.at(-1)) : []
     const groupOf = (of: Contract) => compatibilityGroup && propertyOf(of, compatibilityGroup)
-    const versions = history
+    const versions = priorVersions
       .filter((entry) => groupOf(entry) === groupOf(contract))
       .slice(level.endsWith('_TRANSITIVE') ? 0 : -1)
       .filter((entry) => !this.#hasText(entry))
@@ -135,7 +135,7 @@ export class Candidate {
     const conflicts = this.#analyze('check', {
       config: { level, policy },
       source: this.#source(),
-      history: versions.map((entry) => ({
+      priorVersions: versions.map((entry) => ({
         ...resolver.storedSource(entry),
         version: entry.version,
       })),
@@ -202,7 +202,7 @@ export class Candidate {
         : [],
     )
     if (batch.length === 0) return
-    const forms = this.#analyze('forms', { history: batch.map(({ source }) => source) })
+    const forms = this.#analyze('forms', { priorVersions: batch.map(({ source }) => source) })
     for (const [index, { entry }] of batch.entries()) storedForms.set(entry, forms[index] as Forms)
   }
 }

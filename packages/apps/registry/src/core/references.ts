@@ -6,7 +6,7 @@ import type { Reference, SchemaContent, SchemaVersion, SubjectVersion } from './
 import { resolveAlias } from './queries.ts'
 import type { RegistryState } from './state.ts'
 
-/** Bounds the work of one request, which may parse a long history with many references. */
+/** Bounds the work of one request, which may parse many versions with many references. */
 const maxResolvedBytes = 16 << 20
 const overheadBytes = 64
 

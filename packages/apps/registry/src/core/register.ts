@@ -51,16 +51,18 @@ export function register(
   return { changes, result: value }
 }
 
-/** Validates a schema, and describes why it cannot follow `history` or its subject's versions. */
+/**
+ * Validates a schema, and describes why it cannot follow `priorVersions` or its subject's versions.
+ */
 export function checkSchema(
   state: RegistryState,
   analyze: Analyze,
   request: SchemaRequest,
-  history?: SchemaVersion[],
+  priorVersions?: SchemaVersion[],
 ): string[] {
   const candidate = new Candidate(state, analyze, request)
   candidate.validate()
-  return candidate.incompatibilities(inheritedContract(state, request), history)
+  return candidate.incompatibilities(inheritedContract(state, request), priorVersions)
 }
 
 function newVersion(

@@ -49,13 +49,17 @@ export const tasks = {
     return formatSchema(parseSchema(source), format)
   },
 
-  forms({ history }: { history: SchemaSource[] }): Forms[] {
-    return history.map(formsOf)
+  forms({ priorVersions }: { priorVersions: SchemaSource[] }): Forms[] {
+    return priorVersions.map(formsOf)
   },
 
-  check(input: { config: CompatibilityConfig; source: SchemaSource; history: StoredSource[] }) {
-    const { config, source, history } = input
-    return checkCompatibility(config, parseSchema(source), history.map(parseStored))
+  check(input: {
+    config: CompatibilityConfig
+    source: SchemaSource
+    priorVersions: StoredSource[]
+  }) {
+    const { config, source, priorVersions } = input
+    return checkCompatibility(config, parseSchema(source), priorVersions.map(parseStored))
   },
 }
 

@@ -48,9 +48,9 @@ export function addCompatibilityRoutes(app: HttpApp, registry: Registry): void {
         const target = parseSubjectVersion(request.params)
         const entry = findVersion(state, target)
         if (!entry && target.version !== latestVersion) throw errors.versionNotFound(target.version)
-        const history = entry ? [entry] : []
+        const priorVersions = entry ? [entry] : []
         return verdict(
-          checkSchema(state, analyze, parseSchemaRequest(request), history),
+          checkSchema(state, analyze, parseSchemaRequest(request), priorVersions),
           request.query,
         )
       }),

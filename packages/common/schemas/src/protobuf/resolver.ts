@@ -66,7 +66,7 @@ export function fieldParameter({ options }: MessageField, key: string): string |
 
 class Resolver {
   readonly #symbols: Symbols
-  readonly #budget = new Budget(limits.maxStepsPerHistory)
+  readonly #budget = new Budget(limits.maxStepsPerSubject)
   readonly #messages = new Map<string, MessageType>()
   readonly #enums = new Map<string, EnumType>()
 

@@ -47,12 +47,12 @@ it('expires exactly the own snapshots that no rule retains, and whose ancestors 
   fc.assert(
     fc.property(tables, ({ table, maxAgeMs, minCount }) => {
       const refs = Object.values(table.refs)
-      const historyOf = (id: number | bigint | undefined): Snapshot[] => {
+      const ancestorsOf = (id: number | bigint | undefined): Snapshot[] => {
         const snapshot = table.snapshots[Number(id)]
-        return snapshot ? [snapshot, ...historyOf(snapshot['parent-snapshot-id'])] : []
+        return snapshot ? [snapshot, ...ancestorsOf(snapshot['parent-snapshot-id'])] : []
       }
       const depthIn = (branch: SnapshotRef, snapshot: Snapshot) =>
-        branch.type === 'branch' ? historyOf(branch['snapshot-id']).indexOf(snapshot) : -1
+        branch.type === 'branch' ? ancestorsOf(branch['snapshot-id']).indexOf(snapshot) : -1
       const isRetained = (snapshot: Snapshot) => {
         const ageMs = nowMs - snapshot['timestamp-ms']
         const branches = refs.filter((each) => depthIn(each, snapshot) >= 0)
@@ -66,7 +66,9 @@ it('expires exactly the own snapshots that no rule retains, and whose ancestors 
         )
       }
       expect(expiredSnapshots(table, 'sink', nowMs)).toEqual(
-        table.snapshots.filter((snapshot) => !historyOf(snapshot['snapshot-id']).some(isRetained)),
+        table.snapshots.filter(
+          (snapshot) => !ancestorsOf(snapshot['snapshot-id']).some(isRetained),
+        ),
       )
     }),
   )

@@ -127,12 +127,12 @@ export async function removedFiles(
 ): Promise<string[]> {
   const { metadata } = table
   if (!isEnabled(metadata.properties, 'gc.enabled')) return []
-  const history = [...expired, ...metadata.snapshots].sort(bySequence)
+  const lineage = [...expired, ...metadata.snapshots].sort(bySequence)
   const files: string[] = []
   for (const snapshot of expired) {
     if (snapshot.summary?.['operation'] !== 'overwrite') continue
     const descendants = new Set<SnapshotId | undefined>()
-    for (const { 'snapshot-id': id, 'parent-snapshot-id': parent } of history)
+    for (const { 'snapshot-id': id, 'parent-snapshot-id': parent } of lineage)
       if (parent === snapshot['snapshot-id'] || descendants.has(parent)) descendants.add(id)
     if (!metadata.snapshots.every((each) => descendants.has(each['snapshot-id']))) continue
     for (const manifest of await table.manifestsOf(snapshot)) {

@@ -340,7 +340,7 @@ describe('maintenance', () => {
     expect(await harness.idsOf()).toEqual([0])
   })
 
-  it("keeps another connector's snapshot, its files, and the history that follows it", async () => {
+  it("keeps another connector's snapshot, its files, and the snapshots that follow it", async () => {
     const harness = new Harness(eager)
     harness.produce([{ id: 0 }], 1)
     await (await harness.start([1], 'other')).poll()

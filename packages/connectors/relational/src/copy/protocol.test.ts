@@ -193,8 +193,8 @@ const action = fc.oneof(
 it.each(['marks', 'a draft'])(
   'a copy with %s has every lasting row after each step, and ends equal to its source',
   (method) => {
-    const history = fc.array(fc.tuple(action, fc.nat(14)), { maxLength: 120, size: 'max' })
-    const property = fc.property(history, (steps) => {
+    const scenario = fc.array(fc.tuple(action, fc.nat(14)), { maxLength: 120, size: 'max' })
+    const property = fc.property(scenario, (steps) => {
       const source = new Source()
       const sink = new Sink(source.logs, method === 'a draft')
       for (const id of ids) source.write(id)

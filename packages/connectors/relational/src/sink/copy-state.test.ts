@@ -153,10 +153,10 @@ describe('a copy', () => {
   it('equals its source for any order of partitions, batch ends and redeliveries', () => {
     const rowOps = ['write', 'write', 'write', 'read', 'delete', 'tombstone'] as const
     const op = fc.constantFrom(...rowOps, 'truncate', 'add', 'drop', 'retype', 'rekey')
-    const history = fc.array(fc.tuple(op, fc.nat(5)), { maxLength: 30, size: 'max' })
+    const scenario = fc.array(fc.tuple(op, fc.nat(5)), { maxLength: 30, size: 'max' })
     const delivery = fc.record({ partition: fc.nat(2), size: fc.nat(4), rewind: fc.nat(12) })
     const property = fc.property(
-      history,
+      scenario,
       fc.array(delivery, { maxLength: 30, size: 'max' }),
       (ops, deliveries) => {
         const source = new Source()

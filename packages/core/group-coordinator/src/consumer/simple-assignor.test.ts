@@ -53,9 +53,9 @@ function expectBalanced(members: Subscriptions, sizes: Counts, targets: Targets)
 }
 
 it('balances each topic among its subscribers, whatever the previous assignment', () => {
-  const history = fc.array(fc.tuple(subscriptions, counts), { minLength: 1, maxLength: 5 })
+  const scenario = fc.array(fc.tuple(subscriptions, counts), { minLength: 1, maxLength: 5 })
   fc.assert(
-    fc.property(history, (steps) => {
+    fc.property(scenario, (steps) => {
       let targets: Targets = new Map()
       for (const [members, sizes] of steps) {
         targets = assign(members, sizes, targets)

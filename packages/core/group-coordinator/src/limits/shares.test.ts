@@ -112,7 +112,7 @@ it('the shares add up to the size of the state, and are free again once it is go
     measure(harness).reduce((sum, { bytes }) => sum + bytes, 0)
   const reference = flood(setUp(), alice)
   const property = fc.property(fc.array(step, { maxLength: 15, size: 'max' }), (steps) => {
-    // The history is too short to fill a share, so it yields the same state without principals.
+    // The scenario is too short to fill a share, so it yields the same state without principals.
     const [shared, unshared] = [setUp(), setUp()]
     for (const [index, { action, groupId, principal }] of steps.entries()) {
       for (const harness of [shared, unshared]) {

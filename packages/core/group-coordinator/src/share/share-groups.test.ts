@@ -287,7 +287,7 @@ describe('an empty share group', () => {
   })
 })
 
-it('restores the same groups from any history, with or without compaction', () => {
+it('restores the same groups from any sequence of operations, with or without compaction', () => {
   const memberId = fc.constantFrom('a', 'b', 'c')
   const step = fc.oneof(
     memberId.map((id) => (harness: ShareHarness) => harness.send({ memberId: id, rackId: id })),

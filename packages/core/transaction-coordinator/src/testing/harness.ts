@@ -39,12 +39,12 @@ export class Harness {
   #core = this.#load()
 
   /** The committed states, in order. */
-  get history(): (Transaction | null)[] {
+  get storedStates(): (Transaction | null)[] {
     return this.log.map((record) => decode(record).transaction)
   }
 
   get stored(): Transaction | null | undefined {
-    return this.history.at(-1)
+    return this.storedStates.at(-1)
   }
 
   sizeBytes(owner?: string): number {

@@ -163,7 +163,7 @@ export class CompactedTopic implements AsyncDisposable {
     return this.#nextLookup
   }
 
-  /** A recreated topic has another history, which must not be merged with the caller's state. */
+  /** A recreated topic has other records, which must not be merged with the caller's state. */
   async #checkTopicId(): Promise<void> {
     const { topicId } = await this.#context.client.topic(this.name, { create: false })
     if (topicId === this.#topicId) return

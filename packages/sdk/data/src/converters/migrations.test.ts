@@ -22,7 +22,7 @@ function converterOf({ client }: FakeRegistry, schemaType: SchemaType, followMig
   return new RegistryConverter(client, { schemaType, isKey: false, followMigrations })
 }
 
-const history: Columns[] = [
+const revisions: Columns[] = [
   { id },
   { id, a: [{ type: 'string', optional: true }, 'added'] },
   { id, a: text('not null') },
@@ -37,7 +37,7 @@ describe.each(['AVRO', 'JSON', 'PROTOBUF'] as const)('%s', (schemaType) => {
   it('follows every migration under the default compatibility', async () => {
     const registry = new FakeRegistry()
     const written = []
-    for (const data of history.map((columns) => row(columns))) {
+    for (const data of revisions.map((columns) => row(columns))) {
       const bytes = await converterOf(registry, schemaType).serialize('t', data)
       // The id is part of the bytes that select a key's partition.
       expect(await converterOf(registry, schemaType).serialize('t', data)).toEqual(bytes)

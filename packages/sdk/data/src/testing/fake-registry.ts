@@ -53,9 +53,11 @@ export class FakeRegistry {
     const groupOf = ({ metadata }: Schema) =>
       metadata?.properties?.[this.config?.compatibilityGroup ?? '']
     const parse = ({ schemaType, schema }: Schema) => parseSchema({ schemaType, schema })
-    const history = this.versions.filter((other) => groupOf(other) === groupOf(entry)).slice(-1)
+    const priorVersions = this.versions
+      .filter((other) => groupOf(other) === groupOf(entry))
+      .slice(-1)
     const level = this.config?.compatibility ?? this.level
-    const conflicts = checkCompatibility({ level }, parse(entry), history.map(parse))
+    const conflicts = checkCompatibility({ level }, parse(entry), priorVersions.map(parse))
     return conflicts.length > 0 ? failure(409, 409) : { id: this.versions.push(entry) }
   }
 }

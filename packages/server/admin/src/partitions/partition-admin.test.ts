@@ -32,7 +32,7 @@ beforeEach(() => {
           return brokerEpoch < 0n ? [] : [{ nodeId, brokerEpoch, lastEpoch: 0, logEndOffset: 5n }]
         }),
       ),
-    history: { of: () => ({}) },
+    changeTracker: { of: () => ({}) },
     topicConfigs: { setting: () => 'false' },
     partitions: { all: function* () {} },
   })

@@ -22,8 +22,8 @@ import {
   topicPartitionKey,
 } from '@naru/model'
 import type { Partitions, TopicConfigs } from '@naru/replicas'
+import type { PartitionChangeTracker } from './partition-change-tracker.ts'
 import { explainPartition, type PartitionExplanation } from './partition-explanation.ts'
-import type { PartitionHistory } from './partition-history.ts'
 import { type PartitionProgress, progressOf } from './partition-progress.ts'
 
 export interface ReassignmentTarget extends TopicPartition {
@@ -47,7 +47,7 @@ export interface PartitionAdminOptions {
   readonly logEnds: LogEnds
   /** Describes the damage that the replicas of a partition have found in their logs. */
   readonly damageOf: (partition: PartitionImage) => Promise<readonly string[]>
-  readonly history: Pick<PartitionHistory, 'of'>
+  readonly changeTracker: Pick<PartitionChangeTracker, 'of'>
   readonly topicConfigs: Pick<TopicConfigs, 'setting'>
   readonly partitions: Pick<Partitions, 'all'>
 }
@@ -143,8 +143,8 @@ export class PartitionAdmin {
     const resolved = this.#find(topicPartition)
     if (resolved === undefined) return unknownPartitionError(topicPartition)
     const { topic, partition, image } = resolved
-    const { history, metadata, topicConfigs } = this.#options
-    const lastChanges = history.of(image.topicId, partition)
+    const { changeTracker, metadata, topicConfigs } = this.#options
+    const lastChanges = changeTracker.of(image.topicId, partition)
     const allowsUnclean = topicConfigs.setting(topic, uncleanElectionKey) === 'true'
     const target = { topic, partition: image, allowsUnclean }
     const explanation = explainPartition(metadata.image, target, lastChanges)

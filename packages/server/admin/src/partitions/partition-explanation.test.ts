@@ -1,29 +1,29 @@
 import { replayWithEvents } from '@naru/metadata'
 import { directoryOfBroker, TestCluster } from '@naru/metadata/testing'
 import { beforeEach, describe, expect, it } from 'vitest'
+import { PartitionChangeTracker } from './partition-change-tracker.ts'
 import { explainPartition } from './partition-explanation.ts'
-import { PartitionHistory } from './partition-history.ts'
 
 let cluster: TestCluster
-let history: PartitionHistory
+let changeTracker: PartitionChangeTracker
 let allowsUnclean: boolean
 beforeEach(() => {
   cluster = new TestCluster(1, 2, 3, 4)
-  history = new PartitionHistory()
+  changeTracker = new PartitionChangeTracker()
   allowsUnclean = false
 })
 
 function explain() {
   const { image, partition } = cluster
-  const lastChanges = history.of(partition.topicId, partition.partition)
+  const lastChanges = changeTracker.of(partition.topicId, partition.partition)
   return explainPartition(image, { topic: 'orders', partition, allowsUnclean }, lastChanges)
 }
 
-/** Applies a change and records its events in the history. */
+/** Applies a change and records its events in the tracker. */
 function recordChange(change: () => void): void {
   const before = structuredClone(cluster.image)
   change()
-  history.record(replayWithEvents(before, cluster.records))
+  changeTracker.record(replayWithEvents(before, cluster.records))
 }
 
 const text = () => explain().sentences.join('\n')

@@ -10,7 +10,7 @@ import {
   replicaImpairment,
 } from '@naru/metadata'
 import { cleanRestartCause, describeElectionCause, impairments, type NodeId } from '@naru/model'
-import type { LastChanges } from './partition-history.ts'
+import type { LastChanges } from './partition-change-tracker.ts'
 import { explainReplica, type ReplicaExplanation } from './replica-explanation.ts'
 
 export interface PartitionExplanation {

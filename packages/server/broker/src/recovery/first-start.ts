@@ -12,7 +12,7 @@ import { assertNotSuperseded, markSuperseded } from './superseded-file.ts'
 /** Exists from a recovery until the survivor first starts. */
 const fileName = 'unstarted'
 
-/** Two recoveries in the history of one log, in epoch milliseconds. Any in between is a rival. */
+/** Two recoveries in the life of one log, in epoch milliseconds. Any in between is a rival. */
 interface Interval {
   readonly previousMs: bigint
   readonly recoveredAtMs: bigint

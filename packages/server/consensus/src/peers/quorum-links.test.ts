@@ -85,10 +85,10 @@ it('sends queued calls over the replacement link', async () => {
 it.each([
   ['closed its link', 'refused'],
   ['fell silent', 'lost'],
-])('reports a refused connection to a peer that %s as %s', async (history, expected) => {
+])('reports a refused connection to a peer that %s as %s', async (behavior, expected) => {
   const { clock, network, caller } = await twoNodes()
   await clock.drive(caller.handshake(2))
-  if (history === 'fell silent') {
+  if (behavior === 'fell silent') {
     network.partition('a', 'b')
     for (let call = 0; call < 3; call++) await clock.drive(caller.calls.call(2, request))
   }

@@ -1,6 +1,6 @@
 /**
  * Stored format of a log entry: term (8), CRC-32C of the remainder (4), marker (2), kind (1), hash
- * of the previous entry (4), payload. The hash chain detects entries from a divergent history.
+ * of the previous entry (4), payload. The hash chain detects entries from a divergent log.
  * A value without the marker is term, CRC and payload. A log that began before the baseline may
  * still hold such values, because an upgrade does not rewrite entries.
  */

@@ -377,7 +377,7 @@ export function timelineContract(env: () => TimelineEnvironment): void {
     expect(await harness.summary()).toEqual([...summary, '9-9 observer'])
   })
 
-  it('discards the history when the metadata log is empty', async () => {
+  it('discards the events when the metadata log is empty', async () => {
     const harness = await startHarness()
     harness.apply(1, 5)
     await harness.close(5)

@@ -1,7 +1,7 @@
 /**
- * The cluster event history, which a broker derives from applied entries and stores next to the
- * log. It is best effort: writes are asynchronous, batched and not fsynced, and a disk error leaves
- * a gap.
+ * The timeline of cluster events, which a broker derives from applied entries and stores next to
+ * the log. It is best effort: writes are asynchronous, batched and not fsynced, and a disk error
+ * leaves a gap.
  */
 
 import { SerialQueue } from '@naru/async'

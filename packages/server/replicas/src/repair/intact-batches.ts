@@ -173,7 +173,7 @@ function witnessOf({ damage, logEndOffset }: Log, offset: bigint): bigint {
 function verifiedPrefix(
   batches: Buffer,
   range: OffsetRange,
-  isSameHistory: (baseOffset: bigint, lastOffset: bigint, leaderEpoch: number) => boolean,
+  matchesEpochs: (baseOffset: bigint, lastOffset: bigint, leaderEpoch: number) => boolean,
 ): Buffer {
   const verified: Buffer[] = []
   let offset = range.baseOffset
@@ -183,7 +183,7 @@ function verifiedPrefix(
     const last = min(lastOffset, range.endOffset - 1n)
     if (baseOffset > offset || last < offset || !isCrcValid(batch, 0, batch.length)) break
     const isWhole = baseOffset === offset && lastOffset === last
-    if ((!isWhole && recordCount > 0) || !isSameHistory(offset, last, leaderEpoch)) break
+    if ((!isWhole && recordCount > 0) || !matchesEpochs(offset, last, leaderEpoch)) break
     const lastOffsetDelta = Number(last - offset)
     verified.push(
       isWhole ? batch : fillerBatch({ baseOffset: offset, lastOffsetDelta, leaderEpoch }),

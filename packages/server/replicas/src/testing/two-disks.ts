@@ -29,7 +29,7 @@ export class TwoDisks {
   readonly disk: SimulatedDisk
   readonly controller = new TestCluster()
   /** Every batch of metadata records since the topic was created. */
-  readonly #history: TestCluster['records'][] = []
+  readonly #pastRecords: TestCluster['records'][] = []
   readonly #initialImage: MetadataImage
   /** The values that were acknowledged, in order. */
   readonly acknowledged: string[] = []
@@ -86,7 +86,7 @@ export class TwoDisks {
   /** Has the controller decide a command that the broker sees only at its next startup. */
   submitWhileDown(command: Command): void {
     this.controller.run(command)
-    this.#history.push(this.controller.records)
+    this.#pastRecords.push(this.controller.records)
   }
 
   async move(path: string): Promise<string | undefined> {
@@ -184,7 +184,7 @@ export class TwoDisks {
     })
     Object.assign(this, { directories, partitions, moves, throttle })
     await partitions.initialize()
-    for (const records of isStale ? this.#history : []) await this.#apply(records)
+    for (const records of isStale ? this.#pastRecords : []) await this.#apply(records)
     controller.start(1, this.#registration([...paths.keys()]))
     isRegistered = true
     await this.#publish()
@@ -300,7 +300,7 @@ export class TwoDisks {
   }
 
   #publish(): Promise<void> {
-    this.#history.push(this.controller.records)
+    this.#pastRecords.push(this.controller.records)
     return this.#apply(this.controller.records)
   }
 

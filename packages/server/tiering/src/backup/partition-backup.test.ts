@@ -108,7 +108,7 @@ const step = fc.record({
   producer: fc.bigInt(0n, 2n),
 })
 
-it('restores the committed records at their offsets, after any history', async () => {
+it('restores the committed records at their offsets, after any sequence of operations', async () => {
   const property = fc.asyncProperty(
     fc.array(step, { minLength: 20, maxLength: 60 }),
     fc.boolean(),

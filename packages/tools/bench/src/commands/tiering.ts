@@ -4,7 +4,7 @@ import { connect } from '@naru/client'
 import { launchTemporaryCluster } from '@naru/launcher'
 import { benchFormats, durationOption } from '../bench-commands.ts'
 import { executable } from '../executable.ts'
-import { measureHistory, measureWrites, type Row } from '../tiering/measurements.ts'
+import { measureBacklog, measureWrites, type Row } from '../tiering/measurements.ts'
 import { openTemporaryStore } from '../tiering/temporary-store.ts'
 
 const rounded = (value: number | undefined) => value && Number(value.toFixed(2))
@@ -81,7 +81,7 @@ command.action(async (options) => {
   const run = { ...options, client, bootstrap, signal, bucket: temporary }
   printHint(`writing, reading and replicating ${options.megabytes} MB`)
   // First, while the store has no other topic and the brokers have used no other memory.
-  const history = await measureHistory(run)
+  const backlog = await measureBacklog(run)
   printHint('comparing writes')
-  await printRows(view, [...(await measureWrites(run)), ...history], options)
+  await printRows(view, [...(await measureWrites(run)), ...backlog], options)
 })

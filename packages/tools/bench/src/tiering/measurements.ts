@@ -90,7 +90,7 @@ export async function measureWrites(run: Run): Promise<Row[]> {
 }
 
 /** The store must be empty. */
-export async function measureHistory(run: Run): Promise<Row[]> {
+export async function measureBacklog(run: Run): Promise<Row[]> {
   const { megabytes, signal } = run
   const localBytes = Math.max(minSegmentBytes, Math.ceil(megabytes * 1e6 * localFraction))
   const shape = { partitions: 1, replicas: 2 }

@@ -12,7 +12,7 @@ import {
 } from '../config-keys.ts'
 import { isPresumedServiceTopic, isServiceSubject } from '../plan/ownership.ts'
 import { quotaName } from '../plan/quota-changes.ts'
-import { SchemaHistory } from '../plan/schema-history.ts'
+import { SubjectVersions } from '../plan/subject-versions.ts'
 import type { Section } from '../sections.ts'
 import {
   type Configs,
@@ -191,7 +191,7 @@ class Writer {
   }
 
   schemas() {
-    const history = new SchemaHistory({}, this.#observed)
+    const subjectVersions = new SubjectVersions({}, this.#observed)
     return mapOf(this.#observed.schemas, ({ config, versions }: Subject, subject) => {
       if (isServiceSubject(subject, this.#observed)) return undefined
       const settings = this.#settings(`subject ${subject}`, config)
@@ -205,7 +205,7 @@ class Writer {
           // An omitted part would be inherited.
           metadata: rest.metadata ?? (versions[index - 1]?.metadata && {}),
           ruleSet: rest.ruleSet ?? (versions[index - 1]?.ruleSet && {}),
-          skipCompatibilityCheck: history.isCompatible(subject, index) ? undefined : true,
+          skipCompatibilityCheck: subjectVersions.isCompatible(subject, index) ? undefined : true,
         }),
       )
       return { ...settings, versions: entries }

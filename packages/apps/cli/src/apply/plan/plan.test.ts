@@ -545,7 +545,7 @@ describe('schemas', () => {
     expect(warnings).toEqual([expect.stringContaining('kept the metadata of money')])
   })
 
-  it('prunes referrers first, and keeps history and what is referenced', async () => {
+  it('prunes referrers first, and keeps earlier versions and what is referenced', async () => {
     const existing = {
       money: subject(stored(1, int), stored(2, long)),
       order: subject(stored(1, order, toMoney(2))),

@@ -4,7 +4,7 @@ import { entriesOf, type Registration, type SchemaVersion, type Subject } from '
 import { type Change, type Planning, transition } from './change.ts'
 import { isPrunableTopic, topicOf } from './ownership.ts'
 import { targetOf } from './registrations.ts'
-import { SchemaHistory } from './schema-history.ts'
+import { SubjectVersions } from './subject-versions.ts'
 
 export function planSchemas(planning: Planning) {
   const { declared, observed } = planning
@@ -18,10 +18,10 @@ export function planSchemas(planning: Planning) {
   ]
   const bySubject = Map.groupBy(observed.registrations, ({ subject }) => subject)
   warnOfOmissions(bySubject, planning)
-  const history = new SchemaHistory(declared, observed)
+  const subjectVersions = new SubjectVersions(declared, observed)
   const registrations = observed.registrations
     .filter(({ isNew }) => isNew)
-    .map((each) => register(each, bySubject.get(each.subject) ?? [], history, planning))
+    .map((each) => register(each, bySubject.get(each.subject) ?? [], subjectVersions, planning))
   return { updates: [...settings, ...registrations], deletions: planDeletions(bySubject, planning) }
 }
 
@@ -77,14 +77,14 @@ function configure(subject: string | undefined, before: RegistryConfig, after: R
 function register(
   registration: Registration,
   siblings: readonly Registration[],
-  history: SchemaHistory,
+  subjectVersions: SubjectVersions,
   planning: Planning,
 ): Change {
   const { subject, index, version, schema } = registration
   const path = ['schemas', subject, 'versions', index]
   const skipsCheck =
     planning.declared.schemas?.get(subject)?.versions[index]?.skipCompatibilityCheck
-  const messages = history.add(registration, { skipsCheck: skipsCheck ?? false })
+  const messages = subjectVersions.add(registration, { skipsCheck: skipsCheck ?? false })
   const later = siblings.find((other) => other.index > index && !other.isNew)
   if (later !== undefined) {
     messages.unshift(
@@ -105,7 +105,7 @@ function register(
   }
 }
 
-/** The versions before the first listed one are a subject's history, which stays. */
+/** The versions of a subject that precede the first listed one stay. */
 function surplusOf(
   name: string,
   { versions }: Subject,

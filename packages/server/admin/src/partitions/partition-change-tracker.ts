@@ -35,7 +35,7 @@ const maxTopics = 10_000
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 type Event = TimelineEvent & { readonly topicId: TopicId; readonly partition: number }
 
-export class PartitionHistory {
+export class PartitionChangeTracker {
   readonly #changes = new Map<TopicId, Map<number, LastChanges>>()
   /** Marks the `leaderElected` event that follows as unclean. */
   #unclean: (TimelineEvent & { readonly type: 'uncleanElection' }) | undefined

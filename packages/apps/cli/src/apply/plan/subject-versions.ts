@@ -14,7 +14,7 @@ import { contextOf } from '@naru/serdes/internal'
 import { entriesOf, type Registration, type SchemaVersion, type State } from '../state.ts'
 import { targetOf } from './registrations.ts'
 
-export class SchemaHistory {
+export class SubjectVersions {
   readonly #declared: State
   readonly #observed: State
   /** By subject, the stored versions and then those that have been added. */
