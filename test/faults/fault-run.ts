@@ -1,4 +1,4 @@
-/** Injects faults into a cluster under third-party client load, then checks the history. */
+/** Injects faults into a cluster under third-party client load, then checks the operation log. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { committedOffsets } from '../support/coordinator.ts'
@@ -11,7 +11,7 @@ import { availableGroups, groupSettings } from './clients/groups.ts'
 import { type FaultName, faultSchedule, type Step } from './fault-schedule.ts'
 import { type ClusterContext, inject, supportedFaults } from './faults.ts'
 import { injectMemberFaults } from './member-faults.ts'
-import { RecordedHistory, runChecker } from './recorded-history.ts'
+import { OperationRecorder, runChecker } from './operation-recorder.ts'
 
 const topic = 'load'
 const partitions = 4
@@ -25,7 +25,7 @@ const recoveryTimeoutMs = 180_000
 
 export interface RunOptions {
   readonly seed: number
-  /** The output directory for the history and the broker and client logs. */
+  /** The output directory for the operation log and the broker and client logs. */
   readonly directory: string
   /** The faults to inject. Defaults to all that this machine supports. */
   readonly faults?: readonly FaultName[] | undefined
@@ -65,7 +65,7 @@ export interface RunResult {
 }
 
 export async function runFaults(options: RunOptions): Promise<RunResult> {
-  const file = join(options.directory, 'history.jsonl')
+  const file = join(options.directory, 'operations.jsonl')
   process.setMaxListeners(maxListeners)
   using disks = new DisposableStack()
   const { shards, controllers } = options
@@ -86,7 +86,7 @@ export async function runFaults(options: RunOptions): Promise<RunResult> {
     await createReplicated(cluster, topic, partitions)
     const running = runWorkload(context, file, options)
     const outcome = await running.catch(async (error: Error) => {
-      // The history so far may explain the failure.
+      // The operation log so far may explain the failure.
       throw new Error(`${error.message}\n${await runChecker(file)}`, { cause: error })
     })
     const divergent = await divergentReplicas(cluster, topic)
@@ -114,27 +114,27 @@ function addDisks(cluster: TestCluster, mounted: DisposableStack): ClusterContex
 
 async function runWorkload(context: ClusterContext, file: string, options: RunOptions) {
   const { cluster, groups } = context
-  await using history = new RecordedHistory(file, partitions)
+  await using recorder = new OperationRecorder(file, partitions)
   const { bootstrap } = cluster
   const target = { bootstrap, name: topic, partitions }
-  await using clients = await startClients(target, groups, history, options)
-  await waitForProducers(history)
-  await waitForGroups(history)
-  const stats = await injectFaults(context, clients, history, options)
+  await using clients = await startClients(target, groups, recorder, options)
+  await waitForProducers(recorder)
+  await waitForGroups(recorder)
+  const stats = await injectFaults(context, clients, recorder, options)
   await waitForFullIsr(cluster, topic)
   await clients.stopProducers()
-  const hasReadAll = () => isEmpty(history.lagging())
+  const hasReadAll = () => isEmpty(recorder.lagging())
   // Ignore a timeout: the checker reports lagging consumers in more detail.
   await eventually('all consumers catch up', hasReadAll, recoveryTimeoutMs).catch(() => {})
-  await recordCommittedOffsets(context, history)
-  history.add({ kind: 'healed', atMs: Date.now() })
-  return { stats, acknowledged: history.acknowledged, maxConsumeGapMs: history.maxConsumeGapMs }
+  await recordCommittedOffsets(context, recorder)
+  recorder.add({ kind: 'healed', atMs: Date.now() })
+  return { stats, acknowledged: recorder.acknowledged, maxConsumeGapMs: recorder.maxConsumeGapMs }
 }
 
 async function injectBrokerFaults(
   context: ClusterContext,
   { librdkafka }: Clients,
-  history: RecordedHistory,
+  recorder: OperationRecorder,
   { seed, faults = supportedFaults(context), intervalMs = 0, isDone, log }: RunOptions,
 ): Promise<RunResult['stats']> {
   const stats = new Map<FaultName, FaultStats>()
@@ -143,14 +143,14 @@ async function injectBrokerFaults(
   for (const step of faultSchedule(seed, partitions, faults)) {
     const interval = sleep(intervalMs)
     await sleep(step.delayMs)
-    const before = history.acknowledged
-    history.takeMaxAckGapMs()
-    history.add({ kind: 'note', atMs: Date.now(), text: JSON.stringify(step) })
-    await runStep(context, step, history)
-    await librdkafka?.catchUp(history.endOffsets, recoveryTimeoutMs)
-    await recordCommittedOffsets(context, history)
-    const acknowledged = history.acknowledged - before
-    const maxAckGapMs = history.takeMaxAckGapMs()
+    const before = recorder.acknowledged
+    recorder.takeMaxAckGapMs()
+    recorder.add({ kind: 'note', atMs: Date.now(), text: JSON.stringify(step) })
+    await runStep(context, step, recorder)
+    await librdkafka?.catchUp(recorder.endOffsets, recoveryTimeoutMs)
+    await recordCommittedOffsets(context, recorder)
+    const acknowledged = recorder.acknowledged - before
+    const maxAckGapMs = recorder.takeMaxAckGapMs()
     log(
       `${step.fault}, ${step.durationMs} ms: ${acknowledged} records, max ack gap ${maxAckGapMs} ms`,
     )
@@ -165,36 +165,36 @@ async function injectBrokerFaults(
 async function injectFaults(
   context: ClusterContext,
   clients: Clients,
-  history: RecordedHistory,
+  recorder: OperationRecorder,
   options: RunOptions,
 ): Promise<RunResult['stats']> {
   const shutdown = new AbortController()
-  const annotate = (text: string) => history.add({ kind: 'note', atMs: Date.now(), text })
+  const annotate = (text: string) => recorder.add({ kind: 'note', atMs: Date.now(), text })
   const memberFaults = injectMemberFaults(clients.members, shutdown.signal, {
     seed: options.seed,
     pauseMs: options.memberPauseMs ?? 0,
     log: annotate,
   })
-  const brokerFaults = injectBrokerFaults(context, clients, history, options)
+  const brokerFaults = injectBrokerFaults(context, clients, recorder, options)
   const end = () => shutdown.abort()
   void brokerFaults.then(end, end)
   await memberFaults
   const stats = await brokerFaults
   // Ignore a timeout: the checker reports abandoned partitions.
-  await waitForGroups(history).catch(() => {})
+  await waitForGroups(recorder).catch(() => {})
   return stats
 }
 
-/** Adds the committed offsets that the coordinators report to the history. */
+/** Adds the committed offsets that the coordinators report to the operation log. */
 async function recordCommittedOffsets(
   { cluster, groups }: ClusterContext,
-  history: RecordedHistory,
+  recorder: OperationRecorder,
 ): Promise<void> {
   for (const { name: group } of groups) {
     const beginMs = Date.now()
     for (const [partition, offset] of await committedOffsets(cluster, group, topic)) {
       const fields = { client: 'cluster', group, partition, offset }
-      history.add({ kind: 'committed', ...fields, beginMs, endMs: Date.now() })
+      recorder.add({ kind: 'committed', ...fields, beginMs, endMs: Date.now() })
     }
   }
 }
@@ -202,31 +202,34 @@ async function recordCommittedOffsets(
 async function runStep(
   context: ClusterContext,
   step: Step,
-  history: RecordedHistory,
+  recorder: OperationRecorder,
 ): Promise<void> {
-  const heal = await inject({ ...context, waitForProducers: () => waitForProducers(history) }, step)
+  const heal = await inject(
+    { ...context, waitForProducers: () => waitForProducers(recorder) },
+    step,
+  )
   await sleep(step.durationMs)
   await heal()
-  await waitForProducers(history)
+  await waitForProducers(recorder)
 }
 
 /** Waits until a new send of every producer has been acknowledged on every partition. */
-async function waitForProducers(history: RecordedHistory): Promise<void> {
+async function waitForProducers(recorder: OperationRecorder): Promise<void> {
   const nowMs = Date.now()
-  const hasProgressed = () => isEmpty(history.unacknowledgedSince(nowMs))
+  const hasProgressed = () => isEmpty(recorder.unacknowledgedSince(nowMs))
   try {
     await eventually('every producer receives acknowledgements', hasProgressed, recoveryTimeoutMs)
   } catch (error) {
-    throw new Error(`No acknowledgements for ${history.unacknowledgedSince(nowMs)}`, {
+    throw new Error(`No acknowledgements for ${recorder.unacknowledgedSince(nowMs)}`, {
       cause: error,
     })
   }
 }
 
 /** Waits until every group has received new records from every partition. */
-async function waitForGroups(history: RecordedHistory): Promise<void> {
+async function waitForGroups(recorder: OperationRecorder): Promise<void> {
   const nowMs = Date.now()
-  const hasProgressed = () => isEmpty(history.unreadSince(nowMs))
+  const hasProgressed = () => isEmpty(recorder.unreadSince(nowMs))
   await eventually('every group reads every partition', hasProgressed, recoveryTimeoutMs)
 }
 

@@ -25,7 +25,7 @@ async function expectNoAnomalies(
 ) {
   const directory = mkdtempSync(join(tmpdir(), 'naru-faults-'))
   const lines: string[] = []
-  onTestFailed(() => console.error([`history and logs: ${directory}`, ...lines].join('\n')))
+  onTestFailed(() => console.error([`operations and logs: ${directory}`, ...lines].join('\n')))
   const { findings, acknowledged } = await runFaults({
     ...options,
     directory,

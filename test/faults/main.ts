@@ -72,7 +72,7 @@ function readOptions(): Options | GrayOptions | undefined {
 
 async function main({ minutes, isGroupMode, ...run }: Options): Promise<boolean> {
   const directory = mkdtempSync(join(tmpdir(), 'naru-faults-'))
-  console.log(`seed ${run.seed}, ${minutes} minutes, history and logs in ${directory}`)
+  console.log(`seed ${run.seed}, ${minutes} minutes, operations and logs in ${directory}`)
   const startMs = performance.now()
   const seconds = () => (performance.now() - startMs) / 1_000
   const { stats, acknowledged, maxConsumeGapMs, findings } = await runFaults({

@@ -18,9 +18,9 @@ export interface SoakTarget extends Target {
 }
 
 /** Approximate rates on one core. The schedule compensates for their errors. */
-const perSecond = { requests: 300, queries: 10, histories: 0.5 }
-/** Starting a database, a broker and a worker costs as much as this many histories. */
-const minHistories = 20
+const perSecond = { requests: 300, queries: 10, scenarios: 0.5 }
+/** Starting a database, a broker and a worker costs as much as this many scenarios. */
+const minScenarios = 20
 
 /** The cheapest come first, so that a short soak reaches as many as possible. */
 export function soakTargets(random: SeededRandom): SoakTarget[] {
@@ -77,8 +77,8 @@ function connectFuzzer(database: string): SoakTarget {
     name: `fuzz:connect ${database}`,
     needs: ['micromamba', 'setpriv'],
     command({ seed, seconds }) {
-      const histories = Math.max(minHistories, Math.ceil(seconds * perSecond.histories))
-      return npmRun('fuzz:connect', { database, histories, seed })
+      const scenarios = Math.max(minScenarios, Math.ceil(seconds * perSecond.scenarios))
+      return npmRun('fuzz:connect', { database, scenarios, seed })
     },
     narrow: (output) => captures(output, /^FAILED (npm run .*)/gm),
   }

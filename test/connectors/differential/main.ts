@@ -11,13 +11,13 @@ const { values } = parseArgs({
   options: {
     database: { type: 'string', default: 'postgres,mysql' },
     target: { type: 'string' },
-    histories: { type: 'string', default: '100' },
+    scenarios: { type: 'string', default: '100' },
     seed: { type: 'string', default: '0' },
     without: { type: 'string' },
     log: { type: 'string' },
   },
 })
-const [count, firstSeed] = [Number(values.histories), Number(values.seed)]
+const [count, firstSeed] = [Number(values.scenarios), Number(values.seed)]
 const pairs = values.database.split(',').map((source) => {
   const all = targetsBySource[source] ?? []
   return { source, targets: all.filter((name) => values.target?.split(',').includes(name) ?? true) }
@@ -25,7 +25,7 @@ const pairs = values.database.split(',').map((source) => {
 const isValid = [count, firstSeed].every((n) => Number.isSafeInteger(n) && n >= 0)
 if (!isValid || pairs.some(({ targets }) => targets.length === 0)) {
   console.error(
-    'usage: npm run fuzz:connect -- [--database postgres,mysql,mongodb] [--target postgres,mysql,iceberg] [--histories 100] [--seed 0] [--without FEATURE_REGEX] [--log FILE]',
+    'usage: npm run fuzz:connect -- [--database postgres,mysql,mongodb] [--target postgres,mysql,iceberg] [--scenarios 100] [--seed 0] [--without FEATURE_REGEX] [--log FILE]',
   )
   process.exit(2)
 }
@@ -38,9 +38,9 @@ const options = {
 
 await using servers = new Servers()
 const tally = new Tally()
-// A history with native types counts for one target only, so the others need more seeds.
+// A scenario with native types counts for one target only, so the others need more seeds.
 const missingFor = ({ source, targets }: (typeof pairs)[number]) =>
-  count - Math.min(...targets.map((target) => tally.histories(source, target)))
+  count - Math.min(...targets.map((target) => tally.scenarios(source, target)))
 for (let seed = firstSeed; pairs.some((pair) => missingFor(pair) > 0); ) {
   if (seed > firstSeed) console.log(tally.outcomes)
   const wanted = count === 1 ? 1 : Math.ceil(Math.max(...pairs.map(missingFor)) * 1.4) + 5
@@ -55,7 +55,7 @@ for (let seed = firstSeed; pairs.some((pair) => missingFor(pair) > 0); ) {
   tally.add(copies)
   for (const copy of copies) {
     const { failures, stop, generated } = copy
-    // A case that runs alone prints its whole history.
+    // A case that runs alone prints its whole scenario.
     if (failures.length > 0) console.log(`${describeFailure(copy, count === 1 ? Infinity : 0)}\n`)
     else if (stop !== undefined)
       console.log(`Seed ${generated.seed} stopped ${stop.slice(0, 300).split('\n')[0]}`)

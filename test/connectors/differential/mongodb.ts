@@ -139,8 +139,10 @@ function collectionCase(choices: Choices, client: MongoClient, source: Db, copy:
   const suffixes = choices.features.has('debezium') ? ['.a', ' b', '-é'] : ['.a', '-B']
   const suffix = choices.uses('odd collection name', 0.2) ? choices.pick(suffixes) : ''
   const name = choices.id + suffix
-  const history = new History(choices, name)
-  const phases = Array.from({ length: phaseCount }, () => choices.times(1, 2, () => history.step()))
+  const scenario = new Scenario(choices, name)
+  const phases = Array.from({ length: phaseCount }, () =>
+    choices.times(1, 2, () => scenario.step()),
+  )
   phases[0]?.unshift({ commands: [{ create: name }] })
   const run = async ({ commands, end }: Step) => {
     await using session = client.startSession()
@@ -159,7 +161,7 @@ function collectionCase(choices: Choices, client: MongoClient, source: Db, copy:
     id: choices.id,
     seed: choices.seed,
     features: choices.features,
-    predictedRejection: history.predictedRejection,
+    predictedRejection: scenario.predictedRejection,
     script: phases
       .flat()
       .map((step) => inspect(step, { depth: null, breakLength: Infinity, compact: true }))
@@ -183,7 +185,7 @@ function collectionCase(choices: Choices, client: MongoClient, source: Db, copy:
   }
 }
 
-class History {
+class Scenario {
   predictedRejection: string | undefined
   readonly #choices: Choices
   readonly #name: string

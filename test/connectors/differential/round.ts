@@ -233,7 +233,7 @@ export function describeFailure(
   const lines = generated.script.split('\n').map((line) => line.slice(0, 1500))
   const flags = `--database ${subject.name} --target ${sink.target} --seed ${generated.seed}`
   return [
-    `FAILED npm run fuzz:connect -- ${flags} --histories 1`,
+    `FAILED npm run fuzz:connect -- ${flags} --scenarios 1`,
     ...failures,
     `features: ${[...generated.features].join(', ')}`,
     ...lines.slice(0, maxLines),

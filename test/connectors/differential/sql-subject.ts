@@ -4,7 +4,6 @@ import type { DataSchema } from '@naru/data'
 import type { Settings } from '../connect-cluster.ts'
 import { eventOf } from '../relational/test-database.ts'
 import { plant } from './planting.ts'
-import { sqlHistory } from './sql-history.ts'
 import {
   damageOf,
   isIncomplete,
@@ -13,6 +12,7 @@ import {
   shapeDifference,
   withoutZeroDates,
 } from './sql-oracle.ts'
+import { sqlScenario } from './sql-scenario.ts'
 import { scratchPattern } from './sql-scratch.ts'
 import type { SqlStore } from './sql-store.ts'
 import { type Dialect, idsOf, SqlTable } from './sql-table.ts'
@@ -112,7 +112,7 @@ function sqlCase(
 ): Case {
   const { id, seed, features } = choices
   const table = new SqlTable(options.dialect, choices)
-  const { phases, pastColumns } = sqlHistory(table)
+  const { phases, pastColumns } = sqlScenario(table)
   const isKeyed = table.keyKind !== 'none'
   const alike = stores.find(({ name }) => name === source.name) as SqlStore | undefined
   const storeOf = (sink: string) => (stores.find(({ name }) => name === sink) ?? alike) as Store
@@ -138,7 +138,7 @@ function sqlCase(
     return [original, copy] as const
   }
 
-  /** Runs the history again, and reads the table after each statement. */
+  /** Runs the scenario again, and reads the table after each statement. */
   async function replay() {
     const states: (StoredTable | undefined)[] = []
     let reached: number | undefined

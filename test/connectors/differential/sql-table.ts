@@ -40,7 +40,7 @@ export interface Column {
   isRequired: boolean
   default?: string | undefined
   readonly isAdded?: boolean
-  /** Whether its values differ each time the history runs. */
+  /** Whether its values differ each time the scenario runs. */
   isRandom?: boolean
 }
 

@@ -26,13 +26,13 @@ export interface Planted {
 }
 
 export interface Watch {
-  /** Reads a copy while the history runs. */
+  /** Reads a copy while the scenario runs. */
   sample(sink: string): Promise<void>
   /** Describes something untouched that a sample has lacked. */
   findLoss(sink: string): string | undefined
 }
 
-/** One generated table or collection, and its history, which its `Choices` determine. */
+/** One generated table or collection, and its scenario, which its `Choices` determine. */
 export interface Case {
   readonly id: string
   readonly seed: number

@@ -3,9 +3,9 @@ import type { Copy } from './pipelines.ts'
 import { featuresOf, settingsOf } from './settings.ts'
 import { reasonOf } from './stops.ts'
 
-/** The share of the histories of a source and a target that may stop. */
+/** The share of the scenarios of a source and a target that may stop. */
 const maxStopped = 0.05
-/** A share of fewer histories says little. */
+/** A share of fewer scenarios says little. */
 const minSample = 200
 
 const count = (counts: Map<string, number>, name: string, amount = 1) =>
@@ -23,7 +23,7 @@ export class Tally {
     for (const { subject, sink, stop, failures, planted } of copies) {
       const outcomes = this.#outcomesOf(subject.name, sink.target)
       const outcome = failures.length > 0 ? 'failed' : stop === undefined ? 'equal' : 'stopped'
-      count(outcomes, 'histories')
+      count(outcomes, 'scenarios')
       count(outcomes, outcome)
       count(outcomes, 'planted differences', planted)
       if (outcome === 'stopped') count(this.#reasons, `"${reasonOf(stop ?? '')}"`)
@@ -33,14 +33,14 @@ export class Tally {
         count(this.#features, feature)
   }
 
-  histories(source: string, target: string): number {
-    return this.#outcomesOf(source, target).get('histories') ?? 0
+  scenarios(source: string, target: string): number {
+    return this.#outcomesOf(source, target).get('scenarios') ?? 0
   }
 
   get hasPassed(): boolean {
     return [...this.#pairs.values()].every((outcomes) => {
-      const { histories = 0, stopped = 0, failed } = Object.fromEntries(outcomes)
-      return failed === 0 && stopped <= Math.max(histories, minSample) * maxStopped
+      const { scenarios = 0, stopped = 0, failed } = Object.fromEntries(outcomes)
+      return failed === 0 && stopped <= Math.max(scenarios, minSample) * maxStopped
     })
   }
 
@@ -51,7 +51,7 @@ export class Tally {
 
   toString(): string {
     return [
-      `Histories by feature: ${list(new Map([...this.#features].sort()))}`,
+      `Scenarios by feature: ${list(new Map([...this.#features].sort()))}`,
       `Stops by reason: ${list(this.#reasons) || 'none'}`,
       this.outcomes,
     ].join('\n')
@@ -59,7 +59,7 @@ export class Tally {
 
   #outcomesOf(source: string, target: string): Map<string, number> {
     const pair = `${source} to ${target}`
-    const zeros = ['histories', 'equal', 'stopped', 'failed'].map((name) => [name, 0] as const)
+    const zeros = ['scenarios', 'equal', 'stopped', 'failed'].map((name) => [name, 0] as const)
     if (!this.#pairs.has(pair)) this.#pairs.set(pair, new Map(zeros))
     return this.#pairs.get(pair) as Map<string, number>
   }

@@ -10,7 +10,7 @@ export interface Entry {
 }
 
 /** What a program has printed, in order. */
-export interface History {
+export interface OperationLog {
   readonly name: string
   readonly role: Role
   readonly entries: readonly Entry[]
@@ -22,16 +22,19 @@ export async function readLog(bootstrap: string, topic: string): Promise<Entry[]
   return lines.map(([, position = '', value = '']) => ({ position, value }))
 }
 
-export function violationsOf(log: readonly Entry[], histories: readonly History[]): string[] {
+export function violationsOf(
+  log: readonly Entry[],
+  operationLogs: readonly OperationLog[],
+): string[] {
   const violations: string[] = []
   const report = (problem: string, records: Iterable<string>) => {
     for (const record of records) violations.push(`${problem} ${record}`)
   }
   const stored = new Set(log.map(textOf))
-  const writes = histories.flatMap(({ role, entries }) => (role === 'produce' ? entries : []))
+  const writes = operationLogs.flatMap(({ role, entries }) => (role === 'produce' ? entries : []))
   // Each value is acknowledged once, so this finds every duplicate.
   report('no producer acknowledged', stored.difference(new Set(writes.map(textOf))))
-  for (const { name, role, entries } of histories) {
+  for (const { name, role, entries } of operationLogs) {
     const printed = entries.map(textOf)
     const distinct = new Set(printed)
     report(`the log lacks ${name}'s`, distinct.difference(stored))

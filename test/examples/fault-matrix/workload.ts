@@ -3,7 +3,7 @@ import type { ChildProcessWithoutNullStreams } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { eventually, within } from '../../support/eventually.ts'
 import { type Language, startExample } from '../../support/example-programs.ts'
-import type { Entry, History, Role } from './checker.ts'
+import type { Entry, OperationLog, Role } from './checker.ts'
 import type { Deployment } from './deployment.ts'
 
 export const topic = 'numbers'
@@ -16,7 +16,7 @@ const minProgress = 3
 /** A broker takes 40 seconds to release the record that it has sent into a half-open connection. */
 const timeoutMs = 120_000
 
-class Program implements History {
+class Program implements OperationLog {
   readonly name: string
   readonly role: Role
   readonly entries: Entry[] = []

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest'
 import type { Anomaly } from './finding.ts'
-import type { HistoryLine } from './history.ts'
-import { checkHistory } from './history-checker.ts'
+import { checkOperationLog } from './operation-checker.ts'
+import type { OperationLine } from './operation-log.ts'
 
 const group = 'g'
 /** Number of records produced before any member joins. */
 const count = 10
-const sent: HistoryLine = {
+const sent: OperationLine = {
   kind: 'send',
   client: 'w',
   isIdempotent: true,
@@ -20,23 +20,23 @@ const sent: HistoryLine = {
 }
 const records = Array.from({ length: count }, (_, offset) => [offset, `w:${offset}`] as const)
 /** A standalone consumer has read every record. */
-const baseline: HistoryLine[] = [
+const baseline: OperationLine[] = [
   sent,
   { kind: 'assign', client: 'r', partitions: [0], atMs: 0 },
   { kind: 'poll', client: 'r', partition: 0, endMs: 0, records },
 ]
 
-function assign(client: string, atMs: number, partitions = [0]): HistoryLine {
+function assign(client: string, atMs: number, partitions = [0]): OperationLine {
   return { kind: 'assign', client, group, partitions, atMs }
 }
 
-function poll(client: string, atMs: number, from: number, to: number): HistoryLine {
+function poll(client: string, atMs: number, from: number, to: number): OperationLine {
   const read = records.slice(from, to)
   return { kind: 'poll', client, group, partition: 0, endMs: atMs, records: read }
 }
 
 /** A commit request that is acknowledged one millisecond later. */
-function commit(client: string, atMs: number, offset: number): HistoryLine[] {
+function commit(client: string, atMs: number, offset: number): OperationLine[] {
   const fields = { client, group, partition: 0, offset }
   return [
     { kind: 'commit', ...fields, atMs },
@@ -45,29 +45,31 @@ function commit(client: string, atMs: number, offset: number): HistoryLine[] {
 }
 
 /** Two members repeatedly poll the same records. */
-function concurrentPolls(intervalMs: number): HistoryLine[] {
+function concurrentPolls(intervalMs: number): OperationLine[] {
   const begin = [assign('a', 1), poll('a', 2, 0, 10), assign('b', 3), poll('b', 4, 0, 10)]
   const later = Array.from({ length: 30 }, (_, round) => 10 + round * intervalMs)
   return [...begin, ...later.flatMap((atMs) => [poll('a', atMs, 0, 10), poll('b', atMs, 0, 10)])]
 }
 
 /** A standalone consumer polls once per second. */
-function standalonePolls(fromMs: number, toMs: number): HistoryLine[] {
+function standalonePolls(fromMs: number, toMs: number): OperationLine[] {
   return Array.from({ length: (toMs - fromMs) / 1_000 + 1 }, (_, second) => {
     const endMs = fromMs + second * 1_000
     return { kind: 'poll', client: 'r', partition: 0, endMs, records: [] }
   })
 }
 
-function anomaliesIn(lines: readonly HistoryLine[]): string[] {
-  return checkHistory([...baseline, ...lines]).map(({ error, offset }) => `${error} at ${offset}`)
+function anomaliesIn(lines: readonly OperationLine[]): string[] {
+  return checkOperationLog([...baseline, ...lines]).map(
+    ({ error, offset }) => `${error} at ${offset}`,
+  )
 }
 
-const healed: HistoryLine = { kind: 'healed', atMs: 900_000 }
+const healed: OperationLine = { kind: 'healed', atMs: 900_000 }
 const prefix = [assign('a', 1), poll('a', 2, 0, 5), ...commit('a', 3, 5)]
 
 describe('reports no anomaly', () => {
-  it.each<[string, HistoryLine[]]>([
+  it.each<[string, OperationLine[]]>([
     [
       'the next owner resumes from the committed offset',
       [...prefix, assign('b', 9), poll('b', 10, 5, 10), healed],
@@ -82,7 +84,7 @@ describe('reports no anomaly', () => {
     ],
     ['a member keeps a partition', [...prefix, assign('a', 9), poll('a', 10, 5, 10), healed]],
     [
-      'history lines arrive out of order',
+      'operation lines arrive out of order',
       [assign('b', 9), poll('b', 10, 5, 10), ...prefix, healed],
     ],
     [
@@ -116,7 +118,7 @@ describe('reports no anomaly', () => {
 })
 
 describe('detects an anomaly', () => {
-  it.each<[Anomaly, number, string, HistoryLine[]]>([
+  it.each<[Anomaly, number, string, OperationLine[]]>([
     ['unseen', 5, 'unread log tail', [...prefix, healed]],
     ['unseen', 0, 'a group that reads nothing', [assign('a', 1), healed]],
     ['unseen', 5, 'a gap', [...prefix, poll('a', 5, 6, 10), healed]],

@@ -1,10 +1,10 @@
 /**
- * Checks the history of one consumer group. Members report independently, so their events are
- * sorted by time once the history is complete.
+ * Checks the operation log of one consumer group. Members report independently, so their events are
+ * sorted by time once the operation log is complete.
  */
 import type { Finding } from './finding.ts'
 import { GroupPartition, type ObservedLog, type ReadRange } from './group-partition.ts'
-import type { Assign, Commit, Committed, Poll } from './history.ts'
+import type { Assign, Commit, Committed, Poll } from './operation-log.ts'
 
 export type GroupLine = Assign | Poll | Commit | Committed
 

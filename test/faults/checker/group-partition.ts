@@ -1,6 +1,6 @@
 /** Checks how the successive, and briefly overlapping, owners of a partition consumed it. */
 import type { Anomaly, Finding } from './finding.ts'
-import type { Assign, Commit, Committed } from './history.ts'
+import type { Assign, Commit, Committed } from './operation-log.ts'
 
 /** Contiguous offsets that a member received in one poll. */
 export interface ReadRange {

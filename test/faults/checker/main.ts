@@ -1,11 +1,12 @@
 /** `node test/faults/checker/main.ts FILE`: prints anomalies and exits with 1 if there are any. */
-import { readHistory } from './history.ts'
-import { HistoryChecker } from './history-checker.ts'
+
+import { OperationChecker } from './operation-checker.ts'
+import { readOperationLog } from './operation-log.ts'
 
 const maxPrintedFindings = 50
 
-const checker = new HistoryChecker()
-for await (const line of readHistory(process.argv[2] as string)) checker.add(line)
+const checker = new OperationChecker()
+for await (const line of readOperationLog(process.argv[2] as string)) checker.add(line)
 const findings = checker.findings()
 for (const { error, partition, offset, detail } of findings.slice(0, maxPrintedFindings)) {
   console.log(`${error}: partition ${partition}, offset ${offset}: ${detail}`)

@@ -1,6 +1,8 @@
-/** Checks the history of one partition against a log reconstructed from all consumers' reads. */
+/**
+ * Checks the operation log of one partition against a log reconstructed from all consumers' reads.
+ */
 import type { Anomaly, Finding } from './finding.ts'
-import { type Poll, recordValue, type Send } from './history.ts'
+import { type Poll, recordValue, type Send } from './operation-log.ts'
 
 interface ProducerState {
   isIdempotent: boolean

@@ -5,8 +5,8 @@ import { hasJavaTools, javaOptions, libraries, quickJdkTool } from '../../suppor
 import { hasPythonClients } from '../../support/python-clients.ts'
 import { run } from '../../support/run.ts'
 import { root } from '../../support/sources.ts'
-import type { HistoryLine } from '../checker/history.ts'
-import type { RecordedHistory } from '../recorded-history.ts'
+import type { OperationLine } from '../checker/operation-log.ts'
+import type { OperationRecorder } from '../operation-recorder.ts'
 import { ClientProcess, type Command } from './client-process.ts'
 import { GroupMember } from './group-member.ts'
 import type { Group } from './groups.ts'
@@ -57,22 +57,22 @@ export function hasStandaloneConsumer(): boolean {
 export async function startClients(
   topic: Topic,
   groups: readonly Group[],
-  history: RecordedHistory,
+  recorder: OperationRecorder,
   { directory, rates = defaultRates }: { directory: string; rates?: Rates | undefined },
 ): Promise<Clients> {
   const logFile = (client: string) => join(directory, `client-${client}.log`)
   const librdkafka = (await hasPythonClients())
     ? new LibrdkafkaConsumer(topic, logFile('librdkafka'))
     : undefined
-  /** Starts a program that prints history lines. */
+  /** Starts a program that prints operation lines. */
   const start = (program: Command, client: string, ...args: string[]) => {
     const command: Command = [...program, topic.bootstrap, topic.name, client, ...args]
     return new ClientProcess(command, logFile(client), (line) =>
-      history.add(JSON.parse(line) as HistoryLine),
+      recorder.add(JSON.parse(line) as OperationLine),
     )
   }
   const startProducer = (client: string, rate: number, program: Command, ...args: string[]) => {
-    history.expectProducer(client)
+    recorder.expectProducer(client)
     return start(program, client, String(rate), ...args)
   }
   const kafkajs = (name: string): Command => [process.execPath, source(name)]
@@ -80,23 +80,23 @@ export async function startClients(
     startProducer(client, rates.kafkajs, kafkajs('kafkajs-writer.ts'))
   const producers = [startKafkajsProducer('kafkajs'), startKafkajsProducer(nonIdempotentClient)]
   const consumers: { kill(): Promise<void> }[] = librdkafka === undefined ? [] : [librdkafka]
-  if (isInstalled('kcat')) consumers.push(new KcatReader('kcat', topic, history, logFile('kcat')))
+  if (isInstalled('kcat')) consumers.push(new KcatReader('kcat', topic, recorder, logFile('kcat')))
   const classes = hasJavaTools() ? await compileJava(javaClients) : ''
   const java = (name: string): Command => javaCommand(name, [classes])
   if (classes !== '') {
     const writer = java('IdempotentWriter')
     producers.push(startProducer('java', rates.java, writer, '0', ...javaProducerConfigs))
-    history.expectConsumer('java-reader')
+    recorder.expectConsumer('java-reader')
     consumers.push(start(java('AssignedReader'), 'java-reader'))
   }
   const members = groups.flatMap((group) => {
     const { name, size, sessionTimeoutMs, protocol } = group
-    history.expectGroup(name)
+    recorder.expectGroup(name)
     const program = protocol === 'kafkajs' ? kafkajs('kafkajs-member.ts') : java('GroupMember')
     const join = (client: string) =>
       start(program, client, name, String(sessionTimeoutMs), protocol)
     const slots = Array.from({ length: size }, (_, index) => index + 1)
-    return slots.map((slot) => new GroupMember(group, slot, history, join))
+    return slots.map((slot) => new GroupMember(group, slot, recorder, join))
   })
   return {
     members,

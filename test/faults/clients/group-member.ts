@@ -1,5 +1,5 @@
 /** A slot in a consumer group. When its member exits, a new member replaces it. */
-import type { RecordedHistory } from '../recorded-history.ts'
+import type { OperationRecorder } from '../operation-recorder.ts'
 import type { ClientProcess } from './client-process.ts'
 import type { Group } from './groups.ts'
 
@@ -9,7 +9,7 @@ const leaveTimeoutMs = 10_000
 export class GroupMember {
   readonly #group: Group
   readonly #slot: number
-  readonly #history: RecordedHistory
+  readonly #recorder: OperationRecorder
   readonly #start: (client: string) => ClientProcess
   #process: ClientProcess | undefined
   #incarnation = 0
@@ -18,12 +18,12 @@ export class GroupMember {
   constructor(
     group: Group,
     slot: number,
-    history: RecordedHistory,
+    recorder: OperationRecorder,
     start: (client: string) => ClientProcess,
   ) {
     this.#group = group
     this.#slot = slot
-    this.#history = history
+    this.#recorder = recorder
     this.#start = start
     void this.join()
   }
@@ -40,7 +40,7 @@ export class GroupMember {
     this.#process = child
     void child.exited.then(() => {
       const revocation = { kind: 'assign', client, group, partitions: [] } as const
-      this.#history.add({ ...revocation, atMs: Date.now() })
+      this.#recorder.add({ ...revocation, atMs: Date.now() })
       if (this.#process === child) void this.join()
     })
     return child.firstOutput

@@ -1,12 +1,12 @@
 /**
- * A kafkajs group member that consumes, commits and prints history lines. It leaves the group when
- * stdin closes.
+ * A kafkajs group member that consumes, commits and prints operation lines. It leaves the group
+ * when stdin closes.
  *
  * Usage: node kafkajs-member.ts BOOTSTRAP TOPIC CLIENT GROUP SESSION-MS
  */
 import { once } from 'node:events'
 import { type EachBatchPayload, Kafka, logLevel } from 'kafkajs'
-import type { HistoryLine } from '../checker/history.ts'
+import type { OperationLine } from '../checker/operation-log.ts'
 
 async function main([
   bootstrap = '',
@@ -63,7 +63,7 @@ async function main([
 }
 
 /** Resolves once the line is flushed, so that it survives a kill of this process. */
-function emit(line: HistoryLine): Promise<unknown> {
+function emit(line: OperationLine): Promise<unknown> {
   return new Promise((resolve) => process.stdout.write(`${JSON.stringify(line)}\n`, resolve))
 }
 

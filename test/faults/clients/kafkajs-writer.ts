@@ -1,12 +1,12 @@
 /**
  * A kafkajs producer that sends numbered records with one batch in flight per partition, and prints
- * history lines until stdin closes.
+ * operation lines until stdin closes.
  *
  * Usage: node kafkajs-writer.ts BOOTSTRAP TOPIC CLIENT RECORDS-PER-SECOND
  */
 import { once } from 'node:events'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
-import { type HistoryLine, recordValue, type Send } from '../checker/history.ts'
+import { type OperationLine, recordValue, type Send } from '../checker/operation-log.ts'
 
 /** The number of records that a send writes to each partition. */
 const recordsPerSend = 50
@@ -89,7 +89,7 @@ function handleSendError(client: string, error: Error): Outcome {
   return { result: cause?.type === definitiveError ? 'rejected' : 'unknown' }
 }
 
-function emit(line: HistoryLine): void {
+function emit(line: OperationLine): void {
   console.log(JSON.stringify(line))
 }
 

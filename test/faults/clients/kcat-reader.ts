@@ -1,6 +1,6 @@
 /** Consumes all partitions with `kcat -C`, and restarts from the beginning if kcat exits. */
-import type { Poll } from '../checker/history.ts'
-import type { RecordedHistory } from '../recorded-history.ts'
+import type { Poll } from '../checker/operation-log.ts'
+import type { OperationRecorder } from '../operation-recorder.ts'
 import { ClientProcess } from './client-process.ts'
 
 export interface Topic {
@@ -12,17 +12,17 @@ export interface Topic {
 export class KcatReader {
   readonly #client: string
   readonly #topic: Topic
-  readonly #history: RecordedHistory
+  readonly #recorder: OperationRecorder
   readonly #logFile: string
   /** The records printed during the current event-loop tick, by partition. */
   readonly #buffered = new Map<number, [number, string][]>()
   #process: ClientProcess
   #isRunning = true
 
-  constructor(client: string, topic: Topic, history: RecordedHistory, logFile: string) {
+  constructor(client: string, topic: Topic, recorder: OperationRecorder, logFile: string) {
     this.#client = client
     this.#topic = topic
-    this.#history = history
+    this.#recorder = recorder
     this.#logFile = logFile
     this.#process = this.#start()
   }
@@ -35,7 +35,7 @@ export class KcatReader {
   #start(): ClientProcess {
     const { bootstrap, name, partitions } = this.#topic
     const partitionIds = Array.from({ length: partitions }, (_, partition) => partition)
-    this.#history.add({
+    this.#recorder.add({
       kind: 'assign',
       client: this.#client,
       partitions: partitionIds,
@@ -68,7 +68,7 @@ export class KcatReader {
         endMs: Date.now(),
         records,
       }
-      this.#history.add(poll)
+      this.#recorder.add(poll)
     }
     this.#buffered.clear()
   }

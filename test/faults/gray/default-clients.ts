@@ -2,10 +2,10 @@
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { python } from '../../support/python-clients.ts'
-import type { HistoryLine } from '../checker/history.ts'
+import type { OperationLine } from '../checker/operation-log.ts'
 import { ClientProcess, type Command } from '../clients/client-process.ts'
 import { compileJava, javaCommand } from '../clients/clients.ts'
-import type { RecordedHistory } from '../recorded-history.ts'
+import type { OperationRecorder } from '../operation-recorder.ts'
 import { largePacketBytes } from './gray-faults.ts'
 import { assignments, bootstrap, sasl, topic } from './secured-cluster.ts'
 
@@ -26,15 +26,15 @@ interface Operation {
 export class DefaultClients implements AsyncDisposable {
   /** The number of sends that a producer gave up. */
   failedSends = 0
-  readonly #history: RecordedHistory
+  readonly #recorder: OperationRecorder
   readonly #producers: ClientProcess[] = []
   readonly #consumers: ClientProcess[] = []
   readonly #operations: Operation[] = []
   /** By client and partition: when the latest operation began. */
   readonly #latestMs = new Map<string, number>()
 
-  constructor(history: RecordedHistory) {
-    this.#history = history
+  constructor(recorder: OperationRecorder) {
+    this.#recorder = recorder
   }
 
   /** Each client's stderr goes to `client-NAME.log` in `directory`. */
@@ -44,7 +44,7 @@ export class DefaultClients implements AsyncDisposable {
       new ClientProcess(
         [...program, bootstrap, topic, client, ...args],
         join(directory, `client-${client}.log`),
-        (line) => this.#add(JSON.parse(line) as HistoryLine),
+        (line) => this.#add(JSON.parse(line) as OperationLine),
       )
     const load = [String(recordsPerSecond), String(largePacketBytes)]
     for (const library of libraries) {
@@ -95,8 +95,8 @@ export class DefaultClients implements AsyncDisposable {
     await Promise.all([...this.#producers, ...this.#consumers].map((client) => client.kill()))
   }
 
-  #add(line: HistoryLine): void {
-    this.#history.add(line)
+  #add(line: OperationLine): void {
+    this.#recorder.add(line)
     if (line.kind === 'poll') this.#record({ ...line, beginMs: line.endMs })
     if (line.kind !== 'send') return
     if (line.result === 'acknowledged') this.#record(line)

@@ -1,4 +1,4 @@
-/** Injects gray failures one at a time, and checks the cluster's reaction and the history. */
+/** Injects gray failures one at a time, and checks the cluster's reaction and the operation log. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -9,7 +9,7 @@ import { eventually } from '../../support/eventually.ts'
 import { isDivergent } from '../../support/replicated-topic.ts'
 import { TestCluster } from '../../support/test-cluster.ts'
 import { TestPki } from '../../support/test-pki.ts'
-import { RecordedHistory, runChecker } from '../recorded-history.ts'
+import { OperationRecorder, runChecker } from '../operation-recorder.ts'
 import { DefaultClients } from './default-clients.ts'
 import { formatStep, type GrayFault, grayFaults, type Step, type Target } from './gray-faults.ts'
 import { impactTable, type Timeline } from './impact-table.ts'
@@ -46,20 +46,20 @@ function logEvent(event: ClusterEvent): void {
 interface Context {
   readonly operator: Operator
   readonly clients: DefaultClients
-  readonly history: RecordedHistory
+  readonly recorder: OperationRecorder
   /** Anomalies that do not prevent further steps. */
   readonly problems: string[]
 }
 
 /** Prints its progress and the impact of each fault, and returns the anomalies. */
 export async function runGrayFailures(options: SandboxOptions): Promise<string[]> {
-  const file = join(options.directory, 'history.jsonl')
+  const file = join(options.directory, 'operations.jsonl')
   const problems: string[] = []
   // The sandbox disposes of the cluster. With a hung disk, this process could not.
   const cluster = await TestCluster.prepare()
   try {
-    await using history = new RecordedHistory(file, assignments.length)
-    await runWorkload(cluster, history, problems, options)
+    await using recorder = new OperationRecorder(file, assignments.length)
+    await runWorkload(cluster, recorder, problems, options)
   } catch (error) {
     problems.push(String((error as Error).stack))
   }
@@ -70,7 +70,7 @@ export async function runGrayFailures(options: SandboxOptions): Promise<string[]
 
 async function runWorkload(
   cluster: TestCluster,
-  history: RecordedHistory,
+  recorder: OperationRecorder,
   problems: string[],
   { steps, seconds, directory, controlGroup }: SandboxOptions,
 ): Promise<void> {
@@ -82,10 +82,10 @@ async function runWorkload(
   await cluster.startAll()
   await using operator = await Operator.connect(pki)
   await operator.createTopic(cluster)
-  await using clients = new DefaultClients(history)
+  await using clients = new DefaultClients(recorder)
   await clients.start(pki.caFile, directory)
   operator.follow(logEvent).catch((error) => problems.push(`Cannot follow the events: ${error}`))
-  const context = { operator, clients, history, problems }
+  const context = { operator, clients, recorder, problems }
   const timelines: Timeline[] = []
   await waitForClients(clients)
   try {
@@ -100,11 +100,11 @@ async function runWorkload(
   }
   await clients.stopProducers()
   // Ignore a timeout: the checker reports lagging consumers in more detail.
-  await eventually('consumers catch up', () => history.lagging().length === 0 || undefined).catch(
+  await eventually('consumers catch up', () => recorder.lagging().length === 0 || undefined).catch(
     () => {},
   )
-  history.add({ kind: 'healed', atMs: Date.now() })
-  console.log(`${history.acknowledged} acknowledged records`)
+  recorder.add({ kind: 'healed', atMs: Date.now() })
+  console.log(`${recorder.acknowledged} acknowledged records`)
   if (clients.failedSends > 0) problems.push(`${clients.failedSends} sends failed`)
   const names = assignments.map(({ partition }) => `${topic}-${partition}`)
   await eventually('the replicas are identical', () =>
@@ -113,7 +113,7 @@ async function runWorkload(
 }
 
 async function runStep(
-  { operator, clients, history, problems }: Context,
+  { operator, clients, recorder, problems }: Context,
   step: Step,
   target: Target,
   durationMs: number,
@@ -122,7 +122,7 @@ async function runStep(
   const fault: GrayFault = grayFaults[step.fault]
   const note = (text: string) => {
     log(`${name}: ${text}`)
-    history.add({ kind: 'note', atMs: Date.now(), text: `${name}: ${text}` })
+    recorder.add({ kind: 'note', atMs: Date.now(), text: `${name}: ${text}` })
   }
   await operator.assignRoles(step.isController ? fault.victimId : brokerIds.witness)
   await waitForClients(clients)

@@ -19,7 +19,7 @@ export interface GrayOptions {
 
 /** The argument of main.ts. */
 export interface SandboxOptions extends GrayOptions {
-  /** The output directory for the history and the broker and client logs. */
+  /** The output directory for the operation log and the broker and client logs. */
   readonly directory: string
   /** The path of a control group that the run may create. Empty without an I/O controller. */
   readonly controlGroup: string
@@ -58,7 +58,7 @@ export async function runInSandbox(
   log: (line: string) => void,
 ): Promise<boolean> {
   const directory = mkdtempSync(join(tmpdir(), 'naru-faults-'))
-  log(`history and logs in ${directory}`)
+  log(`operations and logs in ${directory}`)
   const root = findIoController()
   const controlGroup = root === undefined ? '' : join(root, `naru-faults-${randomUUID()}`)
   const argument = JSON.stringify({ ...options, directory, controlGroup } satisfies SandboxOptions)

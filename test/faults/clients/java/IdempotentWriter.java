@@ -8,7 +8,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
  * Produces numbered records to every partition with several requests in flight, and prints every
- * result as a history line (../../checker/history.ts) until stdin closes.
+ * result as an operation line (../../checker/operation-log.ts) until stdin closes.
  *
  * Usage: java IdempotentWriter.java BOOTSTRAP TOPIC CLIENT RECORDS-PER-SECOND KEY-BYTES [CONFIG=VALUE]...
  */

@@ -4,7 +4,7 @@
  * stop, all work must complete without any application restarting anything.
  */
 import { SeededRandom } from '@naru/fakes'
-import { checkInvariant, Violation } from '../raft/raft-history.ts'
+import { checkInvariant, Violation } from '../raft/raft-oracle.ts'
 import { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { Application, type Environment } from './application.ts'
 import {
@@ -14,10 +14,10 @@ import {
   outputTopic,
   randomApplicationOptions,
 } from './application-options.ts'
+import { checkSafety, unfinishedWork } from './checker.ts'
 import { faults } from './faults.ts'
-import { History } from './history.ts'
-import { checkSafety, unfinishedWork } from './history-checker.ts'
 import { Member } from './member.ts'
+import { OperationLog } from './operation-log.ts'
 import { readPartitions } from './stored-records.ts'
 import { Writer } from './writer.ts'
 
@@ -28,7 +28,7 @@ const reportedLines = 150
 class ApplicationSimulation implements Environment {
   readonly cluster: ReplicationCluster
   readonly options: ApplicationOptions
-  readonly history = new History()
+  readonly operations = new OperationLog()
   readonly #random: SeededRandom
   readonly #writers: Writer[] = []
   readonly #members: Member[] = []
@@ -63,7 +63,7 @@ class ApplicationSimulation implements Environment {
     await this.#converge()
     for (const closable of running([...this.#writers, ...this.#members])) void closable.close()
     await this.#waitFor('all clients close', () => this.#busyApplications())
-    checkSafety(this.history, this.#stored)
+    checkSafety(this.operations, this.#stored)
   }
 
   stop(): void {
@@ -131,12 +131,12 @@ class ApplicationSimulation implements Environment {
   }
 
   async #injectFault(): Promise<void> {
-    const { cluster, history } = this
+    const { cluster, operations } = this
     const random = this.#random
     // Most faults should interrupt a request or a rebalance.
     await this.#act(1, random.pick([5, 20, 200]))
     const disturbance = { startMs: this.#nowMs, endMs: Infinity }
-    history.disturbances.push(disturbance)
+    operations.disturbances.push(disturbance)
     const applications = this.#applications.filter(({ state }) => state !== 'crashed')
     const { description, durationMs, heal } = random.pick(faults)({ cluster, random, applications })
     this.log(`fault for ${durationMs} ms: ${description}`)
@@ -149,7 +149,7 @@ class ApplicationSimulation implements Environment {
 
   /** Every producer must write again, and the group must process and commit everything. */
   async #converge(): Promise<void> {
-    const { history, options } = this
+    const { operations, options } = this
     if (running(this.#members).length === 0) this.#addMember()
     const waiting = new Set(this.#writers)
     await this.#waitFor('every producer writes', () => {
@@ -163,8 +163,8 @@ class ApplicationSimulation implements Environment {
     const isTransforming = options.styles.includes('transform')
     await this.#waitFor(
       'the group catches up',
-      () => [...unfinishedWork(history, this.#stored, isTransforming)],
-      recoveryTimeoutMs + 3 * options.handlerMs * history.writes.length,
+      () => [...unfinishedWork(operations, this.#stored, isTransforming)],
+      recoveryTimeoutMs + 3 * options.handlerMs * operations.writes.length,
     )
   }
 
@@ -181,7 +181,7 @@ class ApplicationSimulation implements Environment {
     for (let remaining = problems(); remaining.length > 0; remaining = problems()) {
       if (this.#nowMs >= endMs) {
         // A violation of safety would be the cause.
-        checkSafety(this.history, this.#stored)
+        checkSafety(this.operations, this.#stored)
         throw new Violation(`progress: ${goal}: ${remaining.join('; ')}`)
       }
       await this.#advance(1_000)
@@ -200,7 +200,7 @@ class ApplicationSimulation implements Environment {
   }
 
   async #advance(durationMs: number): Promise<void> {
-    const { violations } = this.history
+    const { violations } = this.operations
     await this.cluster.runUntil(this.#nowMs + durationMs, () => violations.length > 0)
     if (violations[0] !== undefined) throw new Violation(violations[0])
   }
@@ -218,7 +218,7 @@ class ApplicationSimulation implements Environment {
     return (
       !protocols.includes('consumer') ||
       !isStatic ||
-      !this.history.isDisturbed(name, 0, this.#nowMs)
+      !this.operations.isDisturbed(name, 0, this.#nowMs)
     )
   }
 

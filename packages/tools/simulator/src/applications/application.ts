@@ -6,12 +6,12 @@ import { kafkaPort } from '../replication/broker-config.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { type ApplicationOptions, timeouts } from './application-options.ts'
 import { ClientNetwork } from './client-network.ts'
-import type { Disturbance, History } from './history.ts'
+import type { Disturbance, OperationLog } from './operation-log.ts'
 
 export interface Environment {
   readonly cluster: ReplicationCluster
   readonly options: ApplicationOptions
-  readonly history: History
+  readonly operations: OperationLog
   /** Adds a line to the report of a failed run. */
   log(line: string): void
 }
@@ -72,7 +72,7 @@ export class Application {
 
   check(condition: boolean, invariant: string, detail: unknown = ''): void {
     if (!condition)
-      this.#environment.history.violations.push(`${invariant}: ${this.name} ${detail}`)
+      this.#environment.operations.violations.push(`${invariant}: ${this.name} ${detail}`)
   }
 
   /**
@@ -101,7 +101,7 @@ export class Application {
       this.log(`${name} failed: ${error}`)
       const isExcused =
         this.state !== 'running' ||
-        this.#environment.history.isDisturbed(this.name, startMs, this.nowMs)
+        this.#environment.operations.isDisturbed(this.name, startMs, this.nowMs)
       this.check(isExcused, 'a call fails only after a fault', `${name}: ${error}`)
       throw error
     } finally {
@@ -114,7 +114,7 @@ export class Application {
   disturb(durationMs = Infinity): Disturbance {
     const { name: application, nowMs } = this
     const disturbance = { application, startMs: nowMs, endMs: nowMs + durationMs }
-    this.#environment.history.disturbances.push(disturbance)
+    this.#environment.operations.disturbances.push(disturbance)
     return disturbance
   }
 

@@ -15,7 +15,7 @@ import {
   type Style,
   timeouts,
 } from './application-options.ts'
-import type { Handling, Tenure } from './history.ts'
+import type { Handling, Tenure } from './operation-log.ts'
 
 const classic = { heartbeatIntervalMs: timeouts.heartbeatMs, sessionTimeoutMs: timeouts.sessionMs }
 const protocolOptions: Record<Protocol, Partial<GroupConsumerOptions>> = {
@@ -156,7 +156,7 @@ export class Member {
       // The final commit may fail.
       const isExcused =
         application.state !== 'running' &&
-        this.#environment.history.isDisturbed(application.name, application.nowMs)
+        this.#environment.operations.isDisturbed(application.name, application.nowMs)
       application.check(isExcused, 'a consumer outlives every fault', (error as Error).stack)
     }
   }
@@ -265,7 +265,7 @@ export class Member {
       const { name: member, nowMs: startMs } = application
       const tenure = { member, partition, order: this.#order, startOffset, startMs, handlings: [] }
       this.#owned.set(partition, tenure)
-      this.#environment.history.tenures.push(tenure)
+      this.#environment.operations.tenures.push(tenure)
     }
   }
 

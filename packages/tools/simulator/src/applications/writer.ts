@@ -2,7 +2,7 @@
 import { NaruError, type Producer, type Transaction, TransactionError } from '@naru/client'
 import { Application, callLimitMs, type Environment } from './application.ts'
 import { inputTopic, timeouts } from './application-options.ts'
-import type { Write } from './history.ts'
+import type { Write } from './operation-log.ts'
 
 const keys = ['a', 'b', 'c']
 
@@ -108,7 +108,7 @@ export class Writer {
       const value = `${writer}:${this.#sequence++}`
       return { writer, partition, value, outcome: 'unknown', ...(transaction && { transaction }) }
     })
-    this.#environment.history.writes.push(...writes)
+    this.#environment.operations.writes.push(...writes)
     return writes
   }
 

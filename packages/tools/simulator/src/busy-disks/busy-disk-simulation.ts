@@ -4,7 +4,7 @@
  */
 import { type DeviceLimits, type SeededRandom, SimulatedDevice } from '@naru/fakes'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { describeCluster, hasConverged } from '../replication/replication-health.ts'
 import {

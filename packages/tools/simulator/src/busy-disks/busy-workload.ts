@@ -6,7 +6,7 @@ import { endOffsetOf } from '@naru/records'
 import { fetchRequest } from '../replication/fetch-request.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import { LeaderCache } from '../replication/leader-cache.ts'
-import type { Acknowledgement } from '../replication/record-history.ts'
+import type { Acknowledgement } from '../replication/record-oracle.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { type ProducerOptions, SimulatedProducer } from '../replication/simulated-producer.ts'
 import type { Workload } from '../replication/workload.ts'
@@ -116,7 +116,7 @@ export class BusyWorkload implements Workload {
   /** Without a fault, `acks=1` records must not be lost either. */
   check(topicId: string, partition: number): void {
     for (const ack of this.#acks[partition] ?? [])
-      this.#cluster.history.recordAck(topicId, partition, ack)
+      this.#cluster.oracle.recordAck(topicId, partition, ack)
   }
 
   #reassign(partition: number, replicas: readonly number[]): void {

@@ -5,7 +5,7 @@
 import type { Client, Producer } from '@naru/client'
 import { createClient } from '@naru/client/internal'
 import { type SeededRandom, SimulatedProcess } from '@naru/fakes'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { kafkaPort } from '../replication/broker-config.ts'
 import { ensureFixedTopic, fixedTopic } from '../replication/fixed-topic.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
@@ -83,8 +83,8 @@ export class ClientWorkload implements Workload {
   }
 
   check(_: string, partition: number): void {
-    const { history, invariants } = this.#cluster
-    history.check(invariants.committedOf(topicId, partition))
+    const { oracle, invariants } = this.#cluster
+    oracle.check(invariants.committedOf(topicId, partition))
   }
 
   async #produce(progress: Progress): Promise<void> {
@@ -98,7 +98,7 @@ export class ClientWorkload implements Workload {
       () => `record ${sequence} of ${topic}-${partition} at ${offset}, committed ${endOffset}`,
     )
     progress.acknowledged++
-    this.#cluster.history.acknowledgedCount++
+    this.#cluster.oracle.acknowledgedCount++
   }
 
   async #consume(): Promise<void> {

@@ -13,8 +13,8 @@ import {
   type TopicOutput,
   topicModel,
 } from '../linearizability/metadata-models.ts'
-import { type Call, checkHistory, OperationHistory } from '../linearizability/operation-history.ts'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { type Call, checkOperations, OperationLog } from '../linearizability/operation-log.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { Incarnation } from './cluster-node.ts'
 import type { SimulatedCluster } from './simulated-cluster.ts'
 
@@ -36,8 +36,8 @@ type Runtime = NonNullable<Incarnation['runtime']>
 export class ClusterClients {
   readonly #cluster: SimulatedCluster
   readonly #random: SeededRandom
-  readonly #topics = new OperationHistory<TopicInput, TopicOutput>()
-  readonly #producerIds = new OperationHistory<'allocate', ProducerIdBlock>()
+  readonly #topics = new OperationLog<TopicInput, TopicOutput>()
+  readonly #producerIds = new OperationLog<'allocate', ProducerIdBlock>()
   readonly #creations: Creation[] = []
   /** The process handling each client's in-flight request. */
   readonly #inFlight = new Map<number, Incarnation>()
@@ -78,7 +78,7 @@ export class ClusterClients {
     checkInvariant(isDone, 'progress', () => 'metadata reads did not complete within 35 s')
   }
 
-  /** Throws if the recorded history is not linearizable. */
+  /** Throws if the recorded operation log is not linearizable. */
   check(): void {
     for (const { topicId, call, partitions, outcome } of this.#creations) {
       const wasCreated = this.#cluster.committedMetadata.wasCreated(topicId)
@@ -92,8 +92,8 @@ export class ClusterClients {
     }
     const objectOf = ({ name }: TopicInput) => name
     const verdicts = [
-      checkHistory(topicModel, this.#topics.operations, { objectOf, maxSteps }),
-      checkHistory(producerIdModel, this.#producerIds.operations, {
+      checkOperations(topicModel, this.#topics.operations, { objectOf, maxSteps }),
+      checkOperations(producerIdModel, this.#producerIds.operations, {
         objectOf: () => 'producer ids',
         maxSteps,
       }),

@@ -10,7 +10,7 @@ import {
   type PartitionImage,
   uncleanElectionCandidates,
 } from '@naru/metadata'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { BrokerWorkload } from './broker-workload.ts'
 import { ClusterClients } from './cluster-clients.ts'
 import { dataLossFaults, type Fault, faults, voterChanges } from './cluster-faults.ts'

@@ -14,7 +14,7 @@ import {
   restoreImage,
 } from '@naru/metadata'
 import type { ReplicaKey } from '@naru/raft'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { ArchivedEntry } from './log-archive.ts'
 import { PartitionInvariants } from './partition-invariants.ts'
 

@@ -3,7 +3,7 @@
  * R5).
  */
 import type { MessageNetwork, MessageStream } from '@naru/base'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { RaftDisk } from './raft-disk.ts'
 
 /** The wire form of a Raft message. */

@@ -3,7 +3,7 @@
  * and where they diverge.
  */
 import type { Entry, ReplicaKey } from '@naru/raft'
-import { chainHash, checkInvariant } from '../raft/raft-history.ts'
+import { chainHash, checkInvariant } from '../raft/raft-oracle.ts'
 
 export interface ArchivedEntry {
   readonly entry: Entry

@@ -8,7 +8,7 @@ import {
   uncleanElectionKey,
 } from '@naru/metadata'
 import { resourceTypes } from '@naru/model'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 
 export interface CommittedChange {
   readonly index: bigint

@@ -13,7 +13,7 @@ import {
   type Snapshot,
   type StoredState,
 } from '@naru/raft'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 
 /** The previous snapshot is retained because a transfer of it may be in flight. */
 const retainedSnapshots = 2

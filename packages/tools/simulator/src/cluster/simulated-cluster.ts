@@ -2,7 +2,7 @@
 import { ConsensusError, type MetadataRuntime } from '@naru/consensus'
 import { SeededRandom, SimulatedClock, SimulatedNetwork } from '@naru/fakes'
 import type { Role } from '@naru/raft'
-import { checkInvariant, Violation } from '../raft/raft-history.ts'
+import { checkInvariant, Violation } from '../raft/raft-oracle.ts'
 import {
   ClusterNode,
   type Incarnation,

@@ -3,7 +3,7 @@ import { FileSystemError } from '@naru/base'
 import type { RaftStorage } from '@naru/consensus'
 import type { SimulatedProcess } from '@naru/fakes'
 import type { Persist, Snapshot, StoredState } from '@naru/raft'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { decodeSnapshot, type RaftDisk } from './raft-disk.ts'
 
 export interface StoragePorts {

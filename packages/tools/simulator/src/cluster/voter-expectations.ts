@@ -1,5 +1,5 @@
 /** Predicts from the operator's requests which nodes must have a vote once the faults stop. */
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 
 export class VoterExpectations {
   /** Nodes that the operator has tried to remove or unregister, with any outcome. */

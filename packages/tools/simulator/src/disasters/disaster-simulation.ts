@@ -5,7 +5,7 @@
 import { SeededRandom } from '@naru/fakes'
 import { decodeMetadataRecords, historyIdOf } from '@naru/metadata'
 import { metadataKey, storedMetadataCodec } from '@naru/tiering'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { SimulatedBroker } from '../replication/simulated-broker.ts'
 import { watchGarbage } from '../tiering/merge-audit.ts'
 import { type DisasterKind, Disasters } from './disasters.ts'

@@ -7,7 +7,7 @@ import {
   SimulatedObjectStore,
 } from '@naru/fakes'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { Clients } from './clients.ts'
 import { History } from './history.ts'
 import { StoreAudit } from './store-audit.ts'

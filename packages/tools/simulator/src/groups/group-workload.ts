@@ -10,7 +10,7 @@ import { InternalSegments } from '../replication/partition-changes.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { Workload } from '../replication/workload.ts'
 import { CoordinatorClient } from './coordinator-client.ts'
-import { GroupHistory } from './group-history.ts'
+import { GroupOracle } from './group-oracle.ts'
 import { IdleGroup, idleGroupIds } from './idle-group.ts'
 import { partitionCount, SimulatedMember } from './simulated-member.ts'
 
@@ -18,7 +18,7 @@ const maxMembers = 5
 
 interface Group {
   readonly groupId: string
-  readonly history: GroupHistory
+  readonly oracle: GroupOracle
   readonly members: Set<SimulatedMember>
   /** No member joins before this time. */
   emptyUntilMs: number
@@ -37,7 +37,7 @@ export class GroupWorkload implements Workload {
     this.#random = cluster.random.split()
     this.#groups = Array.from({ length: this.#random.pick([1, 2]) }, (_, index) => ({
       groupId: `g${index}`,
-      history: new GroupHistory(),
+      oracle: new GroupOracle(),
       members: new Set<SimulatedMember>(),
       emptyUntilMs: 0,
     }))
@@ -51,19 +51,19 @@ export class GroupWorkload implements Workload {
       for (const group of this.#idleGroups) group.step({ isFinishing: this.#isDone })
     this.#segments.shrink()
     for (const group of this.#groups) {
-      const { groupId, history, members } = group
+      const { groupId, oracle, members } = group
       if (this.#random.chance(0.2)) this.#checkOffsets(group)
       if (!this.#isDone && nowMs < group.emptyUntilMs) continue
       const shouldAddMember = members.size === 0 || (!this.#isDone && this.#random.chance(0.02))
       if (shouldAddMember && members.size < maxMembers) {
-        const member = { groupId, history }
+        const member = { groupId, oracle }
         members.add(new SimulatedMember(this.#cluster, this.#random.split(), member))
       } else if (!this.#isDone && members.size > 1 && this.#random.chance(0.01)) {
         const member = this.#random.pick([...members])
         members.delete(member)
         if (this.#random.chance(0.5)) member.crash()
         else member.leave()
-      } else if (!this.#isDone && history.commits > 0 && this.#random.chance(0.005)) {
+      } else if (!this.#isDone && oracle.commits > 0 && this.#random.chance(0.005)) {
         for (const member of members) member.leave()
         members.clear()
         group.emptyUntilMs = nowMs + this.#random.pick([400, 1_500])
@@ -72,16 +72,16 @@ export class GroupWorkload implements Workload {
   }
 
   /** Fetches the group's offsets as a non-member, like an admin client. */
-  #checkOffsets({ groupId, history }: Group): void {
+  #checkOffsets({ groupId, oracle }: Group): void {
     const client = new CoordinatorClient(this.#cluster, this.#random, groupId)
     const partitions = Array.from({ length: partitionCount }, (_, partition) => partition)
-    const ackedOffsets = partitions.map((partition) => history.ackedOffset(partition))
+    const ackedOffsets = partitions.map((partition) => oracle.ackedOffset(partition))
     client.fetchOffsets((offsets) => {
       client.close()
       if (offsets === undefined) return
       for (const partition of partitions) {
         const offset = offsets.get(partition) ?? 0n
-        history.checkFetchedOffset(partition, {
+        oracle.checkFetchedOffset(partition, {
           offset,
           ackedOffset: ackedOffsets[partition] ?? 0n,
         })

@@ -6,7 +6,7 @@
 import type { SeededRandom } from '@naru/fakes'
 import { isError, kafkaErrors, offsetsTopic } from '@naru/model'
 import { apis } from '@naru/protocol'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { CoordinatorClient } from './coordinator-client.ts'

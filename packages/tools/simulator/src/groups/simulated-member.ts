@@ -9,7 +9,7 @@ import { apis } from '@naru/protocol'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { type Call, CoordinatorClient } from './coordinator-client.ts'
-import type { GroupHistory, MemberIdentity } from './group-history.ts'
+import type { GroupOracle, MemberIdentity } from './group-oracle.ts'
 
 /** The partition count of the subscribed topic. */
 export const partitionCount = 4
@@ -33,7 +33,7 @@ export class SimulatedMember {
   readonly #cluster: ReplicationCluster
   readonly #random: SeededRandom
   readonly #groupId: string
-  readonly #history: GroupHistory
+  readonly #oracle: GroupOracle
   readonly #coordinator: CoordinatorClient
   #memberId = ''
   #generationId = -1
@@ -48,12 +48,12 @@ export class SimulatedMember {
   constructor(
     cluster: ReplicationCluster,
     random: SeededRandom,
-    member: { readonly groupId: string; readonly history: GroupHistory },
+    member: { readonly groupId: string; readonly oracle: GroupOracle },
   ) {
     this.#cluster = cluster
     this.#random = random
     this.#groupId = member.groupId
-    this.#history = member.history
+    this.#oracle = member.oracle
     this.#coordinator = new CoordinatorClient(cluster, random, member.groupId)
     this.#join()
   }
@@ -139,7 +139,7 @@ export class SimulatedMember {
       errorCode,
       onSuccess: (response) => {
         const partitions = [...response.assignment]
-        this.#history.recordAssignment(this.#identity, partitions)
+        this.#oracle.recordAssignment(this.#identity, partitions)
         this.#fetch(partitions)
       },
       onError: (error) => this.#handleError(error),
@@ -147,7 +147,7 @@ export class SimulatedMember {
   }
 
   #fetch(partitions: readonly number[]): void {
-    const ackedOffsets = partitions.map((partition) => this.#history.ackedOffset(partition))
+    const ackedOffsets = partitions.map((partition) => this.#oracle.ackedOffset(partition))
     this.#coordinator.fetchOffsets((offsets) => {
       if (offsets === undefined) {
         this.#schedule(retryBackoffMs, () => this.#fetch(partitions))
@@ -156,7 +156,7 @@ export class SimulatedMember {
       this.#positions = new Map()
       for (const [index, partition] of partitions.entries()) {
         const offset = offsets.get(partition) ?? 0n
-        this.#history.checkFetchedOffset(partition, {
+        this.#oracle.checkFetchedOffset(partition, {
           offset,
           ackedOffset: ackedOffsets[index] ?? 0n,
         })
@@ -194,9 +194,8 @@ export class SimulatedMember {
       this.#heartbeat()
       return
     }
-    const { latestGeneration } = this.#history
-    for (const [partition, offset] of positions)
-      this.#history.recordCommitRequest(partition, offset)
+    const { latestGeneration } = this.#oracle
+    for (const [partition, offset] of positions) this.#oracle.recordCommitRequest(partition, offset)
     const partitions = [...positions].map(([partitionIndex, committedOffset]) => ({
       partitionIndex,
       committedOffset,
@@ -214,7 +213,7 @@ export class SimulatedMember {
       },
       errorCode: ({ topics }) => topics[0]?.partitions[0]?.errorCode,
       onSuccess: () => {
-        this.#history.recordCommit(identity, positions, latestGeneration)
+        this.#oracle.recordCommit(identity, positions, latestGeneration)
         this.#poll()
       },
       onError: (error) => this.#handleError(error),

@@ -3,7 +3,7 @@
  * group is empty, and on disk, most of the time.
  */
 import { apis } from '@naru/protocol'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import type { CoordinatorClient } from './coordinator-client.ts'
 

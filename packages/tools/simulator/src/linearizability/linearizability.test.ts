@@ -10,7 +10,7 @@ import {
   type TopicState,
   topicModel,
 } from './metadata-models.ts'
-import { checkHistory, OperationHistory } from './operation-history.ts'
+import { checkOperations, OperationLog } from './operation-log.ts'
 
 type RegisterOperation = Operation<RegisterInput, RegisterOutput>
 
@@ -36,7 +36,10 @@ function failed<I>(invokedAt: number, [input]: readonly [I, unknown]): Operation
 const verdictOf = (...operations: RegisterOperation[]) =>
   checkLinearizable(registerModel, operations).kind
 
-/** A reference checker that tries every order of every subset. Feasible only for tiny histories. */
+/**
+ * A reference checker that tries every order of every subset. Feasible only for tiny operation
+ * logs.
+ */
 function bruteForce<S, I, O>(
   model: Model<S, I, O>,
   operations: readonly Operation<I, O>[],
@@ -64,7 +67,7 @@ function bruteForce<S, I, O>(
 
 describe('register', () => {
   it.each<[string, RegisterOperation[]]>([
-    ['empty history', []],
+    ['empty operation log', []],
     ['sequential operations', [ok(0, 1, write(1)), ok(2, 3, read(1)), ok(4, 5, set(1, 2, true))]],
     [
       'reads concurrent with a write see the old, then the new value',
@@ -146,7 +149,7 @@ describe('register', () => {
     expect(checkLinearizable(registerModel, bad, 200)).toEqual({ kind: 'undecided', steps: 201 })
     expect(checkLinearizable(registerModel, bad).kind).toBe('violation')
     const options = { objectOf: () => 'x', maxSteps: 200 }
-    expect(checkHistory(registerModel, bad, options)).toMatchObject({
+    expect(checkOperations(registerModel, bad, options)).toMatchObject({
       violations: [],
       undecided: ['x'],
     })
@@ -232,8 +235,8 @@ function executeTopicOperation(state: TopicState, input: TopicInput, random: See
 }
 
 /**
- * Generates a linearizable history. Each operation takes effect between its call and return; an
- * indeterminate one may take effect later or never.
+ * Generates a linearizable operation log. Each operation takes effect between its call and return;
+ * an indeterminate one may take effect later or never.
  */
 function generate<S, I, O>(
   workload: Workload<S, I, O>,
@@ -258,47 +261,41 @@ function generate<S, I, O>(
       effectAt: invokedAt + effectDelay,
     }
   })
-  const history: Operation<I, O>[] = []
+  const log: Operation<I, O>[] = []
   for (const operation of planned.sort((a, b) => a.effectAt - b.effectAt)) {
     const { input, invokedAt, returnedAt, isUnknown, effectAt } = operation
     const name = size.objectOf(input)
     const before = states.get(name) ?? workload.model.initial
     if (effectAt === Infinity) {
       const kind = random.chance(0.5) ? 'failed' : 'unknown'
-      history.push({ invokedAt, input, outcome: { kind } })
+      log.push({ invokedAt, input, outcome: { kind } })
       continue
     }
     const { state, output } = workload.execute(before, input, random)
     states.set(name, state)
-    history.push({
+    log.push({
       invokedAt,
       input,
       outcome: isUnknown ? { kind: 'unknown' } : { kind: 'ok', returnedAt, output },
     })
   }
-  return history
+  return log
 }
 
-/** Injects one typical consistency anomaly into a valid history. */
-function corrupt<I, O>(
-  history: readonly Operation<I, O>[],
-  random: SeededRandom,
-): Operation<I, O>[] {
-  const index = random.below(history.length)
-  const other = random.below(history.length)
-  const target = history[index] as Operation<I, O>
-  const donor = history[other] as Operation<I, O>
-  const without = history.filter((operation) => operation !== target)
+/** Injects one typical consistency anomaly into a valid operation log. */
+function corrupt<I, O>(log: readonly Operation<I, O>[], random: SeededRandom): Operation<I, O>[] {
+  const index = random.below(log.length)
+  const other = random.below(log.length)
+  const target = log[index] as Operation<I, O>
+  const donor = log[other] as Operation<I, O>
+  const without = log.filter((operation) => operation !== target)
   switch (random.below(5)) {
     case 0: // An effect without its operation.
       return without
     case 1: // A duplicate execution, much later.
       return target.outcome.kind === 'ok'
-        ? [
-            ...history,
-            { ...target, invokedAt: 900, outcome: { ...target.outcome, returnedAt: 901 } },
-          ]
-        : [...history]
+        ? [...log, { ...target, invokedAt: 900, outcome: { ...target.outcome, returnedAt: 901 } }]
+        : [...log]
     case 2: // A real-time order violation: the operation gets another's interval.
       return target.outcome.kind === 'ok' && donor.outcome.kind === 'ok'
         ? [
@@ -322,7 +319,7 @@ function corrupt<I, O>(
 describe.each([
   ['registers', registers as unknown as Workload<unknown, unknown, unknown>],
   ['topics', topics as unknown as Workload<unknown, unknown, unknown>],
-])('random histories of %s', (_, workload) => {
+])('random operation logs of %s', (_, workload) => {
   const singleObject = () => 'one'
 
   it('are accepted when the object is correct', () => {
@@ -349,9 +346,9 @@ describe.each([
         objectOf: singleObject,
         unknown: random.pick([0, 0.3]),
       }
-      const history = corrupt(generate(workload, random, size), random)
-      const { kind } = checkLinearizable(workload.model, history)
-      const isLinearizable = bruteForce(workload.model, history)
+      const log = corrupt(generate(workload, random, size), random)
+      const { kind } = checkLinearizable(workload.model, log)
+      const isLinearizable = bruteForce(workload.model, log)
       expect(kind, `seed ${seed}`).toBe(isLinearizable ? 'linearizable' : 'violation')
       counts[kind]++
     }
@@ -360,21 +357,21 @@ describe.each([
   })
 })
 
-describe('OperationHistory', () => {
+describe('OperationLog', () => {
   it('preserves real-time order and treats unsettled operations as unknown', () => {
-    const history = new OperationHistory<RegisterInput, RegisterOutput>()
-    const first = history.invoke({ type: 'write', value: 1 })
-    history.invoke({ type: 'write', value: 2 })
-    const third = history.invoke({ type: 'write', value: 3 })
+    const log = new OperationLog<RegisterInput, RegisterOutput>()
+    const first = log.invoke({ type: 'write', value: 1 })
+    log.invoke({ type: 'write', value: 2 })
+    const third = log.invoke({ type: 'write', value: 3 })
     first.ok(true)
     third.failed()
-    history.invoke({ type: 'read' }).ok(2)
-    const kinds = history.operations.map(({ outcome }) => outcome.kind)
+    log.invoke({ type: 'read' }).ok(2)
+    const kinds = log.operations.map(({ outcome }) => outcome.kind)
     expect(kinds).toEqual(['ok', 'unknown', 'failed', 'ok'])
     const options = { objectOf: () => 'x' }
-    expect(checkHistory(registerModel, history.operations, options).violations).toEqual([])
-    history.invoke({ type: 'read' }).ok(1)
-    expect(checkHistory(registerModel, history.operations, options).violations).toHaveLength(1)
+    expect(checkOperations(registerModel, log.operations, options).violations).toEqual([])
+    log.invoke({ type: 'read' }).ok(1)
+    expect(checkOperations(registerModel, log.operations, options).violations).toHaveLength(1)
   })
 
   it('checks 1,000 operations from 10 clients on 20 topics, per topic', () => {
@@ -384,11 +381,11 @@ describe('OperationHistory', () => {
       objectOf: (input: TopicInput) => input.name,
       unknown: 0.05,
     }
-    const history = generate(topics, new SeededRandom(1), size)
-    const verdict = checkHistory(topicModel, history, size)
+    const log = generate(topics, new SeededRandom(1), size)
+    const verdict = checkOperations(topicModel, log, size)
     expect(verdict).toMatchObject({ objects: 20, violations: [], undecided: [] })
     expect(verdict.steps).toBeLessThan(50_000)
-    const corrupted = history.map((operation) =>
+    const corrupted = log.map((operation) =>
       operation.outcome.kind === 'ok' &&
       operation.outcome.output.type === 'topic' &&
       operation.input.name === 't3'
@@ -398,7 +395,7 @@ describe('OperationHistory', () => {
           }
         : operation,
     )
-    const { violations, undecided } = checkHistory(topicModel, corrupted, size)
+    const { violations, undecided } = checkOperations(topicModel, corrupted, size)
     expect([violations.map(({ object }) => object), undecided]).toEqual([['t3'], []])
   })
 })

@@ -1,5 +1,5 @@
 /**
- * Checks whether a concurrent history is linearizable: each operation appears to take effect
+ * Checks whether a concurrent operation log is linearizable: each operation appears to take effect
  * atomically between its call and its return (Herlihy and Wing 1990). Uses the search of Wing and
  * Gong (1993) with Lowe's (2017) memoization of (linearized set, state) pairs.
  */

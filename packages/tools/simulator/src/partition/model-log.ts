@@ -4,7 +4,7 @@
  */
 import { max } from '@naru/base'
 import { LeaderEpochs } from '@naru/partition'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 
 export interface Batch {
   readonly baseOffset: bigint

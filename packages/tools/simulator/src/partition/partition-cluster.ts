@@ -3,11 +3,11 @@ import { max } from '@naru/base'
 import type { SeededRandom } from '@naru/fakes'
 import { type AlteredPartition, supportedFeatures } from '@naru/metadata'
 import { isError, type NodeId } from '@naru/model'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { idOf, ModelController } from './model-controller.ts'
 import { ModelMachine, type Process, type Stream } from './model-machine.ts'
-import { PartitionHistory } from './partition-history.ts'
 import type { ReplicationMessage } from './partition-messages.ts'
+import { PartitionOracle } from './partition-oracle.ts'
 import {
   PartitionReplica,
   type PendingProposal,
@@ -51,7 +51,7 @@ const maxInFlight = 40
 
 export class PartitionCluster implements ReplicaDependencies {
   readonly controller = new ModelController()
-  readonly history = new PartitionHistory()
+  readonly oracle = new PartitionOracle()
   readonly machines = new Map<NodeId, ModelMachine>()
   readonly maxLagMs: number
   readonly #flushRate: number
@@ -282,11 +282,11 @@ export class PartitionCluster implements ReplicaDependencies {
 
   onLeaderCommit(replica: PartitionReplica): void {
     const { leaderEpoch, log, highWatermark } = replica
-    this.history.recordCommit(leaderEpoch, log, highWatermark)
+    this.oracle.recordCommit(leaderEpoch, log, highWatermark)
   }
 
   onFollowerCommit({ leaderEpoch, log, highWatermark }: PartitionReplica): void {
-    this.history.checkFollower(leaderEpoch, log, highWatermark)
+    this.oracle.checkFollower(leaderEpoch, log, highWatermark)
   }
 
   /** Also lowers the checkpointed high watermark, as needed after an unclean election. */
@@ -297,7 +297,7 @@ export class PartitionCluster implements ReplicaDependencies {
     if (this.controller.brokers.get(nodeId)?.brokerEpoch !== brokerEpoch) return
     if (!isr.includes(nodeId) && !elr.includes(nodeId)) return
     checkInvariant(
-      this.history.isContainedIn(log),
+      this.oracle.isContainedIn(log),
       'ISR and ELR members never truncate committed records',
       () => `broker ${nodeId} truncated to ${log.endOffset}`,
     )
@@ -327,16 +327,16 @@ export class PartitionCluster implements ReplicaDependencies {
   #checkElectable(nodeId: NodeId, isFlushed: boolean): void {
     const { hasLostData, log } = this.#machine(nodeId)
     if (hasLostData) return
-    const { history } = this
+    const { oracle } = this
     checkInvariant(
-      history.isContainedIn(log),
+      oracle.isContainedIn(log),
       'ISR and ELR members have all committed records',
-      () => `broker ${nodeId} ends at ${log.endOffset}, committed ${history.endOffset}`,
+      () => `broker ${nodeId} ends at ${log.endOffset}, committed ${oracle.endOffset}`,
     )
     checkInvariant(
-      !isFlushed || this.hadUncleanElection || log.flushedOffset >= history.endOffset,
+      !isFlushed || this.hadUncleanElection || log.flushedOffset >= oracle.endOffset,
       'ISR and ELR members have flushed all committed records',
-      () => `broker ${nodeId} flushed ${log.flushedOffset}, committed ${history.endOffset}`,
+      () => `broker ${nodeId} flushed ${log.flushedOffset}, committed ${oracle.endOffset}`,
     )
   }
 

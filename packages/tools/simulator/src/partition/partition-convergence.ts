@@ -2,7 +2,7 @@
  * The fault-free phase: all replicas must join the ISR within a bounded time, and all records must
  * be committed.
  */
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { ModelMachine } from './model-machine.ts'
 import type { PartitionCluster } from './partition-cluster.ts'
 import {

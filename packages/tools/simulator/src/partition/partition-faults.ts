@@ -385,5 +385,5 @@ export function electUncleanly(cluster: PartitionCluster): void {
   if (partition === before || !partition.isRecovering) return
   const log = cluster.machines.get(partition.leader)?.log
   cluster.hadUncleanElection = true
-  if (log !== undefined) cluster.history.recordUncleanElection(partition.leaderEpoch, log)
+  if (log !== undefined) cluster.oracle.recordUncleanElection(partition.leaderEpoch, log)
 }

@@ -13,7 +13,7 @@ import {
   type PartitionRegistration,
   type ReplicaOffsets,
 } from '@naru/partition'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { MetadataView } from './model-controller.ts'
 import type { ModelLog } from './model-log.ts'
 import type { ReplicationMessage } from './partition-messages.ts'

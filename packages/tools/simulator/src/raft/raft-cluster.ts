@@ -5,7 +5,7 @@
 
 import { EventQueue, SeededRandom } from '@naru/fakes'
 import { type Entry, type Message, majority, type ReplicaKey } from '@naru/raft'
-import { checkInvariant, RaftHistory } from './raft-history.ts'
+import { checkInvariant, RaftOracle } from './raft-oracle.ts'
 import {
   electionBaseMs,
   heartbeatMs,
@@ -23,7 +23,7 @@ export interface Faults {
 
 export class RaftCluster implements ReplicaEnvironment {
   readonly queue = new EventQueue()
-  readonly history = new RaftHistory()
+  readonly oracle = new RaftOracle()
   readonly random: SeededRandom
   readonly replicas = new Map<ReplicaKey, SimulatedReplica>()
   readonly contacts: ReplicaKey[] = []
@@ -139,12 +139,12 @@ export class RaftCluster implements ReplicaEnvironment {
   audit(): void {
     for (const [payload, index] of this.#acknowledged) {
       checkInvariant(
-        this.history.payloadAt(index) === payload,
+        this.oracle.payloadAt(index) === payload,
         'acknowledged proposals are durable',
         () => `${payload} at ${index}`,
       )
     }
-    const payloads = this.history.payloads()
+    const payloads = this.oracle.payloads()
     checkInvariant(
       new Set(payloads).size === payloads.length,
       'proposals commit once',

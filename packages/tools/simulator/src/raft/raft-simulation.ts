@@ -6,7 +6,7 @@
 import { SeededRandom } from '@naru/fakes'
 import { majority } from '@naru/raft'
 import { type Faults, RaftCluster } from './raft-cluster.ts'
-import { checkInvariant } from './raft-history.ts'
+import { checkInvariant } from './raft-oracle.ts'
 import type { SimulatedReplica } from './simulated-replica.ts'
 
 const faultPhaseMs = 20_000

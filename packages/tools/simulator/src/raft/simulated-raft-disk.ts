@@ -1,7 +1,7 @@
 /** The disk of a replica. Writes are atomic. */
 import { max } from '@naru/base'
 import { type Entry, entriesAfter, type HardState, type Persist, type Snapshot } from '@naru/raft'
-import { chainHash, checkInvariant, type RaftHistory } from './raft-history.ts'
+import { chainHash, checkInvariant, type RaftOracle } from './raft-oracle.ts'
 
 export class SimulatedDisk {
   hardState: HardState = { term: 0n, vote: undefined }
@@ -17,11 +17,11 @@ export class SimulatedDisk {
   /** Terms of the entries lost to corruption or a restore, by index, until recovery completes. */
   readonly #lost = new Map<bigint, bigint>()
   readonly #key: string
-  readonly #history: RaftHistory
+  readonly #oracle: RaftOracle
 
-  constructor(key: string, history: RaftHistory) {
+  constructor(key: string, oracle: RaftOracle) {
     this.#key = key
-    this.#history = history
+    this.#oracle = oracle
   }
 
   get lastIndex(): bigint {
@@ -43,9 +43,9 @@ export class SimulatedDisk {
     for (const entry of entries) this.#append(entry)
   }
 
-  /** Stores a snapshot after checking it against the committed history. */
+  /** Stores a snapshot after checking it against the committed entries. */
   install(snapshot: Snapshot & { readonly hash: number }): void {
-    const hash = this.#history.hashAt(snapshot.index)
+    const hash = this.#oracle.hashAt(snapshot.index)
     checkInvariant(
       hash === snapshot.hash,
       'snapshot matches the committed log',
@@ -125,9 +125,9 @@ export class SimulatedDisk {
 
   #append(entry: Entry): void {
     this.#truncate(Number(entry.index - this.baseIndex - 1n))
-    const before = this.#hashes.at(-1) ?? this.#history.hashAt(this.baseIndex) ?? 0
+    const before = this.#hashes.at(-1) ?? this.#oracle.hashAt(this.baseIndex) ?? 0
     const hash = chainHash(before, entry)
-    this.#history.recordWrite(this.#key, entry, hash)
+    this.#oracle.recordWrite(this.#key, entry, hash)
     this.entries.push(entry)
     this.#hashes.push(hash)
   }

@@ -11,7 +11,7 @@ import {
   type ReplicaKey,
   type Snapshot,
 } from '@naru/raft'
-import { chainHash, checkInvariant, type RaftHistory } from './raft-history.ts'
+import { chainHash, checkInvariant, type RaftOracle } from './raft-oracle.ts'
 import { SimulatedDisk } from './simulated-raft-disk.ts'
 
 export const electionBaseMs = 600
@@ -20,7 +20,7 @@ const chunkBytes = 6
 
 export interface ReplicaEnvironment {
   readonly queue: EventQueue
-  readonly history: RaftHistory
+  readonly oracle: RaftOracle
   readonly random: SeededRandom
   readonly contacts: readonly ReplicaKey[]
   /** The latency of the next write. */
@@ -56,7 +56,7 @@ export class SimulatedReplica {
   constructor(key: ReplicaKey, env: ReplicaEnvironment) {
     this.key = key
     this.#env = env
-    this.disk = new SimulatedDisk(key, env.history)
+    this.disk = new SimulatedDisk(key, env.oracle)
   }
 
   get appliedIndex(): bigint {
@@ -131,7 +131,7 @@ export class SimulatedReplica {
       if (event.type === 'recovered') this.disk.markRecovered()
       if (event.type !== 'role' || event.role !== 'leader') continue
       const { baseIndex } = raft.log
-      this.#env.history.recordLeader(
+      this.#env.oracle.recordLeader(
         this.key,
         event.term,
         (index) => raft.log.termAt(index),
@@ -140,7 +140,7 @@ export class SimulatedReplica {
     }
     if (ready.persist !== undefined) this.#write(ready.persist)
     for (const message of ready.messages) {
-      this.#env.history.checkSent(message, this.disk)
+      this.#env.oracle.checkSent(message, this.disk)
       this.#env.send(message)
     }
     for (const entry of ready.committed) this.#apply(entry)
@@ -166,7 +166,7 @@ export class SimulatedReplica {
     )
     this.#hash = chainHash(this.#hash, entry)
     this.#appliedIndex = entry.index
-    this.#env.history.recordApplied(this.key, entry, this.#hash)
+    this.#env.oracle.recordApplied(this.key, entry, this.#hash)
     this.#env.onApplied(this.key, entry)
   }
 
@@ -227,7 +227,7 @@ export class SimulatedReplica {
   #check(): void {
     const raft = this.raft as Raft
     const { log, role, term, voters } = raft
-    const { history } = this.#env
+    const { oracle } = this.#env
     checkInvariant(
       log.commitIndex >= this.#commitIndex,
       'commit index is monotonic',
@@ -241,7 +241,7 @@ export class SimulatedReplica {
       this.#leaderLog = { term, lastIndex: log.lastIndex }
       if (log.commitIndex > this.#commitIndex) {
         const voterSets = [raft.votersAt(log.commitIndex), voters]
-        history.checkLeaderCommit(log.commitIndex, voterSets, (key) => this.#env.diskOf(key), term)
+        oracle.checkLeaderCommit(log.commitIndex, voterSets, (key) => this.#env.diskOf(key), term)
       }
     }
     this.#commitIndex = log.commitIndex

@@ -5,7 +5,7 @@
 import { ByteReader, type ByteSocket, ByteWriter, FrameSplitter, type Timer } from '@naru/base'
 import { type Api, hasResponseHeaderTags, readHeaderTags, writeRequestHeader } from '@naru/protocol'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { kafkaPort } from './broker-config.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'
 

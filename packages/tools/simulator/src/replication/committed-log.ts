@@ -4,7 +4,7 @@
  */
 import { min } from '@naru/base'
 import { hasDeleteHorizon, readBatchHeader } from '@naru/records'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { LogShadow, ShadowBatch } from './log-shadow.ts'
 
 export class CommittedLog {

@@ -78,7 +78,7 @@ it.each([
       const options = { id: 1, acks: -1, isIdempotent: true, maxInFlight: 1 } as const
       const name = { topic, topicId, partition }
       const producer = new SimulatedProducer(cluster, cluster.random.split(), { name, options })
-      cluster.history.idempotent.add(options.id)
+      cluster.oracle.idempotent.add(options.id)
       producer.produce()
       await until(() => producer.acknowledged > 0)
       expect(cluster.clock.monotonic() - stoppedMs, `seed ${seed}`).toBeLessThan(withinMs)

@@ -10,7 +10,7 @@ import {
   lastOffsetAt,
   readBatchHeader,
 } from '@naru/records'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 
 export interface ShadowBatch {
   readonly baseOffset: bigint

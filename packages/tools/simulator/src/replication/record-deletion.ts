@@ -3,7 +3,7 @@
 import type { SeededRandom } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { LeaderCache, type TopicIdPartition } from './leader-cache.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'
 

@@ -1,6 +1,6 @@
 /** Tracks the data that one replica's disk must contain, across process restarts. */
 import type { Log } from '@naru/log'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { LogShadow } from './log-shadow.ts'
 
 export class ReplicaTracker {

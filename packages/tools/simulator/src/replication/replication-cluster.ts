@@ -15,7 +15,7 @@ import { SimulatedCluster } from '../cluster/simulated-cluster.ts'
 import { CheckpointDisk } from './checkpoint-disk.ts'
 import { DataDisk, type Machine } from './data-disk.ts'
 import { LogShadow, shadowOf, withHolesFilled } from './log-shadow.ts'
-import { RecordHistory } from './record-history.ts'
+import { RecordOracle } from './record-oracle.ts'
 import { ReplicaInvariants } from './replica-invariants.ts'
 import {
   type ReplicationOptions,
@@ -32,7 +32,7 @@ import {
 export class ReplicationCluster extends SimulatedCluster implements BrokerEnvironment {
   readonly dataOptions: ReplicationOptions
   readonly invariants: ReplicaInvariants
-  readonly history: RecordHistory
+  readonly oracle: RecordOracle
   readonly #machines = new Map<ClusterNode, Machine>()
   /** The time before which each node must not be restarted. */
   readonly #downUntilMs = new Map<ClusterNode, number>()
@@ -93,7 +93,7 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
       const committed = this.invariants.committedOf(record.topicId, record.partition)
       if (committed.allowsUncleanElections) committed.uncleanEpoch = record.leaderEpoch
     }
-    this.history = new RecordHistory((id, partition) => this.invariants.committedOf(id, partition))
+    this.oracle = new RecordOracle((id, partition) => this.invariants.committedOf(id, partition))
     for (const node of this.nodes) this.#machines.set(node, this.#makeMachine(node))
   }
 

@@ -7,7 +7,7 @@ import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import { type Fault, powerLosses, transientFaults } from '../cluster/cluster-faults.ts'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
 import { healthyDisk } from '../cluster/cluster-options.ts'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { checkpointFaults } from './checkpoint-faults.ts'
 import { ReplicationCluster } from './replication-cluster.ts'
 import {
@@ -240,7 +240,7 @@ async function runOnce(simulation: ClusterSimulation): Promise<ReplicationSummar
     trace: cluster.network.trace.value,
     virtualMs: cluster.clock.monotonic(),
     events: cluster.events,
-    acknowledged: cluster.history.acknowledgedCount,
+    acknowledged: cluster.oracle.acknowledgedCount,
     restores: cluster.restores,
   }
 }

@@ -70,8 +70,8 @@ export class ReplicationWorkload {
   }
 
   check(topicId: string, partition: number): void {
-    const { history, invariants } = this.#cluster
-    history.check(invariants.committedOf(topicId, partition))
+    const { oracle, invariants } = this.#cluster
+    oracle.check(invariants.committedOf(topicId, partition))
   }
 
   /** Stops all clients, including those blocked on an offline partition. */
@@ -112,7 +112,7 @@ export class ReplicationWorkload {
       const acks: Acks = isIdempotent || this.#random.chance(0.5) ? -1 : weakAcks
       const maxInFlight = this.#random.pick([1, 5])
       const options = { id, acks, isIdempotent, maxInFlight }
-      if (isIdempotent) this.#cluster.history.idempotent.add(id)
+      if (isIdempotent) this.#cluster.oracle.idempotent.add(id)
       this.#producers.add(
         new SimulatedProducer(this.#cluster, this.#random.split(), { name, options }),
       )

@@ -8,10 +8,10 @@ import { isError, type KafkaError, kafkaErrorByCode, kafkaErrors } from '@naru/m
 import { apis } from '@naru/protocol'
 import { encodeBatch } from '@naru/records'
 import type { Acks } from '@naru/replicas'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { ClientConnection } from './client-connection.ts'
 import { LeaderCache, type TopicIdPartition } from './leader-cache.ts'
-import type { Acknowledgement } from './record-history.ts'
+import type { Acknowledgement } from './record-oracle.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'
 
 interface Batch {
@@ -172,7 +172,7 @@ export class SimulatedProducer {
     if (result !== undefined && !isStateLost) this.#checkRetriable(batch, result.error)
     if (!this.options.isIdempotent || isStateLost) {
       // The outcome is unknown, so a retry could create duplicates.
-      if (result === undefined) this.#cluster.history.recordTimeout(this.options.id, batch)
+      if (result === undefined) this.#cluster.oracle.recordTimeout(this.options.id, batch)
       this.#pending = this.#pending.filter((other) => other !== batch)
       this.#backOff()
       return
@@ -188,7 +188,7 @@ export class SimulatedProducer {
     this.#pending = this.#pending.filter((other) => other !== batch)
     this.acknowledged += batch.count
     const ack = { baseOffset, producer: id, first: batch.first, count: batch.count }
-    if (acks === -1) this.#cluster.history.recordAck(topicId, partition, ack)
+    if (acks === -1) this.#cluster.oracle.recordAck(topicId, partition, ack)
     this.options.onAcknowledged?.(ack)
     if (this.#pending.every(({ wasRetried }) => !wasRetried)) this.#isRetrying = false
     this.#send()

@@ -49,7 +49,7 @@ async function start(seed: number, voters = 3) {
   const options = { id: 1, acks: -1, isIdempotent: true, maxInFlight: 1 } as const
   const name = { topic, topicId, partition: 0 }
   const producer = new SimulatedProducer(cluster, cluster.random.split(), { name, options })
-  cluster.history.idempotent.add(options.id)
+  cluster.oracle.idempotent.add(options.id)
   const produce = async () => {
     producer.produce()
     await until(() => producer.isIdle)

@@ -13,7 +13,7 @@ import {
   sharedRoot,
 } from '@naru/remote-log'
 import { markerKey, metadataKey, storedMetadataCodec } from '@naru/tiering'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { checkMerge } from '../tiering/merge-audit.ts'
 import { runsIn, storedEndOffset } from '../tiering/stored-runs.ts'
 import type { RestoreCluster } from './restore-cluster.ts'

@@ -11,7 +11,7 @@ import {
 import { remoteLogIdOf } from '@naru/metadata'
 import { isError } from '@naru/model'
 import type { RestoreReport } from '@naru/tiering'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { SimulatedBroker } from '../replication/simulated-broker.ts'
 import { watchGarbage } from '../tiering/merge-audit.ts'
 import { eraseLongRetained } from '../tiering/retained-topics.ts'

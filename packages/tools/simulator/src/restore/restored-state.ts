@@ -6,7 +6,7 @@ import { decodeGroupRecord } from '@naru/protocol'
 import type { StoredRecord } from '@naru/records'
 import type { RestoreReport } from '@naru/tiering'
 import { visibleRecords } from '../applications/stored-records.ts'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { type BucketAudit, prefixOf } from './bucket-audit.ts'
@@ -53,12 +53,12 @@ async function checkPartition(restore: Restore, topic: BackupTopic, partition: n
   const read = await readAll(restore.restored, { topic: name, topicId, partition })
   checkEqual('a partition ends where the report says', subject, read.ends, [endOffset, endOffset])
   checkInvariant(endOffset <= committed.endOffset, 'only commits are restored', () => subject)
-  const history = visibleRecords(committed).filter(({ offset }) => offset < endOffset)
+  const written = visibleRecords(committed).filter(({ offset }) => offset < endOffset)
   const offsets = new Set(read.records.map(({ offset }) => offset))
-  const retained = history.filter(({ offset }) => remoteLogId !== null || offsets.has(offset))
+  const retained = written.filter(({ offset }) => remoteLogId !== null || offsets.has(offset))
   const [actual, expected] = [read.records, retained].map((records) => records.map(describe))
   checkEqual('restored records equal the committed ones', subject, actual, expected)
-  checkEqual('each key has its latest value', subject, latest(read.records), latest(history))
+  checkEqual('each key has its latest value', subject, latest(read.records), latest(written))
 }
 
 /** Rule B3: the position is the last commit in the backup, but at most the restored end. */

@@ -1,4 +1,4 @@
-/** What the members of a share group report to its histories. */
+/** What the members of a share group report to its oracles. */
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { Job } from './job-log.ts'
 import type { WorkerLocks } from './worker-locks.ts'
@@ -32,7 +32,7 @@ export interface Exchange {
  * - its session ends while the broker is neither stopping nor dead;
  * - the leader epoch ends, unless the lock is durable.
  */
-export interface Hold {
+export interface Delivery {
   readonly job: Job
   readonly deliveryCount: number
   readonly fetch: Exchange

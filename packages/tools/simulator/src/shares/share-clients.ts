@@ -4,7 +4,7 @@ import { deliverAtHeader } from '@naru/model'
 import { apis } from '@naru/protocol'
 import { compressionTypes, encodeBatch } from '@naru/records'
 import type { CoordinatorClient } from '../groups/coordinator-client.ts'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { ClientConnection } from '../replication/client-connection.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import type { LeaderCache } from '../replication/leader-cache.ts'
@@ -50,7 +50,7 @@ export function randomBurst(random: SeededRandom, nowMs: number): Buffer {
   return encodeBatch(records, { compression })
 }
 
-/** The outcome does not matter, because the histories follow the committed log. */
+/** The outcome does not matter, because the oracles follow the committed log. */
 export function produce(leader: LeaderCache, batch: Buffer, random: SeededRandom): void {
   const partitionData = [{ index: leader.name.partition, records: batch }]
   const topicData = [{ ...fixedTopic, partitionData }]
@@ -63,11 +63,11 @@ export function produce(leader: LeaderCache, batch: Buffer, random: SeededRandom
 
 /** Opens a session that acquires nothing, and acknowledges a record. */
 export function acknowledgeForeignRecord(context: ShareContext, random: SeededRandom): void {
-  const history = random.pick(context.histories)
-  const { topicId, partition } = history.name
+  const oracle = random.pick(context.oracles)
+  const { topicId, partition } = oracle.name
   const node = leaderOf(context, random, partition)
-  const jobs = [...history.log.jobs.values()].filter(
-    ({ record }) => record.offset >= history.startOffset,
+  const jobs = [...oracle.log.jobs.values()].filter(
+    ({ record }) => record.offset >= oracle.startOffset,
   )
   if (node === undefined || jobs.length === 0) return
   const job = random.pick(jobs)
@@ -117,7 +117,7 @@ export function describeOffsets(
   done: () => void,
 ): void {
   const { groupId } = context.options
-  const partitions = context.histories.map(({ name }) => name.partition)
+  const partitions = context.oracles.map(({ name }) => name.partition)
   client.send({
     api: apis.describeShareGroupOffsets,
     request: { groups: [{ groupId, topics: [{ topicName: fixedTopic.name, partitions }] }] },
@@ -125,8 +125,8 @@ export function describeOffsets(
     onSuccess: ({ groups }) => {
       context.readDeadLetters()
       for (const entry of groups[0]?.topics[0]?.partitions ?? []) {
-        const history = context.histories[entry.partitionIndex]
-        if (entry.errorCode === 0) history?.onStartOffset(entry.startOffset, entry.leaderEpoch)
+        const oracle = context.oracles[entry.partitionIndex]
+        if (entry.errorCode === 0) oracle?.onStartOffset(entry.startOffset, entry.leaderEpoch)
       }
       done()
     },

@@ -7,9 +7,9 @@ import { configKey } from '@naru/metadata'
 import { resourceTypes } from '@naru/model'
 import { CoordinatorClient } from '../groups/coordinator-client.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
-import { DeliveryHistory } from './delivery-history.ts'
+import { DeliveryOracle } from './delivery-oracle.ts'
 import type { JobLog } from './job-log.ts'
-import { RateHistory } from './rate-history.ts'
+import { RateOracle } from './rate-oracle.ts'
 import { acknowledgeForeignRecord, describeOffsets, resetOffsets } from './share-clients.ts'
 import type { ShareContext } from './share-context.ts'
 import { ShareMember } from './share-member.ts'
@@ -36,8 +36,8 @@ export class ShareGroup implements ShareContext {
   readonly cluster: ReplicationCluster
   readonly options: ShareOptions
   readonly coverage: Set<string>
-  readonly histories: readonly DeliveryHistory[]
-  readonly rate: RateHistory
+  readonly oracles: readonly DeliveryOracle[]
+  readonly rate: RateOracle
   readonly #environment: GroupEnvironment
   readonly #random: SeededRandom
   readonly #admin: CoordinatorClient
@@ -54,8 +54,8 @@ export class ShareGroup implements ShareContext {
     this.cluster = cluster
     this.options = options
     this.coverage = coverage
-    this.histories = logs.map((log) => new DeliveryHistory({ cluster, options, coverage }, log))
-    this.rate = new RateHistory(cluster, options)
+    this.oracles = logs.map((log) => new DeliveryOracle({ cluster, options, coverage }, log))
+    this.rate = new RateOracle(cluster, options)
     this.#environment = environment
     this.#random = random
     this.#admin = new CoordinatorClient(cluster, random, options.groupId)
@@ -67,7 +67,7 @@ export class ShareGroup implements ShareContext {
   }
 
   get hasPosition(): boolean {
-    return this.histories.some(({ startOffset }) => startOffset >= 0n)
+    return this.oracles.some(({ startOffset }) => startOffset >= 0n)
   }
 
   readDeadLetters(): void {
@@ -101,7 +101,7 @@ export class ShareGroup implements ShareContext {
   }
 
   check(): void {
-    for (const history of this.histories) history.checkRetention()
+    for (const oracle of this.oracles) oracle.checkRetention()
     for (const { locks } of this.#allMembers) locks.check(this.cluster.clock.monotonic())
   }
 
@@ -150,9 +150,9 @@ export class ShareGroup implements ShareContext {
     })
   }
 
-  /** A history has checked every record before its start offset. */
+  /** An oracle has checked every record before its start offset. */
   #backlog(): string[] {
-    return this.histories
+    return this.oracles
       .filter(({ startOffset, log }) => startOffset !== log.committed.endOffset)
       .map(
         ({ name, startOffset, log }) =>
@@ -183,7 +183,7 @@ export class ShareGroup implements ShareContext {
 
   #beginReset(): bigint[] {
     for (const member of this.#members) this.#remove(member)
-    return this.histories.map(({ startOffset }) =>
+    return this.oracles.map(({ startOffset }) =>
       BigInt(this.#random.below(Number(startOffset) + 1)),
     )
   }
@@ -197,8 +197,7 @@ export class ShareGroup implements ShareContext {
       if (!isConfirmed) return
       for (const member of this.#formerMembers) member.crash()
       this.readDeadLetters()
-      for (const history of this.histories)
-        history.onReset(offsets[history.name.partition] as bigint)
+      for (const oracle of this.oracles) oracle.onReset(offsets[oracle.name.partition] as bigint)
       this.#resetOffsets = undefined
       this.#needsReset = false
     })

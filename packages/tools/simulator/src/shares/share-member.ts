@@ -97,8 +97,7 @@ export class ShareMember {
         if (!this.#hasJoined && queue) this.#worker = { locks: this.locks, tasks: new Set() }
         this.#hasJoined = true
         this.#memberEpoch = memberEpoch
-        if (this.#worker)
-          this.#assignment = this.#context.histories.map(({ name }) => name.partition)
+        if (this.#worker) this.#assignment = this.#context.oracles.map(({ name }) => name.partition)
         else if (assignment) this.#assignment = assignment.topicPartitions[0]?.partitions ?? []
         repeat(this.#assignment.length === 0 ? retryBackoffMs : heartbeatIntervalMs)
       },

@@ -1,14 +1,14 @@
-/** One member's share session with one broker. It checks each response against the histories. */
+/** One member's share session with one broker. It checks each response against the oracles. */
 import type { SeededRandom } from '@naru/fakes'
 import { configKey } from '@naru/metadata'
 import { kafkaErrorByCode, kafkaErrors, resourceTypes } from '@naru/model'
 import { apis } from '@naru/protocol'
 import { batchesOf, readBatchHeader, recordsOf, type StoredRecord } from '@naru/records'
 import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { ClientConnection } from '../replication/client-connection.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
-import type { DeliveryHistory } from './delivery-history.ts'
+import type { DeliveryOracle } from './delivery-oracle.ts'
 import type { Exchange } from './observations.ts'
 import type { ShareContext } from './share-context.ts'
 import { endlessLockMs } from './share-options.ts'
@@ -142,7 +142,7 @@ export class ShareSession {
   #ownTasks(): Task[] {
     const all = [...this.#tasks]
     if (this.#worker === undefined) return all
-    return all.filter(({ history }) => this.partitions.has(history.name.partition))
+    return all.filter(({ oracle }) => this.partitions.has(oracle.name.partition))
   }
 
   #next(): void {
@@ -182,8 +182,10 @@ export class ShareSession {
     })
     // One lost lock fails all acknowledgements of its partition, so a worker sends those apart.
     const doubtful = due.filter(
-      ({ task: { hold, outcome } }) =>
-        outcome.isRepeated || hold.lockedMs + lockDurationMs <= nowMs || hold.deliveryCount === 0,
+      ({ task: { delivery, outcome } }) =>
+        outcome.isRepeated ||
+        delivery.lockedMs + lockDurationMs <= nowMs ||
+        delivery.deliveryCount === 0,
     )
     return this.#worker && doubtful.length > 0 && !this.#isLeaving ? doubtful : due
   }
@@ -198,7 +200,7 @@ export class ShareSession {
 
   /** Only acknowledges if `maxWaitMs` is undefined. */
   #send(sent: readonly Sent[], maxWaitMs: number | undefined): void {
-    const { cluster, options, histories, isDraining } = this.#context
+    const { cluster, options, oracles, isDraining } = this.#context
     const random = this.#random
     const isFetch = maxWaitMs !== undefined
     const mayBeInvalid = !isDraining && !this.#isLeaving && !this.#worker && sent.length > 0
@@ -212,15 +214,15 @@ export class ShareSession {
       recordLimit: isFetch ? (isRecordLimit ? maxRecords : Number.POSITIVE_INFINITY) : undefined,
     }
     for (const { task, acknowledgement } of isInvalid ? [] : sent)
-      task.history.onAcknowledging(task.hold, acknowledgement)
-    const partitions = histories.flatMap((history, partitionIndex) => {
-      const batches = acknowledgementBatchesOf(sent.filter(({ task }) => task.history === history))
+      task.oracle.onAcknowledging(task.delivery, acknowledgement)
+    const partitions = oracles.flatMap((oracle, partitionIndex) => {
+      const batches = acknowledgementBatchesOf(sent.filter(({ task }) => task.oracle === oracle))
       const acknowledgementBatches = isInvalid ? withInvalidBatch(batches, random) : batches
       const isJoining = isFetch && this.partitions.has(partitionIndex)
       return batches.length > 0 || isJoining ? { partitionIndex, acknowledgementBatches } : []
     })
     const listed = partitions.map(({ partitionIndex }) => partitionIndex)
-    const fetched = histories.filter(({ name }) => isFetch && listed.includes(name.partition))
+    const fetched = oracles.filter(({ name }) => isFetch && listed.includes(name.partition))
     const { topicId } = fixedTopic
     const acknowledge = {
       groupId: options.groupId,
@@ -236,7 +238,7 @@ export class ShareSession {
       if (response?.errorCode === 0)
         this.#onResponse(request, response.responses[0]?.partitions ?? [])
       else for (const entry of sent) this.#repeat(entry)
-      for (const history of fetched) history.attempts.onFetchEnded(request, { isLost })
+      for (const oracle of fetched) oracle.attempts.onFetchEnded(request, { isLost })
       const hasTimedOut = this.#nowMs >= request.sentMs + requestTimeoutMs - 1
       if (response?.errorCode !== 0 || acknowledge.shareSessionEpoch === -1)
         this.#end({ isByMember: !isLost || hasTimedOut || this.#isLeaving })
@@ -264,36 +266,36 @@ export class ShareSession {
       forgottenTopicsData: [{ topicId, partitions: forgotten }],
       worker: this.#worker && { isPrefetch: random.chance(0.3) },
     }
-    for (const history of fetched) history.attempts.onFetching(request)
+    for (const oracle of fetched) oracle.attempts.onFetching(request)
     this.#connection.send(apis.shareFetch, fetch, requestTimeoutMs, done)
   }
 
   #onResponse(request: Request, partitions: readonly PartitionResponse[]): void {
-    const { histories, options, rate } = this.#context
+    const { oracles, options, rate } = this.#context
     const { sentMs, broker } = request
     this.#aliveMs = sentMs
     this.#context.readDeadLetters()
-    for (const { history, hold } of this.#tasks) history.checkHeld(hold, request)
+    for (const { oracle, delivery } of this.#tasks) oracle.checkHeld(delivery, request)
     const { leaderEpochs, groupConfig } = this.#viewBroker()
     let mayHoldOthers = false
     let recordCount = 0
     for (const response of partitions) {
       const { partitionIndex: partition, errorCode, acknowledgeErrorCode = errorCode } = response
-      const history = histories[partition] as DeliveryHistory
+      const oracle = oracles[partition] as DeliveryOracle
       const epoch = leaderEpochs[partition]
       const exchange = {
         sentMs,
         leaderEpoch: epoch === broker.leaderEpochs[partition] ? epoch : undefined,
         worker: this.#worker?.locks,
       }
-      const sent = request.sent.filter(({ task }) => task.history === history)
+      const sent = request.sent.filter(({ task }) => task.oracle === oracle)
       this.#checkErrors(request, response)
       if (!request.isInvalid) {
         this.#onAcknowledged(sent, acknowledgeErrorCode, exchange)
         mayHoldOthers ||= sent.length > 0 && acknowledgeErrorCode !== 0
       }
-      recordCount += this.#onRecords(history, response, exchange)
-      this.#onInherited(history, response, exchange)
+      recordCount += this.#onRecords(oracle, response, exchange)
+      this.#onInherited(oracle, response, exchange)
       const hasMoved = this.#worker && leaderErrors.has(kafkaErrorByCode(acknowledgeErrorCode).name)
       if (hasMoved || (errorCode !== 0 && request.recordLimit !== undefined))
         this.partitions.delete(partition)
@@ -316,7 +318,7 @@ export class ShareSession {
     const { partitionIndex: partition, errorCode, acknowledgeErrorCode = errorCode } = response
     const detail = () => `${errorCode} and ${acknowledgeErrorCode} for partition ${partition}`
     // A worker may bring a lock on an offset that the leader of an unclean election lacks.
-    const isRevoked = ({ task }: Sent) => task.history.log.isRevoked(task.hold.job)
+    const isRevoked = ({ task }: Sent) => task.oracle.log.isRevoked(task.delivery.job)
     const mayBeInvalid = isInvalid || (this.#worker !== undefined && sent.some(isRevoked))
     const isExpected = (code: number) =>
       expectedErrors.has(kafkaErrorByCode(code).name) ||
@@ -327,21 +329,21 @@ export class ShareSession {
       'valid share requests never fail with a fatal error',
       detail,
     )
-    if (isInvalid && sent.some(({ task }) => task.history.name.partition === partition))
+    if (isInvalid && sent.some(({ task }) => task.oracle.name.partition === partition))
       checkInvariant(acknowledgeErrorCode !== 0, 'an invalid acknowledgement fails', detail)
   }
 
   /** `sent` are those of one partition, which the broker applies all or none. */
   #onAcknowledged(sent: readonly Sent[], errorCode: number, exchange: Exchange): void {
     const isRefused = rejections.includes(errorCode)
-    if (isRefused) sent[0]?.task.history.onRefused(sent, exchange)
+    if (isRefused) sent[0]?.task.oracle.onRefused(sent, exchange)
     for (const entry of sent) {
       const { task, acknowledgement } = entry
-      const { history, hold } = task
-      if (errorCode === 0) history.onConfirmed(hold, acknowledgement, exchange)
+      const { oracle, delivery } = task
+      if (errorCode === 0) oracle.onConfirmed(delivery, acknowledgement, exchange)
       if (errorCode !== 0 && !isRefused && this.#worker) this.#repeat(entry, errorCode)
       else if (errorCode !== 0 || acknowledgement.type !== 'renew') this.#tasks.delete(task)
-      else if (this.#worker) task.renewAtMs = renewalTime(this.#context, hold)
+      else if (this.#worker) task.renewAtMs = renewalTime(this.#context, delivery)
       else Object.assign(task, startTask(this.#context, this.#random, task))
     }
   }
@@ -356,61 +358,67 @@ export class ShareSession {
     task.isAcknowledged = true
   }
 
-  #onRecords(history: DeliveryHistory, response: PartitionResponse, exchange: Exchange): number {
+  #onRecords(oracle: DeliveryOracle, response: PartitionResponse, exchange: Exchange): number {
     if (!response.acquiredRecords?.length) return 0
     const records = new Map<bigint, StoredRecord>()
     for (const batch of batchesOf(response.records ?? Buffer.alloc(0)))
       for (const record of recordsOf(batch, readBatchHeader(batch)))
         records.set(record.offset, record)
-    const tasks = this.#tasksByOffset(history)
+    const tasks = this.#tasksByOffset(oracle)
     let count = 0
     for (const { firstOffset, lastOffset, deliveryCount } of response.acquiredRecords) {
       for (let offset = firstOffset; offset <= lastOffset; offset++, count++) {
         const record = records.get(offset)
-        const hold = history.onDelivered(exchange, { offset, deliveryCount, record })
+        const delivery = oracle.onDelivered(exchange, { offset, deliveryCount, record })
         const previous = tasks.get(offset)
         if (previous !== undefined) {
-          history.checkHeld(previous.hold, { sentMs: hold.receivedMs })
+          oracle.checkHeld(previous.delivery, { sentMs: delivery.receivedMs })
           this.#tasks.delete(previous)
         }
-        this.#tasks.add(startTask(this.#context, this.#random, { history, hold }))
+        this.#tasks.add(startTask(this.#context, this.#random, { oracle, delivery }))
       }
     }
     return count
   }
 
   /** A worker renews the inherited locks that it uses, and gives back those that it never got. */
-  #onInherited(history: DeliveryHistory, response: PartitionResponse, exchange: Exchange): void {
+  #onInherited(oracle: DeliveryOracle, response: PartitionResponse, exchange: Exchange): void {
     if (response.inheritedRecords === undefined) return
     const { coverage, options } = this.#context
     checkInvariant(this.#worker !== undefined, 'only workers inherit locks', () => options.groupId)
-    const tasks = this.#tasksByOffset(history)
+    const tasks = this.#tasksByOffset(oracle)
     const nowMs = this.#nowMs
     for (const { firstOffset, lastOffset } of response.inheritedRecords) {
       for (let offset = firstOffset; offset <= lastOffset; offset++) {
         const task = tasks.get(offset)
         coverage.add(`locks: inherited, and ${task ? 'in use' : 'given back'}`)
         if (task === undefined) {
-          const hold = history.onInherited(offset, exchange)
-          this.#tasks.add({ history, hold, outcome: giveBack(), dueMs: nowMs, renewAtMs: Infinity })
+          const delivery = oracle.onInherited(offset, exchange)
+          this.#tasks.add({
+            oracle,
+            delivery,
+            outcome: giveBack(),
+            dueMs: nowMs,
+            renewAtMs: Infinity,
+          })
         } else if (!task.isAcknowledged) task.renewAtMs = nowMs
       }
     }
   }
 
-  #tasksByOffset(history: DeliveryHistory): Map<bigint, Task> {
-    const tasks = this.#tasks.values().filter((task) => task.history === history)
-    return new Map(tasks.map((task) => [task.hold.job.record.offset, task]))
+  #tasksByOffset(oracle: DeliveryOracle): Map<bigint, Task> {
+    const tasks = this.#tasks.values().filter((task) => task.oracle === oracle)
+    return new Map(tasks.map((task) => [task.delivery.job.record.offset, task]))
   }
 
   /** The only view into the broker. It shows metadata, and no share state. */
   #viewBroker(): BrokerView {
-    const { cluster, histories, options } = this.#context
+    const { cluster, oracles, options } = this.#context
     const { id, incarnation } = this.#connection.node
     const partitions = cluster.brokerOf(id)?.partitions
     const image = incarnation?.runtime?.image
     return {
-      leaderEpochs: histories.map(
+      leaderEpochs: oracles.map(
         ({ name }) => partitions?.leaderReplica(name.topicId, name.partition)?.core.leaderEpoch,
       ),
       groupConfig: image?.configs.get(configKey(resourceTypes.group, options.groupId)),

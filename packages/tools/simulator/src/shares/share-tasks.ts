@@ -1,15 +1,15 @@
 /** How a member processes a record, and how it encodes the outcomes. */
 import type { SeededRandom } from '@naru/fakes'
-import type { DeliveryHistory } from './delivery-history.ts'
-import type { Acknowledgement, Hold } from './observations.ts'
+import type { DeliveryOracle } from './delivery-oracle.ts'
+import type { Acknowledgement, Delivery } from './observations.ts'
 import type { ShareContext } from './share-context.ts'
 
 export const acknowledgeCodes = { accept: 1, release: 2, postpone: 2, reject: 3, renew: 4 } as const
 const renewalsPerLock = 3
 
 export interface Task {
-  readonly history: DeliveryHistory
-  readonly hold: Hold
+  readonly oracle: DeliveryOracle
+  readonly delivery: Delivery
   outcome: Acknowledgement
   /** When the outcome is sent. */
   dueMs: number
@@ -29,7 +29,7 @@ export function giveBack(): Acknowledgement {
   return { type: 'postpone', retryAtMs: 0 }
 }
 
-export function renewalTime({ options }: ShareContext, { lockedMs }: Hold): number {
+export function renewalTime({ options }: ShareContext, { lockedMs }: Delivery): number {
   return lockedMs + options.lockDurationMs / renewalsPerLock
 }
 
@@ -37,17 +37,17 @@ export function renewalTime({ options }: ShareContext, { lockedMs }: Hold): numb
 export function startTask(
   context: ShareContext,
   random: SeededRandom,
-  { history, hold }: Pick<Task, 'history' | 'hold'>,
+  { oracle, delivery }: Pick<Task, 'oracle' | 'delivery'>,
 ): Task {
   const { cluster, options, isDraining } = context
-  const { value } = hold.job.record
-  const isWorker = hold.fetch.worker !== undefined
+  const { value } = delivery.job.record
+  const isWorker = delivery.fetch.worker !== undefined
   // The records of a burst mostly finish together, which keeps their requests few.
   const isBulk = value?.includes('bulk') === true
   const error = isWorker ? `error-${random.uint32()}` : undefined
   let outcome: Acknowledgement = { type: 'accept' }
   let durationMs = isBulk || isDraining ? 0 : random.below(random.pick([2, 20, 100]))
-  let renewAtMs = isWorker ? renewalTime(context, hold) : Number.POSITIVE_INFINITY
+  let renewAtMs = isWorker ? renewalTime(context, delivery) : Number.POSITIVE_INFINITY
   if (value?.includes('poison')) outcome = { type: 'release', error }
   else if (!isDraining && random.chance(options.failureChance / (isBulk ? 5 : 1))) {
     const last = isWorker ? 'postpone' : 'renew'
@@ -61,7 +61,7 @@ export function startTask(
     else if (type !== 'accept') outcome = { type, error }
   } else if (isWorker && !isDraining && random.chance(isBulk ? 0.02 : 0.25))
     durationMs = 300 + random.below(1_200)
-  return { history, hold, outcome, dueMs: cluster.clock.monotonic() + durationMs, renewAtMs }
+  return { oracle, delivery, outcome, dueMs: cluster.clock.monotonic() + durationMs, renewAtMs }
 }
 
 /** Adjacent offsets without details share a batch, with one type for each. */
@@ -72,7 +72,7 @@ export function acknowledgementBatchesOf(sent: readonly Sent[]) {
     acknowledgeTypes: number[]
     details?: { retryAtMs: bigint; error: string | null } | undefined
   }[] = []
-  const offsetOf = ({ task }: Sent) => task.hold.job.record.offset
+  const offsetOf = ({ task }: Sent) => task.delivery.job.record.offset
   for (const entry of sent.toSorted((a, b) => Number(offsetOf(a) - offsetOf(b)))) {
     const offset = offsetOf(entry)
     const { type, retryAtMs = -1, error = null } = entry.acknowledgement

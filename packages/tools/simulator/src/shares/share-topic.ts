@@ -7,7 +7,7 @@ import { LeaderCache } from '../replication/leader-cache.ts'
 import { InternalSegments, movePartition } from '../replication/partition-changes.ts'
 import { deleteRecords } from '../replication/record-deletion.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
-import { TransactionHistory } from '../transactions/transaction-history.ts'
+import { TransactionOracle } from '../transactions/transaction-oracle.ts'
 import { TransactionalProducer } from '../transactions/transactional-producer.ts'
 import { produce, randomBurst, randomJobs } from './share-clients.ts'
 import type { GroupEnvironment } from './share-group.ts'
@@ -18,7 +18,7 @@ export class ShareTopic {
   readonly #options: TopicOptions
   readonly #random: SeededRandom
   readonly #producers: readonly LeaderCache[]
-  readonly #transactions: TransactionHistory
+  readonly #transactions: TransactionOracle
   readonly #segments: InternalSegments
   readonly #outages: AlternatingOutages | undefined
   #transactionalProducer: TransactionalProducer | undefined
@@ -30,7 +30,7 @@ export class ShareTopic {
     this.#options = options
     this.#random = random
     this.#producers = logs.map(({ name }) => new LeaderCache(cluster, random, name))
-    this.#transactions = new TransactionHistory(cluster)
+    this.#transactions = new TransactionOracle(cluster)
     this.#segments = new InternalSegments(cluster, random)
     this.#bursts = options.hasBursts ? random.pick([1, 1, 2]) : 0
     if (options.hasUncleanElections) this.#outages = new AlternatingOutages(cluster, random)
@@ -147,7 +147,7 @@ export class ShareTopic {
       transactionVersion: 2,
       transactionTimeoutMs: 700,
       partitions: this.#producers.map(({ name }) => name),
-      history: this.#transactions,
+      oracle: this.#transactions,
     })
     this.#transactionalProducer.run().catch((error: unknown) => {
       this.#violation ??= error

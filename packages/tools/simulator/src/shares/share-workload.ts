@@ -1,7 +1,7 @@
 /** Several share groups on one topic with transactions, compaction and retention. */
 import { healthyNetwork } from '@naru/fakes'
 import { healthyDisk } from '../cluster/cluster-options.ts'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { headerOf, JobLog } from './job-log.ts'
@@ -107,7 +107,7 @@ export class ShareWorkload implements GroupEnvironment {
           () => `${name} of ${groupId}`,
         )
         if (topic === `dlq.${groupId}`) this.coverage.add('letters: in a topic of the broker')
-        group?.histories[Number(headerOf(record, '__dlq.errors.partition'))]?.onDeadLetter(record)
+        group?.oracles[Number(headerOf(record, '__dlq.errors.partition'))]?.onDeadLetter(record)
       }
     }
   }

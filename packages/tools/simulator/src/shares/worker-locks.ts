@@ -2,7 +2,7 @@
  * Checks that a worker loses a lock only for a reason that it can see. A change of leader, a
  * controlled shutdown and the crash of a broker are no such reasons for a durable lock.
  */
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { Job } from './job-log.ts'
 
 /** One side learns that the other has closed a connection this much later, at most. */

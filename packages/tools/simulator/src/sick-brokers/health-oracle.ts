@@ -3,7 +3,7 @@
  * committed metadata and the producers' acknowledgements, never the brokers' own measurements.
  */
 import { type PartitionImage, wholeBroker } from '@naru/metadata'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { includesPlace, type Place, type Sickness } from './sickness.ts'
 import type { SteadyWorkload } from './steady-workload.ts'

@@ -7,7 +7,7 @@ import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import { defaultChangesPerBatch } from '@naru/metadata'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
 import { type ClusterOptions, healthyDisk } from '../cluster/cluster-options.ts'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { describeCluster, hasConverged } from '../replication/replication-health.ts'
 import type { ReplicationOptions } from '../replication/replication-options.ts'
@@ -36,7 +36,7 @@ class SickBrokerSimulation implements ClusterSimulation {
   readonly workload: SteadyWorkload
   readonly #random: SeededRandom
   /** What was done to the cluster, for the report of a violation. */
-  readonly #history: string[] = []
+  readonly #timeline: string[] = []
   readonly #restartAtMs = new Map<ClusterNode, number>()
   readonly #restarted = new Set<ClusterNode>()
   #oracle: HealthOracle | undefined
@@ -178,7 +178,9 @@ class SickBrokerSimulation implements ClusterSimulation {
   #record(event: string): void {
     const { clock, leader } = this.cluster
     const controller = leader?.node.id ?? 'none'
-    this.#history.push(`at ${Math.round(clock.monotonic())} ms, controller ${controller}: ${event}`)
+    this.#timeline.push(
+      `at ${Math.round(clock.monotonic())} ms, controller ${controller}: ${event}`,
+    )
   }
 
   #describe(): string {
@@ -188,7 +190,7 @@ class SickBrokerSimulation implements ClusterSimulation {
     const brokers = brokerNodes.map(({ id }) => id)
     return [
       `brokers ${brokers}, ${options.voters} voters, ${dataOptions.directories} directories, ${description}`,
-      ...this.#history,
+      ...this.#timeline,
       ...partitions.map(
         ({ partition, leader, replicas, isr, elr }) =>
           `partition ${partition}: ${JSON.stringify({ leader, replicas, isr, elr })}`,

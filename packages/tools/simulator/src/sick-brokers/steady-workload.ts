@@ -64,8 +64,8 @@ export class SteadyWorkload implements Workload {
   }
 
   check(topicId: string, partition: number): void {
-    const { history, invariants } = this.#cluster
-    history.check(invariants.committedOf(topicId, partition))
+    const { oracle, invariants } = this.#cluster
+    oracle.check(invariants.committedOf(topicId, partition))
   }
 
   #createTopic(): void {
@@ -95,7 +95,7 @@ export class SteadyWorkload implements Workload {
         minPaddingBytes,
         retryBackoffMs: 500,
       } as const
-      this.#cluster.history.idempotent.add(options.id)
+      this.#cluster.oracle.idempotent.add(options.id)
       this.producers.push(
         new SimulatedProducer(this.#cluster, this.#random.split(), { name, options }),
       )

@@ -15,7 +15,7 @@ import {
   partitionPrefix,
   segmentIndexCodec,
 } from '@naru/remote-log'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 
 /** Checks that a merge has changed no batch and no aborted transaction. Returns the cases seen. */
 export function checkMerge(store: SimulatedObjectStore, change: ObjectChange): string[] {

@@ -9,12 +9,12 @@ import { configKey, remoteLogIdOf, type TopicImage } from '@naru/metadata'
 import { isInternalTopic, resourceTypes } from '@naru/model'
 import { isControl, readBatchHeader } from '@naru/records'
 import { logsRoot, partitionPrefix, sharedRoot } from '@naru/remote-log'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { SimulatedConsumer } from '../replication/simulated-consumer.ts'
 import type { Workload } from '../replication/workload.ts'
-import { BucketHistory, type Expiry } from './bucket-history.ts'
-import { DeletionHistory } from './deletion-history.ts'
+import { BucketOracle, type Expiry } from './bucket-oracle.ts'
+import { DeletionOracle } from './deletion-oracle.ts'
 import { changeDeleteDelay, eraseLongRetained } from './retained-topics.ts'
 
 /** Above the reserve of a simulated disk, but within its margin. */
@@ -26,8 +26,8 @@ export class TieringWorkload implements Workload {
   readonly #inner: Workload
   readonly #random: SeededRandom
   readonly #store: SimulatedObjectStore
-  readonly #bucket: BucketHistory
-  readonly #deletions: DeletionHistory
+  readonly #bucket: BucketOracle
+  readonly #deletions: DeletionOracle
   /** A low chance leaves a topic untiered for a while. */
   readonly #enableChance: number
   readonly #outageChance: number
@@ -45,8 +45,8 @@ export class TieringWorkload implements Workload {
     this.#inner = inner
     this.#random = random
     this.#store = cluster.objectStore as SimulatedObjectStore
-    this.#bucket = new BucketHistory(cluster, this.#store, (topic) => this.#expiryOf(topic))
-    this.#deletions = new DeletionHistory(cluster, this.#bucket)
+    this.#bucket = new BucketOracle(cluster, this.#store, (topic) => this.#expiryOf(topic))
+    this.#deletions = new DeletionOracle(cluster, this.#bucket)
     cluster.deletionObserver = this.#deletions
     this.#warmUpSegments = random.pick([0, 3, 3, 6])
     this.#enableChance = this.#warmUpSegments > 0 ? 0.5 : random.pick([0.03, 0.5])

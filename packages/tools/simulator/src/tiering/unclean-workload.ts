@@ -1,6 +1,6 @@
 /**
  * Writes to one partition while unclean elections, and the loss of all its replicas, revoke
- * committed records. Whatever was uploaded must survive, and the partition must have one history.
+ * committed records. Whatever was uploaded must survive, and the partition must not diverge.
  */
 import { max } from '@naru/base'
 import type { SeededRandom } from '@naru/fakes'
@@ -8,7 +8,7 @@ import type { PartitionImage } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
 import { batchesOf, encodeBatch, noTimestamp, readBatchHeader, recordsOf } from '@naru/records'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { AlternatingOutages } from '../replication/alternating-outages.ts'
 import { fetchRequest } from '../replication/fetch-request.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'

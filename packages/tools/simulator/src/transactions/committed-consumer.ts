@@ -15,7 +15,7 @@ import { ClientConnection } from '../replication/client-connection.ts'
 import { type FetchedPartition, fetchRequest } from '../replication/fetch-request.ts'
 import type { TopicIdPartition } from '../replication/leader-cache.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
-import type { TransactionHistory } from './transaction-history.ts'
+import type { TransactionOracle } from './transaction-oracle.ts'
 
 export interface WorkloadPartition extends TopicIdPartition {
   readonly isCompacted: boolean
@@ -27,12 +27,12 @@ export class CommittedConsumer {
   readonly name: WorkloadPartition
   position = 0n
   readonly #cluster: ReplicationCluster
-  readonly #history: TransactionHistory
+  readonly #oracle: TransactionOracle
   #isFetching = false
 
-  constructor(cluster: ReplicationCluster, history: TransactionHistory, name: WorkloadPartition) {
+  constructor(cluster: ReplicationCluster, oracle: TransactionOracle, name: WorkloadPartition) {
     this.#cluster = cluster
-    this.#history = history
+    this.#oracle = oracle
     this.name = name
   }
 
@@ -58,7 +58,7 @@ export class CommittedConsumer {
 
   /** Returns the next position. */
   #check(source: string, from: bigint, result: FetchedPartition): bigint {
-    const model = this.#history.modelOf(this.name)
+    const model = this.#oracle.modelOf(this.name)
     if (result.errorCode === kafkaErrors.OFFSET_OUT_OF_RANGE.code) return model.log.deletedBefore
     if (result.errorCode !== kafkaErrors.NONE.code || result.records === null) return from
     const to = endOffsetOf(result.records) ?? from

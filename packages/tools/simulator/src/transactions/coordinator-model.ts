@@ -1,7 +1,7 @@
 /** The committed log of the transaction coordinator, which orders the two phases of a commit. */
 import { type ProducerIdAndEpoch, recordsOf } from '@naru/records'
 import { transactionRecordCodec } from '@naru/transaction-coordinator'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { CommittedLog } from '../replication/committed-log.ts'
 
 const activeStates: readonly unknown[] = ['Ongoing', 'PrepareCommit', 'PrepareAbort']

@@ -6,7 +6,7 @@ import type { SeededRandom } from '@naru/fakes'
 import { apis } from '@naru/protocol'
 import type { ProducerIdAndEpoch } from '@naru/records'
 import { CoordinatorClient } from '../groups/coordinator-client.ts'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 
 const errorCode = (response: { errorCode: number }) => response.errorCode

@@ -10,7 +10,7 @@ import {
   recordsOf,
   type StoredRecord,
 } from '@naru/records'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { CommittedLog } from '../replication/committed-log.ts'
 import type { CoordinatorModel } from './coordinator-model.ts'
 import type { Transaction } from './transaction.ts'

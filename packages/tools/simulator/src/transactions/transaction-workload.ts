@@ -10,7 +10,7 @@ import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { Workload } from '../replication/workload.ts'
 import { CommittedConsumer } from './committed-consumer.ts'
 import { IdleProducer } from './idle-producer.ts'
-import { TransactionHistory } from './transaction-history.ts'
+import { TransactionOracle } from './transaction-oracle.ts'
 import { TransactionalProducer } from './transactional-producer.ts'
 
 const plain = {
@@ -37,7 +37,7 @@ const idleIds = ['idle0', 'idle1']
 export class TransactionWorkload implements Workload {
   readonly #cluster: ReplicationCluster
   readonly #random: SeededRandom
-  readonly #history: TransactionHistory
+  readonly #oracle: TransactionOracle
   readonly #consumers: readonly CommittedConsumer[]
   readonly #producers: TransactionalProducer[] = []
   /** The newest instance of each transactional id. */
@@ -53,14 +53,14 @@ export class TransactionWorkload implements Workload {
     this.#cluster = cluster
     this.#random = cluster.random.split()
     this.#segments = new InternalSegments(cluster, this.#random)
-    this.#history = new TransactionHistory(cluster)
-    this.#consumers = partitions.map((name) => new CommittedConsumer(cluster, this.#history, name))
+    this.#oracle = new TransactionOracle(cluster)
+    this.#consumers = partitions.map((name) => new CommittedConsumer(cluster, this.#oracle, name))
     this.#idleProducers = idleIds.map((id) => new IdleProducer(cluster, this.#random.split(), id))
   }
 
   /** Until the internal topics exist, faults would hit no transaction. */
   get isWarmingUp(): boolean {
-    return this.#history.transactionCount === 0
+    return this.#oracle.transactionCount === 0
   }
 
   step(): void {
@@ -117,7 +117,7 @@ export class TransactionWorkload implements Workload {
       }
     }
     for (const { name, position } of this.#consumers) {
-      const { endOffset } = this.#history.modelOf(name).log
+      const { endOffset } = this.#oracle.modelOf(name).log
       if (position < endOffset) yield `consumer of ${name.topic} is at ${position} of ${endOffset}`
     }
   }
@@ -133,8 +133,8 @@ export class TransactionWorkload implements Workload {
   }
 
   #models() {
-    const history = this.#history
-    return partitions.map((name) => history.modelOf(name)).concat(history.offsetsModel ?? [])
+    const oracle = this.#oracle
+    return partitions.map((name) => oracle.modelOf(name)).concat(oracle.offsetsModel ?? [])
   }
 
   #ensureProducer(transactionalId: string): TransactionalProducer {
@@ -148,7 +148,7 @@ export class TransactionWorkload implements Workload {
       transactionVersion: this.#random.pick([1, 2] as const),
       transactionTimeoutMs: this.#random.pick([700, 2_000]),
       partitions,
-      history: this.#history,
+      oracle: this.#oracle,
     })
     this.#producers.push(producer)
     this.#newest.set(transactionalId, producer)

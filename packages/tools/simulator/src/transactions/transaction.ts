@@ -1,4 +1,4 @@
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 
 /** One transaction. Its id is the value of its records and the offset that it commits. */
 export class Transaction {

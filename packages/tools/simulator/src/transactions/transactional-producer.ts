@@ -9,11 +9,11 @@ import type { TopicIdPartition } from '../replication/leader-cache.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { Transaction } from './transaction.ts'
 import { type ClientOptions, TransactionClient } from './transaction-client.ts'
-import type { TransactionHistory } from './transaction-history.ts'
+import type { TransactionOracle } from './transaction-oracle.ts'
 
 interface ProducerOptions extends ClientOptions {
   readonly partitions: readonly TopicIdPartition[]
-  readonly history: TransactionHistory
+  readonly oracle: TransactionOracle
 }
 
 type Request<T> = (client: TransactionClient) => Promise<Result<T>>
@@ -67,7 +67,7 @@ export class TransactionalProducer {
   async #initialize(): Promise<boolean> {
     const producer = await this.#retry((client) => client.initProducerId(this.#producer))
     if (isError(producer)) return false
-    this.#options.history.onInitialized(producer)
+    this.#options.oracle.onInitialized(producer)
     this.#beginEpoch(producer)
     return true
   }
@@ -80,10 +80,10 @@ export class TransactionalProducer {
 
   /** Returns whether the coordinator acknowledged the end of the transaction. */
   async #transact(): Promise<boolean> {
-    const { history, partitions } = this.#options
+    const { oracle, partitions } = this.#options
     const random = this.#random
     const producer = this.#producer
-    const transaction = history.begin()
+    const transaction = oracle.begin()
     let isComplete = true
     for (let writes = 1 + random.below(3); writes > 0 && isComplete; writes--) {
       isComplete = await (random.chance(0.25)
@@ -92,7 +92,7 @@ export class TransactionalProducer {
     }
     if (random.chance(0.03)) await this.#sleep(1_500)
     const isCommit = isComplete && (this.isFinishing || random.chance(0.7))
-    if (isCommit) transaction.commitRequest = history.isFenced(producer) ? 'fenced' : 'valid'
+    if (isCommit) transaction.commitRequest = oracle.isFenced(producer) ? 'fenced' : 'valid'
     const end = (client: TransactionClient) => client.endTransaction(producer, isCommit)
     if (random.chance(0.1)) this.#sendLate(end)
     const next = await this.#retry(end)
@@ -119,7 +119,7 @@ export class TransactionalProducer {
       (client) => client.addPartition(producer, name),
       (client) => client.produce(name, batch),
     )
-    if (!isError(offset)) this.#options.history.modelOf(name).checkAcknowledged(transaction, offset)
+    if (!isError(offset)) this.#options.oracle.modelOf(name).checkAcknowledged(transaction, offset)
     return !isError(offset)
   }
 
@@ -130,7 +130,7 @@ export class TransactionalProducer {
       (client) => client.commitOffset(id, producer),
     )
     if (this.#random.chance(0.2)) {
-      const plain = this.#options.history.begin()
+      const plain = this.#options.oracle.begin()
       plain.commitRequest = 'valid'
       plain.isCommitAcknowledged = !isError(await this.#client.commitOffset(plain.id))
     }
@@ -138,7 +138,7 @@ export class TransactionalProducer {
   }
 
   async #checkStableOffset(): Promise<void> {
-    const check = this.#options.history.expectStableOffset()
+    const check = this.#options.oracle.expectStableOffset()
     const response = await this.#client.fetchStableOffset()
     if (!isError(response))
       check(response.groups[0]?.topics[0]?.partitions[0]?.committedOffset ?? -1n)

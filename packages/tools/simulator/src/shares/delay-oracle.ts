@@ -1,9 +1,14 @@
 /** Checks that a delay is kept or refused for a reason. */
 import { deliverAtHeader } from '@naru/model'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { headerOf, type Job, type JobLog } from './job-log.ts'
-import { type Acknowledgement, clockToleranceMs, type Exchange, type Hold } from './observations.ts'
+import {
+  type Acknowledgement,
+  clockToleranceMs,
+  type Delivery,
+  type Exchange,
+} from './observations.ts'
 import type { ShareOptions } from './share-options.ts'
 
 interface Postponement {
@@ -12,7 +17,7 @@ interface Postponement {
   readonly fromMs: number
 }
 
-export class DelayHistory {
+export class DelayOracle {
   readonly #cluster: ReplicationCluster
   readonly #options: ShareOptions
   readonly #log: JobLog
@@ -38,11 +43,11 @@ export class DelayHistory {
     )
   }
 
-  onPostponing({ job }: Hold, { retryAtMs = 0 }: Acknowledgement): void {
+  onPostponing({ job }: Delivery, { retryAtMs = 0 }: Acknowledgement): void {
     if (this.#mayExceedLimit(retryAtMs - this.#timestampMs)) this.#overreaching.add(job)
   }
 
-  onPostponed({ job, receivedMs }: Hold, { retryAtMs = 0, isRepeated }: Acknowledgement): void {
+  onPostponed({ job, receivedMs }: Delivery, { retryAtMs = 0, isRepeated }: Acknowledgement): void {
     const fromMs = isRepeated ? this.#cluster.clock.monotonic() : receivedMs
     this.#postponements.set(job, { retryAtMs, fromMs })
   }

@@ -3,12 +3,12 @@ import { encodeBatch } from '@naru/records'
 import { describe, expect, test } from 'vitest'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
-import { DeliveryHistory } from './delivery-history.ts'
+import { DeliveryOracle } from './delivery-oracle.ts'
 import { JobLog } from './job-log.ts'
 import { randomShareOptions, randomTopicOptions } from './share-options.ts'
 
 /** Two records with one key. The first has been seen in one of its two attempts only. */
-function createHistory({ hasDeadLetterQueue = false } = {}) {
+function createOracle({ hasDeadLetterQueue = false } = {}) {
   const record = { key: Buffer.from('k'), value: null, headers: [], timestamp: 0n }
   const batches = [{ bytes: encodeBatch([record, record]), prefixHash: 2 }]
   const committed = { batches, revoked: new Map(), deletedBefore: 0n, uncleanEpoch: -1 }
@@ -29,50 +29,50 @@ function createHistory({ hasDeadLetterQueue = false } = {}) {
     hasDeadLetterQueue,
   }
   const context = { cluster, options, coverage: new Set<string>() }
-  const history = new DeliveryHistory(context, new JobLog(cluster, name))
+  const oracle = new DeliveryOracle(context, new JobLog(cluster, name))
   const deliver = (offset: bigint, deliveryCount: number) =>
-    history.onDelivered(
+    oracle.onDelivered(
       { sentMs: 0, leaderEpoch: undefined },
-      { offset, deliveryCount, record: history.log.jobs.get(offset)?.record },
+      { offset, deliveryCount, record: oracle.log.jobs.get(offset)?.record },
     )
   deliver(0n, 1)
-  return { history, deliver }
+  return { oracle, deliver }
 }
 
-type Fixture = ReturnType<typeof createHistory>
+type Fixture = ReturnType<typeof createOracle>
 
 describe.each([
-  ['every record is accepted or dead-lettered', (it: Fixture) => it.history.onStartOffset(1n, 0)],
+  ['every record is accepted or dead-lettered', (it: Fixture) => it.oracle.onStartOffset(1n, 0)],
   ['a record waits for the earlier ones with its key', (it: Fixture) => it.deliver(1n, 1)],
 ])('%s', (invariant, passRecord) => {
   const fetch = {}
 
   function passDuringFetch(options?: { hasDeadLetterQueue: boolean }): Fixture {
-    const fixture = createHistory(options)
-    fixture.history.attempts.onFetching(fetch)
+    const fixture = createOracle(options)
+    fixture.oracle.attempts.onFetching(fetch)
     passRecord(fixture)
     return fixture
   }
 
   test('holds if a pending fetch delivers the missing attempt', () => {
-    const { history, deliver } = passDuringFetch()
+    const { oracle, deliver } = passDuringFetch()
     deliver(0n, 2)
-    expect(() => history.attempts.onFetchEnded(fetch, { isLost: false })).not.toThrow()
+    expect(() => oracle.attempts.onFetchEnded(fetch, { isLost: false })).not.toThrow()
   })
 
   test('holds if a pending fetch is lost', () => {
-    const { history } = passDuringFetch()
-    expect(() => history.attempts.onFetchEnded(fetch, { isLost: true })).not.toThrow()
+    const { oracle } = passDuringFetch()
+    expect(() => oracle.attempts.onFetchEnded(fetch, { isLost: true })).not.toThrow()
   })
 
   test('fails once the pending fetch returns without the record, despite a later fetch', () => {
-    const { history } = passDuringFetch()
-    history.attempts.onFetching({})
-    expect(() => history.attempts.onFetchEnded(fetch, { isLost: false })).toThrow(invariant)
+    const { oracle } = passDuringFetch()
+    oracle.attempts.onFetching({})
+    expect(() => oracle.attempts.onFetchEnded(fetch, { isLost: false })).toThrow(invariant)
   })
 
   test('fails at once if no fetch is pending', () => {
-    expect(() => passRecord(createHistory())).toThrow(invariant)
+    expect(() => passRecord(createOracle())).toThrow(invariant)
   })
 
   test('fails at once if a dead letter is missing', () => {

@@ -3,7 +3,7 @@
  * 100 ms of the rate, and by one more for each partition.
  */
 import { shareGroupStateTopic } from '@naru/model'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { ShareOptions } from './share-options.ts'
@@ -11,7 +11,7 @@ import type { ShareOptions } from './share-options.ts'
 /** For this long after an election, a deposed leader or coordinator may add a burst of its own. */
 const overlapMs = 2_000
 
-export class RateHistory {
+export class RateOracle {
   readonly #cluster: ReplicationCluster
   readonly #options: ShareOptions
   /** Since the last election. */

@@ -6,7 +6,7 @@
 import { createReadStream } from 'node:fs'
 import { createInterface } from 'node:readline'
 
-export type HistoryLine = Send | Leave | Assign | Poll | Commit | Committed | Healed | Note
+export type OperationLine = Send | Leave | Assign | Poll | Commit | Committed | Healed | Note
 
 /** A send of `count` consecutive records. */
 export interface Send {
@@ -97,8 +97,8 @@ export function recordValue(client: string, number: number): string {
   return `${client}:${number}`
 }
 
-export async function* readHistory(file: string): AsyncGenerator<HistoryLine> {
+export async function* readOperationLog(file: string): AsyncGenerator<OperationLine> {
   for await (const line of createInterface({ input: createReadStream(file) })) {
-    if (line !== '') yield JSON.parse(line) as HistoryLine
+    if (line !== '') yield JSON.parse(line) as OperationLine
   }
 }

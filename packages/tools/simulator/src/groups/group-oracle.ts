@@ -2,7 +2,7 @@
  * Records the responses received by a group's members. In each generation a partition has one
  * owner, and only that owner commits its offsets.
  */
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 
 export interface MemberIdentity {
   readonly memberId: string
@@ -10,7 +10,7 @@ export interface MemberIdentity {
   readonly generationId: number
 }
 
-export class GroupHistory {
+export class GroupOracle {
   /** Owners by generation, then by partition. */
   readonly #owners = new Map<number, Map<number, string>>()
   /** The highest acknowledged and the highest requested commit offset, by partition. */

@@ -45,7 +45,7 @@ export interface Disturbance {
 /** How long a disturbance has effects: timeouts that expire, and brokers that recover. */
 const aftermathMs = 15_000
 
-export class History {
+export class OperationLog {
   readonly writes: Write[] = []
   /** In order of assignment. */
   readonly tenures: Tenure[] = []

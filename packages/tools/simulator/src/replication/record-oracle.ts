@@ -1,6 +1,6 @@
 /** The acknowledged records of producers, checked against the committed log. */
 import { readBatchHeader, recordsOf } from '@naru/records'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { CommittedLog } from './committed-log.ts'
 
 export interface Acknowledgement {
@@ -16,7 +16,7 @@ interface RecordId {
   readonly sequence: number
 }
 
-export class RecordHistory {
+export class RecordOracle {
   readonly #committedOf: (topicId: string, partition: number) => CommittedLog
   /** The ids of the idempotent producers, which retry until acknowledged. */
   readonly idempotent = new Set<number>()

@@ -3,10 +3,10 @@ import { max, min } from '@naru/base'
 import { remoteLogIdOf, remoteStartOffsetOf, type StartOffsetUpdate } from '@naru/metadata'
 import { partitionPrefix } from '@naru/remote-log'
 import { type LocalReplica, logStartOffsetOf, unknownOffset } from '@naru/replicas'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { DeletionObserver, SimulatedBroker } from '../replication/simulated-broker.ts'
-import type { BucketHistory } from './bucket-history.ts'
+import type { BucketOracle } from './bucket-oracle.ts'
 
 interface Deletion {
   readonly remoteLogId: string
@@ -15,13 +15,13 @@ interface Deletion {
   readonly startOffset: bigint
 }
 
-export class DeletionHistory implements DeletionObserver {
+export class DeletionOracle implements DeletionObserver {
   readonly #cluster: ReplicationCluster
-  readonly #bucket: BucketHistory
+  readonly #bucket: BucketOracle
   /** By prefix, the highest offset that DeleteRecords has acknowledged. */
   readonly #acknowledged = new Map<string, Deletion>()
 
-  constructor(cluster: ReplicationCluster, bucket: BucketHistory) {
+  constructor(cluster: ReplicationCluster, bucket: BucketOracle) {
     this.#cluster = cluster
     this.#bucket = bucket
   }

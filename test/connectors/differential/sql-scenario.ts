@@ -1,25 +1,25 @@
-/** Generates the history of a table, for PostgreSQL or MySQL. */
+/** Generates the scenario of a table, for PostgreSQL or MySQL. */
 import { migration } from './sql-migrations.ts'
 import { scratchSteps } from './sql-scratch.ts'
 import type { Column, SqlTable, Step } from './sql-table.ts'
 import { transaction } from './sql-writes.ts'
 import { phaseCount } from './subject.ts'
 
-export interface SqlHistory {
+export interface SqlScenario {
   readonly phases: readonly (readonly Step[])[]
   /** Each column, as it was after each step. */
   readonly pastColumns: readonly Column[]
 }
 
 /** Leaves `table` in its last state. */
-export function sqlHistory(table: SqlTable): SqlHistory {
+export function sqlScenario(table: SqlTable): SqlScenario {
   const { choices, dialect } = table
   const pastColumns: Column[] = []
   const remembering = (steps: Step[]) => {
     pastColumns.push(...table.copied.map((column) => ({ ...column })))
     return steps
   }
-  // A reload hides every earlier fault, so many histories have few migrations.
+  // A reload hides every earlier fault, so many scenarios have few migrations.
   const migrationProbability = choices.pick([0.05, 0.15, 0.3, 0.5])
   const steps = (min: number, max: number, mayMigrate: boolean) =>
     choices
@@ -37,7 +37,7 @@ export function sqlHistory(table: SqlTable): SqlHistory {
   const later = steps(3, 10, true)
   if (table.keyKind !== 'none' && choices.uses('migration at the end', 0.3))
     later.push(...remembering(migration(table)))
-  // Each fault ends some histories, and may fall between the statements of a migration.
+  // Each fault ends some scenarios, and may fall between the statements of a migration.
   const count = 1 + choices.below(phaseCount - 2)
   const cuts = choices.times(count - 1, count - 1, () => choices.below(later.length))
   const bounds = [0, ...cuts.sort((a, b) => a - b)]

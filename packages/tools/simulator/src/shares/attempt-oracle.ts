@@ -1,8 +1,8 @@
 /** Checks that the members of a group can account for each failed attempt, and for its error. */
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { Job } from './job-log.ts'
-import type { Acknowledgement, Exchange, Hold } from './observations.ts'
+import type { Acknowledgement, Delivery, Exchange } from './observations.ts'
 import type { ShareOptions } from './share-options.ts'
 
 /** A fetch can wait this long at the broker after its member has given it up. */
@@ -10,12 +10,12 @@ const maxLingerMs = 500
 const abandonment = /before the record was acknowledged$/
 
 interface Attempt {
-  readonly hold: Hold
+  readonly delivery: Delivery
   outcome?: Acknowledgement
   isConfirmed?: boolean
 }
 
-export class AttemptHistory {
+export class AttemptOracle {
   readonly #cluster: ReplicationCluster
   readonly #options: ShareOptions
   /** In the order of their responses. */
@@ -31,8 +31,8 @@ export class AttemptHistory {
     this.#options = options
   }
 
-  holdsOf(job: Job): Hold[] {
-    return this.#attemptsOf(job).map(({ hold }) => hold)
+  deliveriesOf(job: Job): Delivery[] {
+    return this.#attemptsOf(job).map(({ delivery }) => delivery)
   }
 
   /** The most attempts that the record can have had, if `pendingCount` fetches have it too. */
@@ -62,19 +62,19 @@ export class AttemptHistory {
     if (!isFinal()) this.#deferredChecks.push(isFinal)
   }
 
-  onDelivered(hold: Hold, { isRevoked }: { isRevoked: boolean }): void {
-    const attempt = { hold }
-    if (!isRevoked) this.#checkFailures(hold.job, hold.deliveryCount - 1, attempt)
-    this.#attemptsOf(hold.job).push(attempt)
+  onDelivered(delivery: Delivery, { isRevoked }: { isRevoked: boolean }): void {
+    const attempt = { delivery }
+    if (!isRevoked) this.#checkFailures(delivery.job, delivery.deliveryCount - 1, attempt)
+    this.#attemptsOf(delivery.job).push(attempt)
   }
 
-  onAcknowledging(hold: Hold, outcome: Acknowledgement): void {
-    const attempt = this.#attemptOf(hold)
+  onAcknowledging(delivery: Delivery, outcome: Acknowledgement): void {
+    const attempt = this.#attemptOf(delivery)
     if (attempt !== undefined) attempt.outcome = outcome
   }
 
-  onConfirmed(hold: Hold): void {
-    const attempt = this.#attemptOf(hold)
+  onConfirmed(delivery: Delivery): void {
+    const attempt = this.#attemptOf(delivery)
     if (attempt !== undefined) attempt.isConfirmed = true
   }
 
@@ -82,16 +82,17 @@ export class AttemptHistory {
    * A leader that has confirmed an acknowledgement, even a late one, has not delivered the record
    * to another member in between. A lost fetch may have returned it to the first member, though.
    */
-  checkLatest(hold: Hold, { isRepeated }: Acknowledgement, { sentMs }: Exchange): void {
+  checkLatest(delivery: Delivery, { isRepeated }: Acknowledgement, { sentMs }: Exchange): void {
     const lostMs = this.#lostFetchesMs.at(-1) ?? Number.NEGATIVE_INFINITY
-    if (isRepeated || lostMs >= hold.receivedMs - maxLingerMs) return
-    const later = this.holdsOf(hold.job).find(
-      ({ fetch, receivedMs }) => fetch.sentMs > hold.receivedMs && receivedMs < sentMs,
+    if (isRepeated || lostMs >= delivery.receivedMs - maxLingerMs) return
+    const later = this.deliveriesOf(delivery.job).find(
+      ({ fetch, receivedMs }) => fetch.sentMs > delivery.receivedMs && receivedMs < sentMs,
     )
     checkInvariant(
       later === undefined,
       'an acknowledgement fails after a later delivery',
-      () => `${hold.job.name} of ${hold.receivedMs} was delivered again at ${later?.receivedMs}`,
+      () =>
+        `${delivery.job.name} of ${delivery.receivedMs} was delivered again at ${later?.receivedMs}`,
     )
   }
 
@@ -102,11 +103,11 @@ export class AttemptHistory {
   ) {
     const { deliveryCountLimit } = this.#options
     if (!isRejected) this.#checkFailures(job, deliveryCountLimit)
-    const isLast = ({ hold, outcome }: Attempt) =>
+    const isLast = ({ delivery, outcome }: Attempt) =>
       isRejected
         ? outcome?.type === 'reject'
         : outcome?.type === 'release' &&
-          (hold.deliveryCount === deliveryCountLimit || outcome.isRepeated === true)
+          (delivery.deliveryCount === deliveryCountLimit || outcome.isRepeated === true)
     const candidates = this.#attemptsOf(job).filter(isLast)
     const certain = candidates.find((it) => it.isConfirmed && !it.outcome?.isRepeated)
     const errors = (certain ? [certain] : candidates).map(({ outcome }) => outcome?.error)
@@ -128,7 +129,7 @@ export class AttemptHistory {
    */
   #checkFailures(job: Job, failures: number, current?: Attempt): void {
     const attempts = this.#attemptsOf(job)
-    const latest = attempts.at(-1)?.hold
+    const latest = attempts.at(-1)?.delivery
     const known = latest === undefined ? 0 : latest.deliveryCount - 1
     if (failures <= known) return
     const { clock } = this.#cluster
@@ -136,7 +137,7 @@ export class AttemptHistory {
     const sinceMs = latest?.fetch.sentMs ?? producedMs
     const mayHaveFailed = (it: Attempt) =>
       it !== current &&
-      it.hold.receivedMs >= sinceMs &&
+      it.delivery.receivedMs >= sinceMs &&
       !(it.isConfirmed && it.outcome?.type === 'postpone')
     const lostCount = () => this.#lostFetchesMs.filter((ms) => ms >= sinceMs - maxLingerMs).length
     const seen = attempts.filter(mayHaveFailed).length
@@ -153,8 +154,8 @@ export class AttemptHistory {
     })
   }
 
-  #attemptOf(hold: Hold): Attempt | undefined {
-    return this.#attemptsOf(hold.job).find((attempt) => attempt.hold === hold)
+  #attemptOf(delivery: Delivery): Attempt | undefined {
+    return this.#attemptsOf(delivery.job).find((attempt) => attempt.delivery === delivery)
   }
 
   #attemptsOf(job: Job): Attempt[] {

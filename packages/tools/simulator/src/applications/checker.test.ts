@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { type Handling, History, type Tenure } from './history.ts'
-import { checkSafety, unfinishedWork } from './history-checker.ts'
+import { checkSafety, unfinishedWork } from './checker.ts'
+import { type Handling, OperationLog, type Tenure } from './operation-log.ts'
 
 const record = (offset: number) => ({ offset: BigInt(offset), key: 'k', value: `v${offset}` })
 const handled = (offset: number, startMs: number): Handling => {
@@ -9,10 +9,10 @@ const handled = (offset: number, startMs: number): Handling => {
 
 /** Three records. One member handles two and hands over; the other handles the third. */
 function correctRun() {
-  const history = new History()
+  const operations = new OperationLog()
   const input = [0, 1, 2].map(record)
   for (const { offset, value } of input)
-    history.writes.push({ writer: 'w', partition: 0, value, outcome: 'applied', offset })
+    operations.writes.push({ writer: 'w', partition: 0, value, outcome: 'applied', offset })
   const common = { partition: 0, order: 'partition' } as const
   const first: Tenure = {
     ...common,
@@ -29,13 +29,13 @@ function correctRun() {
     startMs: 40,
     handlings: [handled(2, 50)],
   }
-  history.tenures.push(first, second)
+  operations.tenures.push(first, second)
   const commits = [
     { offset: 2n, atMs: 31 },
     { offset: 3n, atMs: 60 },
   ]
   const stored = { input, output: [...input], commits }
-  return { history, first, second, stored, check: () => checkSafety(history, [stored]) }
+  return { operations, first, second, stored, check: () => checkSafety(operations, [stored]) }
 }
 
 type Run = ReturnType<typeof correctRun>
@@ -46,18 +46,18 @@ function repeatRecords({ second }: Run): void {
 }
 
 it('accepts a correct run', () => {
-  const { history, stored, check } = correctRun()
+  const { operations, stored, check } = correctRun()
   check()
-  expect([...unfinishedWork(history, [stored], true)]).toEqual([])
+  expect([...unfinishedWork(operations, [stored], true)]).toEqual([])
 })
 
 it.each<[string, (run: Run) => unknown]>([
   ['a record is stored once', ({ stored }) => stored.input.push({ ...record(0), offset: 3n })],
   [
     'a rejected record is never visible',
-    ({ history }) => Object.assign(history.writes[0] ?? {}, { outcome: 'not-applied' }),
+    ({ operations }) => Object.assign(operations.writes[0] ?? {}, { outcome: 'not-applied' }),
   ],
-  ['records are stored in call order', ({ history }) => history.writes.reverse()],
+  ['records are stored in call order', ({ operations }) => operations.writes.reverse()],
   ['only committed records are delivered', ({ second }) => second.handlings.push(handled(3, 70))],
   ['an owner gets each record once and in order', ({ first }) => first.handlings.shift()],
   ['one at a time', ({ first }) => first.handlings.splice(1, 1, handled(1, 12))],
@@ -77,14 +77,14 @@ it.each<[string, (run: Run) => unknown]>([
 it('accepts repeated records after a fault', () => {
   const run = correctRun()
   repeatRecords(run)
-  run.history.disturbances.push({ startMs: 25, endMs: 35 })
+  run.operations.disturbances.push({ startMs: 25, endMs: 35 })
   run.check()
 })
 
 it('reports lost records, missing commits and missing output as unfinished', () => {
-  const { history, stored } = correctRun()
+  const { operations, stored } = correctRun()
   const unfinished = { input: stored.input.slice(1), output: [], commits: [] }
-  expect([...unfinishedWork(history, [unfinished], true)]).toEqual([
+  expect([...unfinishedWork(operations, [unfinished], true)]).toEqual([
     'v0 is not stored',
     'partition 0 is committed to 0 of 3',
     'partition 0 has 0 outputs for 2 inputs',

@@ -1,8 +1,8 @@
-/** The global history of a partition's committed batches, which no single broker has. */
-import { checkInvariant } from '../raft/raft-history.ts'
+/** The global record of a partition's committed batches, which no single broker has. */
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { Batch, ModelLog } from './model-log.ts'
 
-export class PartitionHistory {
+export class PartitionOracle {
   /** Batches that were below any high watermark, and thus visible to clients. */
   readonly #committed: Batch[] = []
   /** The epoch of the last unclean election. Reports from earlier epochs are ignored. */

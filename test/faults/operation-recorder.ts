@@ -1,11 +1,11 @@
-/** Writes the history of a run to a file and tracks the progress of its clients. */
+/** Writes the operation log of a run to a file and tracks the progress of its clients. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createWriteStream, type WriteStream } from 'node:fs'
 import { join } from 'node:path'
-import type { HistoryLine, Poll, Send } from './checker/history.ts'
+import type { OperationLine, Poll, Send } from './checker/operation-log.ts'
 
-export class RecordedHistory implements AsyncDisposable {
+export class OperationRecorder implements AsyncDisposable {
   readonly #file: WriteStream
   readonly #partitions: readonly number[]
   /** By producer and partition: the send time of the latest acknowledged record. */
@@ -43,7 +43,7 @@ export class RecordedHistory implements AsyncDisposable {
     for (const partition of this.#partitions) this.#readMs.set(`${name}/${partition}`, 0)
   }
 
-  add(line: HistoryLine): void {
+  add(line: OperationLine): void {
     if (this.#isClosed) return
     this.#file.write(`${JSON.stringify(line)}\n`)
     switch (line.kind) {
@@ -146,7 +146,7 @@ export class RecordedHistory implements AsyncDisposable {
   }
 }
 
-/** Runs the checker in a separate process that sees only the history file. */
+/** Runs the checker in a separate process that sees only the operation log. */
 export async function runChecker(file: string): Promise<string> {
   const program = join(import.meta.dirname, 'checker/main.ts')
   const checker = spawn(process.execPath, [program, file], { stdio: ['ignore', 'pipe', 'inherit'] })

@@ -1,17 +1,20 @@
 /** Checks what the applications observed against what the brokers stored. No I/O. */
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import { timeouts } from './application-options.ts'
-import type { Handling, History, Tenure, Write } from './history.ts'
+import type { Handling, OperationLog, Tenure, Write } from './operation-log.ts'
 import type { StoredPartition, VisibleRecord } from './stored-records.ts'
 
 /** Throws at the first violation of a safety property. These hold at any time. */
-export function checkSafety(history: History, partitions: readonly StoredPartition[]): void {
+export function checkSafety(
+  operations: OperationLog,
+  partitions: readonly StoredPartition[],
+): void {
   for (const [partition, stored] of partitions.entries()) {
-    const tenures = history.tenures.filter((tenure) => tenure.partition === partition)
-    const writes = history.writes.filter((write) => write.partition === partition)
+    const tenures = operations.tenures.filter((tenure) => tenure.partition === partition)
+    const writes = operations.writes.filter((write) => write.partition === partition)
     checkWrites(writes, stored)
-    for (const tenure of tenures) checkTenure(history, tenure, stored)
-    checkHandovers(history, tenures)
+    for (const tenure of tenures) checkTenure(operations, tenure, stored)
+    checkHandovers(operations, tenures)
     checkCommits(partition, tenures, stored)
     checkOutput(partition, stored)
   }
@@ -19,14 +22,17 @@ export function checkSafety(history: History, partitions: readonly StoredPartiti
 
 /** Describes what remains to be done. Nothing does once the applications have caught up. */
 export function* unfinishedWork(
-  history: History,
+  operations: OperationLog,
   partitions: readonly StoredPartition[],
   isTransforming: boolean,
 ): Generator<string> {
   const visible = new Set(partitions.flatMap(({ input }) => input.map(({ value }) => value)))
-  for (const { value, outcome } of history.writes)
+  for (const { value, outcome } of operations.writes)
     if (outcome === 'applied' && !visible.has(value)) yield `${value} is not stored`
-  for (const [transaction, writes] of Map.groupBy(history.writes, (write) => write.transaction)) {
+  for (const [transaction, writes] of Map.groupBy(
+    operations.writes,
+    (write) => write.transaction,
+  )) {
     const stored = writes.filter(({ value }) => visible.has(value))
     if (transaction !== undefined && stored.length > 0 && stored.length < writes.length)
       yield `the transaction of ${stored[0]?.value} is partly visible`
@@ -62,7 +68,11 @@ function checkWrites(writes: readonly Write[], { input }: StoredPartition): void
   }
 }
 
-function checkTenure(history: History, tenure: Tenure, { input, commits }: StoredPartition): void {
+function checkTenure(
+  operations: OperationLog,
+  tenure: Tenure,
+  { input, commits }: StoredPartition,
+): void {
   const { member, order, startOffset, startMs, handlings, end } = tenure
   checkInvariant(
     startOffset === 0n || commits.some(({ offset }) => offset === startOffset),
@@ -70,14 +80,14 @@ function checkTenure(history: History, tenure: Tenure, { input, commits }: Store
     () => describe(tenure),
   )
   checkInvariant(
-    end?.kind !== 'lost' || history.isDisturbed(member, end.atMs),
+    end?.kind !== 'lost' || operations.isDisturbed(member, end.atMs),
     'a partition is lost only after a fault or a stuck handler',
     () => describe(tenure),
   )
   checkInvariant(
     end?.kind !== 'revoked' ||
       handlings.every(({ endMs = Infinity }) => endMs <= end.atMs) ||
-      history.isDisturbed(member, startMs, end.atMs),
+      operations.isDisturbed(member, startMs, end.atMs),
     'a revocation waits for the running handlers',
     () => describe(tenure),
   )
@@ -113,14 +123,14 @@ function checkOrder(
 }
 
 /** Without a fault, a partition has one owner, which continues exactly where the last one ended. */
-function checkHandovers(history: History, tenures: readonly Tenure[]): void {
+function checkHandovers(operations: OperationLog, tenures: readonly Tenure[]): void {
   for (const [index, earlier] of tenures.entries()) {
     const { member, end, handlings } = earlier
     const last = handlings.findLast(isProcessed)
     for (const later of tenures.slice(index + 1)) {
       const detail = () => `${describe(earlier)}, then ${describe(later)}`
       const isExcused = (fromMs: number, toMs: number) =>
-        [member, later.member].some((name) => history.isDisturbed(name, fromMs, toMs))
+        [member, later.member].some((name) => operations.isDisturbed(name, fromMs, toMs))
       checkInvariant(
         (end !== undefined && end.atMs <= later.startMs) || isExcused(later.startMs, later.startMs),
         'a partition has one owner',

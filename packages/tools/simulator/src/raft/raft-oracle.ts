@@ -1,5 +1,5 @@
 /**
- * The global history of leaders and committed entries, which no single replica has. Throws when an
+ * The global record of leaders and committed entries, which no single replica has. Throws when an
  * invariant is violated.
  */
 import { type Entry, type HardState, type Message, majority, type ReplicaKey } from '@naru/raft'
@@ -36,7 +36,7 @@ interface Committed {
   readonly payload: string | undefined
 }
 
-export class RaftHistory {
+export class RaftOracle {
   readonly #leaders = new Map<bigint, ReplicaKey>()
   /** Hash of the log up to (index, term), from the first replica that wrote it. */
   readonly #prefixes = new Map<string, number>()

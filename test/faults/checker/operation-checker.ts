@@ -1,15 +1,15 @@
-/** Finds anomalies in a history, incrementally because a long one does not fit in memory. */
+/** Finds anomalies in an operation log, incrementally because a long one does not fit in memory. */
 import type { Finding } from './finding.ts'
 import { GroupChecker, type GroupLine } from './group-checker.ts'
-import type { HistoryLine } from './history.ts'
+import type { OperationLine } from './operation-log.ts'
 import { PartitionChecker } from './partition-checker.ts'
 
-export class HistoryChecker {
+export class OperationChecker {
   readonly #partitions = new Map<number, PartitionChecker>()
   readonly #groups = new Map<string, GroupChecker>()
   #isHealed = false
 
-  add(line: HistoryLine): void {
+  add(line: OperationLine): void {
     switch (line.kind) {
       case 'send':
         this.#partition(line.partition).onSend(line)
@@ -62,8 +62,8 @@ export class HistoryChecker {
   }
 }
 
-export function checkHistory(lines: Iterable<HistoryLine>): Finding[] {
-  const checker = new HistoryChecker()
+export function checkOperationLog(lines: Iterable<OperationLine>): Finding[] {
+  const checker = new OperationChecker()
   for (const line of lines) checker.add(line)
   return checker.findings()
 }

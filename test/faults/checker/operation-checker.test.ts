@@ -6,10 +6,10 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { root } from '../../support/sources.ts'
 import type { Anomaly } from './finding.ts'
-import type { HistoryLine, Poll, Send } from './history.ts'
-import { checkHistory } from './history-checker.ts'
+import { checkOperationLog } from './operation-checker.ts'
+import type { OperationLine, Poll, Send } from './operation-log.ts'
 
-const healed: HistoryLine = { kind: 'healed', atMs: 1_000 }
+const healed: OperationLine = { kind: 'healed', atMs: 1_000 }
 
 /** Record `first` of producer `w`. Higher offsets get later send times. */
 function send(first: number, offset: number, overrides: Partial<Send> = {}): Send {
@@ -23,7 +23,7 @@ function failedSend(first: number, result: 'rejected' | 'unknown'): Send {
   return failed
 }
 
-function assign(client = 'r'): HistoryLine {
+function assign(client = 'r'): OperationLine {
   return { kind: 'assign', client, partitions: [0], atMs: 0 }
 }
 
@@ -34,8 +34,8 @@ function poll(text: string, overrides: Partial<Poll> = {}): Poll {
   return { kind: 'poll', client: 'r', partition: 0, endMs: 900, records: returned, ...overrides }
 }
 
-function anomaliesIn(lines: readonly HistoryLine[]): string[] {
-  return checkHistory(lines).map(({ error, offset }) => `${error} at ${offset}`)
+function anomaliesIn(lines: readonly OperationLine[]): string[] {
+  return checkOperationLog(lines).map(({ error, offset }) => `${error} at ${offset}`)
 }
 
 const sends = [send(0, 0), send(1, 1), send(2, 2)]
@@ -44,7 +44,7 @@ const other = { client: 'r2' }
 describe('reports no anomaly', () => {
   const unknown = [failedSend(0, 'unknown'), failedSend(1, 'unknown')]
   const repeated = send(0, 1, { isIdempotent: false })
-  it.each<[string, HistoryLine[]]>([
+  it.each<[string, OperationLine[]]>([
     [
       'every record is consumed',
       [assign(), ...sends, poll('w:0 w:1 w:2', { highWatermark: 3 }), healed],
@@ -71,7 +71,7 @@ describe('detects an anomaly', () => {
   const early = send(0, 1, { beginMs: 0, endMs: 5 })
   const late = send(0, 0, { client: 'w2', beginMs: 6, endMs: 9 })
   const indeterminate = [failedSend(0, 'unknown'), failedSend(1, 'unknown')]
-  it.each<[Anomaly, number, string, HistoryLine[]]>([
+  it.each<[Anomaly, number, string, OperationLine[]]>([
     ['lost', 1, 'a gap', [assign(), ...sends, poll('w:0 - w:2')]],
     ['lost', 0, 'overwritten by another record', [assign(), ...sends, poll('w:1')]],
     ['lost', -1, 'acknowledged without an offset', [assign(), send(0, -1), healed]],
@@ -119,7 +119,7 @@ describe('detects an anomaly', () => {
   })
 })
 
-/** Log corruptions to apply to a valid history. */
+/** Log corruptions to apply to a valid operation log. */
 const corruptions: readonly [Anomaly, (log: string[], index: number) => void][] = [
   ['lost', (log, index) => log.splice(index, 1, '-')],
   ['lost', (log, index) => log.splice(index, 1)],
@@ -140,10 +140,10 @@ it.each(corruptions)('detects %s records at any offset', (error, corrupt) => {
       const log = Array.from({ length }, (_, offset) => `w:${offset}`)
       const written = log.map((_, offset) => send(offset, offset))
       const rejected = { ...failedSend(0, 'rejected'), client: 'w2' }
-      const history = () => [assign(), ...written, rejected, poll(log.join(' '))]
-      expect(anomaliesIn(history())).toEqual([])
+      const operations = () => [assign(), ...written, rejected, poll(log.join(' '))]
+      expect(anomaliesIn(operations())).toEqual([])
       corrupt(log, index)
-      expect(checkHistory(history()).map((finding) => finding.error)).toContain(error)
+      expect(checkOperationLog(operations()).map((finding) => finding.error)).toContain(error)
     }),
   )
 })
@@ -152,9 +152,9 @@ it.each([
   [0, poll('w:0 w:1 w:2'), ''],
   [1, poll('w:0 - w:2'), 'lost: partition 0, offset 1: w:1 is missing\n'],
 ])('checker CLI exits with code %i', (status, read, stdout) => {
-  const directory = mkdtempSync(join(tmpdir(), 'naru-history-'))
+  const directory = mkdtempSync(join(tmpdir(), 'naru-operations-'))
   try {
-    const file = join(directory, 'history.jsonl')
+    const file = join(directory, 'operations.jsonl')
     const lines = [assign(), ...sends, read, healed]
     writeFileSync(file, lines.map((line) => `${JSON.stringify(line)}\n`).join(''))
     const program = join(root, 'test/faults/checker/main.ts')

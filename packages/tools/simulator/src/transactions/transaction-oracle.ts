@@ -1,14 +1,14 @@
 /** What clients requested and observed, checked against the outcomes in the committed logs. */
 import { offsetsTopic, transactionStateTopic } from '@naru/model'
 import type { ProducerIdAndEpoch } from '@naru/records'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { TopicIdPartition } from '../replication/leader-cache.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { CoordinatorModel } from './coordinator-model.ts'
 import { PartitionModel } from './partition-model.ts'
 import { Transaction } from './transaction.ts'
 
-export class TransactionHistory {
+export class TransactionOracle {
   readonly #cluster: ReplicationCluster
   /** Indexed by id. */
   readonly #transactions: Transaction[] = []

@@ -14,7 +14,7 @@ export interface Call<O> {
   failed(): void
 }
 
-export class OperationHistory<I, O> {
+export class OperationLog<I, O> {
   readonly #operations: RecordedOperation<I, O>[] = []
   /** A logical clock, which orders calls and returns that share a virtual timestamp. */
   #logicalTime = 0
@@ -42,21 +42,21 @@ export class OperationHistory<I, O> {
   }
 }
 
-export interface HistoryVerdict {
+export interface OperationLogVerdict {
   readonly operations: number
   readonly objects: number
   readonly steps: number
   readonly violations: readonly { readonly object: string; readonly detail: string }[]
-  /** Objects that exhausted the step budget. A history passes only if this is empty. */
+  /** Objects that exhausted the step budget. An operation log passes only if this is empty. */
   readonly undecided: readonly string[]
 }
 
 /** Groups operations by `objectOf` and checks each group. `maxSteps` applies per object. */
-export function checkHistory<S, I, O>(
+export function checkOperations<S, I, O>(
   model: Model<S, I, O>,
   operations: readonly Operation<I, O>[],
   options: { readonly objectOf: (input: I) => string; readonly maxSteps?: number },
-): HistoryVerdict {
+): OperationLogVerdict {
   const objects = Map.groupBy(operations, ({ input }) => options.objectOf(input))
   const violations: { object: string; detail: string }[] = []
   const undecided: string[] = []

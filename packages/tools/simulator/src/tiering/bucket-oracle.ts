@@ -4,7 +4,7 @@ import type { ObjectChange, SimulatedObjectStore } from '@naru/fakes'
 import { remoteLogIdOf, type TopicImage } from '@naru/metadata'
 import { batchesOf, isControl, isTransactional, readBatchHeader } from '@naru/records'
 import { type Extent, isPage, type Manifest, manifestCodec, pageCodec } from '@naru/remote-log'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { CommittedLog } from '../replication/committed-log.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { checkMerge } from './merge-audit.ts'
@@ -24,7 +24,7 @@ interface Location {
   readonly isLive: boolean
 }
 
-export class BucketHistory {
+export class BucketOracle {
   readonly coverage: string[] = []
   readonly #cluster: ReplicationCluster
   readonly #store: SimulatedObjectStore

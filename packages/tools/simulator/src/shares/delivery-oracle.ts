@@ -12,22 +12,22 @@ import { isDeepStrictEqual } from 'node:util'
 import { max } from '@naru/base'
 import { deadLetterErrorHeader } from '@naru/model'
 import type { StoredRecord } from '@naru/records'
-import { checkInvariant } from '../raft/raft-history.ts'
+import { checkInvariant } from '../raft/raft-oracle.ts'
 import type { TopicIdPartition } from '../replication/leader-cache.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
-import { AttemptHistory } from './attempt-history.ts'
-import { DelayHistory } from './delay-history.ts'
+import { AttemptOracle } from './attempt-oracle.ts'
+import { DelayOracle } from './delay-oracle.ts'
 import { headerOf, type Job, type JobLog } from './job-log.ts'
 import {
   type Acknowledgement,
   type AcknowledgeType,
   clockToleranceMs,
+  type Delivery,
   type Exchange,
-  type Hold,
 } from './observations.ts'
 import { retentionMs, type ShareOptions } from './share-options.ts'
 
-export interface HistoryContext {
+export interface OracleContext {
   readonly cluster: ReplicationCluster
   readonly options: ShareOptions
   readonly coverage: Set<string>
@@ -46,11 +46,11 @@ interface Progress {
   backoff?: { deliveryCount: number; confirmedMs: number; untilMs: number }
 }
 
-export class DeliveryHistory {
+export class DeliveryOracle {
   readonly name: TopicIdPartition
   readonly log: JobLog
-  readonly attempts: AttemptHistory
-  readonly delays: DelayHistory
+  readonly attempts: AttemptOracle
+  readonly delays: DelayOracle
   readonly #coverage: Set<string>
   readonly #cluster: ReplicationCluster
   readonly #options: ShareOptions
@@ -65,14 +65,14 @@ export class DeliveryHistory {
   #deletedBefore = 0n
   #reported = { startOffset: -1n, uncleanEpoch: -1 }
 
-  constructor({ cluster, options, coverage }: HistoryContext, log: JobLog) {
+  constructor({ cluster, options, coverage }: OracleContext, log: JobLog) {
     this.#cluster = cluster
     this.#options = options
     this.#coverage = coverage
     this.name = log.name
     this.log = log
-    this.attempts = new AttemptHistory(cluster, options)
-    this.delays = new DelayHistory(cluster, options, log)
+    this.attempts = new AttemptOracle(cluster, options)
+    this.delays = new DelayOracle(cluster, options, log)
     if (options.offsetReset === 'earliest') this.#skippedBefore = 0n
   }
 
@@ -86,7 +86,7 @@ export class DeliveryHistory {
   onDelivered(
     exchange: Exchange,
     acquired: { offset: bigint; deliveryCount: number; record: StoredRecord | undefined },
-  ): Hold {
+  ): Delivery {
     const { offset, deliveryCount, record } = acquired
     const { isReadCommitted, deliveryCountLimit } = this.#options
     const job = this.log.allAt(offset).find((it) => isSameRecord(it.record, record)) as Job
@@ -129,24 +129,24 @@ export class DeliveryHistory {
     this.#checkFencing(exchange)
     this.delays.onDelivered(job, exchange)
     this.#checkKeyOrder(job)
-    const hold = this.#createHold(job, deliveryCount, exchange)
-    for (const other of this.attempts.holdsOf(job)) this.#checkConflict(other, hold)
-    this.attempts.onDelivered(hold, { isRevoked: this.log.isRevoked(job) })
-    return hold
+    const delivery = this.#createDelivery(job, deliveryCount, exchange)
+    for (const other of this.attempts.deliveriesOf(job)) this.#checkConflict(other, delivery)
+    this.attempts.onDelivered(delivery, { isRevoked: this.log.isRevoked(job) })
+    return delivery
   }
 
   /** A new leader has a lock for a worker that has not received the record, or has given it up. */
-  onInherited(offset: bigint, exchange: Exchange): Hold {
+  onInherited(offset: bigint, exchange: Exchange): Delivery {
     const job = this.log.allAt(offset).at(-1) as Job
     checkInvariant(job !== undefined, 'an inherited lock names a record', () => `${offset}`)
-    return { ...this.#createHold(job, 0, exchange), isDurable: false, endMs: 0 }
+    return { ...this.#createDelivery(job, 0, exchange), isDurable: false, endMs: 0 }
   }
 
   /**
    * A broker can end a session before its member notices. So a conflict counts once the session
    * responds to a request that was sent after it.
    */
-  checkHeld({ job, conflictMs }: Hold, { sentMs }: Pick<Exchange, 'sentMs'>): void {
+  checkHeld({ job, conflictMs }: Delivery, { sentMs }: Pick<Exchange, 'sentMs'>): void {
     checkInvariant(
       conflictMs === undefined || sentMs < conflictMs,
       'a record has one holder',
@@ -154,62 +154,65 @@ export class DeliveryHistory {
     )
   }
 
-  onAcknowledging(hold: Hold, acknowledgement: Acknowledgement): void {
+  onAcknowledging(delivery: Delivery, acknowledgement: Acknowledgement): void {
     const { type } = acknowledgement
     if (type === 'renew') return
-    hold.endMs = Math.min(hold.endMs, this.#nowMs)
-    this.attempts.onAcknowledging(hold, acknowledgement)
-    if (type === 'postpone') this.delays.onPostponing(hold, acknowledgement)
-    if (type === 'accept' || type === 'reject') this.#progressOf(hold.job)[type]++
+    delivery.endMs = Math.min(delivery.endMs, this.#nowMs)
+    this.attempts.onAcknowledging(delivery, acknowledgement)
+    if (type === 'postpone') this.delays.onPostponing(delivery, acknowledgement)
+    if (type === 'accept' || type === 'reject') this.#progressOf(delivery.job)[type]++
   }
 
   /** The broker has declared that the acknowledgements changed nothing, as a lock was missing. */
   onRefused(
-    sent: readonly { task: { hold: Hold }; acknowledgement: Acknowledgement }[],
+    sent: readonly { task: { delivery: Delivery }; acknowledgement: Acknowledgement }[],
     { worker }: Exchange,
   ): void {
-    const isOwed = ({ task: { hold }, acknowledgement }: (typeof sent)[number]) =>
-      hold.isDurable &&
+    const isOwed = ({ task: { delivery }, acknowledgement }: (typeof sent)[number]) =>
+      delivery.isDurable &&
       !acknowledgement.isRepeated &&
-      this.#nowMs < hold.lockedMs + this.#options.lockDurationMs &&
-      !this.log.isRevoked(hold.job)
-    const holds = sent.map(({ task }) => task.hold)
-    const oldest = holds.reduce((a, b) => (a.lockedMs <= b.lockedMs ? a : b))
+      this.#nowMs < delivery.lockedMs + this.#options.lockDurationMs &&
+      !this.log.isRevoked(delivery.job)
+    const deliveries = sent.map(({ task }) => task.delivery)
+    const oldest = deliveries.reduce((a, b) => (a.lockedMs <= b.lockedMs ? a : b))
     if (sent.every(isOwed)) worker?.onLost(oldest, 'a worker keeps its durable locks', this.#nowMs)
     for (const { task, acknowledgement } of sent) {
       const { type } = acknowledgement
-      if (type === 'accept' || type === 'reject') this.#progressOf(task.hold.job)[type]--
+      if (type === 'accept' || type === 'reject') this.#progressOf(task.delivery.job)[type]--
       // The worker will give back a lock that it does not know.
-      if (worker !== undefined) task.hold.endMs = Math.min(task.hold.endMs, this.#nowMs)
+      if (worker !== undefined) task.delivery.endMs = Math.min(task.delivery.endMs, this.#nowMs)
     }
   }
 
-  onConfirmed(hold: Hold, acknowledgement: Acknowledgement, exchange: Exchange): void {
+  onConfirmed(delivery: Delivery, acknowledgement: Acknowledgement, exchange: Exchange): void {
     const { lockDurationMs, retryBackoffMs, retryBackoffMaxMs } = this.#options
     const { type, retryAtMs } = acknowledgement
-    const { job, deliveryCount } = hold
+    const { job, deliveryCount } = delivery
     this.#checkFencing(exchange)
-    if (exchange.leaderEpoch !== undefined && exchange.leaderEpoch === hold.fetch.leaderEpoch) {
-      this.attempts.checkLatest(hold, acknowledgement, exchange)
+    if (exchange.leaderEpoch !== undefined && exchange.leaderEpoch === delivery.fetch.leaderEpoch) {
+      this.attempts.checkLatest(delivery, acknowledgement, exchange)
       if (
-        hold.isDurable &&
-        exchange.sentMs > Math.max(hold.receivedMs, hold.lockedMs) + lockDurationMs
+        delivery.isDurable &&
+        exchange.sentMs > Math.max(delivery.receivedMs, delivery.lockedMs) + lockDurationMs
       )
         this.#coverage.add('locks: acknowledged late')
     }
-    if (hold.isDurable && (exchange.leaderEpoch ?? -1) > (hold.fetch.leaderEpoch ?? Infinity))
+    if (
+      delivery.isDurable &&
+      (exchange.leaderEpoch ?? -1) > (delivery.fetch.leaderEpoch ?? Infinity)
+    )
       this.#coverage.add(
         `locks: ${type === 'renew' ? 'renewed' : 'acknowledged'} at the next leader`,
       )
     if (type === 'renew') {
-      hold.lockedMs = exchange.sentMs
-      hold.endMs = exchange.sentMs + lockDurationMs
+      delivery.lockedMs = exchange.sentMs
+      delivery.endMs = exchange.sentMs + lockDurationMs
       return
     }
-    this.attempts.onConfirmed(hold)
+    this.attempts.onConfirmed(delivery)
     if (type === 'postpone') {
       this.#coverage.add(retryAtMs === 0 ? 'records: given back' : 'records: retried at a time')
-      if (retryAtMs !== 0) this.delays.onPostponed(hold, acknowledgement)
+      if (retryAtMs !== 0) this.delays.onPostponed(delivery, acknowledgement)
     } else if (type !== 'release') this.#onVerdict(job, type)
     else {
       const backoffMs = Math.min(retryBackoffMs << (deliveryCount - 1), retryBackoffMaxMs)
@@ -321,24 +324,24 @@ export class DeliveryHistory {
     this.#retainedFrom = first?.record.offset ?? this.log.committed.endOffset
   }
 
-  #createHold(job: Job, deliveryCount: number, fetch: Exchange): Hold {
+  #createDelivery(job: Job, deliveryCount: number, fetch: Exchange): Delivery {
     const { sentMs: lockedMs, worker } = fetch
     const isDurable = worker !== undefined
     const endMs = lockedMs + this.#options.lockDurationMs
     return { job, deliveryCount, fetch, receivedMs: this.#nowMs, isDurable, lockedMs, endMs }
   }
 
-  #checkConflict(other: Hold, hold: Hold): void {
+  #checkConflict(other: Delivery, delivery: Delivery): void {
     if (this.#nowMs >= other.endMs) return
     const { worker, leaderEpoch: otherEpoch = Number.NaN } = other.fetch
-    const { sentMs, leaderEpoch = Number.NaN } = hold.fetch
+    const { sentMs, leaderEpoch = Number.NaN } = delivery.fetch
     // Otherwise the new lock may have been the earlier one, and have expired.
-    const overlaps = leaderEpoch === otherEpoch && other.receivedMs < hold.endMs
+    const overlaps = leaderEpoch === otherEpoch && other.receivedMs < delivery.endMs
     const isLater = leaderEpoch > otherEpoch || other.receivedMs <= sentMs
     if (worker === undefined) {
       if (overlaps) other.conflictMs ??= this.#nowMs
     } else if (overlaps) worker.onLost(other, 'a record has one holder', this.#nowMs)
-    else if (other.isDurable && isLater && !this.log.isRevoked(hold.job))
+    else if (other.isDurable && isLater && !this.log.isRevoked(delivery.job))
       worker.onLost(other, 'a durable lock has one holder across leaders', this.#nowMs)
   }
 
