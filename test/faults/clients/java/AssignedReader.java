@@ -10,8 +10,8 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
 /**
- * Consumes all partitions of a topic from the beginning with manual assignment, and prints operation
- * lines (../../checker/operation-log.ts) until stdin closes.
+ * Consumes all partitions of a topic from the beginning with manual assignment, and prints
+ * operation lines (../../checker/operation-log.ts) until stdin closes.
  *
  * Usage: java AssignedReader.java BOOTSTRAP TOPIC CLIENT [CONFIG=VALUE]...
  */

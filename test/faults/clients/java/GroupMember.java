@@ -15,8 +15,8 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
 /**
- * A group member that consumes, commits and prints operation lines (../../checker/operation-log.ts). It
- * leaves the group when stdin closes.
+ * A group member that consumes, commits and prints operation lines
+ * (../../checker/operation-log.ts). It leaves the group when stdin closes.
  *
  * Usage: java GroupMember.java BOOTSTRAP TOPIC CLIENT GROUP SESSION-MS classic|consumer
  */

@@ -10,7 +10,8 @@ import org.apache.kafka.common.serialization.StringSerializer;
  * Produces numbered records to every partition with several requests in flight, and prints every
  * result as an operation line (../../checker/operation-log.ts) until stdin closes.
  *
- * Usage: java IdempotentWriter.java BOOTSTRAP TOPIC CLIENT RECORDS-PER-SECOND KEY-BYTES [CONFIG=VALUE]...
+ * Usage: java IdempotentWriter.java BOOTSTRAP TOPIC CLIENT RECORDS-PER-SECOND KEY-BYTES
+ * [CONFIG=VALUE]...
  */
 class IdempotentWriter {
     private static final int MAX_IN_FLIGHT_RECORDS = 2_000;

@@ -30,7 +30,7 @@ export interface Archive {
   write(record: { key: string; value: string }): Promise<void>
 }
 
-/** The trends of one cluster, as the routes see it. */
+/** The trends of one cluster, as the routes see them. */
 export interface Trends {
   readonly store: TrendStore
   /** Why the trends are absent, or will not survive a restart. */

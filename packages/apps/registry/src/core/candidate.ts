@@ -28,7 +28,7 @@ export interface SchemaRequest extends Contract {
 
 /** With the rest of its record, a schema fits into Kafka's default `max.message.bytes`. */
 const maxSchemaBytes = 1_000_000
-/** How much of a subject's schemas one request parses to find a version in another spelling. */
+/** How much schema text one request parses to find a version in another spelling. */
 const maxSearchBytes = 1 << 20
 
 /** Each stored version is parsed for comparison at most once. */

@@ -39,7 +39,7 @@ const formatAssignments = (assignments: ReadonlyMap<string, Partitions>) =>
 const letters = [...'stuvwxyz']
 
 /** Successive states of a group whose members have few distinct subscriptions, or many. */
-function scenarios(maxSubscriptions: number) {
+function stepSequences(maxSubscriptions: number) {
   const state = fc.record({
     counts: fc.array(fc.integer({ min: 1, max: 25 }), { minLength: 8, maxLength: 8 }),
     members: fc.array(fc.tuple(fc.nat(30), fc.nat(20)), { maxLength: 30, size: 'max' }),
@@ -160,9 +160,9 @@ describe('uniform', () => {
   })
 
   it('leaves no cost-reducing path, and does not change its own result', () => {
-    const property = fc.property(scenarios(12), (scenario) => {
+    const property = fc.property(stepSequences(12), (steps) => {
       let assignments: ReadonlyMap<string, Partitions> = new Map()
-      for (const { topics, subscriptions } of scenario) {
+      for (const { topics, subscriptions } of steps) {
         assignments = assign('uniform', topics, subscriptions, assignments)
         expect(assignedPartitions(assignments, subscriptions)).toEqual(
           subscribedPartitions(topics, subscriptions),
@@ -177,9 +177,9 @@ describe('uniform', () => {
   })
 
   it('retains as many partitions as balance allows if all members have one subscription', () => {
-    const property = fc.property(scenarios(1), (scenario) => {
+    const property = fc.property(stepSequences(1), (steps) => {
       let before: ReadonlyMap<string, Partitions> = new Map()
-      for (const { topics, subscriptions } of scenario) {
+      for (const { topics, subscriptions } of steps) {
         const after = assign('uniform', topics, subscriptions, before)
         const previousOf = (id: string) => before.get(id) ?? noPartitions
         const total = subscribedPartitions(topics, subscriptions).length
@@ -213,8 +213,8 @@ describe('uniform', () => {
 
 describe('range', () => {
   it('deals the sizes of the ranges to the subscribers in order', () => {
-    const property = fc.property(scenarios(12), (scenario) => {
-      for (const { topics, subscriptions } of scenario) {
+    const property = fc.property(stepSequences(12), (steps) => {
+      for (const { topics, subscriptions } of steps) {
         const assignments = assign('range', topics, subscriptions)
         for (const [topic, count] of Object.entries(topics)) {
           const ids = Object.keys(subscriptions).filter((id) => subscriptions[id]?.includes(topic))
