@@ -1,4 +1,4 @@
-// A real broker that is short of descriptors or disk space. See docs/guides/RESOURCES.md.
+// A real broker that is short of descriptors or disk space. See docs/reference/BROKER-RESOURCES.md.
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import http2 from 'node:http2'

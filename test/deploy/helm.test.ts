@@ -415,7 +415,7 @@ it('moves a release to dedicated controllers, as the guide describes', async () 
   const bootstrap = `${pods.pod('naru-0').ip}:9092`
   await using client = await connect(bootstrap, { retryTimeoutMs: 60_000 })
   await client.admin.createTopic('orders')
-  const [add, , finish] = commandsOf('docs/guides/KUBERNETES.md', 'Moving an existing release')
+  const [add, , finish] = commandsOf('docs/reference/HELM-CHART.md', 'Moving an existing release')
   const upgrade = async (line = '') => {
     const args = line.replace('deploy/helm/naru', chart).replace('=3', '=1').split(' ').slice(1)
     await kubernetes.helm([...args, '-n', 'moving'])

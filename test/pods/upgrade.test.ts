@@ -66,7 +66,7 @@ scenario('the upgrade can be repeated and finalized', async () => {
 })
 
 scenario('the votes move to dedicated controllers', async () => {
-  for (const command of commandsOf(guide, 'Moving an existing release')) {
+  for (const command of commandsOf('docs/reference/HELM-CHART.md', 'Moving an existing release')) {
     await release.follow(command)
     await release.waitForPods()
   }

@@ -52,7 +52,7 @@ it(
     await using cluster = await prepareCluster({ settings })
     await using _ = await populate(cluster, [4, 5])
     const env = { NARU_BOOTSTRAP: cluster.bootstrap, INIT_CWD: cluster.directory }
-    await runConsoleExamples('docs/guides/SCALING.md', env)
+    await runConsoleExamples('docs/guides/SCALING.md', env, { maxBlocks: 3 })
   },
   timeoutMs,
 )

@@ -14,7 +14,7 @@ broker:
   # Brokers 0 to voters - 1 form the first quorum. Later, change it only to 0, with which no
   # broker or controller can form a new cluster.
   voters: 3
-  # Brokers per pod, each of which can use one core. See docs/guides/SHARDS.md. Raise `resources`
+  # Brokers per pod, each of which can use one core. See docs/guides/SIZING.md. Raise `resources`
   # with it, and drain the shards that go before you lower it.
   shards: 1
   # Entries of server.properties, such as `num.partitions: 6`.
@@ -29,7 +29,7 @@ broker:
     className: ''
   resources:
     requests: { cpu: 1, memory: 1Gi }
-    # Includes the page cache. The memory bounds derive from it: see docs/guides/MEMORY.md.
+    # Includes the page cache. The memory bounds derive from it: see docs/guides/SIZING.md.
     limits: { memory: 4Gi }
   # RollingUpdate, or OnDelete to restart the brokers yourself.
   updateStrategy: RollingUpdate
@@ -45,7 +45,7 @@ broker:
   tolerations: []
 
 # Who votes: `brokers`, or `controllers`, with which the brokers have process.roles=broker. In a
-# running cluster, first move the votes. See docs/guides/KUBERNETES.md.
+# running cluster, first move the votes. See docs/reference/HELM-CHART.md.
 quorum: brokers
 
 # Dedicated controllers. Their node ids start at 9000.
@@ -178,7 +178,7 @@ services:
     port: 8080
     links: { registry: schema.registry.url, connect: connect.url, mirror: mirror.url, sql: sql.url }
 
-# Runs `naru apply` after each installation and upgrade. See docs/guides/APPLY.md.
+# Runs `naru apply` after each installation and upgrade. See docs/reference/HELM-CHART.md.
 apply:
   # A resource file: its text, as from --set-file, or a map.
   file: null

@@ -97,7 +97,7 @@ readinessProbe:
   timeoutSeconds: 5
 {{- end }}
 
-{{/* Enforces the smallest limit of docs/guides/MEMORY.md. Takes the values of `broker`. */}}
+{{/* Enforces the smallest limit of docs/reference/BROKER-RESOURCES.md#memory. Takes the values of `broker`. */}}
 {{- define "naru.checkMemoryLimit" -}}
 {{- $limit := ((.resources).limits).memory | default 0 | toString }}
 {{- $units := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 }}

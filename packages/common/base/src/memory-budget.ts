@@ -1,6 +1,6 @@
 /**
  * Derives the memory bounds of a process from the limit of its container. Pure. A process without
- * a limit has an infinite one. See docs/guides/MEMORY.md.
+ * a limit has an infinite one. See docs/reference/BROKER-RESOURCES.md#memory.
  */
 import { formatBytes } from './format-bytes.ts'
 import type { Logger } from './logger.ts'

@@ -177,7 +177,7 @@ const table = {
   FEWER_SHARDS: [
     'NARU-DIR-011',
     'The log directories hold replicas of more shards than were requested',
-    'Start all shards, and move the replicas off those that are to go; see docs/guides/SHARDS.md',
+    'Start all shards, and move the replicas off those that are to go; see docs/guides/SIZING.md#shards',
   ],
   ADDRESS_IN_USE: [
     'NARU-NET-001',

@@ -1,4 +1,7 @@
-/** How a service divides the memory limit of its container. See docs/guides/MEMORY.md. */
+/**
+ * How a service divides the memory limit of its container.
+ * See docs/reference/BROKER-RESOURCES.md#memory.
+ */
 import {
   deriveBounds,
   type Logger,

@@ -1,6 +1,7 @@
 /**
  * Broker-wide connection limits. Clients, peers and health probes draw on separate descriptor
- * pools, so a flood on one listener cannot lock out the others. See docs/guides/RESOURCES.md.
+ * pools, so a flood on one listener cannot lock out the others.
+ * See docs/reference/BROKER-RESOURCES.md.
  */
 import {
   anonymousPrincipal,

@@ -1,4 +1,4 @@
-/** `naru start --shards`: the supervisor of a host's shards. See docs/guides/SHARDS.md. */
+/** `naru start --shards`: the supervisor of a host's shards. See docs/guides/SIZING.md#shards. */
 import { createServer, type Socket } from 'node:net'
 import type { Address, Logger } from '@naru/base'
 import { addressesOf, type BrokerConfig } from '@naru/broker/shards'

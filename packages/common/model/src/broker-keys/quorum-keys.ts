@@ -11,7 +11,7 @@ export const quorumKeys = [
     default: '',
     oneOf: ['broker', 'controller'],
     documentation:
-      '`controller` alone makes the node a [dedicated controller](../guides/CONTROLLERS.md), and `broker` alone a broker that never votes. With both or neither, the node is a broker that may vote. Must agree with `controller.quorum.voters`.',
+      '`controller` alone makes the node a [dedicated controller](../guides/CLUSTER.md#dedicated-controllers), and `broker` alone a broker that never votes. With both or neither, the node is a broker that may vote. Must agree with `controller.quorum.voters`.',
   },
   {
     name: 'controller.quorum.voters',
@@ -123,7 +123,7 @@ export const quorumKeys = [
     min: 1,
     max: 256,
     documentation:
-      'Number of brokers that `naru start` runs on this host, each in its own process. They divide its memory and connection limits. See [shards](../guides/SHARDS.md).',
+      'Number of brokers that `naru start` runs on this host, each in its own process. They divide its memory and connection limits. See [shards](../guides/SIZING.md#shards).',
   },
   {
     name: 'naru.shard.port.stride',

@@ -1,4 +1,7 @@
-/** How a broker divides the memory limit of its container. Pure. See docs/guides/MEMORY.md. */
+/**
+ * How a broker divides the memory limit of its container. Pure.
+ * See docs/reference/BROKER-RESOURCES.md#memory.
+ */
 import { deriveBounds, type MemoryBound, type MemoryProfile } from '@naru/base'
 import { type BrokerKeyName, type BrokerValues, brokerConfigKeys } from '@naru/model'
 

@@ -130,7 +130,7 @@ function validateMayVote({ config: { nodeId, role } }: OfflineOptions): void {
   throw new DirectoryValidationError(
     'RECOVERY_REJECTED',
     `Cannot make node ${nodeId} the only voter: process.roles must include controller, got broker`,
-    'Recover from a controller, or see docs/guides/CONTROLLERS.md#failures',
+    'Recover from a controller, or see docs/guides/CLUSTER.md#if-the-controllers-are-lost',
   )
 }
 

@@ -1,6 +1,6 @@
 import type { ConnectionPool } from '@naru/network'
 
-/** How the process's file descriptors are divided. See docs/guides/RESOURCES.md. */
+/** How the process's file descriptors are divided. See docs/reference/BROKER-RESOURCES.md. */
 export interface DescriptorPlan {
   readonly segments: number
   /** The journal's descriptors per log directory. */

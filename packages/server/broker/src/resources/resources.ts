@@ -1,4 +1,7 @@
-/** Divides descriptors and disk space among the parts of a broker. See docs/guides/RESOURCES.md. */
+/**
+ * Divides descriptors and disk space among the parts of a broker.
+ * See docs/reference/BROKER-RESOURCES.md.
+ */
 import type { Clock, FileSystem, Logger, MessageNetwork, Random } from '@naru/base'
 import {
   DiskProbe,

@@ -1,4 +1,7 @@
-/** Derives the config of each shard from that of its host. Pure. See docs/guides/SHARDS.md. */
+/**
+ * Derives the config of each shard from that of its host. Pure.
+ * See docs/guides/SIZING.md#shards.
+ */
 import type { Address } from '@naru/base'
 import { ConfigError, listOf, nodeIdStride, type Setting } from '@naru/model'
 import { formatAddress, isWildcardHost, type ListenAddress } from '../config/addresses.ts'

@@ -1,4 +1,7 @@
-/** Decides whether a broker may start on its directories. Pure. See docs/guides/STORAGE.md. */
+/**
+ * Decides whether a broker may start on its directories. Pure.
+ * See docs/reference/BROKER-RESOURCES.md#data-directories.
+ */
 
 import { baselineCommit, type MetadataImage } from '@naru/metadata'
 import { isGeneratedClusterId, publicClusterId } from '@naru/model'

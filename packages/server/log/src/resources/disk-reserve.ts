@@ -1,6 +1,6 @@
 /**
  * Keeps part of a directory's disk free of records, because freeing space itself takes space:
- * a deletion writes metadata and a checkpoint first. See docs/guides/RESOURCES.md.
+ * a deletion writes metadata and a checkpoint first. See docs/reference/BROKER-RESOURCES.md.
  */
 import {
   type Clock,
