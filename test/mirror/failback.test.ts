@@ -114,7 +114,6 @@ describe('a failback', { timeout: 180_000 }, () => {
   it('runs as the guide prints it, and rejects the stale direction', async () => {
     await primary.client.admin.createTopic('orders', { partitions: 1 })
     await write(primary, 'orders', ['first', 'second', 'third'])
-    await protect('dr', 'orders')
     const env = {
       PRIMARY: primary.cluster.bootstrap,
       PRIMARY_WORKER: primary.worker.url,
@@ -122,8 +121,8 @@ describe('a failback', { timeout: 180_000 }, () => {
       STANDBY_WORKER: standby.worker.url,
       INIT_CWD: root,
     }
-    const blocks = { maxBlocks: Infinity, section: 'Failback' }
-    await runConsoleExamples('docs/guides/RECOVERY.md', env, blocks)
+    for (const section of ['Set up a standby', 'Failover', 'Failback'])
+      await runConsoleExamples('docs/guides/MIRRORING.md', env, { maxBlocks: Infinity, section })
     await write(primary, 'orders', ['back'])
     await untilCaughtUp(standby.worker, 'dr')
     expect((await valuesIn(standby, 'orders')).slice(3)).toEqual(['current', 'back'])

@@ -1,4 +1,4 @@
-// "Rebuild state after a failover" in docs/guides/RECOVERY.md, with its commands.
+// "Rebuild state after a failover" in docs/guides/MIRRORING.md, with its commands.
 import { type Client, connect } from '@naru/client'
 import { startCluster } from '@naru/testing'
 import { expect, it } from 'vitest'
@@ -8,7 +8,7 @@ import { fastCoordinators, recordsIn, startWorker } from '../support/mirrors.ts'
 import { expectExactTotals, ordersIn } from './estate/checks.ts'
 import { createTopics, Estate, outputs } from './estate/estate.ts'
 
-const step = (heading: string) => commandsOf('docs/guides/RECOVERY.md', heading)
+const step = (heading: string) => commandsOf('docs/guides/MIRRORING.md', heading)
 
 /** The orders that have a committed output, and that the application would read again. */
 async function repeatedOrders(client: Client, applicationId: string, output: string) {

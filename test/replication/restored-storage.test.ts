@@ -1,4 +1,4 @@
-// Restores real brokers with the commands of docs/guides/RECOVERY.md.
+// Restores real brokers with the commands of docs/guides/BACKUPS.md.
 import { cpSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from '@naru/client'
@@ -9,7 +9,7 @@ import { commandsOf, runCommands } from '../support/guide-examples.ts'
 import { divergentReplicas, leaderOf, waitForFullIsr } from '../support/replicated-topic.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
-const guide = 'docs/guides/RECOVERY.md'
+const guide = 'docs/guides/BACKUPS.md'
 const topic = 'orders'
 
 let cluster: TestCluster
@@ -61,7 +61,7 @@ const startIndex = restoreCommands.findIndex((command) => command.includes('naru
 async function backUp(broker: ClusterBroker): Promise<void> {
   rmSync(backupOf(broker), { recursive: true, force: true })
   await broker.pause()
-  await run(commandsOf(guide, 'Back up'), broker)
+  await run(commandsOf(guide, 'Back up the disks'), broker)
   await broker.resume()
   await leaderOf(cluster, topic)
   await waitForFullIsr(cluster, topic)
@@ -133,7 +133,7 @@ it('followers keep committed records that an unrecognized restore has lost', asy
   await Promise.all([first.start(), restored.start()])
 
   await eventually('the divergence is detected', () => first.process.events('replica-diverged')[0])
-  const commands = commandsOf(guide, 'A leader without committed records')
+  const commands = commandsOf('docs/guides/RECOVERY.md', 'Offline partitions')
   const diagnosis = await eventually('the partition is offline', async () => {
     const output = await run(commands.slice(0, -1), first)
     return /lacked\s+records/.test(output) ? output : undefined
@@ -152,7 +152,7 @@ it('an observer with the latest backup follows the metadata of the restored vote
   await cluster.killAll()
   for (const broker of brokers) {
     rmSync(backupOf(broker), { recursive: true, force: true })
-    await run(commandsOf(guide, 'Back up'), broker)
+    await run(commandsOf(guide, 'Back up the disks'), broker)
   }
   const createTopic = async (name: string) => {
     await using client = await connect(brokers[0].bootstrap, { retryTimeoutMs: 60_000 })
@@ -162,7 +162,7 @@ it('an observer with the latest backup follows the metadata of the restored vote
   await createTopic('forgotten')
   await observer.start()
   await cluster.killAll()
-  await run(commandsOf(guide, 'Back up'), observer)
+  await run(commandsOf(guide, 'Back up the disks'), observer)
   for (const broker of [...brokers, observer]) await restore(broker)
   await Promise.all(brokers.map((broker) => broker.start()))
   await createTopic('current')

@@ -110,7 +110,8 @@ export async function runMirrorGuides(
   const addresses = { KAFKA: source.bootstrap, SOURCE: source.bootstrap, NARU_BOOTSTRAP: target }
   const workers = { MIRROR_URL: worker.url, KAFKA_WORKER: source.worker?.url }
   const env = { ...addresses, ...workers, INIT_CWD: root }
-  await runConsoleExamples('docs/guides/MIRRORING.md', env, { maxBlocks: Infinity })
+  const prefixed = { section: 'Combine several clusters', maxBlocks: Infinity }
+  await runConsoleExamples('docs/guides/MIRRORING.md', env, prefixed)
   const migrate = (section: string, maxBlocks = Infinity) =>
     runConsoleExamples('docs/guides/MIGRATION.md', env, { section, maxBlocks })
   if (source.worker !== undefined) return migrate('')
