@@ -2,7 +2,7 @@ import { NaruError } from '@naru/client'
 import { isError, type KafkaError } from '@naru/model'
 import type { Link } from './store.ts'
 
-export const failbackGuide = 'docs/guides/RECOVERY.md#failback'
+export const failbackGuide = 'docs/guides/MIRRORING.md#failback'
 
 /** The source or the copy no longer continues what was copied, so no retry can succeed. */
 export class DivergenceError extends Error {

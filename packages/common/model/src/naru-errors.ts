@@ -267,7 +267,7 @@ const table = {
   MIRROR_REJECTED: [
     'NARU-MIR-002',
     'The mirror worker rejected the request (for example, a promotion before catching up)',
-    '`naru mirror status` shows the mirrors and their lag; docs/guides/RECOVERY.md describes failback',
+    '`naru mirror status` shows the mirrors and their lag; docs/guides/MIRRORING.md describes failback',
   ],
   CONNECT_UNAVAILABLE: [
     'NARU-CON-001',

@@ -53,7 +53,7 @@ export interface ClusterState {
 const maxListed = 3
 
 const heldText =
-  'the cluster serves no records until it has taken its store over; see docs/guides/RECOVERY.md'
+  'the cluster serves no records until it has taken its store over; see docs/guides/BACKUPS.md'
 
 export function healthChecks(state: ClusterState): HealthCheck[] {
   const quorum = quorumCheck(state)

@@ -16,7 +16,7 @@ and services also export the standard \`process_*\` and \`nodejs_*\` metrics, an
 | \`status\` | \`completed\`, \`denied\`, \`failed\` or \`cancelled\`; a Kafka response with error codes is \`completed\` |
 | \`error\` | The name of a Kafka error code, counted once per occurrence |
 | \`shard\` | The number of a [shard](../guides/SIZING.md#shards); on a host with shards, every metric has it |
-| \`state\` | The [state of a remote log](../guides/TIERED-STORAGE.md#monitoring) |
+| \`state\` | The [state of a remote log](TIERED-STORAGE.md#states) |
 | \`kind\` | \`journal\` or \`segment\` |
 `
 

@@ -41,7 +41,7 @@ export function asStoreFailure(error: unknown, operation: string): unknown {
   const message = `Cannot ${operation}: ${error.message}`
   const [kind, hint] =
     error.code === 'MISCONFIGURED'
-      ? [kafkaErrors.INVALID_REQUEST, 'See docs/guides/RECOVERY.md']
+      ? [kafkaErrors.INVALID_REQUEST, 'See docs/guides/BACKUPS.md']
       : [kafkaErrors.KAFKA_STORAGE_ERROR, 'Run the command again to continue']
   return new Failure(kind, message, { hint, cause: error })
 }

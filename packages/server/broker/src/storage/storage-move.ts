@@ -57,7 +57,7 @@ export class StorageMove {
       this.verdict === 'leftover'
         ? rejections.leftover
         : 'If the directories were only moved, restart with naru.storage.moved=true to end the wait'
-    const reason = `The directories are copies, which may be outdated, so this node waits for voters: ${voterIds.join(', ')}. ${remedy}; see docs/guides/RECOVERY.md#move-a-cluster`
+    const reason = `The directories are copies, which may be outdated, so this node waits for voters: ${voterIds.join(', ')}. ${remedy}; see docs/reference/RESTORES.md#move-a-cluster`
     if (!this.#isWaitLogged) this.#options.logger.warn('copy-awaiting-voters', { voterIds, reason })
     this.#isWaitLogged = true
     return reason

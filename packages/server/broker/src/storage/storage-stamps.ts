@@ -137,7 +137,7 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
       : copyReason
     if (reason === undefined) return
     this.#restoredIds.add(directoryId)
-    const hint = 'Its replicas catch up before they can lead. See docs/guides/RECOVERY.md'
+    const hint = 'Its replicas catch up before they can lead. See docs/guides/BACKUPS.md'
     logger.warn('log-directory-restored', { directory: path, reason, shutdown: start.kind, hint })
   }
 

@@ -209,7 +209,7 @@ export function metadataLogMissing(path: string, clusterId: string): DirectoryVa
   return new DirectoryValidationError(
     'DIRECTORY_MISSING',
     `The metadata log of cluster ${clusterId} is missing from ${path}, and no other node has a copy`,
-    `Mount its disk, correct metadata.log.dir, or restore ${metadataLogName} from a backup (docs/guides/RECOVERY.md). For a new cluster, use empty directories`,
+    `Mount its disk, correct metadata.log.dir, or restore ${metadataLogName} from a backup (docs/guides/BACKUPS.md). For a new cluster, use empty directories`,
   )
 }
 

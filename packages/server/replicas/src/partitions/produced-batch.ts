@@ -69,7 +69,7 @@ export function rejectIfMirrored({ topic, config }: LocalReplica): KafkaError | 
   if (config.mirrorState === 'none') return undefined
   if (config.mirrorState === 'demoting') {
     return kafkaErrors.POLICY_VIOLATION.withMessage(
-      `Topic ${topic} is read-only until naru mirror reverse completes; see docs/guides/RECOVERY.md`,
+      `Topic ${topic} is read-only until naru mirror reverse completes; see docs/guides/MIRRORING.md`,
     )
   }
   return kafkaErrors.POLICY_VIOLATION.withMessage(

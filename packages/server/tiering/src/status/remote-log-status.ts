@@ -12,7 +12,7 @@ import type { RemoteQuota } from '../quotas/remote-quota.ts'
 /** How long an upload may take after it is due. */
 export const uploadGraceMs = 60_000
 
-/** See "Monitoring" in docs/guides/TIERED-STORAGE.md. Only `ok` and `paused` are healthy. */
+/** See "States" in docs/reference/TIERED-STORAGE.md. Only `ok` and `paused` are healthy. */
 export const remoteLogStates = [
   'ok',
   'paused',
