@@ -90,6 +90,24 @@ describeOnNaruAndKafka((broker) => {
     expect(await take(consumer, 1)).toEqual(['1'])
   })
 
+  it.each([
+    [1n, 2n],
+    [99n, 4n],
+  ])('by default, moves from the missing offset %s to %s and reports it', async (offset, next) => {
+    const onError = vi.fn()
+    await using client = await connect(broker.bootstrap, { onError })
+    await write(topic, [0, 1, 2, 3])
+    await client.admin.deleteRecords(topic, new Map([[0, 2n]]))
+    await using consumer = client.partitionConsumer(fast)
+    await consumer.assign([{ topic, partition: 0, offset }])
+    const first = take(consumer, 1)
+    await expect
+      .poll(() => onError.mock.calls.map(([error]) => error.message))
+      .toEqual([`Offset ${offset} of ${topic}:0 is not in the log; continuing at offset ${next}`])
+    await write(topic, [4])
+    expect(await first).toEqual([String(next)])
+  })
+
   it('reports rebalances, offset resets, fetches and commits', async () => {
     const types = new Set<string>()
     await using client = await connect(broker.bootstrap, { onEvent: ({ type }) => types.add(type) })

@@ -95,6 +95,16 @@ it.each(['classic', 'consumer'] as const)(
   },
 )
 
+it('continues at the oldest remaining record by default if its next one was deleted', async () => {
+  const topic = await topicWith(5)
+  await using nonMember = client.partitionConsumer({ groupId: topic })
+  await nonMember.commit([{ topic, partition: 0, offset: 1n }])
+  await client.admin.deleteRecords(topic, new Map([[0, 3n]]))
+  using member = join(topic, { autoOffsetReset: undefined }, { autoProcess: true })
+  await member.until('the remaining records', () => member.values.length === 2)
+  expect(offsetsOf(member, 0)).toEqual([3, 4])
+})
+
 it('reads a partition that is added later from its first record', async () => {
   const topic = await topicWith(1)
   using member = join(topic, latest)

@@ -543,7 +543,8 @@ type ConsumeStart struct {
 	// Start position in partitions without a valid committed offset (`auto.offset.reset`). The broker
 	// commits it before it sends Assigned, also with `manual_commit`. With `latest`, a partition that
 	// is added to an existing group's topic starts at its first record, if a stream is open then or
-	// opens within three minutes. Default: latest.
+	// opens within three minutes. Default: latest, except that a group whose next record has been
+	// deleted continues at the oldest remaining record.
 	AutoOffsetReset *Position `protobuf:"bytes,3,opt,name=auto_offset_reset,json=autoOffsetReset,proto3" json:"auto_offset_reset,omitempty"`
 	// Flow-control window: the maximum number of records per partition that are delivered but not yet
 	// processed. By default, the broker adapts it to what the member processes in about a second. Set

@@ -58,6 +58,12 @@ export function isAbsolute(position: Position | undefined): position is bigint {
   return typeof position === 'bigint' && position >= 0n
 }
 
+function resetError(from: PartitionPosition, to: PartitionPosition, cause: NaruError): NaruError {
+  const subject = `Offset ${from.offset} of ${formatPartition(from)}`
+  const message = `${subject} is not in the log; continuing at offset ${to.offset}`
+  return new NaruError('NARU_INVALID', message, { cause })
+}
+
 export class Assignment {
   /** Notified whenever a reader may be able to make progress. */
   readonly changed = new Condition()
@@ -189,20 +195,18 @@ export class Assignment {
   /** Moves a cursor that is out of range or truncated. Rethrows `cause` if resets are disabled. */
   async reset(cursor: Cursor, cause: NaruError): Promise<void> {
     const { onOutOfRange, onTruncation, resetPositionOf } = this.#options
-    const autoOffsetReset =
-      resetPositionOf?.(cursor.topic) ?? this.#options.autoOffsetReset ?? 'latest'
+    const autoOffsetReset = resetPositionOf?.(cursor.topic) ?? this.#options.autoOffsetReset
     if (autoOffsetReset === 'none') throw cause
     const isTruncated = cause instanceof LogTruncationError
     if (isTruncated) onTruncation?.(cause)
-    const [target] = await this.resolve(
-      [cursor],
-      isTruncated ? cause.divergentOffset : autoOffsetReset,
-    )
+    const position = isTruncated ? cause.divergentOffset : autoOffsetReset
+    const [target] = await this.resolve([cursor], position ?? (await this.#nearestEnd(cursor)))
     if (target === undefined || !cursor.isCurrent) return
     cursor.topicId = undefined
     // An absolute `autoOffsetReset` beyond the end stays out of range until the log has grown.
     if (target.offset === cursor.offset) return this.#cluster.backOff(Infinity)
     if (!isTruncated) onOutOfRange?.(positionOf(cursor), target.offset)
+    if (position === undefined) this.#cluster.report('fetch', resetError(cursor, target, cause))
     this.set(cursor, target.offset)
     this.#cluster.observe?.({
       type: 'offset-reset',
@@ -232,6 +236,15 @@ export class Assignment {
       }))
     })
     return (await Promise.all(topics)).flat()
+  }
+
+  /**
+   * Where a position that is out of range moves by default. If a consumer is at offset 2 when
+   * retention leaves offsets 5 to 999, Kafka's default of `latest` would skip those records too.
+   */
+  async #nearestEnd(cursor: Cursor): Promise<Position> {
+    const [start] = await this.resolve([cursor], 'earliest')
+    return start !== undefined && cursor.offset < start.offset ? start.offset : 'latest'
   }
 
   #retire(cursor: Cursor): void {

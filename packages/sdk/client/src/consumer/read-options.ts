@@ -49,7 +49,10 @@ export interface Deserializers<K, V> {
 export interface ResetOptions {
   /**
    * `auto.offset.reset`: used if the committed offset is missing or the position is out of range.
-   * With `none`, both are errors, and so is log truncation. Default: `latest`.
+   * With `none`, both are errors, and so is log truncation.
+   *
+   * By default, a partition without a committed offset starts at `latest`. A position that is out
+   * of range moves to the nearest end of the log, which is reported to the client's `onError`.
    */
   readonly autoOffsetReset?: Position | 'none' | undefined
   /**

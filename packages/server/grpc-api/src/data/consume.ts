@@ -61,7 +61,14 @@ export async function consume(
     creditRecords: start.creditRecords || undefined,
     windowBytes: 4 * fetchMaxBytes,
     queueBytes: fetchMaxBytes / 2,
-    consumer: { ...optionsFrom(start), autoOffsetReset, isolationLevel, fetchMaxBytes, budget },
+    consumer: {
+      ...optionsFrom(start),
+      // Unlike an explicit `latest`, the client's default skips no records after a deleted offset.
+      autoOffsetReset: start.autoOffsetReset ? autoOffsetReset : undefined,
+      isolationLevel,
+      fetchMaxBytes,
+      budget,
+    },
     host,
   })
   return await member.run()
