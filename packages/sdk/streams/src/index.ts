@@ -61,10 +61,10 @@ export type { DistributedStore, QueryOptions } from './queries/distributed-store
 export type { QueryServerOptions } from './queries/query-server.ts'
 export type { StreamsOptions } from './runtime/config.ts'
 export type { RestoreProgress } from './runtime/local-state.ts'
+export type { TaskStatus } from './runtime/local-task.ts'
 export type { Stall } from './runtime/recoveries.ts'
 export { type ApplicationReset, type ResetOptions, resetApplication } from './runtime/reset.ts'
 export type { SilentSource } from './runtime/silent-sources.ts'
-export type { TaskStatus } from './runtime/task-set.ts'
 export { countSerde } from './state/codec.ts'
 export type {
   KeyValueStore,

@@ -1,4 +1,21 @@
-/** Processors that act when the watermark passes a time, for the operators of SQL. */
+/**
+ * Runs processors that act when event time passes a deadline, for the operators of SQL.
+ *
+ * The *watermark* is the event time that the input has reached. A timer is due once the watermark,
+ * less a grace period, has passed its time. Timers are kept in a state store, so they survive a
+ * restart. One timer can cause more work than fits in a transaction, such as emitting a window with
+ * a million keys. The processor then returns a *cursor*, which says how far that work has come. The
+ * task runs the work in small steps, and saves the cursor with each commit.
+ *
+ * Invariant: a processor's unfinished work ends before its next timer or record begins, so it never
+ * has two cursors, and nothing changes the state that a cursor points into.
+ *
+ * For example, timers are set for 10 and 20, there is no grace period, and a record advances the
+ * watermark to 25. Timer 10 fires and returns a cursor. If the task commits now, it saves the
+ * cursor together with the waiting record. Afterward, even on another instance, it finishes the
+ * cursor's work, fires timer 20, and only then processes the record.
+ */
+import { assert } from '@naru/base'
 import type { Serde } from '@naru/client'
 import type { NodeContext } from '../processor/node-context.ts'
 import type { OperatorTime } from '../processor/node-time.ts'
@@ -33,7 +50,7 @@ export interface TimerContext<K, V>
   countLate(timestamp: number): void
   /** Whether a timestamp is ahead of the clock, so that it does not advance time. */
   isEarly(timestamp: number): boolean
-  /** For a timestamp that time has reached, although it had not when its record was read. */
+  /** Raises the task's stream time to the timestamp of a postponed record that is now due. */
   advanceStreamTime(timestamp: number): void
   /** Forwards a record in a step of its own, so that its failure leaves the state as it is. */
   release(record: StreamRecord<K, V>): void
@@ -48,7 +65,10 @@ export interface TimerProcessor<K, V, Cursor> {
   onTimer?(time: number, id: Binary): Cursor | undefined
   /** A failure is attributed to the input record that led to `postpone`. */
   onPostponed?(record: StreamRecord<K, V>): void
-  /** Yields the actions that remain. It moves the cursor past each one first, and only reads. */
+  /**
+   * Yields the actions that remain at `cursor`. The iterator must move the cursor past each action
+   * before yielding it. Only the actions may write state, because the iterator is not rolled back.
+   */
   resume?(cursor: Cursor): Iterable<() => void>
 }
 
@@ -61,18 +81,21 @@ export interface TimerOptions<K, V> {
   readonly name: string
   readonly stores: readonly StoreDefinition[]
   readonly graceMs: number
-  /** Whether no record is ever late, so that timers need not wait for those that are delayed. */
+  /**
+   * Set if the processor only reorders records, and never drops one as late. Its timers then need
+   * not wait for the records that operators upstream delay.
+   */
   readonly onlySorts?: boolean
   /** How much later than its timer the timestamp of a result is. Undefined without timers. */
   readonly resultTimeMs: number | undefined
   /**
-   * Whether `closeTime` is the wall clock, which then never goes back. Timers fire up to a second
-   * late, and watermarks end here.
+   * Whether timers follow the wall clock instead of event time. `closeTime` still never goes back.
+   * Timers fire up to a second late, and the operators downstream get no watermark.
    */
   readonly usesWallClock?: boolean
-  /** For a record that waits. Default: those of the stream. */
+  /** The serdes that store a record while it waits. Default: those of the stream. */
   readonly input?: Serdes
-  /** Encode the dead letter of a result. */
+  /** The serdes that encode a result for the dead-letter topic, if it fails downstream. */
   readonly keySerde: Serde<NonNullable<K>>
   readonly valueSerde: Serde<NonNullable<V>>
 }
@@ -150,6 +173,7 @@ function withTimers<K, V, K2, V2, Cursor>(
   })
   function* steps(backlog: Backlog<Cursor, StreamRecord<K, V>>, origin: Step): Iterable<Step> {
     const begin = (work: Cursor | undefined) => {
+      assert(backlog.work === undefined, 'A processor must finish its work before it begins more')
       backlog.work = work
       runner.onRollback(() => {
         backlog.work = undefined
@@ -164,7 +188,7 @@ function withTimers<K, V, K2, V2, Cursor>(
       const due = timers.earliest
       time.markReleased(due + graceMs + 1)
       if (timer?.data !== undefined) {
-        // Outside the step, so that a record that fails and is skipped does not return.
+        // A failing step is rolled back. Deleting inside it would restore the skipped record.
         timers.delete(due, timer.id)
         yield records.stepOf(timer.data, due, (postponed) => processor.onPostponed?.(postponed))
       } else if (timer !== undefined) {
@@ -237,8 +261,9 @@ export function inTimeOrder<K, V, K2, V2>(
 }
 
 /**
- * Restores the order of a stream from an unordered input: a record waits until the time that is
- * held for the writers reaches it. No record is late, and none waits for a later one.
+ * Sorts a stream whose writers do not emit it in time order. Each record waits until the input's
+ * event time, which stays behind the slowest writer, reaches its timestamp. No record is dropped:
+ * one that is already behind that time, or is ahead of the wall clock, is forwarded at once.
  */
 export function sortedByTime<K, V>(
   stream: KStream<K, V>,
@@ -259,13 +284,17 @@ export function sortedByTime<K, V>(
       onPostponed,
     }
   }
+  // A grace period of -1 fires a timer when time reaches it, rather than when time passes it.
   const timing = { graceMs: -1, resultTimeMs: 0, onlySorts: true }
   return processWithTimers(stream, supplier, { ...options, ...timing, stores: [], input: options })
 }
 
 type Clock = Pick<OperatorTime, 'now' | 'observe' | 'holdResults' | 'markReleased'>
 
-/** The time is committed, so that a task does not repeat its timers on a host that is behind. */
+/**
+ * Wall-clock time for timers. The time is committed like a watermark, so that a task does not
+ * repeat its timers after moving to a host whose clock is behind.
+ */
 function wallClockOf(context: NodeContext, name: string): Clock {
   const { watermarks, options } = context.task
   const reached = watermarks.named(name)

@@ -1,3 +1,23 @@
+/**
+ * Chooses the order in which a task processes the records of its input partitions.
+ *
+ * Partitions are fetched independently, so one input can be hours ahead of another. If the task
+ * took records as they arrived, a join would have to store those hours, and its results would
+ * depend on the speed of the network. The task therefore compares the *head* of each input, which
+ * is its first buffered record, and takes the earliest. The difficulty is an input with an empty
+ * buffer, whose next record may be earlier still. The merge waits for such an input until it is
+ * *idle*: it has no unread records, and has received none for a timeout (see `InputState`).
+ *
+ * Invariant: a record is never taken while an input that it waits for has an earlier head. The only
+ * exception is a record without a valid timestamp, which is taken at once so that it can fail.
+ *
+ * For example, `orders` has buffered the times 10 and 30, and `payments` the time 20. The task
+ * takes 10 and 20. The order at 30 then waits, because a payment at 25 may be on its way. If no
+ * payment arrives within the idle timeout of one second, the task takes 30. That does not advance
+ * the event time of `payments`, so a payment at 25 that arrives afterward is still joined.
+ *
+ * See docs/internals/WATERMARKS.md.
+ */
 import { assert } from '@naru/base'
 import type { ChannelRecord } from './channel.ts'
 import { Idleness } from './idleness.ts'
@@ -14,40 +34,46 @@ import { TableGate } from './table-gate.ts'
 import type { TaskScope } from './task-scope.ts'
 
 const defaultIdleTimeoutMs = 1000
-/** Divided among the channels of a partition, each of which gets at least a sixteenth. */
+/**
+ * How much of a repartition topic's partition may be buffered. The bytes are divided among its
+ * *channels*, one for each upstream task that writes to it. A channel gets at least a sixteenth.
+ */
 const defaultReadAheadBytes = 16 << 20
 
 /**
- * The roles of inputs, in their order among equal times. A `detached` table is only looked up, so
- * it is loaded ahead of the streams. Any other `table` is merged with them.
+ * The roles of inputs. Among heads with equal times, the earlier role goes first, so that a stream
+ * record sees a table update of the same time. A `detached` table is only looked up by joins, so it
+ * is loaded ahead of the streams. Any other `table` is merged with the streams by time.
  */
 const roles = ['detached', 'table', 'stream'] as const
 
 interface Entry {
   readonly input: Input
   readonly role: (typeof roles)[number]
-  /** One for each detached table that its records look up. */
+  /** A gate for each detached table that the input's records look up. */
   readonly gates: TableGate[]
-  /** The entries whose earlier records go first. Includes this one, for its own channels. */
+  /**
+   * The inputs whose earlier records go first. The list includes this input, because a record of
+   * one channel also waits for the other channels of its partition.
+   */
   waitsFor: readonly Entry[]
   head: Head | undefined
   /** The topic that `head` was last found to wait for. */
   awaitedTopic: string | undefined
 }
 
-/** Stands for an advance of time without a record. */
+/** A step that does nothing. It lets the task react when time has advanced without a record. */
 export const progressStep: Step = { position: undefined, timestamp: -1, run() {} }
 
-/**
- * Chooses the order in which a task processes the records of its input partitions: the earliest
- * goes first, once every other input is `ahead` or `idle` (see `InputState`).
- *
- * The order keeps state small, and makes results independent of the speed of each input. Lateness
- * does not depend on it. A record that passes an idle input leaves the time of that input as it is,
- * so the operators that combine both still wait for it (docs/internals/WATERMARKS.md).
- */
+function overtakes({ head, waitsFor }: Entry): boolean {
+  if (head === undefined || head.timestamp < 0) return false
+  for (const other of waitsFor) if (other.head && other.head.mergeTime < head.mergeTime) return true
+  return false
+}
+
+/** The input partitions of one task. */
 export class InputMerge {
-  /** In their order among equal times. */
+  /** Sorted by `roles`. */
   readonly inputs: readonly Input[]
   readonly layout: ChannelLayout
   readonly #entries: readonly Entry[]
@@ -90,7 +116,7 @@ export class InputMerge {
     this.#entries = entries
   }
 
-  /** Until a timeout ends that the last `next` waited for. */
+  /** The time until the first timeout that the last call of `next` was waiting for. */
   get wakeUpDelayMs(): number {
     return Math.max(0, this.#idleness.wakeAt - this.#idleness.clock.monotonic())
   }
@@ -118,11 +144,13 @@ export class InputMerge {
     }))
   }
 
+  /** The input of an upstream application that holds back this input's time, if there is one. */
   #slowestUpstreamTopicOf({ topic, time }: Input): string | undefined {
     const slowest = this.#idleness.ends?.lookups?.get(topic)?.slowestSource
     return slowest !== undefined && slowest.time <= time ? slowest.topic : undefined
   }
 
+  /** Receives the ends of the logs, which show whether an empty input has unread records. */
   setEndOffsets(ends: EndOffsets): void {
     const lookupsOf = (topic: string) =>
       this.layout.inputsBefore(topic).map((input) => ends.lookups?.get(input) ?? ends)
@@ -142,23 +170,30 @@ export class InputMerge {
         hasTableAdvanced ||= entry.role === 'detached'
       }
       const head = entry.input.peek()
+      // The record is still being deserialized. Its time is unknown, and may be the earliest.
       if (head === null) return progress
       entry.head = head
     }
     if (this.#scope.options.subtopology.time !== undefined) this.#detectLull()
     const chosen = this.#choose()
-    // The time of a table may release updates, which the task applies before the next lookup.
+    // When a table's time advances, an operator may emit updates that it had delayed. The task must
+    // apply those before a stream record looks up the table.
     if (chosen === undefined || (hasTableAdvanced && chosen.role !== 'detached')) return progress
+    assert(!overtakes(chosen), 'A record must not overtake an earlier one that it waits for')
     this.#taken = chosen
     return chosen.input.take()
   }
 
-  /** Excludes the last record, which has failed, from the offsets. `next` may not follow. */
+  /**
+   * Keeps the last record, which has failed, out of the committed offsets, so that a restarted task
+   * reads it again. `next` must not be called afterward.
+   */
   putBack(): void {
     assert(this.#taken !== undefined, 'A record must be taken before it is put back')
     this.#taken.input.putBack()
   }
 
+  /** The input with the earliest head that may be taken. Detached tables go before all others. */
   #choose(): Entry | undefined {
     let chosen: Entry | undefined
     for (const entry of this.#entries) {
@@ -173,13 +208,15 @@ export class InputMerge {
   #mayTake(entry: Entry, head: Head): boolean {
     entry.awaitedTopic = undefined
     if (head.timestamp < 0) return true
+    // `waitsFor` is sorted by role, so the inputs before this one win ties against it.
     let winsTies = true
     for (const other of entry.waitsFor) {
       if (other === entry) winsTies = false
       const time = other.head?.mergeTime ?? Infinity
       if (winsTies ? time <= head.mergeTime : time < head.mergeTime) return false
     }
-    // All inputs are checked, so that their timeouts run together.
+    // Checking an input starts its idle timeout. The loop does not stop at the first input to wait
+    // for, or the timeouts would run one after another.
     for (const { input, role } of entry.waitsFor) {
       const state = input.stateFor(head, role !== 'stream' && entry.role === 'stream')
       if (mustWaitFor(state)) entry.awaitedTopic = input.topic
@@ -189,8 +226,9 @@ export class InputMerge {
   }
 
   /**
-   * After a lull, every input is idle. The first to get a record must still wait for the others,
-   * because a backfill reaches them all at about the same time.
+   * Restarts the idle timeouts after a *lull*, in which no input had records and all became idle.
+   * When a bulk load then begins, it reaches all inputs at about the same time. Without a new
+   * timeout, the first input to receive records would run ahead of the others.
    */
   #detectLull(): void {
     const { clock, timeoutMs } = this.#idleness

@@ -1,25 +1,39 @@
+/**
+ * Holds back the records of a stream until a table has the row versions that they should join.
+ *
+ * A join by event time gives each stream record the row that was valid at the record's timestamp.
+ * That row may not have been read yet, for two reasons. It may be in the table's *backlog*, the
+ * records that are written but unread. Or its producer may still be sending it, which is allowed to
+ * take as long as the table's *lag* (`graceMs`). Most tables rarely change, so the gate cannot rely
+ * on a later row to show that the lag is over. For a silent table, it uses the wall clock.
+ *
+ * Invariant: a record waits for the wall clock no longer than the lag after it was fetched, rounded
+ * up to `dueStepMs`. A timestamp in the future therefore does not prolong that wait.
+ *
+ * For example, an order of 12:00:00 looks up a table of prices with a lag of 5 s. The order first
+ * waits for the table's backlog. A price of 11:59:59 could still follow, so the order also waits
+ * until the table's event time has passed 12:00:05. If no price arrives, the order waits until the
+ * wall clock shows 12:00:05, and the task then checks once more for a backlog. When the same order
+ * is replayed a day later, the lag is long over, and the order does not wait for the clock.
+ */
+import { assert } from '@naru/base'
 import type { AwaitedTable } from '../topology/lookup-plan.ts'
 import type { Idleness } from './idleness.ts'
 import { type Head, type Input, mustWaitFor } from './input.ts'
 import type { TaskScope } from './task-scope.ts'
 
-/** The records that are due within this time share one lookup of end offsets. */
+/**
+ * Deadlines are rounded up to this step, so that many records share one request for end offsets.
+ */
 const dueStepMs = 100
 
-/** An input, with the result of its last `peek`. */
+/** An input partition, with its first buffered record. */
 interface Peeked {
   readonly input: Input
   readonly head: Head | undefined
 }
 
-/**
- * Holds back the records of a stream until a table has the versions that they may join.
- *
- * Say that an order of 12:00:00 looks up a table of prices, which has a lag of 5 s. The order first
- * waits for the table's backlog, in whatever order that is. A price of 11:59:59 could still follow,
- * so it also waits until the table has passed 12:00:05. A silent table never does. For that one,
- * the wall clock must pass 12:00:05, and a lookup must then find no backlog.
- */
+/** The gate between one stream partition and one table partition of a task. */
 export class TableGate {
   readonly #table: Peeked
   readonly #plan: AwaitedTable
@@ -37,40 +51,51 @@ export class TableGate {
     return this.#plan.topic
   }
 
+  /** Whether `head`, the next record of the stream, may be processed now. */
   admits(head: Head): boolean {
-    // Both are checked, so that the lookup of end offsets and the idle timeout run together.
+    // The first check may request end offsets, and the second may start the idle timeout. Both
+    // always run, so that the two waits overlap.
     const isLoaded = this.#table.input.isLoaded(head)
     return this.#hasPassed(head) && isLoaded
   }
 
+  /** Whether the table can no longer get a version for `head`, unless that version is late. */
   #hasPassed(head: Head): boolean {
     const { graceMs, delayMs } = this.#plan
     if (graceMs === undefined) return true
     const { input, head: next } = this.#table
+    // The table will not reach a timestamp in the future soon, so such a record uses its place in
+    // the merge instead.
     const time = this.#scope.futureLimit.isEarly(head.timestamp) ? head.mergeTime : head.timestamp
     const mergeTime = time + graceMs + delayMs
     if (input.time > mergeTime) return true
-    // A window before the table may have the version already, and only time releases it.
+    // With a delay, an operator upstream of the table, such as a window, may have the version
+    // already. Only event time makes that operator emit it, so the table's silence proves nothing.
     if (delayMs > 0 || (next?.mergeTime ?? Infinity) <= mergeTime) return false
     if (mustWaitFor(input.stateFor({ ...head, mergeTime }, true))) return false
     return this.#isSorted() && this.#hasLagElapsed(head, time, graceMs)
   }
 
-  /** The rows of an unordered stream become versions only when time reaches them. */
+  /**
+   * Whether no row is still being sorted on its way to the table. If the table is computed from an
+   * unordered stream, each row waits until event time reaches it, and the table only looks idle.
+   */
   #isSorted(): boolean {
     const { sortedTopics } = this.#plan
     const isReached = (topic: string) =>
       this.#table.input.time >= (this.#scope.options.sourceTimes?.of(topic) ?? -1)
-    // Time never passes the slowest of several streams.
+    // One topic is enough, because the table's time never passes that of its slowest stream.
     return sortedTopics.length === 0 || sortedTopics.some(isReached)
   }
 
+  /** Whether the lag is over on the wall clock, and the table has all rows written until then. */
   #hasLagElapsed(head: Head, time: number, graceMs: number): boolean {
     const { clock } = this.#idleness
     const { fetchedAt } = head.queue.batch
     const ageAtFetchMs = Math.max(0, clock.now() - (clock.monotonic() - fetchedAt) - time)
     if (ageAtFetchMs >= graceMs) return true
     const dueAt = Math.ceil((fetchedAt + graceMs - ageAtFetchMs) / dueStepMs) * dueStepMs
+    assert(dueAt <= fetchedAt + graceMs + dueStepMs, 'A record must not wait longer than the lag')
     return this.#idleness.hasReached(dueAt) && this.#table.input.isLoaded({ ...head, dueAt })
   }
 }

@@ -1,8 +1,26 @@
+/**
+ * Keeps the event time of a task's operators across restarts.
+ *
+ * An operator's *watermark* is the event time that it has reached, and by which it closes windows.
+ * If a restarted task began at time zero, it would accept a late record for a window whose final
+ * result it had already emitted. The task therefore commits its watermarks in the metadata string
+ * of each input offset, which makes them atomic with its position.
+ *
+ * Invariant: a task resumes with the watermarks of its last commit. Every operator must therefore
+ * register its watermark before `restore`, which ignores the stored fields that it does not know.
+ *
+ * For example, a task commits the metadata `naru1 65000 Xb3k_9aQ=60000`. The first field names the
+ * format. The highest timestamp read from the partition is 65000, and the operator whose name
+ * hashes to `Xb3k_9aQ` has reached 60000. After a restart, that operator still treats the window
+ * from 0 to 30000 as closed. Further fields, at the end of this file, are for the applications that
+ * read the task's output.
+ */
 import { hash } from 'node:crypto'
+import { assert } from '@naru/base'
 import { TopologyError } from '../errors.ts'
 import type { Journal } from '../state/codec.ts'
 
-/** An event time that only advances. */
+/** An event time that only advances, unless the processing step that advanced it is rolled back. */
 export class Watermark {
   time = -1
   readonly #journal: Journal
@@ -26,29 +44,36 @@ export class Watermark {
 const version = 'naru1'
 
 /**
- * Brokers accept 4096 bytes (`offset.metadata.max.bytes`), of which fixed fields take some. The
- * marks of `PositionMarks` need no share: a task omits them if they do not fit.
+ * Brokers accept 4096 bytes of metadata (`offset.metadata.max.bytes`), some of which go to fixed
+ * fields. No room is reserved for `PositionMarks`, because a task omits those if they do not fit.
  */
 const availableBytes = 4000
+/** A space, an id of 8 characters, `=`, and up to 16 digits. */
 const watermarkBytes = 26
-/** Enough for a channel that is 78 billion records ahead. */
+/**
+ * The room for the offset of one *channel*, which is the records of one upstream task in a
+ * repartition topic. A comma and 7 digits in base 36 allow for a lead of 78 billion records.
+ */
 const channelBytes = 8
 const maxWatermarks = 150
 
-/**
- * The watermarks of a task's operators. They are committed as offset metadata, so that a closed
- * window stays closed when the task restarts or moves.
- */
+/** The watermarks of one task's operators. */
 export class Watermarks {
   readonly #byId = new Map<string, Watermark>()
   readonly #journal: Journal
+  #isRestored = false
 
   constructor(journal: Journal) {
     this.#journal = journal
   }
 
+  /** Returns the watermark of an operator, and registers it on the first call. */
   named(name: string): Watermark {
     const id = hash('sha256', name, 'base64url').slice(0, 8)
+    assert(
+      !this.#isRestored || this.#byId.has(id),
+      () => `The watermark of ${name} must be registered before the task is restored`,
+    )
     const watermark = this.#byId.get(id) ?? new Watermark(this.#journal)
     this.#byId.set(id, watermark)
     if (this.#byId.size <= maxWatermarks) return watermark
@@ -72,10 +97,13 @@ export class Watermarks {
   }
 
   /**
-   * Returns the partition time. Ignores the metadata of other writers, such as a reset tool.
-   * @param correct Returns the time to use for a stored one.
+   * Loads the watermarks, and returns the highest timestamp read from the partition. Returns -1 for
+   * the metadata of another writer, such as a tool that resets offsets.
+   * @param correct Maps a stored time to the time to use, which is earlier if the stored time is
+   * too far in the future.
    */
   restore(metadata: string, correct: (time: number) => number): number {
+    this.#isRestored = true
     const [tag, , ...fields] = metadata.split(' ')
     if (tag !== version) return -1
     for (const field of fields) {
@@ -96,19 +124,25 @@ export function partitionTimeOf(metadata: string): number {
 export const watermarksIn = (metadata: string) =>
   metadata.match(/ (?!channels=|unmarked=)[\w-]{8}=-?\d+(?= |$)/g)?.join('') ?? ''
 
-/** A field of the offset metadata for downstream applications. See `Lookup.heldTime`. */
+/**
+ * The field with the event time up to which the task has emitted the results that it delays. A
+ * downstream application must not let its own time pass it, or those results would be late.
+ */
 export const encodeHeldTime = (time: number) => (time === Infinity ? '' : ` held=${time}`)
 
 export const heldTimeOf = (metadata: string) =>
   Number(/ held=(-?\d+)/.exec(metadata)?.[1] ?? Infinity)
 
-/** Another such field. See `Lookup.sortingTime`. */
+/** The field with the time of the earliest record that the task has read but is still sorting. */
 export const encodeSortingTime = (time: number) => (time === Infinity ? '' : ` sorting=${time}`)
 
 export const sortingTimeOf = (metadata: string) =>
   Number(/ sorting=(\d+)/.exec(metadata)?.[1] ?? Infinity)
 
-/** A field of the tasks that write every update in order. See `Lookup.versionsSince`. */
+/**
+ * The field with the event time since which the task has written every update of its table. A
+ * downstream join cannot rely on the versions before that time.
+ */
 export const encodeVersionsSince = (time: number) => ` since=${time}`
 
 /** A task without the field may have skipped updates until now. */

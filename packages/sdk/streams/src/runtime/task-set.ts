@@ -1,3 +1,21 @@
+/**
+ * Takes the tasks of one application instance through their phases, and commits their work.
+ *
+ * A *task* processes one partition of each of its input topics. It keeps state in local stores, and
+ * logs every change to a *changelog* topic, from which another instance can rebuild the stores. As
+ * instances come and go, a task is in one of three phases here:
+ *
+ * - `standby`: the stores follow the changelogs, so that this instance can take over quickly.
+ * - `restoring`: the task is assigned here, and reads the changelogs up to its last commit.
+ * - `running`: the task processes input.
+ *
+ * Invariant: the stores on disk contain only committed work. A running task therefore commits its
+ * output, changelogs and input offsets before it writes to disk, and before it becomes a standby.
+ *
+ * For example, a task has committed a count of 7 at input offset 100. It processes three more
+ * records, and has 10 in its cache. After a crash, the task resumes with 7 at offset 100, and
+ * arrives at 10 again. Had the 10 reached the disk first, the task would arrive at 13.
+ */
 import { assert, TimeSlicer } from '@naru/base'
 import {
   type Client,
@@ -10,7 +28,7 @@ import {
 import { clientTracing } from '@naru/client/internal'
 import { FutureLimit } from '../processor/future-limit.ts'
 import type { InputGap } from '../processor/missing-input.ts'
-import type { EndOffsets, InputStatus, TaskMetrics, TaskOffset } from '../processor/ports.ts'
+import type { EndOffsets, TaskOffset } from '../processor/ports.ts'
 import { SourceTimes } from '../processor/source-times.ts'
 import { StreamTask } from '../processor/stream-task.ts'
 import { formerInputsOf } from '../topology/plan.ts'
@@ -19,6 +37,7 @@ import type { TaskAssignment } from './assignor.ts'
 import type { StreamsConfig } from './config.ts'
 import { checkUnchanged, type Deployment, guardedTopicsOf, type TaskSpec } from './deployment.ts'
 import type { LocalState, Replica, Restoration } from './local-state.ts'
+import { type LocalTask, type RestoringPhase, statusOf, type TaskStatus } from './local-task.ts'
 import type { PositionMarks, TaskMarks } from './position-marks.ts'
 import { expiredOffsetsOf, type PurgeOffset } from './purge-offsets.ts'
 import type { StreamsProducer } from './streams-producer.ts'
@@ -27,36 +46,11 @@ import type { TaskConsumer } from './task-consumer.ts'
 /** How long one task runs before the next one has its turn, checked every `stepsPerCheck` steps. */
 const timeSliceMs = 10
 const stepsPerCheck = 64
-/** How much of the transaction timeout a commit spends on jobs, before it saves their cursors. */
+/**
+ * The share of the transaction timeout that a commit spends on *jobs*, which are long pieces of
+ * work such as closing a large window. The commit saves the position of any unfinished job.
+ */
 const jobShare = 0.1
-
-/** The state and the progress of one task of an instance. */
-export interface TaskStatus {
-  /** `<sub-topology>_<partition>`. */
-  readonly id: string
-  readonly state: 'standby' | 'restoring' | 'running'
-  /** The offsets left to read in the changelogs or, if running, the inputs, plus pending jobs. */
-  readonly lag: number | undefined
-  /** Since the task started running on this instance. */
-  readonly metrics: Readonly<TaskMetrics> | undefined
-  /** The event time of each input. Empty unless the task is running and follows event time. */
-  readonly inputs: readonly InputStatus[]
-}
-
-interface RestoringPhase {
-  readonly state: 'restoring'
-  /** Undefined until the transaction of the previous owner has ended. */
-  target?: readonly [readonly CommittedOffset[], Restoration, TaskMarks]
-}
-
-interface LocalTask {
-  readonly spec: TaskSpec
-  readonly replicas: readonly Replica[]
-  phase:
-    | { readonly state: 'standby' }
-    | RestoringPhase
-    | { readonly state: 'running'; readonly task: StreamTask; readonly marks: TaskMarks }
-}
 
 interface TaskSetOptions {
   readonly client: Client
@@ -84,6 +78,7 @@ export class TaskSet {
   readonly #slicer: TimeSlicer
   readonly #alignment = new Alignment()
   readonly #tasks = new Map<string, LocalTask>()
+  /** The global stores, which every instance has in full. No task starts before they are loaded. */
   #globals: readonly Replica[] = []
   #globalRestoration: Restoration | undefined
   #areGlobalsRestored = false
@@ -137,29 +132,7 @@ export class TaskSet {
   }
 
   status(): TaskStatus[] {
-    const { consumer } = this.#options
-    const lags = new Map(
-      consumer.assignment.map((source) => [formatPartition(source), consumer.lag(source)]),
-    )
-    return [...this.#tasks.values()].map(({ spec, replicas, phase }) => {
-      const task = phase.state === 'running' ? phase.task : undefined
-      let lag = task?.pendingJobs ?? 0
-      const lagByTopic = new Map<string, number>()
-      for (const source of task ? spec.inputs : replicas.flatMap(({ sources }) => sources)) {
-        const left =
-          Number(lags.get(formatPartition(source))) + (task?.bufferedRecords(source.topic) ?? 0)
-        lag += left
-        if (!Number.isNaN(left)) lagByTopic.set(source.topic, left)
-      }
-      const metrics = task && { ...task.metrics }
-      return {
-        id: spec.id,
-        state: phase.state,
-        lag: Number.isNaN(lag) ? undefined : lag,
-        metrics,
-        inputs: task?.inputs.map((input) => ({ ...input, lag: lagByTopic.get(input.topic) })) ?? [],
-      }
-    })
+    return statusOf([...this.#tasks.values()], this.#options.consumer)
   }
 
   /** Returns a store of a running task, or a restored global store. */
@@ -198,7 +171,10 @@ export class TaskSet {
     for (const { task } of this.#running()) task.repeatProgress()
   }
 
-  /** The consumer has skipped a gap. The task learns of it together with the new position. */
+  /**
+   * Notes that the consumer has skipped offsets that were deleted before it read them. The next
+   * `addRecords` passes the gap to the task, together with the position after it.
+   */
   addGap(gap: InputGap): void {
     this.#gaps.push(gap)
   }
@@ -207,7 +183,8 @@ export class TaskSet {
   addRecords(batches: readonly ConsumedBatch[]): void {
     const { consumer, state, marks } = this.#options
     const gaps = this.#gaps.splice(0)
-    // After a restore of the cluster, the marks tell whether anything is missing.
+    // A restore of the cluster can look like a gap. In that case this call throws, and the next
+    // session compares the stored positions with the restored logs (see `PositionMarks`).
     if (gaps.length > 0) marks.requireSameHistory()
     for (const gap of gaps) state.skipPurged(gap)
     for (const batch of batches) state.apply(batch)
@@ -281,7 +258,8 @@ export class TaskSet {
         offsets: await flush(spec, task, isOverdue),
       })),
     )
-    // Every record of this commit was written before the check, and so before any new partition.
+    // Partitions that were added to an input may have earlier records, which these tasks have not
+    // waited for. If there are none after the flush, all work in this commit preceded them.
     const checked = checkUnchanged(client, changed.length > 0 ? guardedTopicsOf(deployment) : [])
     checked.catch(() => {})
     const offsetsOf = (written: Parameters<typeof marks.attach>[1]) =>
@@ -339,7 +317,8 @@ export class TaskSet {
     const held = this.#alignment.update(writers, config.clock.monotonic())
     for (const { spec, task } of running) {
       for (const input of spec.inputs) {
-        // An input without lag must be fetched, or the task could wrongly take it for idle.
+        // A task that is far ahead of its peers in event time is paused. An input without lag is
+        // still fetched, or the task would miss its new records and consider it idle.
         const isHeld = held.has(spec.id) && consumer.lag(input) !== 0n
         const offset = isHeld ? undefined : task.fetchOffset(input.topic)
         if (offset === undefined) consumer.pause([input])

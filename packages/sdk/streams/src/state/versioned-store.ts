@@ -1,13 +1,30 @@
 /**
- * The versions of a table's rows (KIP-889). A version is valid from its timestamp until the next
- * one of its key, and a later write wins a tie. The table's own store has the last write of each
- * key, so a second store needs only the versions that were replaced, and the tombstones:
+ * Finds the row that a table had for a key at a given time (KIP-889).
  *
- *     v length key ~timestamp   a version, newest first. A tombstone is empty
- *     u length key end          the start of a span in which the key's versions are unknown
- *     x time key                a key with a version that is obsolete from this time
- *     h                         the horizon, before which versions may be missing
+ * A *version* of a row is valid from its timestamp until the next version of its key, and a later
+ * write wins a tie. A *tombstone* is a version that deletes the row. The table's own store has the
+ * last write of each key, which need not be the newest version, because writes can be out of order.
+ * A second store has the versions that were replaced, and the tombstones. To bound its size, the
+ * caller advances a *horizon*, the time before which versions may be missing.
+ *
+ * Invariant: the stored horizon advances before any version expires, so expiry never changes the
+ * result of `get` at or after that horizon.
+ *
+ * For example, a price is 5 at time 10, 6 at time 20, and 7 at time 40. The table has the 7, and
+ * the second store has the other two. `expire(30)` stores the horizon 30 and deletes the 5. It
+ * keeps the 6, although that version is older than the horizon, because `get` at 35 needs it.
+ *
+ * The keys of the second store start with a letter:
+ *
+ *     v length key ~timestamp   a version. The timestamp is inverted, so the newest sorts first
+ *     u length key end          a span of time without exact versions. The value is its start
+ *     x time key                the expiry queue: the key has a version that is obsolete by then
+ *     h                         the horizon
+ *
+ * The value of a version is `r` followed by the row, or empty for a tombstone. In the methods that
+ * write, `timestamp` is the timestamp for the records of the store's changelog.
  */
+import { assert } from '@naru/base'
 import { type Binary, int64, prefixEnd, readInt64, sized } from './binary.ts'
 import type { Journal } from './codec.ts'
 import type { Entry } from './entry.ts'
@@ -19,7 +36,7 @@ const maxTime = Number.MAX_SAFE_INTEGER
 const horizonId = keyValueId('h')
 const queuePrefix = keyValueId('x')
 const tombstone = ''
-/** More than one write can add, so that expiry keeps up with any input. */
+/** Bounds the work of `expire`. A write adds fewer entries than this, so expiry keeps up. */
 const deletionsPerCall = 8
 
 const versionsOf = (id: Binary) => keyValueId(`v${sized(keyOfId(id))}`)
@@ -40,9 +57,9 @@ export class VersionedStore {
   readonly #table: TypedStore
   readonly #replaced: StateStore
   readonly #journal: Journal
-  /** A key is queued once for all of its writes in a span of this length. */
+  /** Expiry times are rounded up to this step, so that a busy key has few entries in the queue. */
   readonly #queueStepMs: number
-  /** No queued key is due earlier. */
+  /** A lower bound of the first time in the expiry queue, which spares most calls a scan. */
   #nextDue = 0
 
   constructor(table: TypedStore, replaced: StateStore, journal: Journal, retentionMs: number) {
@@ -52,7 +69,7 @@ export class VersionedStore {
     this.#queueStepMs = Math.max(1, Math.floor(retentionMs / 16))
   }
 
-  /** `get` is exact from this time on. It is stored with the deletions that it stands for. */
+  /** The time from which no version has expired. */
   get horizon(): number {
     const { data } = this.#replaced.entry(horizonId)
     return data === null ? 0 : readInt64(data, 0)
@@ -83,7 +100,7 @@ export class VersionedStore {
     return this.#lastWriteTime(id) > time && this.#versions(id, time).next().done === true
   }
 
-  /** Keeps what a write to the table's store has replaced. */
+  /** Saves the version that a write has replaced. Call this after the write to the table. */
   onWrite(id: Binary, replaced: Replaced, timestamp: number): void {
     const prefix = versionsOf(id)
     const isDeletion = this.#lastWriteTime(id) < 0
@@ -95,7 +112,10 @@ export class VersionedStore {
     this.#enqueue(id, Math.max(timestamp, isKept ? replaced.timestamp : 0), timestamp)
   }
 
-  /** Records that a key has no exact version from `start` until before `end`. */
+  /**
+   * Records that a key has no exact version from `start` until before `end`, as when an aggregate
+   * has received a row out of order. Spans that touch or overlap are merged.
+   */
   markUnknown(id: Binary, start: number, end: number): void {
     const merged: Span[] = []
     for (const span of this.#spans(id, start)) {
@@ -164,9 +184,12 @@ export class VersionedStore {
     this.#nextDue = Infinity
   }
 
+  /** The IDs of a key's spans and versions that no lookup at or after `horizon` needs. */
   *#obsolete(id: Binary, horizon: number): Generator<Binary> {
+    assert(this.horizon >= Math.floor(horizon), 'The horizon must advance before versions expire')
     const lastWriteTime = this.#lastWriteTime(id)
-    // The last write never expires, so neither does a span that it is in.
+    // The row in the table never expires. A span that covers its time must stay too, or lookups
+    // would treat that row as exact.
     const until = lastWriteTime < 0 ? horizon : Math.min(horizon, lastWriteTime)
     for (const span of this.#spans(id, 0)) {
       if (span.end > until) break
@@ -176,7 +199,9 @@ export class VersionedStore {
     const { value: newest, done } = versions.next()
     if (done) return
     for (const version of versions) yield version.id
-    // The newest goes last, because it hides the others, and a last write that is older.
+    // The newest version up to the horizon is deleted last, because `expire` can stop at any point,
+    // and an older version would then become visible. It is deleted only if the table's row has
+    // replaced it by the horizon, or if it is a tombstone that hides no older row in the table.
     const isReplaced = lastWriteTime >= newest.timestamp && lastWriteTime <= horizon
     const hidesNothing = lastWriteTime < 0 || lastWriteTime >= newest.timestamp
     if (isReplaced || (newest.data === tombstone && hidesNothing)) yield newest.id

@@ -1,4 +1,25 @@
-/** Decides which tasks merge their input by event time (docs/internals/WATERMARKS.md). */
+/**
+ * Decides, when a topology is built, which tasks merge their input by event time, and which of
+ * their topics wait for each other.
+ *
+ * A topology is cut into *sub-topologies*, which run as separate tasks and are connected by
+ * internal *repartition topics*. A sub-topology needs a plan if the result of one of its operators
+ * depends on the order of records, as that of a window or a join does, or if it feeds such a
+ * sub-topology. Ideally each of its topics would wait for the earlier records of all the others.
+ * But a topic may receive its records only because another one is processed, and waiting for it
+ * would then deadlock.
+ *
+ * Invariant: the topics that feed a repartition topic never wait for it, directly or indirectly.
+ *
+ * For example, a foreign-key join reads `orders` and sends a request to the task that has the
+ * customer. The response returns through a repartition topic. The responses may wait for `orders`.
+ * But if an order at time 100 waited for the responses to reach 100, the request that advances them
+ * would never be sent, so the plan omits that wait. A node that both topics feed then has no
+ * *watermark*, which is the promise that no earlier record is still to come.
+ *
+ * See docs/internals/WATERMARKS.md.
+ */
+import { assert } from '@naru/base'
 import {
   closure,
   isMixed,
@@ -15,24 +36,30 @@ import { planSources, type SourceTiming } from './source-plan.ts'
 export interface NodeTiming {
   /** The source topics that feed the node. */
   readonly topics: readonly string[]
-  /** The nodes whose progress is the node's. */
+  /** The nodes from which this node takes its event time. */
   readonly parents: readonly string[]
-  /** False if the timestamps here are unrelated to the time of `topics`. */
+  /** False if `topics` do not all wait for each other, or a node upstream changes timestamps. */
   readonly hasWatermark: boolean
-  /** Whether no record that is still to come is before the slowest of `topics`, merged or not. */
+  /**
+   * Whether no node upstream in the task delays records or changes their timestamps. The time of
+   * the slowest of `topics` is then valid here, even if the topics do not wait for each other.
+   */
   readonly followsInputs: boolean
   /** How far operators upstream, in any task, can delay a record. */
   readonly delayMs: number
-  /** Whether a cache here would make the result downstream depend on when commits happen. */
+  /**
+   * Whether the node must forward every update at once. A cache forwards only the last update
+   * before each commit, which would make the result downstream depend on when commits happen.
+   */
   readonly emitsEagerly: boolean
 }
 
-/** A sink of a repartition topic. Each of its tasks is a channel in every partition. */
+/** A sink node that writes a repartition topic. Readers track the time of each of its tasks. */
 export interface TopicWriter {
   readonly sink: string
   /** The source topics that feed the sink. */
   readonly topics: readonly string[]
-  /** Whether the sink has a watermark, and so has each one before it. */
+  /** Whether this sink and all sinks upstream of it have a watermark. */
   readonly hasWatermark: boolean
 }
 
@@ -65,7 +92,10 @@ const seesEveryUpdate = (node: TopologyNode) =>
 const ownDelayOf = (node: TopologyNode) =>
   (node.kind === 'source' ? node.delayMs : timingOf(node).delayMs) ?? 0
 
-/** The updates of a key that has moved to another partition must not overtake its earlier ones. */
+/**
+ * Whether the source reads an input that was repartitioned because its keys have changed
+ * partitions. A key's updates from its new partition must not overtake those from its old one.
+ */
 const isRegrouped = (node: TopologyNode) => node.kind === 'source' && !!node.regroupedFrom
 
 const needsOrder = (node: TopologyNode) =>
@@ -109,6 +139,7 @@ class Dataflow {
     ...topicsOf(node).flatMap((topic) => this.sinksOf(topic)),
   ]
 
+  /** The topics that feed the nodes within their own task. */
   topicsBefore(nodes: Nodes): string[] {
     return [...new Set([...closure(nodes, this.parentsOf)].flatMap(topicsOf))]
   }
@@ -119,6 +150,7 @@ class Dataflow {
     return sources.filter((source) => this.inputsOf(source).length === 0)
   }
 
+  /** The largest sum of delays on any path to the node, across tasks. */
   delayOf(node: TopologyNode): number {
     let delayMs = this.#delays.get(node)
     if (delayMs !== undefined) return delayMs
@@ -157,8 +189,9 @@ function tableTopicsOf(flow: Dataflow): Set<string> {
 }
 
 /**
- * Lets each topic of a sub-topology wait for the others, unless their progress depends on its own,
- * as the responses of a foreign-key join depend on its left table. That rules out deadlock.
+ * Returns the topics that each topic waits for. Each group has the topics of one sub-topology.
+ * Waits are added in order, and one that would break the invariant is left out. Two topics may wait
+ * for each other, because the earlier of their records can always go first.
  */
 function waitsOf(
   flow: Dataflow,
@@ -178,10 +211,18 @@ function waitsOf(
       }
     }
   }
+  for (const topic of waits.keys()) {
+    const awaited = closure(feedersOf(topic), dependenciesOf)
+    assert(!awaited.has(topic), `The topics that feed ${topic} must not wait for it`)
+  }
   return waits
 }
 
-/** Like `waitsOf`, but a stream waits for a detached table by the rules of its joins. */
+/**
+ * Like `waitsOf`, but with *detached* tables, which are only looked up and so are loaded ahead of
+ * the streams. Such a table waits only for the topics that it is computed from. A stream waits for
+ * it through a `TableGate` (`awaitedTables`), instead of through the merge (`waitsFor`).
+ */
 function lookupWaitsOf(
   flow: Dataflow,
   groups: readonly string[][],
@@ -228,7 +269,8 @@ export function planTime(
     const sinks = nodes.flatMap(topicsOf).flatMap((topic) => flow.sinksOf(topic))
     return subtopologies.filter((other) => other.some((node) => sinks.includes(node)))
   }
-  // The records of one key come from several partitions, and must not overtake each other.
+  // In a mixed source, the records of one key are spread over several partitions. The task that
+  // gathers them needs event time to put them back in order.
   const gathersMixed = (nodes: Nodes) => feedersOf(nodes).flat().some(isMixed)
   const ordered = closure(
     subtopologies.filter((nodes) => nodes.some(needsOrder) || gathersMixed(nodes)),
