@@ -1,5 +1,5 @@
 /** Compares the marks of one partition with what a restore has left of it. */
-import { max } from '@naru/base'
+import { assert, max } from '@naru/base'
 import { firstLeaderEpochOf, historyOf, kafkaErrors } from '@naru/model'
 import {
   type BatchHeader,
@@ -52,6 +52,10 @@ export async function compare(logs: Logs, log: RestoredPartition): Promise<strin
     max(start, await logs.endOfEpoch(log, firstLeaderEpochOf(history + 1) - 1))
 
   const furthest = furthestOf(marks)
+  assert(
+    marks.every(({ history }) => history === furthest.history && history < log.history),
+    `The marks of ${name} must be of one history before ${log.history}`,
+  )
   const restoredEnd = await endOfHistory(furthest.history)
   if (restoredEnd < furthest.offset) {
     const verb = furthest.kind === 'read' ? 'read' : 'written'

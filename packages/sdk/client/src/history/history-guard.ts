@@ -1,3 +1,21 @@
+/**
+ * Stops a service, such as a connector, whose stored positions no longer fit a restored cluster.
+ *
+ * A *history* is the life of a cluster since it last went back in time, by a restore or a quorum
+ * recovery. Histories are numbered, and a partition's leader epoch shows which one it is in. A
+ * restore can take each partition back to a different point, so a service's positions may be ahead
+ * of its output, or behind it. To detect that, the service stores *marks* with its positions. A
+ * mark says how far the service had read or written a partition, and in which history.
+ *
+ * Invariant: a service makes marks of a new history only after its earlier marks have been checked.
+ * Only the marks of a partition's latest marked history need a check, and only if the partition has
+ * since entered a later one; `compare` asserts that it gets just those.
+ *
+ * For example, in history 0 a service has read `orders` up to offset 1000, and written `totals` up
+ * to 52. A restore keeps those positions, but ends `totals` at 40. Continuing would silently lose
+ * 12 results. `findMismatch` finds `totals` in history 1, looks up where history 0 ends in its log,
+ * and reports that 40 is less than 52, even if other producers have since written beyond 52.
+ */
 import { firstLeaderEpochOf, historyOf, kafkaErrors } from '@naru/model'
 import { hasKafkaError, NaruError } from '../errors.ts'
 import type { IsolationLevel } from '../offsets.ts'
@@ -21,12 +39,12 @@ export class HistoryChangedError extends NaruError {
 /**
  * Makes and checks the marks of one run of a service, which:
  *
- * 1. Passes the marks of all its tasks to `findMismatch`, and stops if there is one.
+ * 1. Passes the marks of all its tasks to `findMismatch`, and stops if there is a mismatch.
  * 2. Lets `renew` bring the marks of each task into the current history.
  * 3. Stores new marks, from `mark`, atomically with its positions.
  *
- * A run belongs to the history in which it first saw each topic. Once a topic has left that, every
- * method rejects with a `HistoryChangedError`, so that no mark of a history precedes its check.
+ * If a topic enters a later history during the run, every method that looks at it fails with a
+ * `HistoryChangedError`. The service must then start again at step 1, with a new guard.
  */
 export class HistoryGuard {
   readonly #logs: Logs
@@ -82,9 +100,9 @@ export class HistoryGuard {
   }
 
   /**
-   * Returns the output marks that are current, and baselines in place of the outdated ones and for
-   * the unmarked `outputs`. Without a baseline, a first write whose position is lost would pass for
-   * that of another producer.
+   * Returns a mark of the current history for each output partition. A partition without one gets a
+   * *baseline*, a mark at the present end of its log. Without a baseline, a restore could keep the
+   * service's first write but lose its position, and the write would look like another producer's.
    */
   async renew(
     marks: readonly Mark[],
@@ -108,7 +126,10 @@ export class HistoryGuard {
     return renewed.concat(...(await Promise.all(lookups)))
   }
 
-  /** Makes no request for a topic that it has seen. Omits the topics that do not exist. */
+  /**
+   * Turns offsets into marks of the current history, and omits the topics that do not exist. Makes
+   * no request for a topic that the guard has seen before.
+   */
   async mark(offsets: Iterable<LogOffset>, kind: Mark['kind']): Promise<Mark[]> {
     const marks: Mark[] = []
     for (const { topic, partition, offset } of offsets) {
@@ -135,8 +156,9 @@ export class HistoryGuard {
   }
 
   /**
-   * Omits the void marks: those that came from another cluster, and those of topics that were
-   * deleted or may no longer be described. A service that still uses such a topic fails by itself.
+   * Returns the marks whose partitions still exist. That omits the marks from another cluster, and
+   * those of topics that were deleted, or that the client is no longer authorized to describe. A
+   * service that still uses such a topic fails when it reads or writes it.
    */
   async existing(marks: readonly Mark[]): Promise<Mark[]> {
     const groups = byTopic(marks).map(async ([topic, group]) => {
@@ -147,8 +169,9 @@ export class HistoryGuard {
   }
 
   /**
-   * Restored metadata may predate a partition whose marks have survived. Only the other marks can
-   * tell that from a deletion: all of them are outdated until a task has passed the check.
+   * Describes the output partitions that a restore has lost entirely, because the restored metadata
+   * is older than they are. A missing partition may also have been deleted on purpose. It counts as
+   * lost only in the first check after a restore, when even the latest remaining mark is outdated.
    */
   async #findLostOutputs(all: readonly Mark[], existing: readonly Mark[]): Promise<string[]> {
     if (existing.length === 0) return []
@@ -183,6 +206,7 @@ export class HistoryGuard {
     return view
   }
 
+  /** Remembers a topic's metadata, or throws if a partition has entered a later history. */
   #observe(view: TopicView): void {
     const known = this.#views.get(view.name)
     if (known === view) return

@@ -1,4 +1,24 @@
-/** Numbers, encodes and writes batches. Retries reuse the sequence, so they never duplicate. */
+/**
+ * Writes a producer's batches, and retries them without creating duplicates.
+ *
+ * When a response is lost, the producer cannot know whether the broker has stored the batch. Each
+ * batch therefore carries a producer id and a *sequence*, which counts the records that this id has
+ * written to the partition. A broker acknowledges a repeated batch without storing it again. That
+ * makes a retry safe, but it would silently drop other records that reused the sequence. A batch
+ * consists of *sends*, each with the records of one call by the application.
+ *
+ * Invariant: a sequence that the broker may have stored is never used for other records. A
+ * partition has one batch in flight, and its sequence advances only when that batch succeeds.
+ *
+ * For example, a batch of four records has the sequence 10:
+ *
+ * - If the response is lost, the same bytes are sent again. After a success, the next batch has 14.
+ * - If the broker rejects the first attempt as too large, it has stored nothing. The batch is
+ *   split, and its halves get the sequences 10 and 12.
+ * - If the retries time out, either 10 or 14 could be next. The sends fail, and the producer takes
+ *   a new id, whose sequences start at 0. In a transaction, the transaction fails instead.
+ */
+import { assert } from '@naru/base'
 import { isError, kafkaErrors } from '@naru/model'
 import type { Record as KafkaRecord } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
@@ -22,7 +42,10 @@ interface Progress {
   failure: { readonly atMs: number; readonly error: NaruError } | undefined
 }
 
-/** While a partition is failing, only sends whose calls were this close share a batch. */
+/**
+ * A batch fails at the deadline of its oldest send. While a partition is failing, only sends that
+ * were made within this time share a batch, so that a recent send does not fail early.
+ */
 const deadlineToleranceMs = 1_000
 
 export class Sender {
@@ -40,7 +63,8 @@ export class Sender {
     this.#cluster = cluster
     this.#settings = settings
     this.#session = transaction ?? new IdempotentSession(cluster)
-    // Independent calls of a forwarding client must not wait for one another's partitions.
+    // A forwarding client writes on behalf of unrelated callers. Their batches do not share
+    // requests, because a response waits for the slowest partition in it.
     const isIsolated = cluster.isForwarding && transaction === undefined
     this.#context = {
       transaction,
@@ -49,8 +73,9 @@ export class Sender {
   }
 
   /**
-   * Settles the sends. Each is retried until `retryTimeoutMs` after its call, or after the last
-   * success of its partition if that is later: waiting in a queue that advances does not count.
+   * Acknowledges or fails every send. Calls for the same partition must not overlap. A send is
+   * retried until `retryTimeoutMs` after it was made, or after the last success of its partition if
+   * that is later, so a send does not time out in a long queue that is advancing.
    */
   async deliver(target: TopicPartition, batch: readonly PendingSend[]): Promise<void> {
     const progress = this.#progress.get(target) ?? { succeededMs: -Infinity, failure: undefined }
@@ -132,7 +157,7 @@ export class Sender {
     })
   }
 
-  /** Whether the broker has named invalid records, and no attempt has used the sequences. */
+  /** Whether the broker has named the invalid records, and has certainly not stored the batch. */
   #isResendable(error: unknown): boolean {
     if (!NaruError.is(error) || this.#context.transaction !== undefined) return false
     const isInvalid = isError(error.kafka, kafkaErrors.INVALID_RECORD)
@@ -168,6 +193,10 @@ export class Sender {
     })
     try {
       const offset = await writeBatch(call, target, { records: bytes, acks }, context)
+      assert(
+        (epoch.nextSequences.get(target) ?? 0) === baseSequence,
+        'The sequence of a partition must not advance while its batch is in flight',
+      )
       epoch.nextSequences.set(target, (baseSequence + records.length) % 0x80000000)
       return offset
     } catch (error) {
@@ -183,7 +212,7 @@ function unsentError(cause: NaruError): NaruError {
   return new NaruError(code, message, { kafka, reason, address, hint, cause })
 }
 
-/** False if an earlier attempt may have stored the batch, which would have used its sequences. */
+/** Whether the batch was rejected for its size, and no earlier attempt can have stored it. */
 function isTooLarge(error: unknown): boolean {
   if (!NaruError.is(error, 'NARU_BROKER') || error.outcome === 'unknown') return false
   const { MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE } = kafkaErrors

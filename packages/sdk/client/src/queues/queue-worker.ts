@@ -1,6 +1,24 @@
-/** One call of `Queue.process`: a member of the group, with one credit for each job. */
+/**
+ * Runs the handlers of one call of `Queue.process`.
+ *
+ * A broker *locks* each record that it delivers, so that no other worker gets it. The worker then
+ * *accepts* the record, *rejects* it for good, or *releases* it for another attempt. A worker that
+ * fetched more than it can run would keep jobs from idle workers. It therefore gives its consumer
+ * one *credit*, the permission to fetch one record, for each free handler. If jobs are quick, it
+ * also prefetches a few records to hide the latency of a fetch. A record that it cannot start soon
+ * is *given back*: released without counting as an attempt. Apache Kafka cannot do that, so the
+ * worker does not prefetch there.
+ *
+ * Invariant: a record that is due waits only while all handlers are busy. A shutdown that has
+ * waited for the running handlers therefore leaves no such record behind.
+ *
+ * For example, a worker with a concurrency of 2 starts with 2 credits, and each finished job
+ * returns one. If jobs take 10 ms, the worker prefetches 8 more records, which is 40 ms of work. If
+ * both handlers then get slow jobs, it gives those records back after about 100 ms, and stops
+ * prefetching until it has measured further jobs.
+ */
 import { unlessAborted } from '@naru/async'
-import { type Clock, sleep, type Timer, TimeSlicer } from '@naru/base'
+import { assert, type Clock, sleep, type Timer, TimeSlicer } from '@naru/base'
 import type { Cluster } from '../cluster.ts'
 import { Condition } from '../consumer/condition.ts'
 import {
@@ -38,14 +56,20 @@ export interface WorkerSettings<K, V> extends QueueOptions<K, V>, QueueProcessOp
   readonly typedTopics?: readonly TypedTopic[]
 }
 
-/** The end of a shutdown's timeout, or half of a short one, is for acknowledging and leaving. */
+/**
+ * The time at the end of a shutdown that is reserved for sending acknowledgements and leaving the
+ * group. Handlers get the rest of the timeout, and at least half of it.
+ */
 const leaveReserveMs = 2_000
-/** Also bounds a shutdown without a timeout, once its handlers have ended. */
+/** The longest time for leaving the group, even in a shutdown without a timeout. */
 const maxLeaveMs = 30_000
-/** Delays follow the wall clock, which may jump, and may exceed the range of a timer. */
+/** A long delay is slept in steps, because the wall clock may jump, and timers have a limit. */
 const maxSleepMs = 60_000
 const accepted: Outcome = { type: 'accept' }
-/** The consumers of each event loop. A handler that blocks it holds up those of all queues. */
+/**
+ * The consumers that share an event loop. A handler that blocks the loop delays the lock renewals
+ * of all queues, so a worker flushes all these consumers after each job.
+ */
 const consumersByClock = new WeakMap<Clock, Set<ShareConsumer>>()
 
 export class QueueWorker<K, V> {
@@ -96,13 +120,16 @@ export class QueueWorker<K, V> {
     if (this.#failure !== undefined) throw this.#failure.error
   }
 
-  /** A second call can shorten the time that remains. */
+  /** Stops the worker after its running jobs. A second call can shorten the time that remains. */
   close(timeoutMs?: number): Promise<void> {
     this.#handlers.abandonCaller()
     return this.#shutDown(timeoutMs)
   }
 
-  /** Whether a record can be released at a given time, and without the loss of an attempt. */
+  /**
+   * Whether the broker can take a record back without counting an attempt, and deliver it at a
+   * given time. Naru can, and Apache Kafka cannot.
+   */
   get #canPostpone(): boolean {
     return this.#consumer?.hasExtensions ?? false
   }
@@ -125,6 +152,7 @@ export class QueueWorker<K, V> {
   async #drain(): Promise<void> {
     await this.#consumer?.stop()
     while (this.#runningCount > 0) await this.#handlerEnded.wait()
+    assert(this.#waiting.length === 0, 'A record must not wait while a handler is free')
   }
 
   async #join(): Promise<void> {
@@ -163,7 +191,10 @@ export class QueueWorker<K, V> {
     this.#startWaiting()
   }
 
-  /** Apache Kafka has ignored the delay, so the worker keeps it, without occupying a handler. */
+  /**
+   * Waits until a delayed record is due, because Apache Kafka delivers it at once. The record
+   * occupies no handler meanwhile, so its credit is lent to another record.
+   */
   async #delay(acquired: AcquiredRecord, dueAtMs: number): Promise<void> {
     this.#consumer?.request(1)
     if (!(await this.#hold(acquired, dueAtMs))) return
@@ -179,7 +210,10 @@ export class QueueWorker<K, V> {
     return !signal.aborted
   }
 
-  /** Where a release would cost an attempt, a drain still runs the records that arrive. */
+  /**
+   * Starts waiting records on the free handlers. A stopping worker gives them back instead, except
+   * on Apache Kafka, where that would cost each record an attempt.
+   */
   #startWaiting(): void {
     if (this.#stopping.signal.aborted && this.#canPostpone) this.#giveBack()
     while (this.#runningCount < this.#concurrency) {
@@ -204,12 +238,13 @@ export class QueueWorker<K, V> {
 
   #giveBack(): void {
     const count = this.#waiting.length
-    // If that fails, the lock is lost or will expire.
+    // A failure can be ignored: the lock is lost or will expire, which also frees the record.
     for (const { acquired } of this.#waiting.splice(0))
       acquired.acknowledge(givenBack).catch(() => {})
     this.#returnCredit(count)
   }
 
+  /** Returns the credit of `count` records, and adjusts the credit for prefetching. */
   #returnCredit(count: number): void {
     const consumer = this.#consumer
     if (consumer === undefined) return
@@ -225,7 +260,7 @@ export class QueueWorker<K, V> {
     this.#runningCount--
     this.#returnCredit(1)
     const nowMs = this.#cluster.clock.monotonic()
-    // No timer has fired if the handler has blocked the event loop.
+    // If the handler has blocked the event loop, no timer has fired, so their work is done here.
     this.#giveBackLate(nowMs)
     for (const consumer of this.#neighbors) consumer.flush(nowMs)
     this.#startWaiting()
@@ -241,7 +276,7 @@ export class QueueWorker<K, V> {
     } catch (error) {
       return this.#onMalformed(acquired, error)
     }
-    // Synchronous handlers would otherwise run back to back, with no renewal between them.
+    // Synchronous handlers would otherwise run back to back, and leave no turn to renew locks.
     if (this.#slicer.shouldYield()) await this.#slicer.yield()
     const startMs = clock.monotonic()
     if (!this.#consumer?.prepare(acquired, startMs)) return this.#acknowledge(acquired, givenBack)
@@ -254,7 +289,10 @@ export class QueueWorker<K, V> {
     this.#prefetch.onFinished(clock.monotonic() - startMs)
   }
 
-  /** A handler that times out no longer counts as running, or a hang would keep its place. */
+  /**
+   * Calls the handler. After `jobTimeoutMs`, the job fails even if the handler never returns, so
+   * that a hung handler does not reduce the concurrency forever.
+   */
   #run(acquired: AcquiredRecord, record: QueueRecord<K, V>): unknown {
     const context = {
       get signal() {
@@ -311,7 +349,10 @@ export class QueueWorker<K, V> {
     }
   }
 
-  /** Retries until the lock is lost or the worker stops. Other workers would fare no better. */
+  /**
+   * Deserializes a record, and retries during an outage of the schema registry until the lock is
+   * lost or the worker stops. Releasing the record would only use up its attempts on other workers.
+   */
   async #deserializeThroughOutage(acquired: AcquiredRecord) {
     const { signal } = this.#stopping
     const { clock, retryTimeoutMs } = this.#cluster

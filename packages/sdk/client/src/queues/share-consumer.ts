@@ -1,7 +1,23 @@
-/** A member of a share group (KIP-932) that acquires records against credit. */
+/**
+ * A member of a share group (KIP-932), in which several consumers take records from one partition.
+ *
+ * A fetch *acquires* the records that it returns: the broker locks them for this member until they
+ * are acknowledged, or the lock expires. The consumer must therefore fetch only what its caller can
+ * handle, and keep renewing the locks. The caller grants *credit*, one for each record that it
+ * wants, and the consumer divides the credit among its *sessions*, one for each broker. Most events
+ * only change state and schedule `#dispatch`, which decides what to send.
+ *
+ * Invariant: a fetch never asks for more records than there is credit. The credit is deducted when
+ * the fetch is sent, so concurrent fetches from several brokers cannot spend it twice.
+ *
+ * For example, the caller requests 10 records, and two brokers have some. Each broker gets a fetch
+ * for 5, which leaves no credit. One returns 5 records, and the other only 2. The unused credit of
+ * 3 returns, and goes into the next fetch. After that, the consumer only renews and acknowledges
+ * until the caller requests more.
+ */
 import { createHash } from 'node:crypto'
 import { unlessAborted } from '@naru/async'
-import { type Random, randomId, type Timer } from '@naru/base'
+import { assert, type Random, randomId, type Timer } from '@naru/base'
 import { kafkaErrors, staticShareMemberId } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import { Condition } from '../consumer/condition.ts'
@@ -24,7 +40,10 @@ export interface ShareConsumerOptions extends WorkerConfigOptions {
   readonly instanceId?: string | undefined
   /** The size of one response. A larger batch is still returned. Default: 1 MiB. */
   readonly fetchMaxBytes?: number | undefined
-  /** Default: 5 s for a wait, and 500 for a poll of Apache Kafka, which delays `stop`. */
+  /**
+   * How long a broker without records may delay its response. Default: 5 s on Naru, and 500 ms on
+   * Apache Kafka, where `stop` has to wait for that response.
+   */
   readonly fetchMaxWaitMs?: number | undefined
   /** The records of a batch that decompresses to more are released. Default: unlimited. */
   readonly maxBatchBytes?: number | undefined
@@ -45,7 +64,7 @@ const fatalErrors = [
 ]
 /** Kafka's highest `share.partition.max.record.locks`. */
 const maxFetchRecords = 10_000
-/** How long a closing consumer looks for the next leader of its locks. */
+/** How long a closing consumer tries to reach a partition's new leader, to settle its locks. */
 const closeReclaimMs = 2_000
 /** A timer that is this late shows that the event loop has stalled. */
 const stallMs = 1_000
@@ -188,7 +207,8 @@ export class ShareConsumer {
 
   async #drainAndLeave(): Promise<void> {
     this.#reclaimUntilMs = this.#cluster.clock.monotonic() + closeReclaimMs
-    // Once before the wait, so that a hung fetch does not delay the signals of the records.
+    // Giving a record back aborts its signal, which must not wait for a hung fetch. The second call
+    // covers the records that the last fetches have acquired.
     this.#locks.giveBackAll()
     await this.stop()
     this.#locks.giveBackAll()
@@ -239,6 +259,7 @@ export class ShareConsumer {
     this.#cluster.report('fetch', error, this.#options.groupId)
   }
 
+  /** Gives each broker's session the partitions that the broker now leads. */
   #route(leaders: Leaders, leaderIds: ReadonlyMap<string, number>): void {
     if (this.#leaving.signal.aborted) return
     this.#leaderIds = leaderIds
@@ -273,7 +294,9 @@ export class ShareConsumer {
     })
   }
 
-  /** Deferred, so that the acknowledgements and the credit of one tick share a request. */
+  /**
+   * Dispatches in the next turn, so that the acknowledgements and credit of one share a request.
+   */
   #schedule(): void {
     if (this.#isDispatchPending) return
     this.#isDispatchPending = true
@@ -284,6 +307,7 @@ export class ShareConsumer {
     })
   }
 
+  /** Sends the fetches, acknowledgements and renewals that are due, and sets the next timer. */
   #dispatch(): void {
     if (this.#destroyed.signal.aborted) return
     const nowMs = this.#cluster.clock.monotonic()
@@ -297,7 +321,7 @@ export class ShareConsumer {
     if (!this.#isStopped && !this.#isPaused) this.#fetch(nowMs)
     for (const session of this.#sessions.values()) {
       if (session.hasAcknowledgements) this.#acknowledge(session, nowMs)
-      // Only a late timer reveals that the response could not be read.
+      // A timer runs during each request, so that `#detectStall` notices a blocked event loop.
       if (session.isBusy) this.#wakeAt(nowMs + stallMs, nowMs)
     }
     this.#isUrgent = false
@@ -311,6 +335,7 @@ export class ShareConsumer {
     else session.connect()
   }
 
+  /** After the event loop was blocked, locks may be about to expire, so renewals become urgent. */
   #detectStall(nowMs: number): void {
     const lateMs = nowMs - (this.#timer?.atMs ?? nowMs)
     if (this.#hasTimerFired) this.#timer = undefined
@@ -326,7 +351,8 @@ export class ShareConsumer {
       if (session.partitions.size === 0) {
         if (session.isBusy || session.heldCount > 0) continue
         this.#sessions.delete(nodeId)
-        // The connection ends the session. A closing request could end the next one instead.
+        // Closing the connection ends the session. A request to close it could arrive late, and end
+        // this member's next session on the same broker.
         void session.destroy()
       } else if (nowMs < session.retryAtMs) this.#wakeAt(session.retryAtMs, nowMs)
       else if (session.isConnected) sources.push(session)
@@ -335,10 +361,12 @@ export class ShareConsumer {
     const { fetchMaxWaitMs: maxWaitMs = 500 } = this.#options
     const credit = Math.max(0, Math.min(this.#credit, maxFetchRecords))
     for (const planned of planFetches(sources, { credit, nowMs, maxWaitMs })) {
+      assert(planned.maxRecords <= this.#credit, 'A fetch must not exceed the credit')
       this.#credit -= planned.maxRecords
       planned.source.fetch({ ...planned, isPrefetch: this.isPrefetching })
     }
-    // Also if the credit has just been spent, or one broker's backlog would hide another's records.
+    // Asks the brokers to report when they have records, even if the credit has just been spent.
+    // Otherwise one broker with a backlog would get all credit, and the others would starve.
     if (credit > 0) for (const source of sources) source.wait(this.#options.fetchMaxWaitMs)
     if (this.#credit > 0 && sources.some(({ isBusy, canWait }) => !isBusy && !canWait))
       this.#wakeAt(nowMs + probeIntervalMs, nowMs)
