@@ -1,5 +1,20 @@
-/** Copies one worker's share of a mirror's partitions. A failure affects only its partition. */
-
+/**
+ * Copies one worker's share of a mirror's partitions from the source cluster to the target.
+ *
+ * All partitions share one consumer, but a failure must affect only its own partition. Each has a
+ * *task*, which is waiting, resuming (finding out from the target where to continue), or running.
+ * Two loops drive the tasks. `#pump` fetches batches and writes them. `#supervise` creates the
+ * tasks for the *links*, the pairs of a source topic and its copy, and resumes those that are due.
+ * After most errors a task waits and resumes. If the logs have diverged, it stops permanently.
+ *
+ * Invariant: a running task only moves forward in the source's log. It can go back only by
+ * resuming, which takes the position from what the target has stored, and never from memory.
+ *
+ * For example, a task writes offsets 100 to 149, and the request times out. The task leaves the
+ * consumer and backs off, while the other partitions continue. It resumes at 150 if the target has
+ * stored the write, and otherwise at 100. If the target has 150 but the source now ends at 120, the
+ * source has lost records that the copy has, and the task stops with a `DivergenceError`.
+ */
 import { assert, backoffMs, isAssertionFailure, sleep } from '@naru/base'
 import { type Client, formatPartition, LogTruncationError, type TopicPartition } from '@naru/client'
 import { type BatchConsumer, batchApi, type FetchedBatches } from '@naru/client/internal'
@@ -157,6 +172,7 @@ export class Copier {
     }
   }
 
+  /** Creates and drops tasks, so that there is one for each partition that this worker owns. */
   #reconcile(): void {
     const links = this.#mirror.activeLinks
     const shards = allShards.filter((shard) => this.#ownsShard(shard)).join()
@@ -212,7 +228,10 @@ export class Copier {
     }
   }
 
-  /** One at a time, and only once a partition has caught up, so that one covers all its gaps. */
+  /**
+   * Starts the next audit, which looks for keys whose tombstones were compacted away before they
+   * were copied. A partition must have caught up first, so that one audit covers all its gaps.
+   */
   #auditDue(): void {
     if (this.#isAuditing) return
     const isCaughtUp = (task: Task) => task.copy !== undefined && this.#consumer?.lag(task) === 0n
@@ -236,13 +255,15 @@ export class Copier {
     if (original.topicId !== link.topicId) throw recreatedError(link)
     if ((await target.admin.findTopic(link.targetTopic))?.topicId !== link.targetTopicId)
       throw new Error(`Target topic ${link.targetTopic} was deleted`)
-    // In this order, progress by another worker cannot look like a truncation.
+    // The source's end is read after the copy's position. Otherwise another worker could copy
+    // beyond that end in between, and the source would look truncated.
     const start = await offsetOf(source, task, 'earliest')
     task.sourceStart = start
     const copy = await this.#strategy.resume(task, source, start)
     const end = await offsetOf(source, task, 'latest')
     const { offset } = copy
-    // Without the epoch of a record, the consumer still validates the position in a new history.
+    // The consumer detects a truncation by the leader epoch of the last record. If that is unknown,
+    // the highest epoch of the current history still makes it check after a restore of the source.
     const history = historyOf(original.partitions[partition]?.leaderEpoch ?? -1)
     const leaderEpoch =
       copy.leaderEpoch >= 0 ? copy.leaderEpoch : firstLeaderEpochOf(history + 1) - 1
@@ -257,7 +278,7 @@ export class Copier {
     this.#consumer?.assign({ topic, partition, offset, leaderEpoch })
   }
 
-  /** Not a failure: the source no longer has these records either. */
+  /** Reports records that the source has deleted before they were copied. The task continues. */
   #reportSkipped(task: Task, { offset, skippedOffsets }: PartitionCopy): void {
     this.skippedOffsets += Number(skippedOffsets)
     this.#mirror.context.logger.warn('mirror-offsets-skipped', {
@@ -267,7 +288,9 @@ export class Copier {
     })
   }
 
-  /** Not a permanent failure: the copy is intact, so a restarted worker may resume it. */
+  /**
+   * Stops a task after a failed assertion. The copy is intact, so a restarted worker resumes it.
+   */
   #halt(task: Task, err: unknown): void {
     const { mirror } = task.link
     const partition = formatPartition(task)
@@ -336,7 +359,10 @@ export class Copier {
     this.#report(task, null)
   }
 
-  /** A report that is lost is repeated, because the stored failure still differs. */
+  /**
+   * Stores or clears a partition's failure, for the mirror's status. A failed write is ignored,
+   * because the callers report again as long as the stored value differs.
+   */
   #report({ link, partition }: Task, failure: PartitionFailure | null): void {
     const { store } = this.#mirror.context
     store.report(store.failures.record(partitionKey(link, partition), failure)).catch(() => {})

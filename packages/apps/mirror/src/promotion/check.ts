@@ -1,4 +1,22 @@
-/** The first phase of a promotion. Writes only what the periodic synchronization would write. */
+/**
+ * Checks that a mirror's topics can be promoted without losing records.
+ *
+ * A *promotion* ends the copying from the source cluster, and makes the copies writable. Whatever
+ * reaches the source afterward stays behind, and a mirror cannot stop the source's producers. The
+ * check therefore compares the clusters repeatedly, until the source's logs have stopped growing
+ * and there is no *obstacle*, such as a partition that lags. A *fingerprint*, the hash of the topic
+ * ids and the source's log ends, shows whether anything has changed between two comparisons. The
+ * check writes only what the periodic synchronization would write, so it can be repeated freely.
+ *
+ * Invariant: unless the promotion is forced, a plan that ends the copying of a topic has no
+ * obstacle. `promote` asserts this before it changes anything.
+ *
+ * For example, the first comparison finds that `orders` ends at 500 on the source, and at 480 on
+ * the target. A second later, both end at 500. The fingerprint is the same and the lag is gone, so
+ * the check passes. If the source were still growing in the fifth round, the check would fail and
+ * ask the operator to stop the producers. A forced check compares once, and turns obstacles into
+ * warnings, because the source may be gone for good.
+ */
 import { hash } from 'node:crypto'
 import { sleep } from '@naru/base'
 import { type Comparison, compareClusters } from '../comparison/comparison.ts'
@@ -27,18 +45,21 @@ export interface PromotionPlan extends GroupFindings {
   readonly links: readonly Link[]
   /** The topics that the store does not have as promoted yet. */
   readonly pending: readonly LinkedTopic[]
-  /** The ends of the source's logs, by topic. */
+  /** The ends of the source's logs, for each topic that is still being copied. */
   readonly sourceEnds: ReadonlyMap<string, string>
   readonly fingerprint: string
 }
 
-/** The source's logs must not grow for this long, since a mirror cannot fence its producers. */
+/** How long the source's logs must stay unchanged for its producers to count as stopped. */
 const quietMs = 1000
 const maxRounds = 5
 const maxListedObstacles = 50
 /** The time for which a forced promotion waits for the source. */
 const forcedWaitMs = 5000
-/** Ends the fingerprint of a check without the source, for which a failover must not wait twice. */
+/**
+ * Appended to the fingerprint of a forced dry run that could not reach the source. The promotion
+ * that follows then waits only `offlineWaitMs`, so that a failover does not time out twice.
+ */
 const offlineSuffix = '-offline'
 const offlineWaitMs = 500
 const changed = 'The topics or their records have changed since the check; run the command again'
@@ -53,12 +74,14 @@ export async function checkPromotion(
   control.onStep('comparing')
   if (request.force) return checkForced(mirror, request, signal)
   const plan = await untilQuiet(mirror, request, signal)
+  // Compaction may have removed a tombstone before it was copied, which leaves a deleted key in the
+  // copy. An *audit* compares the keys of the partitions where that is possible.
   const unaudited = plan.pending
     .flatMap(({ link }) => partitionsOf(link).map((partition) => ({ link, partition })))
     .filter(({ link, partition }) => mirror.context.store.audits.has(partitionKey(link, partition)))
   // The dry run that returned the fingerprint has audited the same records.
   if (unaudited.length === 0 || request.fingerprint !== undefined) return plan
-  // Not left to the partition's worker, which may rest for long between two audits.
+  // Workers audit in the background too, but their next audit may be a long time away.
   control.onStep('auditing')
   for (const { link, partition } of unaudited) {
     const deleted = await deletedKeysOf(mirror, { link, partition }, signal)
@@ -83,6 +106,7 @@ async function untilQuiet(mirror: Mirror, request: PromotionRequest, signal: Abo
     })
     const plan = planOf(mirror, comparison, request)
     const { obstacles, sourceEnds, fingerprint } = plan
+    // An earlier promotion has already ended the copying, and can finish without the source.
     if (sourceEnds.size === 0 && (obstacles.length === 0 || !known(comparison.source.topics)))
       return plan
     if (!known(comparison.source.topics)) throw rejection(obstacles)
@@ -90,7 +114,8 @@ async function untilQuiet(mirror: Mirror, request: PromotionRequest, signal: Abo
     const expected = request.fingerprint ?? previous?.fingerprint
     if (fingerprint === expected && obstacles.length === 0) return plan
     if (request.fingerprint !== undefined && fingerprint !== expected) throw new Error(changed)
-    // Even a lasting obstacle gets a second round, so that growing logs are reported with it.
+    // An obstacle that waiting cannot remove still gets a second round, so that the operator learns
+    // about running producers in the same error.
     const isLasting = expected !== undefined && obstacles.some(({ isTransient }) => !isTransient)
     if (isLasting || round === maxRounds)
       throw rejection([...growthOf(previous, plan), ...obstacles])
@@ -145,7 +170,7 @@ function planOf(mirror: Mirror, comparison: Comparison, request: PromotionReques
     ...comparison.topics.flatMap(lateWriteWarning),
   ]
   const names = new Set(requested.map(({ topic }) => topic))
-  // A staged migration learns at its last stage what no stage has covered.
+  // Topics can be promoted in stages. The last stage warns of the topics that no stage has covered.
   const isLast = comparison.topics.every(
     ({ topic, phase }) => phase !== 'active' || names.has(topic),
   )

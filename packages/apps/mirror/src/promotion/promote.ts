@@ -1,4 +1,5 @@
 /** Ends the copying of topics: a check, and then the changes. See docs/internals/MIRRORING.md. */
+import { assert } from '@naru/base'
 import { HttpError } from '@naru/service-kit'
 import { messageOf } from '../errors.ts'
 import type { Mirror } from '../mirror.ts'
@@ -40,6 +41,10 @@ async function prepare(mirror: Mirror, request: PromotionRequest, control: Promo
   const { signal } = control
   signal.throwIfAborted()
   const plan = await checkPromotion(mirror, request, control)
+  assert(
+    request.force || plan.obstacles.length === 0 || plan.sourceEnds.size === 0,
+    'Only a forced promotion may end the copying despite an obstacle',
+  )
   let failures = new Map<string, string>()
   if (!request.dryRun) {
     control.onStep('preparing')

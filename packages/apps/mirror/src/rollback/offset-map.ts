@@ -1,11 +1,23 @@
 /**
- * The exact map from Naru's offsets to Kafka's. Every transaction on either side starts a new run,
- * so a checkpoint holds only the latest runs, and moves the earlier ones to *pages*: records of
- * {@link offsetMapTopic} that commit together with it.
+ * Translates Naru's offsets to Kafka's, so that consumer groups keep their place in a rollback.
  *
- * The pages form a skip list. The checkpoint and each page point to the previous page and to a
- * bounded number of earlier ones, which are sparser the older they are.
+ * A rollback copies records from Naru (the source) back to Apache Kafka (the target), where they
+ * get other offsets, because transaction markers take up offsets on both sides. The map consists of
+ * *runs*, `[source, target, count]`, of records that are consecutive in both logs. Every
+ * transaction starts a new run, so the partition's checkpoint, the *head*, keeps only the latest
+ * runs. Earlier runs move to *pages*: records of {@link offsetMapTopic} that commit with the
+ * checkpoint. The head and each page have a bounded list of pointers,
+ * `[first source offset, address]`, to earlier pages. As in a skip list, the pointers are sparser
+ * the further back they lead.
+ *
+ * Invariant: the last pointer always leads to the directly preceding page, so every run stays
+ * reachable when other pointers are dropped.
+ *
+ * For example, with the runs `[11, 10, 3]` and `[14, 14, 2]`, offsets 11 to 13 were copied to 10 to
+ * 12, and offsets 14 and 15 kept their numbers. A group at offset 13 continues at 12 on Kafka. A
+ * group at 14 continues at 13, directly after the last record that it has read.
  */
+import { assert } from '@naru/base'
 import { addRecord, type Run } from '../copy/offset-runs.ts'
 import type { Fork, OffsetPage } from '../store.ts'
 
@@ -23,7 +35,9 @@ export async function writePages(
   while (head.runs.length > runsPerPage) {
     head.pages ??= []
     const runs = head.runs.splice(0, runsPerPage)
-    addRecord(head.pages, (runs[0] as Run)[0], await write({ runs, pages: head.pages }))
+    const address = await write({ runs, pages: head.pages })
+    addRecord(head.pages, (runs[0] as Run)[0], address)
+    assert(head.pages.at(-1)?.[1] === address, 'The last pointer must lead to the latest page')
   }
 }
 
@@ -41,8 +55,10 @@ export async function translateExactly(
     const run = runs.findLast(([first]) => first < offset)
     if (run !== undefined) return run[1] + Math.min(offset - run[0], run[2])
     const index = pages.findLastIndex(([first]) => first < offset)
+    // No copied record precedes the offset. Up to the fork, both logs have the same offsets.
     if (index < 0) return Math.min(offset, fork.target)
-    // Pages may be missing between two pointers. The later page has denser pointers to them.
+    // The run may be in a page whose pointer was dropped. The search therefore continues at the
+    // next later page, which has denser pointers to the pages just before it.
     page = await read(((pages[index + 1] ?? pages[index]) as Run)[1])
   }
 }
