@@ -1,5 +1,23 @@
-/** Converts a value of the schema that wrote it to what its column means, for `readerOf`. */
+/**
+ * Lets a SQL column keep its meaning while the schema of its topic evolves.
+ *
+ * A column is created from one version of a schema, the *declared* schema. Each record names the
+ * version that encoded it, the *writer* schema, which may be older or newer. Between the two, a
+ * field may have been renamed, changed its time unit, or become a union of several types. Reading
+ * by name alone would then silently give NULL or a wrong number. `Resolver` compares the schemas
+ * once for each writer schema, and returns a function that converts its decoded values. That
+ * function throws an `EvaluationError` for a value that the column cannot represent.
+ *
+ * Invariant: a column reads a field of the writer schema, under the name and with the type that the
+ * field has there. Only if the writer has no such field does it get the default, or NULL.
+ *
+ * For example, the column `CREATED` is declared from version 1, where `created` is a timestamp in
+ * milliseconds. Version 2 renames the field to `created_at`, with the old name as an alias, and
+ * counts microseconds. Its value `{ created_at: 5000 }` becomes `{ CREATED: 5 }`. The value 5001
+ * fails, because it is no whole number of milliseconds, unless the column `isTruncated`.
+ */
 import { isUtf8 } from 'node:buffer'
+import { assert } from '@naru/base'
 import type { DataSchema, Field, StructSchema, Value } from '@naru/data'
 import {
   aliasesOf,
@@ -17,17 +35,18 @@ import { EvaluationError } from '../errors.ts'
 import * as types from '../types/sql-type.ts'
 import { exactDouble } from '../types/value.ts'
 
-/** Never receives null. Undefined stands for the identity. */
+/** Converts a value that is not null. Where no conversion is needed, undefined takes its place. */
 export type Convert = (value: never) => unknown
 type Struct = Record<string, Value>
 
-/** The schemas that describe one position of a value. */
+/** The schemas that one part of a record, such as a field or an array item, has in each version. */
 export interface Lineage {
   readonly writer: DataSchema
   /** The version that the column was declared from, if that is known. */
   readonly declared: DataSchema | undefined
-  /** The versions of the subject, oldest first. */
+  /** The part's schema in each registered version, oldest first. */
   readonly versions: readonly DataSchema[]
+  /** Whether a time in a finer unit is rounded down, instead of failing its record. */
   readonly isTruncated?: boolean | undefined
 }
 
@@ -38,6 +57,7 @@ const isStruct = (schema: DataSchema | undefined) => schema?.type === 'struct'
 const isContainer = ({ type }: DataSchema) => ['struct', 'array', 'map'].includes(type)
 const isNumeric = ({ type }: DataSchema) => /^(int|float|decimal)/.test(type)
 
+/** Finds the field of a column. SQL turns unquoted names into upper case. */
 export function fieldNamed(struct: DataSchema | undefined, column: string): Field | undefined {
   const members = isStruct(struct) ? membersOf(struct) : []
   return (
@@ -47,10 +67,16 @@ export function fieldNamed(struct: DataSchema | undefined, column: string): Fiel
 }
 
 export class Resolver {
-  /** Whether the writer lacks a field by its name, so that `versions` can change the result. */
+  /**
+   * Set once a column has no field of its name in the writer schema. The field may have been
+   * renamed, so the caller must fetch all versions from the registry, and resolve again with them.
+   */
   needsVersions = false
 
-  /** @param subject Names the value in errors. */
+  /**
+   * Returns the conversion of a value to `type`.
+   * @param subject Names the value in errors.
+   */
   value(type: types.SqlType, lineage: Lineage, subject: string): Convert | undefined {
     const { writer, declared, versions } = lineage
     if (changesUnion(type, lineage)) return this.#union(type, lineage, subject)
@@ -74,7 +100,10 @@ export class Resolver {
         : Object.fromEntries(Object.entries(map).map(([key, value]) => [key, apply(item, value)]))
   }
 
-  /** @param declaredOf The struct that a column was declared from. */
+  /**
+   * Returns the conversion of a struct to an object with a property for each column.
+   * @param declaredOf Returns the struct that a column was declared from.
+   */
   struct<F extends types.Field>(
     columns: readonly F[],
     writer: StructSchema,
@@ -94,7 +123,10 @@ export class Resolver {
     }
   }
 
-  /** `isPlain` if the field of the column's name, or NULL without one, is the right value. */
+  /**
+   * Returns a function that reads one column from a struct. `isPlain` means that the function is
+   * not needed, because a lookup by the column's name gives the same result.
+   */
   #column(
     { name, type, isTruncated }: types.Field & Pick<Lineage, 'isTruncated'>,
     writer: StructSchema,
@@ -103,6 +135,8 @@ export class Resolver {
   ): { read: (struct: Struct) => unknown; isPlain: boolean } {
     const named = fieldNamed(writer, name)
     this.needsVersions ||= named === undefined
+    // Starts at a version that has the column's name (`origin`), and follows its field (`own`)
+    // through all renames to the writer schema.
     const origin = [declared, ...versions].find((it) => fieldNamed(it, name)) as StructSchema
     const own = fieldNamed(origin, name)
     const traced = own && traceField(own, origin, [writer, ...versions])
@@ -116,6 +150,7 @@ export class Resolver {
       return this.value(type, { ...lineage, versions: tracedSchemas, isTruncated }, name)
     }
     if (field !== undefined) {
+      assert(fieldNamed(writer, field.name), `Column ${name} must read a field of the writer`)
       const convert = convertFrom(field)
       const oneof = writer.fields.find(
         ({ schema }) => isOneof(schema) && (schema as StructSchema).fields.includes(field),
@@ -125,7 +160,8 @@ export class Resolver {
       return { read, isPlain: field === named && !convert && !oneof }
     }
     if (type.kind === 'STRUCT' && isOneof(own?.schema)) {
-      // The members of the oneof may be in another one, or be ordinary fields.
+      // The column stands for a Protobuf oneof that the writer lacks. The writer may still have its
+      // members, in another oneof or as ordinary fields, so each is resolved separately.
       const members = type.fields.map((member) => ({
         name: member.name,
         ...this.#column(member, writer, origin, versions),
@@ -142,7 +178,11 @@ export class Resolver {
     return { read: () => apply(convert, fallback), isPlain: false }
   }
 
-  /** Reads the branch that is set, as the declared type or as its branch of the same type. */
+  /**
+   * Converts a value whose writer and declared schemas differ in their union branches. A union is
+   * decoded as a struct with a field for each branch, of which one is set. If the column is a union
+   * too, the value goes to its branch of the same type. Otherwise the value is unwrapped.
+   */
   #union(type: types.SqlType, { writer, declared }: Lineage, subject: string): Convert {
     const read = (schema: DataSchema): Convert | undefined => {
       if (type.kind !== 'STRUCT' || !isUnion(declared)) {
@@ -196,7 +236,8 @@ function scalarOf(type: types.SqlType, lineage: Lineage, subject: string): Conve
   const [from, to] = [timeUnitOf(writer), unitOf(type, declared)]
   if (from && to && (from !== to || !(types.isTemporal(type) || isNumeric(writer)))) {
     const counts = timeCounts[writer.type as 'date'] as (typeof timeCounts)['date'] | undefined
-    // A TIME or TIMESTAMP that was declared over this unit has milliseconds, as it has over text.
+    // SQL times have milliseconds. A column that was declared from a finer unit is expected to drop
+    // the extra digits, so its count is rounded down to a multiple of `step`.
     const isDeclared = type.kind !== 'DATE' && declared && timeUnitOf(declared) === from
     const step = ((isTruncated || isDeclared) && convertTime(1n, to, from)) || 1n
     return (value: number | bigint) => {
@@ -208,7 +249,8 @@ function scalarOf(type: types.SqlType, lineage: Lineage, subject: string): Conve
   }
   if (type.kind === 'DOUBLE' && writer.type === 'decimal')
     return (value) => exactDouble(`${value}`) ?? mismatch(type, subject, `${value}`)
-  // A decimal field has no floating-point noise, and text is never rounded.
+  // A number with too many decimal places would be rounded later, as floating-point noise. These
+  // digits are real, so the value is passed as text, which fails instead of being rounded.
   if (type.kind === 'DECIMAL' && writer.type === 'decimal' && writer.scale > type.scale)
     return String
   // Avro and Protobuf promote between strings and bytes as UTF-8.
@@ -222,7 +264,7 @@ function scalarOf(type: types.SqlType, lineage: Lineage, subject: string): Conve
     isUtf8(bytes) ? bytes.toString() : mismatch(type, subject, 'bytes that are not UTF-8')
 }
 
-/** A number has the unit of the field that it was declared from. */
+/** The time unit of a column. A numeric column has that of the field it was declared from. */
 function unitOf(type: types.SqlType, declared: DataSchema | undefined): TimeUnit | undefined {
   if (types.isTemporal(type)) return timeUnitOf({ type: type.kind.toLowerCase() as 'date' })
   return types.isNumeric(type) && declared ? timeUnitOf(declared) : undefined
