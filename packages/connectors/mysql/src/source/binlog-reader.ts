@@ -1,3 +1,25 @@
+/**
+ * Turns MySQL's binary log (binlog) into change records.
+ *
+ * The binlog lists committed transactions. Each has a `gtid` event that identifies it, `tableMap`
+ * events that describe its tables, `rows` events, and a commit. DDL appears as SQL text. The reader
+ * tracks its place in a *cursor*, which the caller stores as the connector's offset whenever the
+ * reader yields a batch. Two kinds of changes have no row events:
+ *
+ * - DDL can change all rows at once. The table then gets a new *version*, a number that its records
+ *   carry to the sinks. The reader yields first, so that the version is stored before it is used.
+ * - The action of a foreign key, such as ON DELETE CASCADE, changes child rows. `Cascades` works
+ *   out those changes. If it cannot, the action is *missed*, and the child table is read again.
+ *
+ * Invariant: whenever the reader yields, it has handed over the records of all changes that the
+ * cursor has passed. Otherwise a restart from the stored offset would skip the buffered records.
+ *
+ * For example, a transaction inserts 1,000 rows, and the reader yields after 300. The offset has
+ * the position before the transaction, its id, and the count 300. After a crash, the server sends
+ * the whole transaction again. The cursor is *repeating* for 300 rows, which `cursor.admit`
+ * rejects, and the records continue with row 301.
+ */
+import { assert } from '@naru/base'
 import { type ConnectRecord, DataError } from '@naru/connect-api'
 import {
   type EventSource,
@@ -27,7 +49,7 @@ import { schemaChanges } from './schema-changes.ts'
 import type { SourceContext } from './source-config.ts'
 import { type Definition, isPlainWrite, type TableName } from './statement.ts'
 
-/** The events of a small batch become garbage before they are promoted to the old generation. */
+/** Batches are small, so that their objects are freed by the cheap young-generation collection. */
 const maxRecords = 256
 
 const snapshotHint = 'To take a new snapshot, stop the connector and reset its offsets.'
@@ -38,7 +60,7 @@ const savepointKey = (name: string) =>
     .replace(/^([`"])(.*)\1$/s, (_, quote, text) => text.replaceAll(quote + quote, quote))
     .toLowerCase()
 
-/** Turns committed binlog events into change events, and advances the cursor. */
+/** Reads the binlog for one run of a source task. */
 export class BinlogReader {
   readonly #context: SourceContext
   readonly #lookups: Lookups
@@ -98,8 +120,14 @@ export class BinlogReader {
     }
   }
 
-  /** The offset forgets a missed action only after the state with its reload has been committed. */
+  /**
+   * Schedules a reload of the tables with missed foreign key actions. The offset lists those
+   * tables, so that a restart remembers them. The empty batch stores the scheduled reloads, and
+   * only then are the tables removed from the offset. In the other order, a crash would lose the
+   * reloads.
+   */
   async *#pollCascades(): AsyncGenerator<ConnectRecord[]> {
+    assert(this.#records.length === 0, 'An offset must not be stored ahead of buffered records')
     await this.#cascades.poll()
     if (this.#versions.needsCommit) yield []
     const { cascades, ...position } = this.#cursor.position
@@ -107,6 +135,7 @@ export class BinlogReader {
     this.#cursor.advance({ ...position, ...this.#cascades.state })
   }
 
+  /** Compares the tables in `versions.unchecked` with the catalog, as of the current position. */
   async #check(): Promise<void> {
     const { isInTransaction, position } = this.#cursor
     const at = isInTransaction ? this.#transaction?.start : this.#position
@@ -114,7 +143,10 @@ export class BinlogReader {
     if (found !== undefined) await this.#ddl.check(found)
   }
 
-  /** Returns whether the version of the event's table must be committed first. */
+  /**
+   * Brings the version of the event's table up to date with the columns that the log shows. Returns
+   * true if the reader must yield, to store that version, before it handles the event.
+   */
   #adopt({ tableId }: RowsEvent): boolean {
     const capture = this.#tables.get(tableId)?.capture
     if (capture === undefined || capture instanceof DataError || this.#cursor.isRepeating)
@@ -135,7 +167,8 @@ export class BinlogReader {
     const { header } = event
     switch (event.kind) {
       case 'rotate':
-        // Moves off a file that may be purged before the next transaction.
+        // The server has begun a new file. The offset follows at once, because the old file may be
+        // purged before the next transaction. An offset with GTIDs does not depend on files.
         if (this.#gtids === undefined) this.#advance(event.next.file, event.next.pos)
         break
       case 'gtid':
@@ -191,7 +224,10 @@ export class BinlogReader {
     return undefined
   }
 
-  /** The server logs a rollback only after statements that cannot be undone. */
+  /**
+   * Reports a rollback of rows whose records were already produced. The log normally omits work
+   * that was rolled back, but has it if the transaction also did something that cannot be undone.
+   */
   #rollBack(keptEvents: number, header: EventHeader): void {
     if (this.#capturedEvents <= keptEvents) return
     this.#capturedEvents = keptEvents
@@ -207,7 +243,8 @@ export class BinlogReader {
     const { layout, capture } = logged
     const images = layout && !event.hasJsonDiffs ? new RowImages(event, layout) : undefined
     if (capture === undefined || capture instanceof DataError || !images?.isComplete) {
-      // Offsets count the rows of all tables. An event whose rows have no known length is one.
+      // The cursor counts skipped rows too, so that an offset does not depend on the table filters.
+      // An event that cannot be split into rows counts as one row.
       let isNew = false
       for (let rows = images?.skipAll() ?? 1; rows > 0; rows--) isNew = this.#cursor.admit()
       if (capture !== undefined && isNew) this.#reportUnreadable(event, logged)
@@ -224,7 +261,10 @@ export class BinlogReader {
     return logged
   }
 
-  /** These events share a batch with those of their parents, so offsets need not count them. */
+  /**
+   * Adds the changes that foreign key actions have made to child rows. The cursor need not count
+   * them, because they are always in the same batch as the changes of their parent rows.
+   */
   async #cascade(event: RowsEvent, logged: LoggedTable): Promise<void> {
     const changes = await this.#cascades.follow(event, logged)
     if (changes.length > 0) this.#capturedEvents++
@@ -244,6 +284,7 @@ export class BinlogReader {
     this.#report(`A change of ${db}.${name}`, header, 'has a partial row image', hint)
   }
 
+  /** Follows DDL, and reports a write to a captured table that was logged as SQL, without rows. */
   async *#statement(event: StatementEvent): AsyncGenerator<ConnectRecord[]> {
     const { catalog, laterDdl, parse } = this.#lookups
     const { header, accessedDatabases } = event
@@ -265,13 +306,15 @@ export class BinlogReader {
     if (!this.#hasBegun) this.#commit(header)
   }
 
+  /** Applies DDL to the table versions, and produces its schema change and truncate records. */
   async *#definition(definition: Definition, header: EventHeader): AsyncGenerator<ConnectRecord[]> {
     const { catalog, tables } = this.#lookups
     const { config, clock } = this.#context
     const end = { file: header.file, pos: header.nextPos }
     const describe = (table: TableName) => tables.describe(table, end)
     tables.apply(definition)
-    // Only CREATE TABLE ... SELECT continues after its statement.
+    // A restart inside CREATE TABLE ... SELECT, the only DDL that is followed by rows, repeats the
+    // statement. Following it twice would clear the rows that were already delivered.
     const isRepeated = this.#cursor.isRepeating
     const emptied = isRepeated ? [] : await this.#ddl.follow(definition, end)
     await this.#cascades.followDefinition(definition)
@@ -282,7 +325,7 @@ export class BinlogReader {
       this.#records.push(...(await schemaChanges({ config, clock }, definition, lookups)))
     }
     for (const name of emptied) {
-      // The event has no rows, so any version of the table can lend it a schema.
+      // The catalog may describe a later definition, which is harmless in a record without rows.
       const table = catalog.tableOf(name, await catalog.describe(name))
       const state = this.#versions.stateOf(table.name) as Versions
       table.stamp(
@@ -311,7 +354,10 @@ export class BinlogReader {
     this.#context.reportError(new DataError(`${subject} at ${file}:${pos} ${problem}`, { hint }))
   }
 
-  /** The rows of an XA transaction count as written at its commit. Its locks hold off DDL. */
+  /**
+   * The position as of which the transaction's tables are described. For a two-phase (XA)
+   * transaction, that is its commit. Its locks have kept DDL from changing the tables until then.
+   */
   #startOf(header: EventHeader): EventHeader {
     return this.#transaction?.start ?? header
   }

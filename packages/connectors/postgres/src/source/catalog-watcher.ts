@@ -1,4 +1,23 @@
+/**
+ * Detects the DDL that PostgreSQL's replication log does not show, by polling the system catalog.
+ *
+ * A statement can rewrite a column, attach a partition or swap two tables without logging a single
+ * row. The source therefore stores *facts* about each table, such as its object id (OID), columns
+ * and data files. The watcher compares them with a *reading*, the facts that the catalog has now. A
+ * difference can give the table a new version, and make the source *reload* all its rows. But the
+ * catalog shows the present, while the source may still be reading older changes from the log.
+ *
+ * Invariant: a reading is applied only once the source has reached the log position (LSN) at which
+ * it was taken, and only if the table still reads the same. The reading then describes the table at
+ * the source's position.
+ *
+ * For example, the source is at LSN 100 when a reading at LSN 180 shows that `price` has another
+ * type. Applying it now would put the changes from 100 to 180, which may have the old type, after
+ * the new version. The reading stays pending until the source reaches 180. If the table has been
+ * altered again by then, the reading is discarded, and a later poll takes a new one.
+ */
 import { isDeepStrictEqual } from 'node:util'
+import { assert } from '@naru/base'
 import type { TableProblem } from '@naru/connect-api'
 import { type LogState, type TableChange, type TableShape, takesSnapshots } from '@naru/relational'
 import type pg from 'pg'
@@ -25,28 +44,28 @@ const intervalsPerQuery = 20
 
 interface Reading {
   readonly facts: TableFacts
-  /** The tables whose rows have this name in events. */
+  /** The tables whose events carry this table's name: the table itself, or its partitions. */
   readonly listed: readonly ListedTable[]
 }
 
-/**
- * Follows the DDL that the log does not show, or shows only with a later change. The catalog is
- * ahead of the log. A reading is therefore applied once the log has passed it, and only if the
- * table still reads the same: it then describes the table at the log's position.
- */
+/** Watches the catalog for one run of a source task. */
 export class CatalogWatcher {
   readonly #context: SourceContext
   readonly #client: pg.Client
   readonly #log: LogState
-  /** The name in events of each table that has stored facts. */
+  /** By OID, the name that events use for each table with stored facts. */
   readonly #names = new Map<number, string>()
+  /** By table, the id of the last transaction that the log has shown to truncate it. */
   readonly #truncatedBy = new Map<string, number>()
   /** The permanent tables at the last reading, and whether they were captured under that name. */
   #seen: Map<number, { name: string; isCaptured: boolean }> | undefined
   /** The tables that became captured with rows that the log has not delivered. */
   readonly #arrived = new Set<string>()
+  /** The readings that wait for the source to reach `lsn`. A dropped table has undefined. */
   #pending: { lsn: bigint; tables: Map<string, Reading | undefined> } | undefined
-  /** The digest of a catalog that agreed with all stored facts. */
+  /**
+   * A hash of the catalog when it last agreed with all stored facts. Spares most polls a reading.
+   */
   #digest: string | undefined
   #dueMs = 0
   #unpublished: ReadonlyMap<string, TableProblem> = new Map()
@@ -61,7 +80,7 @@ export class CatalogWatcher {
     }
   }
 
-  /** Call this between batches. It may leave `needsCommit`. */
+  /** Call this between batches, and yield afterward, so that changed table versions are stored. */
   async poll(): Promise<void> {
     const { clock } = this.#context
     const { cursor, versions } = this.#log
@@ -73,17 +92,20 @@ export class CatalogWatcher {
       if (digest !== this.#digest || versions.unchecked.size > 0) await this.#read(digest)
     }
     if (this.#pending === undefined || lsnOf(cursor.position) < this.#pending.lsn) return
-    const { tables } = this.#pending
+    const { tables, lsn } = this.#pending
     this.#pending = undefined
-    await this.#apply(tables)
+    await this.#apply(tables, lsn)
   }
 
-  /** The reading then precedes the first chunk of a reload, which it might otherwise restart. */
+  /**
+   * Whether the log has shown a new version of a table. The catalog is then read at once, because a
+   * later reading could restart a reload that has already begun.
+   */
   get #isUrgent(): boolean {
     return this.#log.versions.unchecked.size > 0
   }
 
-  /** The facts to store with the first event of a table. Undefined if it has some. */
+  /** The facts to store with a table's first event, or undefined if it already has stored facts. */
   async firstFacts({ name, laterColumns }: Description): Promise<TableFacts | undefined> {
     const table = qualifiedName(name)
     if (this.#log.versions.factsOf(table)) return undefined
@@ -98,7 +120,11 @@ export class CatalogWatcher {
     return isAltered && laterColumns.length > 0 ? { ...facts, doubtful: laterColumns } : facts
   }
 
-  /** Notes what may be undone before the next reading: another name, or another partition. */
+  /**
+   * Records what a logged change reveals about its table: another name, or a new partition. Such
+   * DDL may be undone before the next reading. An OID of 0 matches no table, so storing it makes
+   * the next reading treat the table as replaced.
+   */
   onChange(relation: Relation, description: Description | undefined, part: number): void {
     const name = description && qualifiedName(description.name)
     const known = this.#names.get(relation.oid)
@@ -106,7 +132,7 @@ export class CatalogWatcher {
       this.#amend(known, (facts) => (facts.oid === relation.oid ? { ...facts, oid: 0 } : facts))
     }
     if (name === undefined) return
-    // Another table has the name, and may give it back.
+    // Another table has taken the name, and the original may have it again by the next reading.
     const oids = [0, description?.name.oid]
     this.#amend(name, (facts) => (oids.includes(facts.oid) ? facts : { ...facts, oid: 0 }))
     if (part === description?.name.oid) return
@@ -143,7 +169,7 @@ export class CatalogWatcher {
     for (const name of readings.keys()) await versions.load(name)
     const late = await this.#findLateArrivals([...readings].map(([name, it]) => [name, it.facts]))
     for (const [name, reading] of readings) {
-      // The evidence goes when the slot advances.
+      // Stored at once, because `findLateArrivals` sees only DDL in the unread part of the log.
       if (late.has(reading.facts.oid)) {
         versions.update(name, { facts: { ...reading.facts, hasEarlierRows: true } })
       }
@@ -160,9 +186,10 @@ export class CatalogWatcher {
     if (tables.size > 0) this.#pending = { lsn: await readWatermark(this.#client), tables }
   }
 
-  async #apply(tables: ReadonlyMap<string, Reading | undefined>): Promise<void> {
-    const { versions } = this.#log
-    // The log's own catalog must not learn of a version that the log has not reached.
+  async #apply(tables: ReadonlyMap<string, Reading | undefined>, lsn: bigint): Promise<void> {
+    const { cursor, versions } = this.#log
+    // A separate `Catalog`, because the reader's must not cache definitions that the log has yet to
+    // reach.
     const catalog = new Catalog(this.#context, this.#client)
     await catalog.listTables()
     const shapes = new Map<string, TableShape>()
@@ -171,8 +198,10 @@ export class CatalogWatcher {
       if (listed) shapes.set(name, (await catalog.describeListed(listed)).table.shape)
     }
     const readings = await this.#readAll(await catalog.listTables())
+    assert(lsnOf(cursor.position) >= lsn, `The log must reach ${lsn} before its reading is applied`)
     for (const [name, reading] of tables) {
-      // DDL between the queries of a reading pairs new facts with the old published columns.
+      // A reading takes several queries, and DDL between them makes it inconsistent. The whole
+      // reading is therefore compared, and not only its facts.
       if (!isDeepStrictEqual(reading, readings.get(name))) continue
       if (reading === undefined) {
         versions.update(name, { rows: 'dropped', facts: null })
@@ -197,6 +226,7 @@ export class CatalogWatcher {
     return findLateArrivals(this.#client, config, oids)
   }
 
+  /** Works out what has happened to a table's rows between its stored facts and a reading. */
   async #compare(name: string, { facts, listed }: Reading): Promise<TableChange> {
     const before = this.#log.versions.factsOf<TableFacts>(name)
     const hasArrived = this.#arrived.has(name) || before?.hasEarlierRows
@@ -219,7 +249,7 @@ export class CatalogWatcher {
     return hasArrived ? { ...arrival, ...forAllParts } : change
   }
 
-  /** Tools such as pg_partman create each partition as a table, and then attach it. */
+  /** Attaching an empty partition needs no reload. Tools such as pg_partman do that routinely. */
   async #isEmpty(oid: number): Promise<boolean> {
     const size = 'SELECT pg_relation_size($1::oid) = 0 AS "isEmpty"'
     return (await this.#client.query(size, [oid])).rows[0].isEmpty === true

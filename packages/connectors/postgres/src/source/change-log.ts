@@ -1,3 +1,26 @@
+/**
+ * Turns the messages of PostgreSQL's logical replication (pgoutput) into change records.
+ *
+ * The server sends each committed transaction as `begin`, its changes, and `commit`. A `relation`
+ * message describes a table before its first change. The reader tracks its place in a *cursor*,
+ * which the caller stores as the connector's offset whenever the reader yields. After a restart
+ * inside a transaction, the cursor is *repeating* until it has passed the delivered changes. DDL
+ * gives a table a new *version*, which the reader has stored, by yielding, before a record uses it.
+ *
+ * The log does not always have what a copy of the table needs. It omits large (TOAST) values that
+ * an update has not changed, although a row that moves to a new key needs them. And with a
+ * deferrable primary key, two rows can share a key until the commit. In both cases the reader
+ * *reselects* the row: it queries the table for it.
+ *
+ * Invariant: the cursor counts a change in the same step that produces its records, after any query
+ * or yield for it, and a change that was counted before a restart produces no records again.
+ *
+ * For example, `SET id = id + 1` on the rows 1 and 2 logs a move from 1 to 2, and then one from 2
+ * to 3. A move becomes a delete and an insert, so the second would delete the new row 2 from a
+ * copy. The reader notices that the transaction has written key 2, reselects it, and inserts it
+ * again. If the task crashes during that query, the offset has not passed the second move.
+ */
+import { assert } from '@naru/base'
 import type { ConnectRecord } from '@naru/connect-api'
 import type { EventSource, LogState, Row } from '@naru/relational'
 import type pg from 'pg'
@@ -24,7 +47,7 @@ interface LoggedTable {
   readonly description: Description | undefined
   /** The table that has the rows: a partition, if `relation` is published as its root. */
   part: number
-  /** Whether the table's state reflects this description. */
+  /** Whether the table's version has been brought up to date with this description. */
   isAdopted: boolean
 }
 
@@ -32,7 +55,7 @@ interface LoggedTable {
 const maxReselectedRows = 64
 const maxWrittenKeys = 100_000
 
-/** Turns pgoutput's messages into change events, and advances the cursor. */
+/** Reads the replication stream for one run of a source task. */
 export class ChangeReader {
   readonly #context: SourceContext
   readonly #stream: ReplicationStream
@@ -46,9 +69,14 @@ export class ChangeReader {
   #xid = 0
   #previousEnd = 'null'
   #lastRelation: number | undefined
-  /** The deferrable keys that the transaction has written. Undefined if they are not all known. */
+  /**
+   * The deferrable keys that the transaction has written. Undefined after a restart inside it, or
+   * if there are too many. Every key that a row leaves is then reselected.
+   */
   #writtenKeys: Set<string> | undefined
-  /** The rows for the next messages. Without `rows`, they cannot be read. */
+  /**
+   * The result of the last `#reselect`, and the messages that it covers. No `rows` if it failed.
+   */
   #reselected: { messages: Set<RowMessage>; rows: Reselected | undefined } | undefined
 
   constructor(
@@ -90,7 +118,8 @@ export class ChangeReader {
             await this.#reselect(description, messages, at)
             yield flush()
           }
-          cursor.admit()
+          const isNew = cursor.admit()
+          assert(isNew, 'A change that was delivered before a restart must not be emitted again')
           this.#emit(description, message, change, wanted)
         } else if (message.kind === 'truncate') {
           const truncated = cursor.isRepeating ? [] : await this.#truncate(message.oids)
@@ -129,13 +158,15 @@ export class ChangeReader {
       transactions.end(this.#records)
       this.#previousEnd = `"${message.endLsn}"`
     } else if (!cursor.isInTransaction && message.lsn > lsnOf(cursor.position)) {
-      // A keepalive releases the WAL of other tables while the captured ones are idle.
+      // A keepalive advances the offset while the captured tables are idle. The server would
+      // otherwise have to retain all the log that other tables write.
       cursor.advance({ lsn: message.lsn })
     }
   }
 
   async #onRelation(relation: Relation): Promise<void> {
-    // A partition that is published as its root is described right after that.
+    // If a partition's changes are published under its root table, the server describes the root
+    // and then the partition. Only this order reveals which partition the next rows belong to.
     const root = this.#tables.get(this.#lastRelation ?? 0)
     if (root?.description?.isPartitioned) root.part = relation.oid
     this.#lastRelation = relation.oid
@@ -157,6 +188,7 @@ export class ChangeReader {
     return this.#tables.get(oid)?.description
   }
 
+  /** Whether the log has reached a transaction from which the description may be out of date. */
   #isExpired({ description }: LoggedTable): boolean {
     const expiry = description?.expiryXid
     return expiry !== undefined && compareXids(this.#xid, expiry) >= 0
@@ -169,7 +201,7 @@ export class ChangeReader {
     )
   }
 
-  /** Brings the table's state up to a change of it. */
+  /** Brings a table's description and version up to date, before a change of it is emitted. */
   async #adopt(stale: LoggedTable): Promise<void> {
     const logged = this.#isExpired(stale) ? await this.#describe(stale.relation, stale.part) : stale
     const { relation, description, part } = logged
@@ -194,14 +226,18 @@ export class ChangeReader {
     }
     this.#lastRelation = undefined
     return [...byName].flatMap(([name, { description, isWhole }]) => {
-      // An event for some partitions would stand for the rows of the others too.
+      // A truncate event clears the whole copy. If only some partitions were truncated, there is no
+      // event, and `removed` makes the source read the table again.
       this.#log.versions.update(name, { rows: isWhole ? 'truncated' : 'removed' })
       this.#watcher.onTruncate(name, this.#xid)
       return isWhole ? description : []
     })
   }
 
-  /** Undefined if the log has all that the change needs. */
+  /**
+   * The rows to reselect for a change, or undefined if there are none. `incomplete` lacks TOAST
+   * values, and `shared` has left a key that another row may still have.
+   */
   #wantedRows(description: Description, { op, oid }: RowMessage, change: RowChange) {
     const incomplete = incompleteRow(description, op, change)
     const departing = departingRow(description, change)
@@ -234,7 +270,7 @@ export class ChangeReader {
     const found = isVisible ? await reselect(this.#client, description, relation, rows) : undefined
     this.#reselected = { messages, rows: found }
     if (found !== undefined) return
-    // A reload brings the rows that the events will lack.
+    // The rows cannot be read now, so the events will lack values. A reload of the table follows.
     this.#log.versions.update(description.table.name, { rows: 'incomplete' })
     this.#log.versions.stamp(description.table)
   }

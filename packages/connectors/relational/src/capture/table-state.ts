@@ -1,5 +1,27 @@
-/** Decides what a change of a table means for its version. See TABLE-VERSIONS.md. */
+/**
+ * Decides what a source connector must do when a table changes as a whole, as by DDL or TRUNCATE.
+ *
+ * A table's events are spread over partitions, so no single event can announce such a change in
+ * order. Instead, every event carries the table's *version*, along with the versions at which the
+ * table was last cleared, rewritten and so on (see `Versions`). If rows have changed without
+ * events, the source also begins a *load*, or reload, in which it sends every row again. A version
+ * is the time in milliseconds, or the previous version plus one if that is higher.
+ *
+ * Invariant: the other numbers change only together with a higher version. Sinks look at them only
+ * when the version rises, so they would miss any other change.
+ *
+ * For example, a table is at version 100:
+ *
+ * - At 200, a column is added with a known default. Sinks can fill that in themselves, so only
+ *   `version` becomes 200, and one row is due to announce it.
+ * - At 300, a column changes from integer to text. `version`, `rewritten` and `reloaded` become
+ *   300, and all rows are due.
+ * - At 400, that load ends. `version` becomes 400, and `loaded` becomes 300.
+ *
+ * See TABLE-VERSIONS.md.
+ */
 import { isDeepStrictEqual } from 'node:util'
+import { assert } from '@naru/base'
 import type { TableProblem } from '@naru/connect-api'
 import type { Progress } from '../incremental/snapshot-queue.ts'
 import type { Reread } from './reread.ts'
@@ -11,7 +33,10 @@ export interface ShapeColumn {
   readonly type: string
   /** The value of the rows that are older than the column, as JSON. Undefined if it is unknown. */
   readonly initial?: string | undefined
-  /** The rest of a key column's schema (`key-schema.ts`). A stored shape keeps the first. */
+  /**
+   * The rest of a key column's schema (`key-schema.ts`). A stored shape keeps the first value,
+   * because a different key schema could move the keys to other partitions.
+   */
   readonly keyTraits?: string | undefined
 }
 
@@ -22,7 +47,7 @@ export interface TableShape {
   readonly key: readonly string[] | undefined
   /** Differs from `key` if the config overrides that. */
   readonly primaryKey: readonly string[]
-  /** The columns that events lack. In a stored shape, also all that they have lost. */
+  /** The columns that events lack. A stored shape also lists the columns that they once had. */
   readonly omitted: readonly string[]
   /** Whether an incremental snapshot can read the table. */
   readonly isReadable: boolean
@@ -33,11 +58,11 @@ export interface TableShape {
 /** What the source still has to send for a change. */
 export interface Due {
   readonly version: number
-  /** One row announces a version that may get no other record. */
+  /** `all` is a load. `one` sends a single row, so that sinks see an idle table's new version. */
   readonly rows: 'all' | 'one'
   /** With `one`, whether a record is sent even if the table is empty or has other records. */
   readonly isRequired?: boolean
-  /** Default: `repeat`. */
+  /** Whether consumers may have received the rows before. Default: `repeat`. */
   readonly reread?: Reread
   /** The partitions whose rows are `new`, whatever `reread` says of the others. */
   readonly newParts?: readonly string[]
@@ -89,8 +114,25 @@ export interface Policy {
   readonly mayReload: boolean
 }
 
-/** A table without a `previous` state has had no records. */
+/** Returns the state after a change. `previous` is undefined if the table has had no records. */
 export function nextState(
+  table: string,
+  previous: TableState | undefined,
+  change: TableChange,
+  policy: Policy,
+): TableState {
+  const state = applyChange(table, previous, change, policy)
+  // An operator can store anything in an offset, including a version that cannot be incremented.
+  if (previous === undefined || !Number.isSafeInteger(previous.version)) return state
+  const names = Object.keys(noVersions) as (keyof Versions)[]
+  assert(
+    state.version > previous.version || names.every((it) => Object.is(state[it], previous[it])),
+    `A change of ${table} must raise its version above ${previous.version}`,
+  )
+  return state
+}
+
+function applyChange(
   table: string,
   previous: TableState | undefined,
   change: TableChange,
@@ -99,6 +141,7 @@ export function nextState(
   const old: TableState = previous ?? { table, ...noVersions }
   const version = Math.max(old.version + 1, Math.floor(nowMs))
   if (change.rows === 'dropped') return { ...old, due: undefined, isDropped: true }
+  // A table that returns after a drop, or whose problem is fixed, has had no events meanwhile.
   const isBack = old.isDropped && change.rows !== 'truncated' && change.rows !== 'recreated'
   const isCorrected = old.shape?.problem && change.shape && !change.shape.problem
   const rows = (isBack || isCorrected) && change.rows !== 'snapshot' ? 'replaced' : change.rows
@@ -113,6 +156,7 @@ export function nextState(
   const rewritten = (change.rewritten ?? []).filter((name) =>
     [before, shape].some((each) => each?.columns.some((column) => column.name === name)),
   )
+  // A copy may have rows that the load will not overwrite, and must delete them at its end.
   const isReplaced =
     rows === 'replaced' ||
     rows === 'recreated' ||
@@ -131,7 +175,7 @@ export function nextState(
   if (needsReload && canReload) {
     const mayHaveCopy = previous !== undefined || rows === 'snapshot' || rows === 'requested'
     const replaced = isReplaced && mayClear && mayHaveCopy ? version : old.replaced
-    // An unfinished reload still owes its rows.
+    // This load takes the place of an unfinished one, whose new rows may not have been sent yet.
     const owed = old.due?.reread
     const isNew =
       previous === undefined ||
@@ -146,6 +190,7 @@ export function nextState(
     return { ...state, version, replaced, rewritten: version, reloaded: version, due }
   }
   if (previous === undefined) return { ...state, version }
+  // No load is possible. A `rewritten` above `reloaded` shows sinks that their rows are stale.
   if (needsReload) return { ...state, version, rewritten: version, due: undefined }
   const one = canReload ? ({ version, rows: 'one' } as const) : undefined
   return difference === 'none' ? state : { ...state, version, due: old.due ?? one }
@@ -159,7 +204,10 @@ export function afterLoad(state: TableState, nowMs: number): TableState {
   return { ...state, version, loaded: state.reloaded, due }
 }
 
-/** Returns the most that the rows of a copy need in order to go from one shape to the other. */
+/**
+ * Returns the most serious difference between two shapes. With `columns`, a sink can alter its copy
+ * by itself. With `values`, it needs all rows again. With `key`, it must also delete the old rows.
+ */
 export function compareShapes(
   before: TableShape,
   after: TableShape,
@@ -171,7 +219,7 @@ export function compareShapes(
   const hasKeys = before.key !== undefined && after.key !== undefined
   if (hasKeys && !isDeepStrictEqual(keyOf(before, old), keyOf(after, current))) return 'key'
   if (isDeepStrictEqual(old, current)) return 'none'
-  // A column that appears while another disappears may be the same one.
+  // A column that appears while another disappears may have been renamed, and so have any values.
   const hasLost = before.columns.some(({ name }) => !current.has(name))
   const isKnown = ({ name, type, initial }: ShapeColumn) => {
     const oldType = old.get(name)
@@ -192,7 +240,10 @@ function holds(type: string, narrower: string): boolean {
   )
 }
 
-/** Keeps what an added column started with, which the catalog forgets and a sink may need late. */
+/**
+ * Returns the new shape, with the initial values that were stored for added columns. The catalog
+ * forgets those when a default changes, but a sink that lags still needs them for its older rows.
+ */
 function mergeShapes(before: TableShape | undefined, after: TableShape): TableShape {
   const columns = after.columns.map(({ name, type, initial, keyTraits }) => {
     const old = before?.columns.find((column) => column.name === name)
