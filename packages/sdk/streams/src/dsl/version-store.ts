@@ -1,4 +1,25 @@
-/** What a join by event time keeps of its table (docs/internals/WATERMARKS.md). */
+/**
+ * Lets a join look up a table as it was at the timestamp of each stream record.
+ *
+ * The table may have been read far ahead of the stream, so the join keeps the earlier *versions* of
+ * its rows in a `VersionedStore`, for a retention period. This file decides when versions expire,
+ * and detects the cases in which the join cannot be right. Each is reported as a late record:
+ *
+ * - `historyExpired`: the stream record needs a version that is no longer kept.
+ * - `versionUnknown`: the table is *computed*, as by an aggregate, and received its input out of
+ *   order, so it never had the right value for that time.
+ * - `alreadyJoined`: a version arrives after a stream record that may have needed it.
+ *
+ * Invariant: after a lookup, the time remembered for its key is at least the time of that lookup. A
+ * version that could have changed the result is therefore reported when it arrives.
+ *
+ * For example, a price is 5 at time 10, and 7 at time 40. An order at 30 joins the price 5,
+ * although the table already has 7. If a price for time 20 arrives next, it is stored for later
+ * orders, and reported as `alreadyJoined`. A price for time 35 is not reported.
+ *
+ * See docs/internals/WATERMARKS.md.
+ */
+import { assert } from '@naru/base'
 import type { NodeContext } from '../processor/node-context.ts'
 import type { NodeTime } from '../processor/node-time.ts'
 import type { LateRecord } from '../processor/ports.ts'
@@ -20,9 +41,12 @@ import {
 export const defaultHistoryRetentionMs = 86_400_000
 const keysPerGeneration = 1 << 14
 
-/** The latest time as of which each key was looked up. Without a write, it is an upper bound. */
+/**
+ * The latest event time as of which each key was looked up. To bound memory, only two generations
+ * of keys are kept. The others share one upper bound, which can cause a needless report.
+ */
 class RecentLookups {
-  /** Stands for the keys that have been forgotten. */
+  /** The time that is assumed for the keys that have been forgotten. */
   floor = -1
   #current = new Map<Binary, number>()
   #previous = new Map<Binary, number>()
@@ -53,7 +77,7 @@ interface Versions {
 export class TaskVersionStore {
   /** Set if the lookups since `seek` needed a version that the version store lacks. */
   lateReason: LateRecord['reason']
-  /** Whether they found a key whose versions are all later. */
+  /** Whether a lookup since `seek` found a key whose versions are all later than the record. */
   isBeforeFirstVersion = false
   readonly #name: string
   readonly #retentionMs: number
@@ -75,10 +99,14 @@ export class TaskVersionStore {
     this.#activeAt = task.options.clock.monotonic()
   }
 
-  /** Measured from the stream, so that it does not matter how far ahead the table is. */
+  /**
+   * The time before which versions may expire. The retention counts back from the stream's time, so
+   * a table that is far ahead does not expire the versions that the stream still needs.
+   */
   get #horizon(): number {
     const { time = Infinity, delayMs = 0 } = this.#node ?? {}
-    // After a later record, an unordered stream can still deliver any that its writers have.
+    // An unordered stream can still deliver records before the latest one that was joined, so the
+    // join's own event time limits the horizon too.
     const reached = Math.min(this.#joinedBefore.time - 1, time)
     return reached - delayMs - this.#retentionMs
   }
@@ -89,8 +117,8 @@ export class TaskVersionStore {
     const isNew = this.#joinedBefore.time < 0
     const joinedBefore = this.#joinedBefore.advance(0)
     const { committed = [], clock } = this.#task.options
-    // A task that has run without this version store has lost the versions that were replaced until
-    // now.
+    // If the task has run before without keeping versions, those up to its committed time are
+    // missing, and the horizon must start there.
     const times = committed.map(({ metadata }) => partitionTimeOf(metadata))
     const start = Math.min(Math.max(0, ...times), this.#task.futureLimit.latestTime)
     for (const { store, lookups } of this.#versions.values()) {
@@ -122,6 +150,7 @@ export class TaskVersionStore {
     return versions
   }
 
+  /** Returns the key's row as of the last `seek`. Sets `lateReason` if that row is not known. */
   lookUp({ table, store, lookups }: Versions, key: unknown, isComputed: boolean) {
     const [id, time, horizon] = [table.idOf(key), this.#time, this.#horizon]
     store.expire(horizon, time)
@@ -137,10 +166,12 @@ export class TaskVersionStore {
       return null
     }
     lookups.add(id, time, this.#joinedBefore.time - 1)
+    assert(lookups.latest(id) >= time, 'A lookup must be remembered, to detect late versions')
     this.isBeforeFirstVersion ||= row === null && store.startsAfter(id, time)
     return row
   }
 
+  /** Saves the version that a write to the table has replaced, and expires a few old versions. */
   onWrite({ store, lookups }: Versions, id: Binary, replaced: Replaced, timestamp: number): void {
     const { lateRecords, options } = this.#task
     store.onWrite(id, replaced, timestamp)
@@ -153,13 +184,15 @@ export class TaskVersionStore {
   }
 
   /**
-   * Makes an update of a computed table replace the later versions. It includes their rows, and
-   * they lack its own, so no version is exact until the last of them.
+   * Handles an out-of-order update of a computed table. Say that a count gets rows at the times 10,
+   * 30 and then 20, which yields the versions 1, 2 and 3. The version at 30 lacks a row, so it is
+   * discarded. The version at 20 includes the row of 30, so the span from 20 to 30 is unknown.
    */
   supersede({ table, store }: Versions, id: Binary, replaced: Replaced, timestamp: number): void {
     const times = store.discardAfter(id, timestamp, false)
-    // A row from a fast clock counts from the next update, or its key would be unknown until its
-    // timestamp. That does not hold if it hides the rows after it, as it does in a latest row.
+    // A version that is ahead of the wall clock does not extend the span, or one wrong clock would
+    // make the key unknown far into the future. The exception is an update that leaves the value
+    // unchanged: the future row may be hiding it, as in a table of the latest row for each key.
     const { futureLimit } = this.#task
     const hasMovedOn = !futureLimit.isEarly(timestamp) && table.raw.entry(id).data !== replaced.data
     const end = times.find((time) => !(hasMovedOn && futureLimit.isEarly(time)))
@@ -195,7 +228,8 @@ export class JoinVersionStore implements VersionStore {
     if (known !== undefined) return known
     const count = this.writers.push(writer)
     const store = binaryStore(`${this.#name}-history${count > 1 ? `-${count}` : ''}`, table)
-    // Stores are logged in reverse, so a crash cannot keep a write but lose what it has replaced.
+    // Changelogs are written in the reverse order of their stores. The replaced version is thus
+    // logged before the table's new row, and a crash cannot keep the row but lose the version.
     this.#graph.topology.connectStore(writer, store)
     const open = (context: NodeContext) => {
       const versionStore = this.open(context)
@@ -208,15 +242,17 @@ export class JoinVersionStore implements VersionStore {
         ? node.isComputed
         : storesOf(node).length > 0 && !this.#graph.upsertNodes.has(node.name),
     )
-    // A tombstone has no value to extract a time from, and has that of its record. In a table
-    // that is out of order, it would hide the row that is inserted after it.
+    // If event time comes from a field of the value, a deletion (tombstone) has none, and uses the
+    // timestamp of its record. That is only an estimate, so the order of writes takes precedence: a
+    // row that is written after a tombstone discards it, even if the row's time is earlier.
     const estimatesDeletions = upstream.some(
       (it) => it.kind === 'source' && (it.timestampExtractor || it.estimatesDeletions),
     )
     observers.push((context) => {
       const [versionStore, versions] = open(context)
       return (id, replaced, timestamp) => {
-        // A row with a fast clock would otherwise return after its tombstone, and stay.
+        // Likewise, a deleted row is not saved if its time is after the tombstone's. It would be
+        // the newest version, and so would come back for good.
         const isVoid =
           estimatesDeletions &&
           !isComputed &&
