@@ -1,4 +1,23 @@
+/**
+ * Keeps an Iceberg table equal to a source table, with one row for each key.
+ *
+ * An Iceberg commit is expensive, so the writer buffers change events, and commits their net effect
+ * together with their offsets. Each event is *shaped*, or converted to the table's columns, when it
+ * arrives, so that an invalid record fails alone. Some events first need a *transition*: a change
+ * of the whole table, such as a new column or a truncation, which is committed at once. Other tasks
+ * write to the same table and make transitions too, so the writer's *view* of the table can become
+ * stale while events are buffered. A commit then shapes those events again.
+ *
+ * Invariant: a commit has the effect of exactly the buffered events, whose offsets it stores. No
+ * event may be added while it runs, because the whole buffer is discarded afterward.
+ *
+ * For example, a task buffers two updates of key 7, at offsets 40 and 41. Another task then drops
+ * the column `fax`. Before it commits, the first task refreshes the table's metadata, and shapes
+ * both events without `fax`. It commits the second update and the offset 42. If the response is
+ * lost, the next attempt finds 42 in the table, and writes nothing.
+ */
 import { hash } from 'node:crypto'
+import { assert } from '@naru/base'
 import { ConnectError, DataError, RetriableError, type SinkRecord } from '@naru/connect-api'
 import type { DataSchema } from '@naru/data'
 import { endingLoad } from '@naru/relational'
@@ -32,15 +51,15 @@ import { type EndingLoad, TableWriter, type WriterContext } from './table-writer
 
 /** What the writer derives from one state of the table. */
 interface View {
-  /** Equal for metadata that yields the same view. */
+  /** A hash of the metadata that the view depends on. Stored offsets do not affect it. */
   readonly id: string
   readonly shaper: RowShaper
   readonly eventOptions: EventOptions
-  /** The kinds of events that need no transition, by their schemas. */
+  /** By row schema, the kinds of events (see `#kindOf`) that are known to need no transition. */
   readonly ready: WeakMap<DataSchema | typeof schemaless, Set<string>>
 }
 
-/** The event stays, because another task may change the table's version before the commit. */
+/** An event and its shaped form in `view`. The event is kept in case it must be shaped again. */
 interface Buffered {
   readonly event: RowEvent
   change: Change
@@ -50,7 +69,7 @@ interface Buffered {
 const schemaless = {}
 const bytesPerEvent = 512
 
-/** Keeps one row for each key. The changes are held in memory until they are committed. */
+/** The writer of one task for one table. */
 export class CopyWriter extends TableWriter {
   readonly #delta: DeltaContext
   #view: View
@@ -67,6 +86,7 @@ export class CopyWriter extends TableWriter {
     this.#view = this.#viewOf(this.#metadata)
   }
 
+  /** The *loads*, in which a source sends all rows again, that are sent but not yet completed. */
   override get endingLoads(): readonly EndingLoad[] {
     const { metadata } = this.table
     if (this.#ending?.metadata !== metadata) {
@@ -100,6 +120,7 @@ export class CopyWriter extends TableWriter {
     try {
       change = this.#view.shaper.shape(event, meter)
     } catch (error) {
+      // The value may need a new or wider column. If it still fails after that, it is invalid.
       if (!(error instanceof DataError)) throw error
       await this.#follow(event, batch)
       change = this.#view.shaper.shape(event, meter)
@@ -116,6 +137,7 @@ export class CopyWriter extends TableWriter {
   protected async commitRecords(ranges: readonly OffsetRange[]): Promise<void> {
     const { table } = this
     const delta = new RowDelta(this.#delta)
+    const eventCount = this.#buffer.length
     let net: { view: View; changes: NetChanges } | undefined
     await table.update(async () => {
       const metadata = this.#metadata
@@ -133,6 +155,7 @@ export class CopyWriter extends TableWriter {
       const content = { ...net, shaper: view.shaper, backfills: [], properties, change, finish }
       return delta.attempt(metadata, content, view.id).catch(asFailure)
     })
+    assert(this.#buffer.length <= eventCount, 'An event must not be buffered during a commit')
     this.#release()
   }
 
@@ -149,7 +172,9 @@ export class CopyWriter extends TableWriter {
     for (const buffered of this.#buffer) {
       const { event } = buffered
       if (buffered.view !== view) {
-        // The restart repeats a transition that the catalog has lost, or reports the record.
+        // The event fitted when it was buffered. If it no longer does, the error restarts the task,
+        // which reads the record again. `prepare` then makes the transition that the table now
+        // lacks, or reports the record as invalid. Neither is possible in the middle of a commit.
         const changed = (cause?: unknown) =>
           new RetriableError(`Another writer has changed the columns of ${name}`, { cause })
         if (!this.#isReady(event) && this.#plan(event) !== undefined) throw changed()
@@ -174,11 +199,13 @@ export class CopyWriter extends TableWriter {
     this.#markReady(event)
   }
 
+  /** Commits the result of `plan`, until `plan` finds nothing left to change. */
   async #transit(plan: () => Transition | undefined, event?: RowEvent): Promise<void> {
     let delta = new RowDelta(this.#delta)
-    // Whatever the outcome of a commit, the next attempt finds out whether the change is there.
+    // A commit can succeed although its response is lost, so each attempt plans from the table.
     await this.table.update(async (metadata) => {
-      // A snapshot that is in the table must keep its files, even if another one is needed.
+      // If the last attempt did succeed, its files belong to the table. A new delta keeps `abandon`
+      // from deleting them.
       if (delta.writer.isIn(metadata)) delta = new RowDelta(this.#delta)
       const transition = plan()
       if (transition === undefined) await delta.writer.abandon()
@@ -187,11 +214,15 @@ export class CopyWriter extends TableWriter {
     })
   }
 
-  /** The table as of its last refresh, or its draft. */
+  /**
+   * The table as of its last refresh. During some loads, this is its *draft* instead: a branch that
+   * receives the writes, so that readers keep the old rows until the load is complete.
+   */
   get #metadata(): TableMetadata {
     return withDraft(this.table.metadata, this.#delta.branch)
   }
 
+  /** Returns a function that directs a commit to the draft, if there is one. */
   #redirection({ draft }: CopyState): (change: TableChange) => TableChange {
     const { metadata } = this.table
     return (change) => redirect(metadata, this.#delta.branch, draft, change)
@@ -203,7 +234,8 @@ export class CopyWriter extends TableWriter {
     const schema = evolution?.schema ?? currentSchema(metadata)
     const definition = { schema, spec: defaultSpec(metadata), properties: metadata.properties }
     const shaper = new RowShaper(new Layout(definition, this.context.config), state)
-    // An invalid record must not leave columns behind, unless its version vouches for them.
+    // Shaping throws for an invalid record, before that record can add columns. A record with a
+    // table version needs no such check, because its columns are those of the source table.
     if (event && event.version === undefined) shaper.shape(event, { bytes: 0 })
     const properties = { [stateProperty(this.#delta.branch)]: JSON.stringify(state) }
     const change = evolution?.change ?? { requirements: schemaRequirements(metadata), updates: [] }
@@ -227,7 +259,10 @@ export class CopyWriter extends TableWriter {
     return planTransition(this.#metadata, event, options)
   }
 
-  /** Without a version, only the order of a single partition says which rows are older. */
+  /**
+   * Rejects a truncation without a table version, unless its topic has one partition. With more,
+   * the sink cannot know which records of the other partitions came before the truncation.
+   */
   async #checkTruncation(event: RowEvent): Promise<void> {
     if (this.#view.shaper.shape(event, { bytes: 0 }).op === 'none') return
     this.#checkSoleSource(event)
@@ -299,7 +334,10 @@ export class CopyWriter extends TableWriter {
   }
 }
 
-/** A row of the table is at fault, and skipping the current record would not help. */
+/**
+ * Makes an error in a commit fail the task. A `DataError` would let the error policy skip the
+ * current record, which does not help when a row that is already in the table is at fault.
+ */
 function asFailure(error: unknown): never {
   throw error instanceof DataError ? new ConnectError(error.message, { cause: error }) : error
 }

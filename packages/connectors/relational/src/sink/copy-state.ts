@@ -1,5 +1,23 @@
-/** Adds the columns and the key of a SQL table to the decisions of `copy/protocol.ts`. */
+/**
+ * Decides how a sink's *copy*, a SQL table, follows the DDL and truncations of its source table.
+ *
+ * Each record carries the *version* of its source table, which rises with every table-wide change.
+ * Partitions are read at different speeds, so a sink receives old and new versions in any order. It
+ * therefore stores a *state* with the copy: the highest version applied, and the key and columns at
+ * that version. For each record, the sink asks `isReady`. If not, `transition` plans the change of
+ * the table. Then `admit` decides what to write. What a version means for the rows, including a
+ * *load*, in which the source sends all rows again, is decided in `copy/protocol.ts`.
+ *
+ * Invariant: a transition makes the copy ready for the record that caused it. A table-wide change
+ * is therefore applied once, however many tasks see it, and however often the record is retried.
+ *
+ * For example, a copy has the columns `id`, `name` and `fax` at version 100. Partition 0 delivers a
+ * record of version 200 without `fax`, and the transition drops that column. Partition 1 then
+ * delivers a record of version 100. `admit` removes its `fax`, which would otherwise bring the
+ * column back. If version 200 had been a truncation, `admit` would omit that record entirely.
+ */
 import { isDeepStrictEqual } from 'node:util'
+import { assert } from '@naru/base'
 import { ConnectError, type SinkRecord } from '@naru/connect-api'
 import { lacksRows, noVersions, sourceNameOf, type Versions } from '../capture/table-version.ts'
 import {
@@ -21,7 +39,7 @@ export interface SourceField {
   readonly semantic?: string
 }
 
-/** The fields at the highest version whose records have shown them. */
+/** The fields of a key or a row, and the version of the records that they were taken from. */
 interface Fields {
   readonly version: number
   readonly fields: readonly SourceField[]
@@ -32,12 +50,12 @@ interface Fields {
  * own, because a tombstone has no columns.
  */
 export interface CopyState extends CopyVersions {
-  /** A result of `sourceNameOf`. */
+  /** The source table, as `PREFIX:TABLE`. Empty for records without a version. */
   readonly table: string
   readonly topic: string
   readonly key: Fields
   readonly columns: Fields
-  /** Whether the copy has rows from before its first state, which any table may have written. */
+  /** Whether the copy had rows before the sink stored a state. Their origin is unknown. */
   readonly hasEarlierRows?: true | undefined
 }
 
@@ -50,14 +68,18 @@ interface Facts {
 
 export interface Transition extends Pick<Step, 'clears' | 'resetsSeen'> {
   readonly state: CopyState
-  /** Whether the copy has values that a load is about to replace, and none of that load's. */
+  /** Whether a load is about to overwrite the copy's rows, and has written none of them yet. */
   readonly replacesValues: boolean
   readonly dropped: readonly string[]
-  /** The fields that the source has lost, and that only other source tables keep in the copy. */
+  /**
+   * The fields that this source table has lost, but whose columns other source tables still use.
+   */
   readonly released: readonly string[]
   /** The fields with another type, or that enter or leave the key. The source sends them again. */
   readonly retyped: readonly string[]
-  /** Set if the key has changed. `isEmpty` if no row with the old one is to stay. */
+  /**
+   * Set if the key has changed. `isEmpty` means that all rows with the old key are to be deleted.
+   */
   readonly oldKey?: { readonly names: readonly string[]; readonly isEmpty: boolean } | undefined
   /** Whether other source tables or topics write to the table. */
   readonly isShared: boolean
@@ -80,7 +102,7 @@ export function stateOf<State extends CopyState>(
   return states.find((state) => state.topic === origin.originalTopic && state.table === table)
 }
 
-/** Like `stateOf`, but takes a record without a version for one of its topic's only source. */
+/** Like `stateOf`, but a record without a version belongs to its topic's only source table. */
 export function governingState<State extends CopyState>(
   states: readonly State[],
   origin: Origin,
@@ -102,9 +124,11 @@ export function namesOf(state: CopyState): ReadonlySet<string> {
   return names
 }
 
+/** Whether a truncation or a load that the copy has already seen makes the change obsolete. */
 function isOvertaken(state: CopyState, version: number, change: RowChange, policy: Policy) {
   if (version >= state.version) return false
-  // ExtractNewRecordState can rewrite a delete as a row, which no reload sends again.
+  // The transform ExtractNewRecordState can turn a delete into a row with `__deleted`. That still
+  // counts as a delete here, because a load would not send the row again.
   const isDelete =
     change.op !== 'write' ||
     change.cells.some(({ name, value }) => name === '__deleted' && value === 'true')
@@ -125,7 +149,7 @@ export function isReady(
   if (!policy.keepsCopies || isOvertaken(state, version, change, policy)) return true
   if (change.key.length > 0 && version > state.key.version) return false
   if (change.fields === undefined || version < state.columns.version) return true
-  // Within a version, only another config adds fields.
+  // Fields can appear without a new version, if the config of a connector or transform changes.
   const names = namesOf(state)
   return version === state.columns.version && change.fields.every(({ name }) => names.has(name))
 }
@@ -141,8 +165,9 @@ export function admit(
   policy: Policy,
 ): RowChange | string {
   const state = governingState(states, origin, change)
-  // A version is at least its time. That places the records from before the source had versions,
-  // and never omits those of a source that has replaced it.
+  // Versions are based on the clock, so a record without one uses its timestamp. A record from
+  // before the source had versions then counts as old. A record of another connector that has since
+  // replaced the source counts as new, and is never omitted.
   const timestamp = origin.timestamp ?? -1
   const version = change.version?.version ?? (timestamp < 0 ? Infinity : timestamp)
   if (state !== undefined && isOvertaken(state, version, change, policy)) {
@@ -210,6 +235,10 @@ export function transition(
     key: follow(old.key, key, event.version, cleared),
     columns: follow(old.columns, columns, event.version, refilled),
   }
+  assert(
+    isReady([state], origin, change, policy),
+    `A transition must make the copy ready for version ${event.version} of ${table}`,
+  )
   const names = old.key.fields.map(({ name }) => name)
   const hasNewKey = names.length > 0 && !haveSameNames(old.key.fields, state.key.fields)
   const oldKey = hasNewKey ? { names, isEmpty: cleared > old.key.version } : undefined
@@ -229,6 +258,7 @@ export function neededNames(
   return [...namesOf(state), ...(state.deferred?.dropped ?? [])]
 }
 
+/** Divides the fields that the source table has lost by whether their columns can be dropped. */
 function lostFields(old: CopyState, state: CopyState, others: readonly CopyState[]) {
   // A writer without versions may use any column.
   if (others.some(({ table }) => table === '')) return { dropped: [], released: [] }
@@ -238,7 +268,10 @@ function lostFields(old: CopyState, state: CopyState, others: readonly CopyState
   return { dropped: lost.filter((name) => !isNeeded(name)), released: lost.filter(isNeeded) }
 }
 
-/** What `event` does to the rows. `isDated` if those of its source table are known to be older. */
+/**
+ * Decides what the versions in `event` do to the copy's rows. `isDated` means that the rows from
+ * this source table are known to be older than the event, so that a truncation may delete them.
+ */
 export function stepTo(
   states: readonly CopyState[],
   old: CopyState,
@@ -266,8 +299,9 @@ export function columnOf({ key, columns }: CopyState, name: string) {
 }
 
 /**
- * A field takes another type only if its values are sent again after `refilled`, because a cast
- * could change them. Until then, a column widens when a value needs it.
+ * Updates the stored fields with those `shown` by a record of `version`. `refilled` is the last
+ * version that emptied or reloaded the table. A field takes a new type only if that happened after
+ * the stored fields, because casting the existing values could change them.
  */
 function follow(
   old: Fields,
@@ -285,7 +319,7 @@ function follow(
   return { version, fields: [...fields.values()] }
 }
 
-/** As it would be read back, without undefined properties. */
+/** The round trip through JSON drops undefined properties, so the field equals its stored form. */
 function sourceFieldOf({ name, schema }: RecordField): SourceField {
   const type = schema && sqlType(schema)
   const semantic = type?.kind === 'string' ? schema?.name : undefined
@@ -306,7 +340,10 @@ function haveSameNames(a: readonly SourceField[], b: readonly SourceField[]): bo
   return a.length === b.length && a.every(({ name }) => b.some((field) => field.name === name))
 }
 
-/** The records of a topic without a version are taken for earlier ones of the same source table. */
+/**
+ * The states of the other source tables that write to the copy. Records without a version in the
+ * same topic do not count, because they are presumably earlier records of the same table.
+ */
 export function othersOf(states: readonly CopyState[], topic: string, table: string): CopyState[] {
   return states.filter((it) => it.topic !== topic || ![table, ''].includes(it.table))
 }
@@ -322,7 +359,7 @@ export function requireSoleWriter(others: readonly CopyState[], source: string):
   )
 }
 
-/** A default must not delete rows that may be those of another source table. */
+/** Rows of unknown origin are deleted only if the user has set `truncate.enabled` explicitly. */
 function requireConsent({ truncatesEarlierRows }: Policy, source: string): void {
   if (truncatesEarlierRows) return
   throw new ConnectError(
