@@ -249,7 +249,7 @@ function scalarOf(type: types.SqlType, lineage: Lineage, subject: string): Conve
   }
   if (type.kind === 'DOUBLE' && writer.type === 'decimal')
     return (value) => exactDouble(`${value}`) ?? mismatch(type, subject, `${value}`)
-  // A number with too many decimal places would be rounded later, as floating-point noise. These
+  // A number with too many decimal places could be rounded later, as floating-point noise. These
   // digits are real, so the value is passed as text, which fails instead of being rounded.
   if (type.kind === 'DECIMAL' && writer.type === 'decimal' && writer.scale > type.scale)
     return String
