@@ -1,14 +1,14 @@
-// Type-checks and runs the examples of the client guide as one program.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+// Type-checks and runs the examples of the client guide and reference as one program.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { defaultBootstrap } from '@naru/model'
 import { expect, it, onTestFinished } from 'vitest'
+import { programOf } from '../docs/programs.ts'
 import { describeOnNaruAndKafka, uniqueName } from '../support/naru-and-kafka.ts'
 import { run } from '../support/run.ts'
 import { root } from '../support/sources.ts'
 
-const guide = readFileSync(join(root, 'docs/guides/CLIENT.md'), 'utf8')
-const program = [...guide.matchAll(/^```ts\n([\s\S]*?)^```/gm)].map(([, code]) => code).join('\n')
+const program = ['docs/guides/CLIENT.md', 'docs/reference/CLIENT.md'].map(programOf).join('\n')
 
 /** Writes a project inside the repository, where its imports resolve. */
 function createProject(code: string): string {

@@ -103,11 +103,6 @@ describe('documentation snippets', () => {
       encoding: 'utf8',
     })
 
-  it.skipIf(!isPrepared('python'))('the first program of docs/guides/GRPC.md', () => {
-    const output = bash(`python - <<'END'\n${codeOf('docs/guides/GRPC.md', 'python')}\nEND`)
-    expect(output).toMatch(/^\d+ b'hello'$/m)
-  })
-
   it('the commands of examples/grpcurl', () => {
     const file = join(cluster.directory, 'grpcurl.out')
     // The group member stays until it has the record, however long a new cluster takes for that.

@@ -101,7 +101,7 @@ describe.skipIf(!isPrepared('python'))('on a cluster with TLS and login', () => 
   })
 
   it.each(snippets)('runs the snippet $title', async ({ code, output }) => {
-    const program = `import naru\n${code.replace('a:9192,b:9192', brokers)}`
+    const program = code.replace('a:9192,b:9192', brokers)
     const child = spawn('python', ['-uc', program], { env, cwd: pki.directory })
     onTestFinished(() => void child.kill('SIGKILL'))
     const isEndless = /client\.(consume|work)\(/.test(code)

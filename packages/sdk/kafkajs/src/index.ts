@@ -1,6 +1,6 @@
 /**
  * The API of kafkajs 2.2 on `@naru/client`, for Naru and Apache Kafka. Install it under the name
- * `kafkajs`, and existing programs use it unchanged. docs/guides/KAFKAJS.md lists the differences.
+ * `kafkajs`, and existing programs use it unchanged. docs/reference/KAFKAJS.md has the differences.
  *
  * @example
  * ```ts
