@@ -1,12 +1,31 @@
 /**
- * Decides which replicas a leader wants in the ISR: rules D11, D12, D21 and D22 of
- * docs/internals/REPLICATION.md. `IsrState` tracks the resulting proposals.
+ * Decides which replicas a partition's leader wants in its set of in-sync replicas (ISR).
+ *
+ * Every `acks=all` write waits for the whole ISR, so one slow member delays all producers. But a
+ * smaller ISR leaves fewer replicas to replace the leader, and below `minIsr` members nothing is
+ * committed. The policy therefore distinguishes two cases. A *lagging* follower has been behind for
+ * `replica.lag.time.max.ms`, and is removed even if too few members remain. An *impaired* follower
+ * is disconnected, or was demoted, for example for a slow disk. It is removed immediately, but only
+ * if enough *fitter* (less impaired) members remain.
+ *
+ * Invariant: the leader never removes itself, even if it is the most impaired member. Only the
+ * controller can move the leadership.
+ *
+ * Example: broker 1 leads with the ISR {1, 2, 3}, and `minIsr` is 2. When broker 3 is demoted for a
+ * slow disk, the target becomes {1, 2}. If broker 2 then disconnects, a slow follower is better
+ * than none: once broker 3 has caught up, the target becomes {1, 3}.
+ *
+ * The numbered rules are those of docs/internals/REPLICATION.md.
  */
+import { assert } from '@naru/base'
 import { type Impairment, impairments, type NodeId } from '@naru/model'
 import type { BrokersView, PartitionRegistration } from './cluster-state.ts'
 import type { FollowerProgress, LeaderEnd } from './follower-progress.ts'
 
-/** The controller needs less than this to demote a leader that cannot reach its followers. */
+/**
+ * How long a leader keeps its last follower in the ISR. If the leader's own network is at fault,
+ * this gives the controller time to demote it while a successor still exists.
+ */
 const minLastFollowerLagMs = 10_000
 
 /** The part of a `PartitionLeader` that the policy reads. */
@@ -49,10 +68,18 @@ export class IsrPolicy {
       .filter((progress) => !this.#members.includes(progress.nodeId) && this.mayJoin(progress))
       .map(({ nodeId }) => nodeId)
       .filter((id) => !this.#isLagging(id, nowMs))
-    return this.#withoutImpaired([...retained, ...joining])
+    const target = this.#withoutImpaired([...retained, ...joining])
+    assert(
+      target.includes(this.#nodeId) || !this.#members.includes(this.#nodeId),
+      () => `Leader ${this.#nodeId} must remain in the ISR, got [${target}]`,
+    )
+    return target
   }
 
-  /** Rule D11. */
+  /**
+   * Whether the follower has all committed records and is eligible (rule D11). The high watermark
+   * of a new leader may be outdated, so the follower must also reach the start of the leader epoch.
+   */
   mayJoin(progress: FollowerProgress): boolean {
     const { end, highWatermark, epochStartOffset } = this.#leader
     const offset = progress.offset(end.isFlushed)
@@ -66,7 +93,7 @@ export class IsrPolicy {
     return this.#brokers.isActive(nodeId) && this.#brokers.epochOf(nodeId) === brokerEpoch
   }
 
-  /** Rule D12. */
+  /** Whether a member has been behind for long enough to be removed (rule D12). */
   hasLaggingMember(nowMs: number): boolean {
     return this.#members.some((id) => this.#isLagging(id, nowMs))
   }
@@ -78,7 +105,10 @@ export class IsrPolicy {
     return progress.isLagging(end, nowMs, maxLagMs)
   }
 
-  /** Rule D21. A disconnected member is spared until it delays a write. */
+  /**
+   * Whether an impaired member calls for a new ISR (rule D21). Disconnected members do not count:
+   * the leader removes them only once they delay a write, so that idle partitions cause no work.
+   */
   hasImpairedMember(): boolean {
     return this.#members.some(
       (id) => this.#impairmentOf(id) !== impairments.none && !this.#disconnected.has(id),
@@ -99,7 +129,10 @@ export class IsrPolicy {
     return this.#leader.registration.isr
   }
 
-  /** Rules D12 and D22. */
+  /**
+   * The members that are not lagging (rule D12). If that leaves only the leader, and the fault may
+   * be its own, the followers get `minLastFollowerLagMs` instead (rule D22).
+   */
   #caughtUpMembers(nowMs: number): readonly NodeId[] {
     const members = this.#members
     const caughtUp = members.filter((id) => !this.#isLagging(id, nowMs))
@@ -116,9 +149,10 @@ export class IsrPolicy {
   }
 
   /**
-   * Rule D12. Once all committed records are deleted, a follower with a full disk may be left with
-   * a segment that ends above the high watermark. The follower cannot catch up until that is
-   * deleted, and below `minIsr` nothing more is committed or deleted until the follower has joined.
+   * Whether a lagging follower must count as in sync to break a deadlock (rule D12). A follower
+   * with a full disk cannot catch up until retention deletes records. Retention deletes only
+   * committed records, and has deleted them all. And nothing more is committed while the ISR is
+   * below `minIsr`. Admitting the follower commits the records that it has, which can then expire.
    */
   #unblocksDeletion(progress: FollowerProgress): boolean {
     const { registration, logStartOffset, highWatermark, end } = this.#leader
@@ -156,8 +190,9 @@ export class IsrPolicy {
   }
 
   /**
-   * A member that is leaving is no fitter than a degraded one, because a controlled shutdown or a
-   * reassignment waits until enough other replicas are in the ISR.
+   * The members that are less impaired than `impairment`. A member that is shutting down or being
+   * reassigned does not count against a degraded replica. It is waiting for another replica to take
+   * its place in the ISR, and would wait forever if its presence kept that replica out.
    */
   #fitterThan(impairment: Impairment, members: readonly NodeId[]): NodeId[] {
     const { removingReplicas = [] } = this.#leader.registration

@@ -1,7 +1,19 @@
 /**
- * The leader's view of the ISR: the committed ISR and every proposal that the controller may have
- * committed since. A proposal can take effect until a higher partition epoch is observed, so the
- * high watermark waits for their union (maximal ISR, KIP-497).
+ * The leader's view of a partition's in-sync replicas (ISR) while it is changing them.
+ *
+ * The controller stores the ISR and elects leaders from it, and the leader only proposes changes.
+ * Until the leader learns the outcome, either the old or the new set may be in force, so a record
+ * is committed only when the members of both have it. That union is the *maximal* ISR (KIP-497). A
+ * proposal names the *partition epoch*, the version of the partition's metadata, on which it is
+ * based. Only a higher epoch proves that the controller can no longer apply it.
+ *
+ * Invariant: the maximal ISR includes the committed ISR and every replica that was proposed in the
+ * current partition epoch. At most one proposal awaits its response.
+ *
+ * Example: at epoch 8, the ISR is {1, 2}, and the leader proposes {1, 2, 3}. The request times out,
+ * but may still arrive, so the leader keeps waiting for replica 3. If 3 now fails, the leader
+ * proposes {1, 2} with `bump`. The controller commits that as epoch 9, which invalidates the first
+ * request, and the maximal ISR is {1, 2} again.
  */
 import { assert } from '@naru/base'
 import type { NodeId } from '@naru/model'
@@ -11,7 +23,7 @@ export interface IsrProposal {
   readonly members: readonly NodeId[]
   /** Whether all members have flushed all committed records. */
   readonly hasFlushed: boolean
-  /** Only bumps the partition epoch, which fences all earlier proposals. */
+  /** Asks for a new partition epoch although the ISR is the same, to void earlier proposals. */
   readonly bump: boolean
 }
 
@@ -82,6 +94,10 @@ export class IsrState {
     }
     const added = members.filter((id) => !this.#maximal.includes(id))
     if (added.length > 0) this.#maximal = [...this.#maximal, ...added]
+    assert(
+      [...this.#members, ...members].every((id) => this.#maximal.includes(id)),
+      () => `The maximal ISR [${this.#maximal}] must include [${this.#members}] and [${members}]`,
+    )
     return this.#pending
   }
 

@@ -1,8 +1,26 @@
 /**
- * Follower state for one leader epoch: validates the leader's messages, computes truncation offsets
- * and tracks the high watermark. Each epoch gets a new instance.
+ * The state of a partition's follower, which keeps its log identical to the leader's.
+ *
+ * After a failover, a follower may have records that the new leader never received, at offsets that
+ * the new leader uses for other records. To detect this, every batch carries its *leader epoch*, a
+ * number that rises with each election. The follower *subscribes* with its last epoch and end
+ * offset. The leader either accepts and starts to send batches, or reports where that epoch ends in
+ * its own log. The follower then truncates and subscribes again, with a new subscription id, so
+ * that it can ignore the messages that were still in flight.
+ *
+ * Invariant: the follower never truncates below its high watermark, the end of the records that it
+ * knows to be committed. The only exception follows an *unclean* election, which knowingly chooses
+ * a leader that may lack committed records.
+ *
+ * Example: the follower has records of epoch 4 up to offset 120, and its high watermark is 100. The
+ * leader of epoch 5 reports that epoch 4 ends at 110, so the follower discards 110-119, which were
+ * never committed. Had a cleanly elected leader reported 90, the result would be `fatal`: the
+ * follower keeps what may be the last copy of 90-99, and the partition goes offline.
+ *
+ * Each leader epoch gets a new instance. The class only decides, and its caller changes the log.
+ * The numbered rules are those of docs/internals/REPLICATION.md.
  */
-import { min } from '@naru/base'
+import { assert, min } from '@naru/base'
 import type { KafkaError, NodeId } from '@naru/model'
 import { epochError, type LeaderEpochs, truncationOffset } from './leader-epochs.ts'
 
@@ -98,23 +116,23 @@ export class PartitionFollower {
     if (id !== this.#subscriptionId) return { kind: 'stale' }
     this.onUnsubscribed()
     const endOffset = truncationOffset(log.epochs, log.logEndOffset, end)
-    if (endOffset >= this.#highWatermark) return { kind: 'truncate', endOffset }
+    if (endOffset >= this.#highWatermark) return this.#truncateTo(endOffset)
     return this.#truncateCommitted(endOffset)
   }
 
   /**
-   * Rule D16: the logs cannot be compared, so this one is fully truncated and restarts at the
-   * leader's `startOffset`.
+   * Called when the leader has already deleted the records at which the logs could be compared. The
+   * follower discards its whole log, and restarts at the leader's `startOffset` (rule D16).
    */
   handleOutOfRange(id: number, startOffset: bigint): Truncation {
     if (id !== this.#subscriptionId) return { kind: 'stale' }
     this.onUnsubscribed()
     if (startOffset < this.#highWatermark) return this.#truncateCommitted(startOffset)
-    // Local records below `startOffset` may never have been committed, and they remain if the
-    // process stops before the truncation.
+    // Stop serving consumers. The local records below `startOffset` may never have been committed,
+    // and they remain in the log until the caller has completed the truncation.
     this.#matchesLeader = false
     this.#highWatermark = startOffset
-    return { kind: 'truncate', endOffset: startOffset }
+    return this.#truncateTo(startOffset)
   }
 
   /** Rule D6: validates one replicated batch. `nextOffset` is its exclusive end. */
@@ -148,7 +166,15 @@ export class PartitionFollower {
   #truncateCommitted(endOffset: bigint): Truncation {
     this.#matchesLeader = false
     if (!this.#isRecovering) return { kind: 'fatal', endOffset }
-    this.#highWatermark = endOffset
+    return this.#truncateTo(endOffset)
+  }
+
+  #truncateTo(endOffset: bigint): Truncation {
+    assert(
+      endOffset >= this.#highWatermark || this.#isRecovering,
+      () => `Cannot truncate to ${endOffset}, below the high watermark ${this.#highWatermark}`,
+    )
+    this.#highWatermark = min(this.#highWatermark, endOffset)
     return { kind: 'truncate', endOffset }
   }
 }

@@ -1,7 +1,24 @@
 /**
- * Leader state for one leader epoch: the high watermark, and when to propose the ISR that
- * `IsrPolicy` chooses. Each epoch gets a new instance with no follower state (rule D14).
- * Invariant: logStartOffset <= highWatermark <= logEndOffset.
+ * The state of a partition's leader, which decides when records are committed.
+ *
+ * Each follower *subscribes* to the leader, receives its batches, and acknowledges how far it has
+ * written them. The in-sync replicas (ISR) are the replicas that may replace the leader, so a
+ * record is committed only when all of them have it. The *high watermark* is the offset below which
+ * that is true. Consumers read up to it, and `acks=all` writes wait for it. The leader cannot drop
+ * a slow follower by itself, because the controller might still elect that follower. It *proposes*
+ * a new ISR, and the controller's decision arrives as a new *registration*.
+ *
+ * Invariant: logStartOffset <= highWatermark <= logEndOffset, and none of them ever decreases.
+ *
+ * Example: the ISR is {1, 2, 3} and `min.insync.replicas` is 2. Leader 1 has written up to offset
+ * 120, follower 2 up to 110 and follower 3 up to 100, so the high watermark is 100. If follower 3
+ * stays behind for `replica.lag.time.max.ms`, the leader proposes {1, 2}. Only when the controller
+ * has committed that change does the high watermark advance to 110. If the ISR shrank to {1}, it
+ * would not advance at all.
+ *
+ * An instance lasts for one *leader epoch*, a number that rises with each election. It starts
+ * without follower offsets, because followers may have truncated their logs since an earlier epoch.
+ * The class performs no I/O. The numbered rules are those of docs/internals/REPLICATION.md.
  */
 import { assert, max } from '@naru/base'
 import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
@@ -50,7 +67,10 @@ export class PartitionLeader {
   #highWatermark: bigint
   #logEndOffset: bigint
   #localOffsets: ReplicaOffsets
-  /** The offset that all ISR members must flush before the partition can be marked as flushed. */
+  /**
+   * Set while the partition changes to `naru.flush=ack`: the offset up to which all ISR members
+   * must sync their logs before the controller may rely on their records surviving a crash.
+   */
   #flushTarget: bigint | undefined
   #isProposalDue = false
 
@@ -90,7 +110,10 @@ export class PartitionLeader {
     return { offset: this.#logEndOffset, isFlushed: this.#requiresFlush }
   }
 
-  /** While false, a previous leader may have exposed a greater high watermark (rule D13). */
+  /**
+   * Whether the high watermark may be reported as the latest offset. A new leader starts with the
+   * value that it knew as a follower, and clients may have seen a higher one (rule D13).
+   */
   get isHighWatermarkCurrent(): boolean {
     return this.#highWatermark >= this.epochStartOffset
   }
@@ -152,8 +175,9 @@ export class PartitionLeader {
   }
 
   /**
-   * Rules D2 and D3: validates a follower's subscription against `epochs`, the leader's epoch
-   * cache.
+   * Accepts a follower if its log is a prefix of this one, according to `epochs`, the start offsets
+   * of the leader epochs (rules D2 and D3). `diverging` tells the follower to truncate first.
+   * `early` means that the follower may have metadata that this broker has yet to receive.
    */
   subscribe(
     request: SubscriptionRequest,
@@ -189,7 +213,10 @@ export class PartitionLeader {
     return { kind: 'accepted', progress }
   }
 
-  /** Rule D8: ignores replaced subscriptions. Returns true if the high watermark advanced. */
+  /**
+   * Records an acknowledgement, unless the follower has subscribed again since then and may have
+   * truncated its log (rule D8). Returns true if the high watermark advanced.
+   */
   updateFollowerOffsets(
     progress: FollowerProgress,
     offsets: ReplicaOffsets,
@@ -278,12 +305,18 @@ export class PartitionLeader {
     return this.#isr.propose(this.#policy.targetIsr(nowMs), this.#hasFlushed, this.#mustEndRecovery)
   }
 
-  /** Called after a rejection or timeout. The next proposal repeats or fences this one. */
+  /**
+   * Called after a rejection or timeout. The controller may still apply the proposal, so another
+   * one is due, which either repeats it or makes it obsolete.
+   */
   onProposalFailed(proposal: IsrProposal): void {
     if (this.#isr.onProposalFailed(proposal)) this.#isProposalDue = true
   }
 
-  /** Broker epoch of a follower that a proposal adds (KIP-903). */
+  /**
+   * The broker epoch to send for a follower that a proposal adds, or -1 for a member. The
+   * controller rejects the proposal if that broker has restarted since it caught up (KIP-903).
+   */
   brokerEpochOf(nodeId: NodeId): bigint {
     if (this.#isr.members.includes(nodeId)) return -1n
     return this.#followers.get(nodeId)?.brokerEpoch ?? -1n
@@ -328,7 +361,10 @@ export class PartitionLeader {
     return this.#maybeAdvanceHighWatermark()
   }
 
-  /** Rule D9: requires `minIsr` committed members, and waits for the maximal ISR. */
+  /**
+   * Advances to the lowest offset in the maximal ISR, which includes the followers whose addition
+   * has only been proposed, because the controller may already consider them electable (rule D9).
+   */
   #maybeAdvanceHighWatermark(): boolean {
     if (!this.hasMinIsr) return false
     const isFlushed = this.#requiresFlush
@@ -380,7 +416,10 @@ export class PartitionLeader {
     return this.#registration.isFlushed || this.#flushTarget !== undefined
   }
 
-  /** A recovery usually ends when the last replica joins the ISR, but there may be none to join. */
+  /**
+   * Whether a proposal is needed only to report that the recovery from an unclean election is over.
+   * The proposal that adds the last replica normally does so, but the ISR may be complete already.
+   */
   get #mustEndRecovery(): boolean {
     const { isRecovering, replicas } = this.#registration
     return isRecovering && this.#isr.members.length === replicas.length && this.isRecovered

@@ -1,10 +1,24 @@
 /**
- * The most recent batches and the open transaction of each producer of a partition (KIP-98). A
- * duplicate gets its original offset; a sequence gap or stale epoch is rejected. The state is
- * derived entirely from the log.
+ * Tracks the producers of one partition, so that a retried batch is not stored twice (KIP-98).
  *
- * Work in proportion to the number of producers is done by generators, which yield after a bounded
- * amount of it.
+ * An idempotent producer has an id and numbers its records with consecutive *sequences*. Its
+ * *epoch* rises when a new instance takes over the id, after which the old instance is rejected.
+ * For each producer, this class keeps the epoch, the last five batches, and the first offset of its
+ * open transaction, which a commit or abort *marker* in the log ends. A gRPC idempotency key is
+ * tracked like a producer with a single batch. All of this is derived from the log, so a follower
+ * that becomes the leader recognizes the same retries.
+ *
+ * Invariant: a producer with an open transaction is never forgotten, however long it is idle. Its
+ * entry is what keeps `read_committed` consumers from reading the undecided records.
+ * `UnstableTransactions` asserts this whenever it looks up such a producer.
+ *
+ * Example: producer 7 writes the sequences 0-4, which get the offsets 100-104, but the response is
+ * lost. Its retry of 0-4 is a duplicate, and is acknowledged with offset 100 without an append. A
+ * batch that starts at sequence 5 is appended. One that starts at 8 instead is rejected, because
+ * 5-7 are missing.
+ *
+ * Methods that visit all producers are generators, which yield regularly so that the caller can
+ * keep the event loop responsive.
  */
 import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import {
@@ -100,7 +114,9 @@ export class ProducerState {
   checkMarker(marker: TransactionMarker): KafkaError | undefined {
     const entry = this.#producers.get(marker.producerId)
     if (entry === undefined) return undefined
-    // Without an open transaction, an equal epoch is a harmless retry (KAFKA-19999).
+    // In version 2 of the transaction protocol, a marker raises the producer's epoch. A marker with
+    // the current epoch is thus a retry from the previous transaction. It must not end a
+    // transaction that is open now, but is harmless if there is none (KAFKA-19999).
     const mustBump = marker.transactionVersion >= 2 && entry.transactionFirstOffset !== undefined
     const minEpoch = mustBump ? Math.min(entry.epoch + 1, maxEpoch) : entry.epoch
     if (marker.producerEpoch < minEpoch) return staleEpoch(marker, minEpoch)
@@ -169,7 +185,7 @@ export class ProducerState {
     const open: ProducerEntry[] = []
     let count = 0
     for (const entry of entries) {
-      // A snapshot does not record the age of keys, so all of them join the newer table.
+      // A snapshot does not record the age of idempotency keys, so their retention starts again.
       restored.#tableOf(entry.producerId).set(entry)
       if (entry.transactionFirstOffset !== undefined && !isKeyed(entry.producerId)) open.push(entry)
       if (++count % entriesPerStep === 0) yield
@@ -273,7 +289,11 @@ function staleEpoch(
   )
 }
 
-/** A key has one batch per partition. The epoch is a partition count, which its leader checks. */
+/**
+ * Checks a batch whose idempotency key is already known. A key has one batch per partition, so only
+ * an exact retry is valid. The epoch field is ignored here, because a keyed batch uses it for the
+ * topic's partition count.
+ */
 function checkKeyed(header: BatchHeader, entry: Readonly<PackedEntry>): Result<SequenceCheck> {
   const original = entry.findBatch(header.baseSequence, lastSequenceOf(header))
   if (original !== undefined) return { kind: 'duplicate', original }

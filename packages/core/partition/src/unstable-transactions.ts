@@ -1,4 +1,4 @@
-import { firstIndexWhere, max, min } from '@naru/base'
+import { assert, firstIndexWhere, max, min } from '@naru/base'
 import type { TransactionRange } from '@naru/records'
 import type { PackedEntry } from './packed-entry.ts'
 import type { ProducerEntry } from './producer-entry.ts'
@@ -85,7 +85,9 @@ export class UnstableTransactions {
 
   /** A producer with an open transaction does not expire. */
   #entryOf(producerId: bigint): Readonly<PackedEntry> {
-    return this.#producers.get(producerId) as PackedEntry
+    const entry = this.#producers.get(producerId)
+    assert(entry !== undefined, () => `Producer ${producerId} was removed with an open transaction`)
+    return entry
   }
 
   #close(entry: PackedEntry): void {
