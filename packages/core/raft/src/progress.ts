@@ -1,12 +1,26 @@
 /**
- * The leader's replication state for one peer:
+ * What a Raft leader knows about the log of one peer, and what it may send to that peer next.
  *
- * - `probe`: the match index is unknown. One append is sent per response or heartbeat.
- * - `replicate`: appends are pipelined within a bounded window.
- * - `snapshot`: the required entries were compacted, so a snapshot is sent in chunks.
+ * A peer accepts an append only if it has the entry that precedes it, and a new leader does not
+ * know how much of the peer's log matches its own. The progress is in one of three states:
  *
- * Transitions: probe -> replicate on acceptance; replicate -> probe on rejection; either ->
- * snapshot if the next entry was compacted; snapshot -> replicate once the snapshot is installed.
+ * - `probe`: the leader is searching for the last matching entry. It sends one append at a time,
+ *   since each may be wasted, and moves back after a rejection. An acceptance leads to `replicate`.
+ * - `replicate`: the logs match, so the leader sends appends without waiting for responses, up to
+ *   the limits of a window. A rejection means that an append was lost, and leads back to `probe`.
+ * - `snapshot`: the leader has already discarded the entries that the peer needs, and sends a
+ *   snapshot in chunks instead. Once the peer has installed it, the state becomes `replicate`.
+ *
+ * Invariant: `matchIndex < nextIndex`. The first is what the peer has confirmed, and only it counts
+ * toward a commit. The second is the leader's guess, which may move back, but never onto a
+ * confirmed entry.
+ *
+ * Example: the leader probes with entry 11, but the peer's log ends at 7. The peer rejects it, and
+ * `nextIndex` becomes 8. The peer accepts 8-11, so `matchIndex` becomes 11. The leader now sends 12
+ * and 13 without waiting. If 12 is lost, the peer rejects 13, and the leader probes from 12.
+ *
+ * A peer whose disk has lost confirmed entries is *recovering* until it has received them again.
+ * See rules R12 and R15 in docs/internals/REPLICATION.md.
  */
 import { assert, max } from '@naru/base'
 import type { Snapshot } from './entry.ts'
@@ -30,10 +44,7 @@ export class Progress {
   #state: ProgressState = 'probe'
   /** The last index known to be replicated and durable on the peer. Only lost entries lower it. */
   matchIndex = 0n
-  /**
-   * The first index of the next append. Invariant: `matchIndex < nextIndex`, so an acknowledged
-   * entry is never sent again.
-   */
+  /** The first index of the next append. */
   nextIndex: bigint
   /** The highest commit index sent to the peer. */
   sentCommitIndex = 0n
@@ -47,7 +58,7 @@ export class Progress {
   isCounted = true
   /** The peer's storage is an older copy, so it may have forgotten a later term (R15). */
   isRestored = false
-  /** The highest recovery epoch that the peer has reported. */
+  /** The highest recovery epoch that the peer has reported. Each loss of entries raises it. */
   recoveryEpoch = 0
   /** The peer's recovery cannot end before this index commits. */
   recoveryBarrier = 0n
@@ -69,7 +80,10 @@ export class Progress {
     return this.#state
   }
 
-  /** When the peer last confirmed this leader's term, which a restored peer cannot do. */
+  /**
+   * When the peer last confirmed that this leader is still current. A restored peer's responses
+   * confirm nothing, because it may have forgotten that it voted for a later leader.
+   */
   get lastConfirmedMs(): number {
     return this.isRestored ? Number.NEGATIVE_INFINITY : this.lastContactMs
   }

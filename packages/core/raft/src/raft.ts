@@ -1,6 +1,22 @@
 /**
- * A Raft replica with pre-vote, check-quorum, ReadIndex reads and single-server membership changes.
- * The core is pure: messages and time are its inputs, and {@link Ready} is its output.
+ * One node of the Raft protocol, which replicates the cluster's metadata log.
+ *
+ * The *voters* elect a leader for a numbered *term*. The leader appends entries, which are
+ * committed once a majority of the voters has stored them. *Observers* copy the log without voting.
+ * This class applies the rules about terms that all roles share, and passes each message to the
+ * current role: `Follower`, `Candidate` or `Leader`. It performs no I/O. The caller supplies
+ * messages with `step` and time with `tick`, and `takeReady` returns what to store, send and apply.
+ *
+ * Invariant: a term has at most one leader, because a leader needs a majority and each voter votes
+ * once per term. A leader asserts this when it receives a message from another leader.
+ *
+ * Example: A leads the voters A, B and C in term 4, and is then cut off. After its election
+ * timeout, B asks for a *pre-vote*: whether the others would vote for it. This changes no term, so
+ * a node with a bad link cannot disrupt a working leader. C agrees, so B starts term 5 and wins
+ * with C's vote. A steps down when it has had no contact with a majority for a timeout
+ * (*check-quorum*), or as soon as a response shows it term 5.
+ *
+ * The numbered rules are those of docs/internals/REPLICATION.md.
  */
 import { assert } from '@naru/base'
 import type { ReplicaKey, Snapshot } from './entry.ts'
@@ -61,8 +77,9 @@ export class Raft {
   }
 
   /**
-   * Whether this leader was elected by a majority of restored voters, so that committed entries may
-   * be lost. Its next proposal must record that, and ends this state.
+   * Whether most of the voters that elected this leader run on restored copies of their disks, so
+   * that committed entries may be lost. The caller must record that fact in its next proposal,
+   * after which this is false.
    */
   get isAfterRollback(): boolean {
     return this.#role instanceof Leader && this.#role.isAfterRollback
@@ -112,7 +129,8 @@ export class Raft {
   /** Processes a received message. */
   step(message: Message, nowMs: number): void {
     this.#replica.nowMs = nowMs
-    // Addressed to a previous directory ID of this node (R11).
+    // A replica is identified by its node and its directory. After a disk replacement, messages for
+    // the node's former replica may still arrive, and must be ignored (R11).
     if (message.to !== this.#replica.self) return
     if (message.type === 'observe') this.#handleObserve(message)
     else if (message.type === 'redirect') this.#observe(message.leader)
@@ -251,7 +269,7 @@ export class Raft {
     if (message.term < this.term) this.#rejectStale(message)
     else if (message.type === 'vote') this.#handleVote(message)
     else {
-      // A candidate has lost the election.
+      // If this term already has a leader, a candidate has lost the election and follows it.
       if (isFromLeader(message) && this.#role.role !== 'follower') this.#yieldTo(message.from)
       this.#become(this.#role.step(message))
     }

@@ -1,10 +1,25 @@
 /**
- * Decides when the active controller demotes and reinstates brokers: a diagnosis must persist
- * before it demotes, and stay away before the demotion ends. See decision record 0013. The state
- * is soft, so a new controller starts these times afresh.
+ * Decides when the active controller demotes a broker, and when it reinstates the broker.
  *
- * With `naru.auto.demotion.enable=false`, the same rules start and end warnings instead.
+ * A broker can keep sending heartbeats while its disk is full, hung or slow, or while it cannot
+ * reach its peers. A *demotion* moves the leadership of partitions away from that broker or disk.
+ * `diagnose` compares the brokers' health reports and returns a *diagnosis*: the demotions that are
+ * justified at this moment. Following every diagnosis at once would move leaders back and forth, so
+ * this class adds delays. A diagnosis must persist before it causes a demotion, and must stay
+ * absent for a *probation* before the demotion ends.
+ *
+ * Invariant: at most one command per broker is in flight, so each command is based on the outcome
+ * of the previous one.
+ *
+ * Example: a disk of broker 2 is diagnosed as slow from second 0, and is demoted at second 5. The
+ * diagnosis disappears at second 20, and the disk is reinstated at second 30. If the broker is
+ * demoted again within ten minutes, its next probation lasts 20 seconds instead of 10.
+ *
+ * The timers are kept only in memory, so a new controller restarts them. With
+ * `naru.auto.demotion.enable=false`, the same rules start and end warnings instead. See
+ * docs/internals/decisions/0013-demote-brokers-that-cannot-serve.md.
  */
+import { assert } from '@naru/base'
 import {
   autoDemotionKey,
   type BrokerDemotion,
@@ -23,15 +38,15 @@ export type DemotionCommand = Extract<Command, { readonly type: 'setDemotion' }>
 type TimesByReason = Readonly<Partial<Record<DemotionReason, number>>>
 
 /**
- * How long a diagnosis must persist. Brokers measure at different times, so a fault that they all
- * share looks like the fault of some while it begins and ends.
+ * How long a diagnosis must persist. Brokers measure at different times. If all disks fill up
+ * together, the first broker to notice would otherwise be demoted, although no peer is better off.
  */
 const persistenceMs: TimesByReason = {
   'disk-full': 1_500,
   'disk-hung': 750,
   'disk-slow': 5_000,
 }
-/** Disks that were all full accept records again at times that are up to this far apart. */
+/** When space is freed on all full disks at once, some report it up to this much later. */
 const recoverySkewMs = 3_000
 /** The links of a broker that was down count as broken until its peers have probed them again. */
 const reprobeMs = 5_000
@@ -44,7 +59,10 @@ const evaluationIntervalMs = 100
 const maxStepMs = 1_000
 const maxReportAgeMs = 2_000
 
-/** A diagnosis without a demotion, or a demotion without a diagnosis. */
+/**
+ * A difference between the diagnosis and the demotions in force, first seen at `sinceMs`. If
+ * `isDemoted`, a demotion is no longer justified. Otherwise, a justified demotion is missing.
+ */
 interface Discrepancy {
   readonly demotion: Demotion
   readonly isDemoted: boolean
@@ -74,7 +92,7 @@ export class DemotionPolicy {
   /** The time that the controller has been observing, without its pauses. */
   #observedMs = 0
   #evaluatedMs = Number.NEGATIVE_INFINITY
-  /** When a full disk was last spared because no peer had space. */
+  /** The last time that a full disk was not diagnosed, because no peer had space either. */
   #allFullMs = Number.NEGATIVE_INFINITY
 
   /** `image` is the committed metadata, which its owner keeps up to date. */
@@ -93,7 +111,13 @@ export class DemotionPolicy {
     if (this.#observedMs - this.#evaluatedMs < evaluationIntervalMs) return []
     this.#evaluatedMs = this.#observedMs
     const commands = this.#isEnabled ? this.#demote() : this.#warn()
-    for (const command of commands) this.#pending.add(command.nodeId)
+    for (const { nodeId: target } of commands) {
+      assert(
+        !this.#pending.has(target),
+        `Broker ${target} already has a demotion command in flight`,
+      )
+      this.#pending.add(target)
+    }
     return commands
   }
 
@@ -102,7 +126,7 @@ export class DemotionPolicy {
     this.#pending.delete(nodeId)
   }
 
-  /** The demotions that a broker is spared because automatic demotion is disabled. */
+  /** The demotions that a broker would have if automatic demotion were enabled. */
   warningsOf(nodeId: NodeId): BrokerDemotion[] {
     return this.#warnings === undefined ? [] : demotionsOf(this.#warnings, nodeId)
   }
@@ -172,7 +196,11 @@ export class DemotionPolicy {
     }
   }
 
-  /** A broker without a diagnosis keeps its demotions, and its probation starts again. */
+  /**
+   * Compares a broker's diagnosis with its demotions. `diagnosis` is empty for a healthy broker,
+   * and undefined if its health is unknown, for example because it has stopped reporting. In that
+   * case the broker keeps its demotions, and its probation starts again.
+   */
   #discrepancies(
     nodeId: NodeId,
     { discrepancies, returnedMs }: TrackedBroker,
@@ -180,8 +208,9 @@ export class DemotionPolicy {
   ): Discrepancy[] {
     if (diagnosis === undefined) return []
     const automatic = automaticOf(this.#verdicts.demotions.get(nodeId) ?? [])
-    // A controller whose disks all fall sick may resign before it has demoted the last of them.
-    // Its successor does not wait again for a symptom that has already demoted another disk.
+    // If all disks of the controller's own node become slow, it may resign after demoting only some
+    // of them. The next controller has just begun to receive reports. It skips the delay for a
+    // reason that has already demoted another disk of the same broker.
     const isInherited = ({ reason }: Demotion) =>
       this.#observedMs - returnedMs <= maxReportAgeMs &&
       automatic.some((other) => other.reason === reason)
@@ -197,7 +226,7 @@ export class DemotionPolicy {
     ]
   }
 
-  /** When a discrepancy that lasts is to be resolved. */
+  /** The time at which a discrepancy, if it lasts, leads to a demotion or a reinstatement. */
   #dueMs(
     { demotion: { reason }, isDemoted, sinceMs }: Discrepancy,
     tracked: TrackedBroker,
@@ -207,8 +236,9 @@ export class DemotionPolicy {
   }
 
   /**
-   * A symptom outlasts its cause until it is measured again. After a cause that demotes no broker,
-   * the symptom therefore has a grace period, in which it does not demote one either.
+   * The earliest time of a demotion, for the reasons whose reports may be outdated. A disk may
+   * still be reported as full just after space was freed on all brokers, and peers still report
+   * broken links to a broker that has just restarted.
    */
   #graceEndsMs({ returnedMs }: TrackedBroker): TimesByReason {
     return { 'disk-full': this.#allFullMs + recoverySkewMs, network: returnedMs + reprobeMs }

@@ -1,4 +1,22 @@
-/** All changes to a partition's ISR, ELR (KIP-966) and leader go through this module. */
+/**
+ * Computes a partition's next replicas, leader and epochs. The controller calls this for every
+ * change to a partition, such as a broker failure, a leader's request or a reassignment.
+ *
+ * A new leader must have every committed record. The in-sync replicas (ISR) do, because a commit
+ * waits for all of them. Nothing is committed while the ISR has fewer than `minIsr` members, so a
+ * replica that drops out at that point stays complete too. It is remembered as an eligible leader
+ * replica (ELR, KIP-966). If such a replica may have lost unsynced records in a crash, it moves to
+ * `lastKnownElr`, from which this module never elects.
+ *
+ * Invariant: a leader is chosen only from the requested ISR or from the ELR, and is a member of the
+ * resulting ISR. Without such a candidate, the partition has no leader (-1).
+ *
+ * Example: broker 1 leads with the ISR {1, 2, 3}, and `minIsr` is 2. Broker 3 fails, and commits
+ * continue without it. Broker 2 fails, which leaves the ISR {1} and the ELR {2}. Then broker 1
+ * fails, which leaves no leader and the ELR {1, 2}. If broker 3 returns first, the partition stays
+ * offline, because 3 lacks committed records. When broker 2 returns with its log intact, it leads.
+ */
+import { assert } from '@naru/base'
 import { type ElectionCause, type Impairment, impairments, type NodeId } from '@naru/model'
 import { sameOrder, sharedNodes } from '../node-lists.ts'
 import { type PartitionImage, remainingCause } from '../partition-image.ts'
@@ -18,7 +36,7 @@ export interface PartitionChange {
   readonly targetIsr?: readonly NodeId[]
   /** A replica that may have lost the end of its log, or all of it. */
   readonly unclean?: { readonly nodeId: NodeId; readonly lost: 'end' | 'everything' }
-  /** Replaces the current leader if it is in the ISR. */
+  /** The replica that should take over as leader. Ignored unless that replica is in the ISR. */
   readonly preferred?: NodeId
   readonly isRecovering?: boolean
   readonly electionCause?: ElectionCause
@@ -38,13 +56,16 @@ export interface PartitionChange {
 
 export interface ChangeContext {
   activityOf(partition: PartitionImage, nodeId: NodeId): ReplicaActivity
-  /** Undefined if no broker is demoted. */
+  /** How badly a replica is affected by a demotion. Undefined if no broker is demoted. */
   readonly impairmentOf: ((partition: PartitionImage, nodeId: NodeId) => Impairment) | undefined
   /** Whether two brokers are shards of one host. */
   shareHost(a: NodeId, b: NodeId): boolean
   /** The topic's `min.insync.replicas`. */
   readonly minIsrSetting: number
-  /** The first epoch of the cluster's history, which any change gives to a lower one. */
+  /**
+   * The lowest leader epoch that may be used since the cluster was last restored. Any change raises
+   * a lower epoch to this one. See restore/history.ts.
+   */
   readonly firstLeaderEpoch: number
 }
 
@@ -66,9 +87,17 @@ export function applyPartitionChange(
     { isr: targetIsr, elr, lastKnownElr, minIsr, preferred: change.preferred },
     context,
   )
-  // No spreads here: fencing a broker changes thousands of partitions while producers wait.
+  const { leader } = elected
+  assert(
+    leader === -1 ||
+      (elected.isr.includes(leader) && (targetIsr.includes(leader) || elr.includes(leader))),
+    () =>
+      `Leader ${leader} must come from ISR [${targetIsr}] or ELR [${elr}], and be in the new ISR`,
+  )
+  // Object spreads are too slow here: when a broker fails, thousands of partitions change while
+  // producers wait.
   const after = withEpochs(before, assigned, {
-    leader: elected.leader,
+    leader,
     isr: sharedNodes(elected.isr),
     elr: sharedNodes(elected.elr),
     lastKnownElr: sharedNodes(elected.lastKnownElr),
@@ -85,7 +114,10 @@ export function applyPartitionChange(
   return isComplete ? applyPartitionChange(after, {}, context) : after
 }
 
-/** Excludes adding replicas, or a single-replica partition would be unwritable until they sync. */
+/**
+ * Caps `min.insync.replicas` at the number of replicas. Replicas that a reassignment is adding do
+ * not count, or a partition with one replica would reject writes until they had caught up.
+ */
 export function minIsrOf(assignment: Assignment, setting: number): number {
   const { replicas, addingReplicas } = assignment
   return Math.min(setting, replicas.length - addingReplicas.length)
@@ -208,7 +240,8 @@ function elect(
   const isActive = (id: NodeId) => context.activityOf(partition, id) === 'active'
   const mayLead = (id: NodeId) => isr.includes(id) && isActive(id)
   const fromIsr = leastImpaired([preferred ?? leader, leader, ...replicas], mayLead, impairmentOf)
-  // Followers may never catch up with a stalled leader, so it yields to the ELR like a failed one.
+  // If the only ISR member is stalled, for example on a hung disk, no follower can catch up and
+  // replace it. A less impaired member of the ELR takes over, as if the leader had failed.
   if (
     fromIsr !== undefined &&
     isr.length === 1 &&
@@ -249,7 +282,12 @@ interface Outcome extends ElectionResult {
   readonly firstLeaderEpoch: number
 }
 
-/** `assigned`: the partition with its new replicas. */
+/**
+ * Builds the result from `assigned`, the partition with its new replicas, and the election's
+ * outcome. Every change raises the partition epoch, which invalidates requests that were based on
+ * the old state. A new leader, a finished reassignment or a wiped replica also raises the leader
+ * epoch, which makes all followers compare their logs with the leader's again.
+ */
 function withEpochs(
   before: PartitionImage,
   assigned: PartitionImage,

@@ -1,10 +1,23 @@
 /**
- * A cluster that goes back in time starts a new history, like a timeline in PostgreSQL. The history
- * that it abandons may have issued any number of leader epochs and producer ids, which clients, the
- * store and other disks still hold, so the new one skips far ahead of both.
+ * Starts a new *history* when a cluster goes back in time, through a restore or a quorum recovery.
+ * A history is comparable to a timeline in PostgreSQL.
+ *
+ * The restored metadata has forgotten the leader epochs and producer ids that were issued after the
+ * backup, but clients, the object store and other disks still have them. If they were issued again,
+ * different records would have the same epoch and offset, and a new producer's batches could be
+ * dropped as duplicates. A new history therefore skips far ahead in both.
+ *
+ * Invariant: a history starts in a later range of a million leader epochs than every epoch that is
+ * known to be in use, unless the int32 epochs are exhausted. Clients recognize a restore by that.
+ *
+ * Example: a backup has leader epochs up to 17, and the cluster reaches 25 before it is lost. It is
+ * restored 600 seconds after its history began. 17 is rounded up to 1,000,000, one range is
+ * skipped, and the age is added, so all partitions continue at epoch 2,000,600. A second restore
+ * from the same backup, an hour later, knows nothing of the first, but starts at 2,004,200.
+ *
  * See docs/internals/decisions/0015-one-history.md.
  */
-import { max } from '@naru/base'
+import { assert, max } from '@naru/base'
 import { firstLeaderEpochOf, historyOf, LEADER_EPOCHS_PER_HISTORY, type Result } from '@naru/model'
 import { partitionChanges } from '../brokers/brokers.ts'
 import type { DecideContext } from '../controller-settings.ts'
@@ -19,7 +32,7 @@ export const maxLeaderEpoch = firstLeaderEpochOf(historyOf(2 ** 31 - 1) - 1)
 const startEpochsPerRange = 0.75 * LEADER_EPOCHS_PER_HISTORY
 /** The least that a history adds to the producer id. */
 const producerIdGap = 10n ** 12n
-/** The first history counts from 2026-01-01. */
+/** A cluster's first history has no recorded start, so its age is counted from 2026-01-01. */
 const originMs = 1_767_225_600_000n
 /** Keeps a clock that is set decades ahead from using up the leader epochs. */
 const maxElapsedMs = 2 ** 29 * 1_000
@@ -31,7 +44,7 @@ export interface HistoryStart {
   readonly hasRemoteStorage: boolean
   /** The highest leader epoch that is known to be in use outside the metadata. */
   readonly usedLeaderEpoch?: number
-  /** The same for the producer id. */
+  /** The highest producer id that is known to be in use outside the metadata. */
   readonly usedProducerId?: bigint
 }
 
@@ -40,14 +53,18 @@ export function historyIdOf({ history }: MetadataImage): bigint {
   return history?.id ?? 0n
 }
 
-/** Lower producer ids may have had epochs and owners that the cluster has forgotten. */
+/**
+ * The first producer id of the current history. The cluster may have forgotten who used a lower id,
+ * and with which epoch.
+ */
 export function firstProducerIdOf({ history, recovery }: MetadataImage): bigint {
   return history?.firstProducerId ?? recovery?.firstProducerId ?? 0n
 }
 
 /**
- * The time since `sinceMs`, or since the origin if that is 0. Each gap grows with it, so that a
- * second restore from the same copy also skips what the first one went on to use.
+ * The time since `sinceMs`, or since `originMs` if that is later. A history skips more epochs and
+ * ids the more time has passed, so that a second restore from the same backup also skips those that
+ * the first restore went on to use.
  */
 export function elapsedMs(sinceMs: bigint, nowMs: number): number {
   return Math.min(Math.max(0, Math.floor(nowMs) - Number(max(sinceMs, originMs))), maxElapsedMs)
@@ -59,9 +76,15 @@ export function startHistory(image: MetadataImage, start: HistoryStart): Metadat
   const parentId = historyIdOf(image)
   const id = max(BigInt(Math.floor(nowMs)), parentId + 1n)
   const ageMs = elapsedMs(image.history?.id ?? image.recovery?.timestampMs ?? 0n, nowMs)
+  const highestEpoch = highestLeaderEpoch(image)
   const firstLeaderEpoch = Math.max(
-    firstEpochAfter(highestLeaderEpoch(image), ageMs),
+    firstEpochAfter(highestEpoch, ageMs),
     firstEpochAfter(usedLeaderEpoch, 0),
+  )
+  const knownEpoch = Math.max(highestEpoch, usedLeaderEpoch)
+  assert(
+    historyOf(firstLeaderEpoch) > historyOf(knownEpoch) || firstLeaderEpoch === maxLeaderEpoch,
+    `A history must start in a later range than leader epoch ${knownEpoch}, got ${firstLeaderEpoch}`,
   )
   const usedId = max(image.nextProducerId + BigInt(ageMs) * 1_000n, usedProducerId)
   const firstProducerId = usedId + producerIdGap
@@ -72,7 +95,9 @@ export function startHistory(image: MetadataImage, start: HistoryStart): Metadat
   const usesStore =
     start.hasRemoteStorage || hasBrokerWithStore(image) || image.remoteLogIds.size > 0
   if (image.remoteStoreId === undefined || !usesStore) return records
-  // Rule H2: the store may hold what the abandoned history wrote at the offsets that come next.
+  // The object store may have records of the abandoned history at the offsets that come next. The
+  // cluster is therefore *held*: it serves no records until it has compared itself with the store
+  // and taken it over (rule H2).
   const { ownerEpoch = 0, leaderEpoch = 0 } = image.restore ?? {}
   const restore = { phase: 'comparing', choice: 'none', ownerEpoch, leaderEpoch } as const
   return [...records, { type: 'clusterRestore', ...restore }]
@@ -102,8 +127,9 @@ export function highestLeaderEpoch({ history, topics }: MetadataImage): number {
 }
 
 /**
- * Starts a history unless `parentId` has a successor already, as after the reports of several
- * brokers. Then moves every partition into the current history, which ends its leader's epoch.
+ * Starts a successor of the history `parentId`. Several brokers may request that, and only the
+ * first request starts one. Its decision is partial, so the controller evaluates the command again,
+ * and that second pass moves the partitions into the new history.
  */
 export function decideStartHistory(
   image: MetadataImage,
@@ -113,7 +139,8 @@ export function decideStartHistory(
   if (parentId !== historyIdOf(image)) return enterHistory(image, context)
   const isReport = cause === 'store-ahead'
   const { nowMs, settings } = context
-  // Without the hold, the broker would repeat its report until the leader epochs are used up.
+  // A broker that finds the store ahead of the cluster proves that there is a store. Unless the
+  // cluster is held, that broker would report it again and again, and start a history each time.
   const hasRemoteStorage = isReport || settings.hasRemoteStorage === true
   const records = startHistory(image, { cause, nowMs, hasRemoteStorage })
   return { records, response: {}, isPartial: true }
