@@ -1,6 +1,21 @@
 /**
- * The coordinator state machine for one partition of `__transaction_state`. Transitions apply
- * immediately; responses and markers are released only once the preceding records are committed.
+ * Commits or aborts a producer's writes to several partitions atomically, by two-phase commit.
+ *
+ * A producer names itself with a *transactional id*. This state machine manages the ids that belong
+ * to one partition of `__transaction_state`, and stores every change as a record there. To end a
+ * transaction, it first records the decision, which makes the transaction *prepared*. It then has a
+ * commit or abort *marker* written to each partition of the transaction, and finally records the
+ * completion. Changes apply to memory at once, but responses and markers wait until the records are
+ * committed (replicated), since a failover could otherwise undo what they report.
+ *
+ * Invariant: a decision is final. A prepared transaction can only complete with the same outcome.
+ * `assertTransition` checks this for every change of state.
+ *
+ * Example: the producer `billing` writes to `orders-0` and `payments-3`, so its state is Ongoing.
+ * It asks to commit, and gets its response once PrepareCommit is replicated. The coordinator then
+ * crashes, having written only the marker of `orders-0`. Its successor loads PrepareCommit, writes
+ * both markers (the repeated one is harmless), and records CompleteCommit. If `billing` begins its
+ * next transaction in the meantime, that request waits for the markers.
  */
 import { assert, principalShare } from '@naru/base'
 import { errorOf, isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
@@ -47,7 +62,7 @@ export interface TransactionSettings {
 
 export interface TransactionPorts {
   readonly allocateProducerId: AllocateProducerId
-  /** Lower ids predate the current history, which may have lost the record of their last epochs. */
+  /** The first producer id that was issued since the cluster was last restored. */
   firstProducerId(): bigint
   /** The sum of `heldBy` over the coordinators of this broker. */
   usedBytes(owner?: string): number
@@ -68,7 +83,7 @@ type Responder<T> = (result: Result<T>) => void
 /** A request for a transition. */
 interface Operation {
   readonly transactionalId: string
-  /** Owns the id after the transition. Undefined keeps the owner. */
+  /** The user whose memory quota the id counts against from now on. Undefined changes nothing. */
   readonly principal: string | undefined
   /** How long the operation may wait for the markers of the previous transaction. */
   readonly maxWaitMs: number
@@ -81,7 +96,10 @@ interface Operation {
 const maxClientWaitMs = 1_000
 /** Interval for checking again whether a decision is committed. */
 const commitCheckMs = 1_000
-/** New ids may use only part of a share, which leaves room for the existing ids' partitions. */
+/**
+ * New ids may fill only this part of a user's memory quota, so that the user's existing ids still
+ * have room to add partitions.
+ */
 const newIdShare = 3 / 4
 
 export class TransactionCoordinator {
@@ -117,7 +135,10 @@ export class TransactionCoordinator {
     return Math.min(this.#timeouts.nextMs, this.#uncommitted.nextMs, this.#waitDeadlines.nextMs)
   }
 
-  /** Fences earlier instances of the producer, and aborts their transaction. */
+  /**
+   * Registers a new instance of a producer. Raises the producer epoch, so that the requests of
+   * earlier instances are rejected (they are *fenced*), and aborts their open transaction.
+   */
   initProducer(
     request: InitProducerRequest,
     respond: Responder<ProducerIdAndEpoch>,
@@ -143,7 +164,8 @@ export class TransactionCoordinator {
 
   /** Begins a transaction if none is ongoing. */
   addPartitions(request: AddPartitionsRequest, respond: Responder<undefined>, time: Time): void {
-    // An implicit add delays the other producers' requests in its inter-broker batch.
+    // From version 2 on, the partition's leader sends this request on the producer's behalf, in a
+    // batch with those of other producers. Waiting delays the whole batch, so it has its own limit.
     const isImplicit = request.transactionVersion >= 2
     const operation: Operation = {
       transactionalId: request.transactionalId,
@@ -288,6 +310,11 @@ export class TransactionCoordinator {
     this.#respond(operation.respond, transaction)
   }
 
+  /**
+   * Fences a producer id from before the cluster's last restore. The restore may have lost its
+   * latest epochs, so raising the epoch by one could give two instances the same epoch. Instead,
+   * its epochs are marked as used up, and the next instance receives a new producer id.
+   */
   #maybeRetire(transaction: Transaction, time: Time): void {
     const { producerId, producerEpoch, lastProducerEpoch } = transaction
     if (producerId >= this.#ports.firstProducerId() || isPrepared(transaction)) return
@@ -351,7 +378,10 @@ export class TransactionCoordinator {
     }
   }
 
-  /** Until the decision is committed, the next coordinator could decide otherwise. */
+  /**
+   * Writes the markers once the record of the decision is committed. Before that, a failover could
+   * lose the record, and the next coordinator could abort what some partitions have committed.
+   */
   #writeMarkersOnceCommitted(prepared: Transaction, nowMs: number): void {
     this.#uncommitted.set(prepared, nowMs + commitCheckMs)
     this.#responses.push((commitError) => {

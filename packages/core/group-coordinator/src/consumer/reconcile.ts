@@ -1,7 +1,22 @@
 /**
- * Moves a member toward its target assignment: the member first revokes partitions, then acquires
- * those that other members have released (KIP-848, Reconciliation).
+ * Moves one member of a consumer group toward its target assignment, on each heartbeat (KIP-848).
+ *
+ * When members join or leave, the coordinator computes a *target* for each member, under a new
+ * epoch. It cannot hand out the targets at once, because a partition's previous owner may still be
+ * processing its records. Each member is therefore in one of three states:
+ *
+ * - `unrevoked`: the member must give up partitions, and keeps its old epoch until it has done so.
+ * - `unreleased`: the member has the new epoch, but other members still own part of its target.
+ * - `stable`: the member has its whole target.
+ *
+ * Invariant: a member gains a partition only if no other member owns it or is still revoking it.
+ *
+ * Example: A owns the partitions 0 and 1 at epoch 5. B joins, and the targets of epoch 6 are {0}
+ * for A and {1} for B. B is `unreleased` and gets nothing yet. A becomes `unrevoked`, and is asked
+ * to give up partition 1. When A reports that it owns only 0, it is `stable` at epoch 6, and B's
+ * next heartbeat receives partition 1. A has been consuming partition 0 throughout.
  */
+import { assert } from '@naru/base'
 import type { TopicId } from '@naru/model'
 import type { ConsumerGroup } from './consumer-group.ts'
 import type { ConsumerMember, MemberAssignment } from './consumer-member.ts'
@@ -27,6 +42,22 @@ export interface ReconcileInput {
 
 /** The next assignment of the member. The same object if nothing changes. */
 export function reconcile(
+  group: ConsumerGroup,
+  member: ConsumerMember,
+  input: ReconcileInput,
+): MemberAssignment {
+  const next = nextAssignment(group, member, input)
+  if (next === member.assignment) return next
+  const gained = difference(next.assigned, member.assignment.assigned)
+  const contested = filter(gained, (id, partition) => !group.isFree(id, partition, member))
+  assert(
+    countPartitions(contested) === 0,
+    () => `Member ${member.memberId} of ${group.groupId} gained a partition of another member`,
+  )
+  return next
+}
+
+function nextAssignment(
   group: ConsumerGroup,
   member: ConsumerMember,
   { owned, topics }: ReconcileInput,
