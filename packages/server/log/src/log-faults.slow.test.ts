@@ -3,11 +3,12 @@
 import type { SimulatedFile } from '@naru/fakes'
 import { batchHeaderBytes, lastOffsetAt } from '@naru/records'
 import { describe, expect, it } from 'vitest'
-import { batchAt, batchForTimestamp } from './log-reader.ts'
+import { batchAt } from './log-reader.ts'
 import { describeSegments } from './segment-metadata.ts'
 import { batchPositions } from './testing/batch-positions.ts'
 import { LogEnvironment } from './testing/log-environment.ts'
 import { NewestBatches } from './testing/newest-batches.ts'
+import { batchForTimestamp } from './timestamp-search.ts'
 
 const firstSegment = '/data/a-0/00000000000000000000.log'
 const sizes = {

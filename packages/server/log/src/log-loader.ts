@@ -1,9 +1,22 @@
 /**
- * Restores a log's derived state from the latest valid snapshot and replays the batches after it.
- * Every CRC is checked, because what the replay derives is stored under valid checksums. See
- * snapshotter.ts for what bounds that replay.
+ * Rebuilds the in-memory state of a partition's log when it is opened, truncated or repaired.
+ *
+ * The *derived state* is what a broker computes from the batches: producer sequences, aborted
+ * transactions, and the offset at which each leader epoch begins. Reading the whole log would be
+ * slow, so the loader restores the latest valid snapshot of that state and *replays* the batches
+ * after it. The same pass completes the segments' indexes. It checks every CRC, because its results
+ * are stored with new checksums, which would make a damaged value look trustworthy.
+ *
+ * Invariant: the replay of a segment only moves forward from where its index resumes, even when it
+ * has to search for intact batches among damaged bytes. No batch is applied twice.
+ *
+ * Example: a log ends at offset 1,000 and has a snapshot at 800. The last index entry before 800
+ * points to the batch at 790. The scan starts there, and passes the batches from 800 on to the
+ * derived state. If the batch 900-909 is corrupt, this strict scan fails. A second attempt starts
+ * from the snapshot again, records 900-909 as damaged, and replays the batches around it. Once that
+ * range has been repaired from another replica, `reloadLog` completes the state.
  */
-import type { File } from '@naru/base'
+import { assert, type File } from '@naru/base'
 import { findReplayDamage } from './damage/replay-damage.ts'
 import type { DerivedState } from './derived-state.ts'
 import { isCorruption, LogDirectoryError } from './errors.ts'
@@ -33,7 +46,11 @@ export async function loadLog(log: Log, derived: DerivedState): Promise<void> {
 
 type Scan = (file: File, range: ScanRange, visit: BatchVisitor) => Promise<void>
 
-/** Skips the damaged ranges. A deleted batch is never repaired, so a suspect epoch is dropped. */
+/**
+ * A scan for a damaged log, which skips the damaged ranges. `suspects` has the base offsets of
+ * batches whose leader epoch is out of order. Below the log start offset, such a batch is not
+ * recorded as damaged and is never repaired, so it is replayed with an unknown epoch (-1).
+ */
 function intactScan({ damage }: Log, suspects: ReadonlySet<bigint>): Scan {
   return (file, range, visit) =>
     scanIntactBatches(file, { ...range, from: 0 }, (header, position, batch) => {
@@ -117,8 +134,14 @@ async function replaySegment(
   try {
     if (segment === log.activeSegment) await restoreAge(log, segment, lease.file)
     const isResumed = await resumeIndexes(log, segment, from)
+    let replayedTo = segment.sizeBytes
     let unindexedBytes = range.to - segment.sizeBytes
     await scan(lease.file, { ...range, from: segment.sizeBytes }, (header, position, batch) => {
+      assert(
+        position >= replayedTo,
+        () => `Replay of ${segment.path} went back from position ${replayedTo} to ${position}`,
+      )
+      replayedTo = position + header.sizeBytes
       segment.sizeBytes = position
       segment.append(header, log.config.indexIntervalBytes)
       if (header.baseOffset >= from) derived.replay(header, batch)
@@ -134,13 +157,17 @@ async function replaySegment(
   }
   if (segment === log.activeSegment) return
   segment.seal()
-  // A crash may have lost the snapshot of this roll, which outlives the segments before it.
+  // Store the snapshot at the end of this segment again, in case a crash has lost it. Once
+  // retention deletes the segment, that snapshot is the only record of its producers.
   log.storage.persistDerived(log, segment, derived.capture(), range.endOffset)
   // Overwrite the stored indexes: they may cover a tail that was lost in a crash.
   log.storage.persistIndexes(log, segment)
 }
 
-/** Restores the base time for `segment.ms` and `max.compaction.lag.ms`, which replay may skip. */
+/**
+ * Restores the time of the segment's first record, from which `segment.ms` and
+ * `max.compaction.lag.ms` count. A replay that starts inside the segment does not see that record.
+ */
 async function restoreAge(log: Log, segment: Segment, file: File): Promise<void> {
   await scanHeaders(file, readableRange(log, segment), ({ recordCount, maxTimestamp }) => {
     if (recordCount > 0) segment.firstTimestamp = maxTimestamp

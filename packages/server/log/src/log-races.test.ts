@@ -1,10 +1,10 @@
 // Deterministic regression tests for races found by the randomized simulation.
 
 import { describe, expect, it } from 'vitest'
-import { batchForTimestamp } from './log-reader.ts'
 import { describeSegments } from './segment-metadata.ts'
 import { LogEnvironment } from './testing/log-environment.ts'
 import { NewestBatches } from './testing/newest-batches.ts'
+import { batchForTimestamp } from './timestamp-search.ts'
 
 const journal = { fileCount: 3, fileBytes: 16 << 10, maxFileBytes: 16 << 10, maxFileCount: 3 }
 const neverFlush = { ack: 1 << 20, async: 1 << 20, never: 1 << 20 }

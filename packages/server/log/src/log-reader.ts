@@ -1,16 +1,30 @@
-/** Reads complete batches from a log, by offset or by timestamp. */
-import { crashOnAssertion, type File, FileSystemError, max, min } from '@naru/base'
+/**
+ * Reads record batches by offset from a partition's log, which is a sequence of segment files.
+ *
+ * Two things make this harder than reading a file. First, reads take no lock, so truncation,
+ * retention or compaction may change the segments during a read. `readConsistently` detects that
+ * afterwards, and discards the result. Second, the disk may return damaged bytes. Each batch has a
+ * CRC, but the CRC does not cover its base offset or its leader epoch, so these are checked against
+ * the neighboring batches and the log's list of epochs.
+ *
+ * Invariant: a read returns nothing, or intact and consecutive batches of which the first contains
+ * the requested offset. A reader therefore never skips records without an error.
+ *
+ * Example: a segment has batches with the offsets 0-9, 10-19 and 20-29, and a bit has flipped in
+ * the second. A read at offset 5 returns only the first batch. A read at 10 fails with LOG_CORRUPT,
+ * and adds 10-19 to `log.damage`, so that the broker repairs that range from another replica. A
+ * read at 20 returns the third batch.
+ */
+import { assert, crashOnAssertion, type File, FileSystemError } from '@naru/base'
 import {
   type BatchHeader,
   baseOffsetAt,
-  batchesOf,
   batchHeaderBytes,
   batchSizeAt,
   isCrcValid,
   lastOffsetAt,
   leaderEpochAt,
   magicAt,
-  maxTimestampAt,
 } from '@naru/records'
 import { expectedEpoch, firstRetainedOffset, isMediaError, surveyOffset } from './damage/survey.ts'
 import { isCorruption, LogDirectoryError } from './errors.ts'
@@ -24,7 +38,6 @@ import { maxUnconfirmedBatchBytes } from './verified-scan.ts'
 /** Reads up to this size are synchronous near the log end, where the data is in the page cache. */
 const maxSyncReadBytes = 65_536
 const nearEndBytes = 8 << 20
-const timestampScanBytes = 65_536
 const empty = Buffer.alloc(0)
 
 export interface ReadRequest {
@@ -43,7 +56,13 @@ export interface ReadRequest {
 
 /** Returns the batches in `[offset, upTo)`, possibly none. The caller must range-check `offset`. */
 export async function readBatches(log: ReadableLog, request: ReadRequest): Promise<Buffer> {
-  return (await readConsistently(log, () => readIntact(log, request))) ?? empty
+  const { offset } = request
+  const bytes = (await readConsistently(log, () => readIntact(log, request))) ?? empty
+  assert(
+    bytes.length === 0 || (baseOffsetAt(bytes, 0) <= offset && offset <= lastOffsetAt(bytes, 0)),
+    () => `The first batch read from ${log.name} must contain offset ${offset}`,
+  )
+  return bytes
 }
 
 /**
@@ -73,10 +92,11 @@ export async function readConsistently<T>(
 }
 
 /**
- * A failed read falls back to a survey, which records the damage. The requested batch may still be
- * intact: a corrupt header hides later ones, and a bad sector fails the whole read.
+ * Reads through the index, and falls back to a *survey* if that meets damage. A survey is a slow
+ * scan that verifies every batch and records the damaged ranges. It may find the requested batch
+ * intact: the first attempt also fails for a corrupt header before it, or a bad sector after it.
  */
-async function readIntact(log: ReadableLog, request: ReadRequest): Promise<Buffer> {
+export async function readIntact(log: ReadableLog, request: ReadRequest): Promise<Buffer> {
   const { offset } = request
   const isUnchanged = watchChanges(log)
   try {
@@ -90,7 +110,7 @@ async function readIntact(log: ReadableLog, request: ReadRequest): Promise<Buffe
   return readFrom(log, segment, { ...request, ...batch })
 }
 
-/** Undefined if no intact batch holds `offset`. Records the damage that it meets. */
+/** Surveys the segment for an intact batch that contains `offset`, and records any damage. */
 async function findIntactBatch(log: ReadableLog, segment: Segment, offset: bigint) {
   if (log.damage.at(offset) !== undefined) return undefined
   const isUnchanged = watchChanges(log)
@@ -343,76 +363,6 @@ function corruptionError(
   return new LogDirectoryError('LOG_CORRUPT', log.path, message)
 }
 
-/** Returns the first batch in `[from, upTo)` with a record at or after `timestamp`, if any. */
-export async function batchForTimestamp(
-  log: ReadableLog,
-  request: { timestamp: bigint; from: bigint; upTo: bigint },
-): Promise<Buffer | undefined> {
-  const batch = await readConsistently(log, () => searchByTimestamp(log, request))
-  // No index covers a lost segment file. If one precedes the result, this read fails instead.
-  const offset = batch === undefined ? request.upTo : baseOffsetAt(batch, 0)
-  if (offset <= request.from || offset !== segmentOf(log, offset).baseOffset) return batch
-  if (!segmentOf(log, offset - 1n).hasMaxTimestampAt(offset - 1n)) await batchAt(log, offset - 1n)
-  return batch
-}
-
-async function searchByTimestamp(
-  log: ReadableLog,
-  { timestamp, from: first, upTo }: { timestamp: bigint; from: bigint; upTo: bigint },
-): Promise<Buffer | undefined> {
-  for (const segment of [...log.segments]) {
-    // A segment has no file until its first append is written.
-    if (readableBytes(log, segment) === 0) continue
-    const isOlder = (await confirmedMaxTimestamp(log, segment)) < timestamp
-    // The largest timestamp of a segment can be confirmed only once it is sealed.
-    if (isOlder && (segment !== log.activeSegment || segment.indexState !== 'unverified')) continue
-    const result = await findBatch(log, timestamp, {
-      from: max(first, await searchStart(log, segment, timestamp)),
-      upTo: min(upTo, readableRange(log, segment).endOffset),
-    })
-    if (result !== undefined) return result
-  }
-  return undefined
-}
-
-async function confirmedMaxTimestamp(log: ReadableLog, segment: Segment): Promise<bigint> {
-  await log.storage.maxTimestampOf(log, segment)
-  await log.storage.confirmMaxTimestamp(log, segment)
-  return segment.maxTimestamp
-}
-
-/** An offset below which the segment is older. An entry without a checksum must match its batch. */
-async function searchStart(log: ReadableLog, segment: Segment, timestamp: bigint): Promise<bigint> {
-  const { time } = await log.storage.indexesOf(log, segment)
-  const { baseOffset, endOffset } = readableRange(log, segment)
-  const entry = time.lowerEntry(timestamp)
-  if (entry === undefined) return baseOffset
-  const offset = baseOffset + BigInt(entry.relativeOffset)
-  if (segment.indexState !== 'unverified') return offset + 1n
-  // An entry may also be ahead of the file because its batch is not written yet.
-  if (offset >= endOffset) return searchStart(log, segment, entry.timestamp)
-  const batch = offset < baseOffset ? undefined : await batchAt(log, offset)
-  return batch && maxTimestampAt(batch, 0) === entry.timestamp ? offset + 1n : baseOffset
-}
-
-/**
- * Returns the last offset of the earliest batch with the largest timestamp, or undefined if the log
- * is empty.
- */
-export async function offsetOfMaxTimestamp(log: ReadableLog): Promise<bigint | undefined> {
-  return readConsistently(log, () => searchMaxTimestamp(log))
-}
-
-async function searchMaxTimestamp(log: ReadableLog): Promise<bigint | undefined> {
-  let newest: Segment | undefined
-  for (const segment of [...log.segments]) {
-    if (segment.sizeBytes === 0) continue
-    const maxTimestamp = await confirmedMaxTimestamp(log, segment)
-    if (newest === undefined || maxTimestamp > newest.maxTimestamp) newest = segment
-  }
-  return newest?.maxTimestampOffset
-}
-
 /** The batch that holds `offset`. Undefined if its segment is deleted or it is not written yet. */
 export async function batchAt(log: ReadableLog, offset: bigint): Promise<Buffer | undefined> {
   if (offset >= log.confirmedOffset) return undefined
@@ -439,7 +389,10 @@ export async function batchBoundary(log: ReadableLog, endOffset: bigint): Promis
   return { endOffset: found.baseOffset, segmentBaseOffset, position: found.from }
 }
 
-/** The start of the batch with `offset`. Undefined unless the next header confirms its offsets. */
+/**
+ * Finds the start of the batch that contains `offset`, reading only headers. No CRC is checked, so
+ * the result is undefined unless the next batch, or the segment's end, continues its offsets.
+ */
 async function boundaryByHeaders(log: ReadableLog, segment: Segment, offset: bigint) {
   const { from } = await locateBatch(log, segment, offset)
   const { to, endOffset } = readableRange(log, segment)
@@ -454,24 +407,4 @@ async function boundaryByHeaders(log: ReadableLog, segment: Segment, offset: big
   return isConfirmed && baseOffset <= offset && offset <= lastOffset
     ? { from, baseOffset }
     : undefined
-}
-
-/** Reads whole batches, since only the CRC shows that a skipped timestamp is the real one. */
-async function findBatch(
-  log: ReadableLog,
-  timestamp: bigint,
-  { from, upTo }: { from: bigint; upTo: bigint },
-): Promise<Buffer | undefined> {
-  let offset = from
-  while (offset < upTo) {
-    const request = { offset, maxBytes: timestampScanBytes, upTo, minOneBatch: true }
-    const bytes = await readIntact(log, request)
-    if (bytes.length === 0 && offset >= log.logStartOffset) break
-    offset = max(offset, log.logStartOffset)
-    for (const batch of batchesOf(bytes)) {
-      if (maxTimestampAt(batch, 0) >= timestamp) return batch
-      offset = lastOffsetAt(batch, 0) + 1n
-    }
-  }
-  return undefined
 }

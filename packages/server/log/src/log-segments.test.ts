@@ -1,8 +1,8 @@
 // Tests segment rolling and the state retained for closed segments.
 
 import { expect, it } from 'vitest'
-import { batchForTimestamp, offsetOfMaxTimestamp } from './log-reader.ts'
 import { LogEnvironment } from './testing/log-environment.ts'
+import { batchForTimestamp, offsetOfMaxTimestamp } from './timestamp-search.ts'
 
 const journal = { fileCount: 3, fileBytes: 16 << 10, maxFileBytes: 16 << 10, maxFileCount: 3 }
 const weekMs = 604_800_000

@@ -1,10 +1,26 @@
 /**
- * Raises and reports the stamps of this broker's directories, and recognizes at startup those
- * that are older copies. See docs/internals/RESTORED-STORAGE.md.
+ * Detects at startup that a directory of this broker was replaced with an older copy.
+ *
+ * A directory that was restored from a backup looks like one that survived a crash, but lacks
+ * records that the broker has acknowledged. If its replicas became leaders, those records would be
+ * lost. Each log directory, and the metadata log, therefore has a file with an increasing number,
+ * its *stamp*. After writing to a directory, the broker raises the stamp on disk, and only then
+ * reports it to the controller. An intact directory is thus never behind its reported stamp. The
+ * file also records its own file id, which reveals a file-by-file copy whatever its stamp is.
+ *
+ * Invariant: the stamp of the metadata log only rises, and is durable before a log directory
+ * receives the same stamp. A log directory with a higher stamp than the metadata log therefore
+ * proves that the metadata log was restored.
+ *
+ * Example: an operator takes a snapshot of a volume at stamp 1000. The broker runs on and reports
+ * stamp 1900. When it later starts on the snapshot, it finds 1000 on disk and 1900 in the cluster
+ * metadata. It registers the directory as restored, and the replicas there must catch up before
+ * they can lead. See docs/internals/RESTORED-STORAGE.md.
  */
 
 import { SerialQueue } from '@naru/async'
 import {
+  assert,
   type Clock,
   type FileSystem,
   FileSystemError,
@@ -29,7 +45,10 @@ import { isDiskFailure } from './inspection.ts'
 import { readStamp, type StoredStamp, writeStamp } from './stamp-file.ts'
 import { StorageMove } from './storage-move.ts'
 
-/** The pause between two reports. It grows with the cluster, whose metadata log takes them all. */
+/**
+ * The pause between two reports. Every report is a write to the cluster's metadata log, so the
+ * pause grows with the number of brokers.
+ */
 const minIntervalMs = 1_000
 const intervalMsPerBroker = 100
 const reportTimeoutMs = 2_000
@@ -54,7 +73,9 @@ type Metadata = Pick<MetadataRuntime, 'image' | 'submit' | 'membership'>
 export class StorageStamps implements LocalStamp, AsyncDisposable {
   /** The stamp of the metadata log, which is raised first and is therefore the highest. */
   stamp: bigint
+  /** Why the metadata log counts as restored. Undefined if it does not. */
   readonly restoredReason: string | undefined
+  /** Whether the metadata log was copied after a clean stop, and so may merely have been moved. */
   readonly isCleanCopy: boolean
   readonly move: StorageMove
   readonly #options: StorageStampsOptions
@@ -130,7 +151,8 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     if (found === undefined || start.kind === 'new') return
     const reported = reportedStamp(image, config.nodeId, directoryId)
     const isOutdated = found.stamp < reported
-    // A copy of a cleanly closed directory is complete unless its broker has run since.
+    // A copy of a cleanly closed directory is complete unless the broker has run since, which
+    // `isOutdated` detects. Any other copy may have been taken in the middle of writes.
     const copyReason = start.kind === 'clean' ? undefined : this.#copyReason(found.isCopy)
     const reason = isOutdated
       ? `its stamp is ${found.stamp}, but the cluster has seen stamp ${reported}`
@@ -141,7 +163,10 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     logger.warn('log-directory-restored', { directory: path, reason, shutdown: start.kind, hint })
   }
 
-  /** Raises every stamp. That erases the evidence of a restore. */
+  /**
+   * Raises every stamp, once the controller has recorded which directories were restored. Doing so
+   * earlier would erase the evidence, and after a crash the directories would pass as intact.
+   */
   async onRegistered(metadata: Metadata): Promise<void> {
     this.#restoredIds.clear()
     this.#metadata = metadata
@@ -170,7 +195,10 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     if (this.#metadata !== undefined) void this.#report(this.#metadata)
   }
 
-  /** Called once the metadata log is closed. A startup that failed early proves nothing. */
+  /**
+   * Records a clean stop, once the metadata log is closed. A process that failed before it raised
+   * the stamp records nothing, because it may have been started on an outdated copy.
+   */
   async onClosed(): Promise<void> {
     if (this.#isRaised) await this.move.onCleanStop(this.stamp)
   }
@@ -196,7 +224,7 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     const metadata = this.#metadata
     if (this.#isBusy || metadata === undefined) return
     const { image } = metadata
-    // Stamps protect the replicas of other nodes.
+    // A single node has no peer that could remember its stamps, or that has newer records.
     if (image.brokers.size + image.controllers.size < 2) return
     if (this.#written.size + this.#unreported.size === 0) return
     this.#isBusy = true
@@ -217,8 +245,9 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
   }
 
   /**
-   * A stamp is reported only once it is durable, so an intact directory is never behind. It is
-   * based on the time, because a restored broker has forgotten the stamps that it used.
+   * Writes a new stamp to the metadata log, and then to the log directories that were written to.
+   * The stamp is based on the time rather than on a counter, because a restored broker has
+   * forgotten its latest stamps and would use them again.
    */
   async #writeFiles(image: MetadataImage): Promise<void> {
     if (this.#written.size === 0) return
@@ -233,7 +262,7 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     this.stamp = stamp
     this.#isRaised = true
     for (const [id, { path, disk }] of written) {
-      // A stalled disk keeps its earlier write, and must not hold back the other stamps.
+      // The previous write to this disk is stalled. Retry next time, and go on with the others.
       if (this.#writes.has(id)) {
         this.#written.add(id)
         continue
@@ -244,7 +273,7 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     }
   }
 
-  /** Returns false if the disk has failed or is full, which its other users report. */
+  /** Returns false if the disk has failed or is full. The log on that disk handles the fault. */
   async #writeFile(
     storageId: string,
     path: string,
@@ -252,6 +281,11 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     image: MetadataImage,
   ): Promise<boolean> {
     const { fileSystem, logger } = this.#options
+    assert(
+      storageId === this.#metadataId ? stamp > this.stamp : stamp <= this.stamp,
+      () =>
+        `Stamp ${stamp} of ${path} is out of order with stamp ${this.stamp} of the metadata log`,
+    )
     try {
       const hasChecksum = naruLevelOf(image) >= firstReleaseLevel
       await writeStamp(fileSystem, path, stamp, { hasChecksum })

@@ -1,8 +1,23 @@
 /**
- * Group commit. All appends to a directory within one event-loop tick form a round, which is
- * written to the segments through the page cache and to the journal in one durable write. Rounds
- * complete in order. When the journal goes idle, an empty witness round records that the last round
- * was durable. Large appends are written ahead of their round: see in-place-writes.ts.
+ * Makes the appends to all partitions of a log directory durable with one shared disk write.
+ *
+ * Syncing each partition's segment file would cost one disk flush per partition. Instead, the
+ * appends of one event-loop tick form a *round*, in which consecutive batches of one log are a
+ * *run*. The runs are written to their segment files without a sync, and the whole round is written
+ * durably to the directory's journal, under the next log sequence number (LSN). After a crash,
+ * recovery copies the runs from the journal to the segments. Only logs with `naru.flush=ack` use
+ * the journal. Large appends are written ahead of their round: see in-place-writes.ts.
+ *
+ * Invariant: rounds complete in order, and a journaled round completes only once it is durable. An
+ * append is confirmed to its log, and can be acknowledged, only when its round completes.
+ *
+ * Example: appends to 50 partitions arrive in one tick and become round 7. While it is being
+ * written, further appends become round 8. If the disk finishes 8 first, 8 waits for 7, because
+ * recovery could not replay past the missing round.
+ *
+ * Each round also records which rounds were durable before it. That lets recovery tell a damaged
+ * round that was acknowledged from a write that the crash interrupted. The last round has no such
+ * successor, so after 10 ms without appends, an empty *witness* round is written: here, round 9.
  */
 import { assert, type Clock, FileSystemError, type Timer, TransientSet } from '@naru/base'
 import type { Log } from '../log.ts'
@@ -114,7 +129,10 @@ export class GroupCommit {
     this.#notifyIdleWaiters()
   }
 
-  /** Stops once no witness is in flight, which would make a shutdown count as a crash. */
+  /**
+   * Waits for any witness round in flight, and then stops. A directory that closes with a round in
+   * flight is not marked as clean, and its next startup would run crash recovery.
+   */
   async stopAfterWitness(): Promise<void> {
     while (!this.#isStopped && this.#roundsInFlight.some(({ runs }) => runs.length === 0))
       await new Promise<void>((resolve) => this.#idleWaiters.push(resolve))
@@ -204,8 +222,9 @@ export class GroupCommit {
   }
 
   /**
-   * Small runs follow the journal write. On a file system that is frozen or hung, they would block
-   * the event loop, and the broker could neither report the disk nor send its clients away.
+   * Writes a round to the journal and the segments. Small runs are written synchronously, so they
+   * wait until the journal write has shown that the disk responds. On a hung file system they would
+   * block the event loop, and the broker could neither report the disk nor redirect its clients.
    */
   #writeDurably(journaled: LogRun[], runs: readonly LogRun[]): Promise<unknown> {
     const write = this.#options.journal.write(journaled)

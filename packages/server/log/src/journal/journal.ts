@@ -1,6 +1,18 @@
 /**
- * The write-ahead journal of one log directory. Writes rounds with consecutive log sequence numbers
- * (LSNs), at most two in flight, and retains them until `release`.
+ * The write-ahead journal of one log directory.
+ *
+ * Appends reach the partitions' segment files without a sync, so a power failure can lose them. The
+ * journal has the durable copy. Its unit is the *round*, the appends that `GroupCommit` writes
+ * together, and rounds have consecutive log sequence numbers (LSNs). The journal reuses a small set
+ * of files. A round is *retained* until a checkpoint has synced the segments that it wrote to and
+ * calls `release`. When no file has room and none can be added, appends wait for that.
+ *
+ * Invariant: a file is never overwritten while it has a retained round, and only durable rounds are
+ * released. Every confirmed round is therefore in the journal or in synced segments.
+ *
+ * Example: file 0 has the rounds 1-40, and file 1 has 41-60. `release(30)` frees nothing, because
+ * recovery still needs 30-40. `release(45)` frees file 0, which can take new rounds once file 1 is
+ * full. See docs/internals/JOURNAL.md.
  */
 import { assert, max, TransientSet } from '@naru/base'
 import type { ReplayRange } from './checkpoint.ts'
@@ -19,7 +31,7 @@ export interface JournalOptions {
   readonly files: JournalFiles
   /** Files that contain retained rounds. */
   readonly used: readonly JournalFile[]
-  /** Includes the rounds of previous runs. */
+  /** The locations of the retained rounds, including those from before the last restart. */
   readonly retained: RetainedRounds
   /** Regenerated at each startup, to detect stale rounds in reused files. */
   readonly runId: Buffer

@@ -1,7 +1,33 @@
-/** Deletes expired segments every `log.retention.check.interval.ms` and when a limit drops. */
+/**
+ * Deletes the oldest segments of partitions that exceed `retention.ms` or `retention.bytes`.
+ *
+ * The task checks all partitions every `log.retention.check.interval.ms`, and sooner when a limit
+ * is lowered or space runs out. Only a leader decides what to delete. It advances the log start
+ * offset, which its followers adopt. The segment that receives appends (the active segment) cannot
+ * be deleted, so the task *rolls* the log to a new segment when that one has expired.
+ *
+ * An expired record may still be needed. A tiered topic must first upload it to the object store. A
+ * queue (a share group) keeps the records that it has not finished beyond the age limit, though not
+ * beyond the size limit.
+ *
+ * Invariant: retention deletes only committed records (those below the high watermark), and from
+ * the disk of a tiered topic only records whose upload is confirmed.
+ *
+ * Example: segments start at the offsets 0, 100, 200 and 300, the first three are too old, and the
+ * high watermark is 350. The log start offset normally becomes 300. It becomes 200 if the topic is
+ * tiered and uploaded up to 200, and 100 if instead a queue has yet to finish offset 150.
+ */
 
 import { mapConcurrently, runSliced } from '@naru/async'
-import { type Clock, crashOnAssertion, type Logger, min, type Timer, TimeSlicer } from '@naru/base'
+import {
+  assert,
+  type Clock,
+  crashOnAssertion,
+  type Logger,
+  min,
+  type Timer,
+  TimeSlicer,
+} from '@naru/base'
 import {
   describeSegments,
   expiredOffset,
@@ -30,7 +56,10 @@ interface RetentionTaskOptions {
 interface Expiry {
   readonly queues: QueuePositions
   readonly segments: readonly RetainedSegment[]
-  /** The new log start offset under the current limits, or 0 if the leadership has ended. */
+  /**
+   * Returns the new log start offset, given the oldest offset that a queue has not finished.
+   * Returns 0, which deletes nothing, if this broker has lost the leadership in the meantime.
+   */
   startFor(unfinishedOffset?: bigint): bigint
 }
 
@@ -48,13 +77,19 @@ export class RetentionTask {
   readonly #slicer: TimeSlicer
   #timer: Timer | undefined
   #running: Promise<void> | undefined
-  /** The checks in progress. That of a stalled directory outlasts its run. */
+  /**
+   * The check in progress for each directory. A run does not wait for a stalled disk, so its check
+   * may still be here when the next run starts, which then skips that directory.
+   */
   readonly #checks = new Map<LogDirectory, Promise<void>>()
   /** When a limit of each replica was lowered. Includes followers, which may come to lead. */
   readonly #lowered = new Map<LocalReplica, number>()
-  /** The lowered replicas whose active segment has not been closed for that reason. */
+  /** The replicas in `#lowered` that have not used their one forced roll. See `mustRoll`. */
   readonly #unrolled = new Set<LocalReplica>()
-  /** The replicas that wait for the positions of their queues, with the deletion that follows. */
+  /**
+   * The replicas for which `#deleteFinished` is running. The value is undefined while it waits for
+   * the positions of the queues, and is then the deletion, for which `stop` must wait.
+   */
   readonly #deferred = new Map<LocalReplica, Promise<void> | undefined>()
   #lastLoweredMs = 0
   /** When the next check of all replicas is due, and that of the lowered ones. */
@@ -157,7 +192,10 @@ export class RetentionTask {
     }
   }
 
-  /** A deletion waits for a checkpoint, which lists every log. Concurrent deletions share one. */
+  /**
+   * Checks the replicas of one directory concurrently. Each deletion waits for a write of the
+   * directory's checkpoint file, which lists every log, and concurrent deletions share that write.
+   */
   async #check(replicas: readonly LocalReplica[]): Promise<void> {
     await mapConcurrently(replicas, parallelLogs, async (replica) => {
       if (this.#slicer.shouldYield()) await this.#slicer.yield()
@@ -192,31 +230,43 @@ export class RetentionTask {
     const active = segments.at(-1)
     if (active === undefined) return
     const isIdle = log.confirmedOffset === log.logEndOffset
-    // A missing follower may have a full disk, which new writes to this segment would keep full.
+    // Operators lower a limit to free a full disk, and a follower with a full disk is out of sync.
+    // The active segment would not expire while it receives writes, so it is rolled once.
     const mustRoll = replica.isUnderReplicated && this.#unrolled.delete(replica)
-    // `local.retention.bytes=0` does not roll, which would cost an upload at every check.
+    // The decision to roll uses the topic's total size limit. With `local.retention.bytes=0`, the
+    // local limit would cause a roll, and so an upload, at every check.
     const rollPolicy = { ...policy(), retentionBytes: config.retentionBytes }
     if (mustRoll || (isIdle && isActiveSegmentExpired(active, rollPolicy, nowMs))) {
       log.roll()
       segments = await describeSegments(log, dating)
     }
     if (replica.isTiered !== isTiered || replica.leader !== leader) return
-    // Rule T4.
+    // The disk has the only copy of what is not uploaded (rule T4 of the tiered storage design).
     const uploadedOffset = isTiered ? (replica.remoteLog?.range?.endOffset ?? 0n) : undefined
     const highWatermark = min(leader.highWatermark, uploadedOffset ?? leader.highWatermark)
-    const startFor = (unfinishedOffset?: bigint) =>
-      replica.isTiered === isTiered && replica.leader === leader
-        ? expiredOffset(segments, policy(), { nowMs, highWatermark, unfinishedOffset })
-        : 0n
-    // Queues do not need the local copies of uploaded records.
+    const startFor = (unfinishedOffset?: bigint) => {
+      if (replica.isTiered !== isTiered || replica.leader !== leader) return 0n
+      const start = expiredOffset(segments, policy(), { nowMs, highWatermark, unfinishedOffset })
+      assert(
+        start <= leader.highWatermark && start <= (uploadedOffset ?? start),
+        () =>
+          `Retention of ${log.name} up to ${start} includes records that are not committed or not uploaded`,
+      )
+      return start
+    }
+    // Queues can read uploaded records from the store, so they do not delay a tiered topic.
     const queues = isTiered ? undefined : replica.deps.queues?.()
     if (!queues?.mayHaveQueues(replica.topicId)) return this.#delete(replica, segments, startFor())
+    // First delete what the size limit requires even if the queues have finished nothing.
     await this.#delete(replica, segments, startFor(0n))
     if (startFor() <= log.logStartOffset || this.#deferred.has(replica)) return
     this.#deleteFinished(replica, { queues, segments, startFor }).catch(crashOnAssertion)
   }
 
-  /** Runs beside the check, so that an unavailable coordinator delays no other partition. */
+  /**
+   * Asks the queues' coordinators how far they have got, and deletes the expired records that they
+   * have finished. The check does not await this, so an unavailable coordinator cannot delay it.
+   */
   async #deleteFinished(replica: LocalReplica, { queues, segments, startFor }: Expiry) {
     this.#deferred.set(replica, undefined)
     try {
