@@ -1,6 +1,25 @@
-/** The remote log of a partition during one leader epoch. Every write to the bucket starts here. */
-import { type Semaphore, SerialQueue } from '@naru/async'
-import { backoffMs, type Logger, max, min, ObjectStoreError, sleep } from '@naru/base'
+/**
+ * Maintains a tiered partition's records in the object store, for the duration of one leader epoch.
+ *
+ * The *manifest* is the object that lists the partition's *extents*: uploaded segments, and pages
+ * that list older segments. An upload counts only once the manifest has it. A former leader may
+ * still be writing, so each write of the manifest is conditional on its previous version, and a
+ * leader first *claims* the manifest for its own epoch. `run` then repeatedly checks that the local
+ * log continues the manifest, uploads records, applies retention and deletes unlisted objects.
+ * While the store is down, deletions advance a *recorded start offset* in the cluster metadata.
+ *
+ * Invariant: readers and local retention see only a manifest that the store has confirmed.
+ * Otherwise, the broker could delete the only copy of a record.
+ *
+ * Example: the manifest ends at offset 1,000. The leader uploads 1,000-1,999, but the write of the
+ * manifest times out. `range` still ends at 1,000, so those records stay on disk. The leader claims
+ * the manifest again, which changes its version, so that the lost write cannot arrive later. If the
+ * claimed manifest ends at 2,000, the write had succeeded. Otherwise the upload is repeated.
+ *
+ * The numbered rules are those of docs/internals/TIERED-STORAGE.md.
+ */
+import { SerialQueue } from '@naru/async'
+import { assert, backoffMs, max, min, ObjectStoreError, sleep } from '@naru/base'
 import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import {
   addPage,
@@ -17,27 +36,21 @@ import {
   recordLosses,
   segmentsToPage,
 } from '@naru/remote-log'
-import { advanceStartOffset, type RemoteLog, type RemoteLogStart } from '@naru/replicas'
+import { advanceStartOffset, type RemoteLog } from '@naru/replicas'
 import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
-import type {
-  Bucket,
-  Leadership,
-  ManifestKey,
-  ManifestRegistry,
-  StartOffsetRegistry,
-} from '../ports.ts'
-import type { RemoteQuota } from '../quotas/remote-quota.ts'
+import type { ManifestKey } from '../ports.ts'
 import { ThrottledReader } from '../quotas/throttled-reader.ts'
-import type { RemoteLogReader, RemoteLogReaderOptions } from '../reads/remote-log-reader.ts'
+import type { RemoteLogReader } from '../reads/remote-log-reader.ts'
 import { type Repair, type RepairRequest, repairRemoteLog } from '../repair/repair.ts'
 import { deleteDropped } from './garbage.ts'
+import type { LeaderRemoteLogOptions } from './leader-remote-log-options.ts'
 import { ListingReview } from './listing-review.ts'
 import { Losses } from './losses.ts'
 import { localLogOf, ManifestWriter } from './manifest-writer.ts'
 import { Merger } from './merger.ts'
 import { RecordedStart } from './recorded-start.ts'
 import { retainedStartOffset } from './retention.ts'
-import { Uploader, type UploaderOptions } from './uploader.ts'
+import { Uploader } from './uploader.ts'
 
 const maxBackoffMs = 5_000
 /** How long DeleteRecords waits for the store, before it resorts to the metadata. */
@@ -45,25 +58,6 @@ const deletionTimeoutMs = 2_000
 const unconfirmedLeader = kafkaErrors.REQUEST_TIMED_OUT.withMessage(
   'No controller has confirmed that this broker still leads the partition',
 )
-
-export interface LeaderRemoteLogOptions
-  extends Omit<UploaderOptions, 'signal' | 'source'>,
-    RemoteLogStart {
-  readonly bucket: Bucket
-  readonly manifests: ManifestRegistry
-  readonly startOffsets: StartOffsetRegistry
-  readonly leadership: Leadership
-  readonly logger: Logger
-  /** Bounds the claims and sweeps of this broker, of which a failover starts thousands. */
-  readonly requests: Semaphore
-  /** Bounds this broker's metadata commands, which may wait for a controller. */
-  readonly commands: Semaphore
-  readonly merges: Semaphore
-  readonly cache: RemoteLogReaderOptions['cache']
-  readonly readers: RemoteLogReaderOptions['readers']
-  readonly fetchQuota?: RemoteQuota | undefined
-  readonly onFatal: (error: unknown) => void
-}
 
 /** The counters of uploads, and those of `ReadStats`. */
 export type Traffic = Record<
@@ -94,9 +88,9 @@ export class LeaderRemoteLog implements RemoteLog {
   #failure: TieringError | undefined
   #failureCount = 0
   #isRegistering = false
-  /** The next manifest to be published may be that of a repair, by any leader. */
+  /** Set if a repair may have replaced segments, so that the reader must drop what it cached. */
   #mayBeRepaired = false
-  /** A new leader waits for a check, so that a restored topic's retention can be raised first. */
+  /** Starts as false, which leaves an operator time to raise the retention of a restored topic. */
   #isRetentionDue = false
   /** The extents that this leader's writes have dropped, or may have. */
   readonly #dropped = new Set<Extent>()
@@ -136,7 +130,10 @@ export class LeaderRemoteLog implements RemoteLog {
     return this.#manifest && this.#recordedStart.rangeOf(this.#manifest)
   }
 
-  /** The local records may be the last copy, from which a repair or a new store can be filled. */
+  /**
+   * The offset below which local records may be deleted to free disk space. 0 if the store is
+   * misconfigured or has lost objects, because the local records may then be the last copy.
+   */
   get evictableEndOffset(): bigint {
     const failures = [this.#failure, this.#options.bucket.failure]
     const isInDoubt = failures.some((failure) => failure?.code === 'MISCONFIGURED')
@@ -171,6 +168,10 @@ export class LeaderRemoteLog implements RemoteLog {
     return { ...uploads, fetchedBytes, downloadedBytes, readFailures, losses }
   }
 
+  /**
+   * After an unclean election: the offset at which the local log must restart because it lacks
+   * uploaded records, `complete` if it lacks none, or `pending` until the manifest is read.
+   */
   recovery(): ReturnType<RemoteLog['recovery']> {
     const { manifest } = this.#writer
     if (manifest === undefined) return 'pending'
@@ -200,7 +201,7 @@ export class LeaderRemoteLog implements RemoteLog {
     return isCurrent ? undefined : unconfirmedLeader
   }
 
-  /** Rule T11. Uploads and retention wait meanwhile. */
+  /** Replaces lost or corrupt objects (rule T11). Uploads and retention wait meanwhile. */
   async repair(request: RepairRequest): Promise<Result<Repair>> {
     const { replica } = this.#options
     const commit = async (repaired: Manifest, lost: readonly string[]) => {
@@ -257,13 +258,16 @@ export class LeaderRemoteLog implements RemoteLog {
     return this.#closing.signal.aborted
   }
 
-  /** The bucket's own check does not queue behind the timeouts of other requests. */
+  /** Includes the broker's periodic check of the store, which may notice an outage sooner. */
   get #isStoreFailing(): boolean {
     const failure = this.#failure ?? this.#options.bucket.failure
     return failure instanceof ObjectStoreError
   }
 
-  /** A request must not wait for the timeouts of a store that hangs, nor leave work behind. */
+  /**
+   * Advances the manifest's start offset. Resolves with `outage` if the store fails or is too slow,
+   * and in that case skips the operation if it is still queued.
+   */
   async #deleteFromManifest(offset: bigint): Promise<TieringError | 'outage' | undefined> {
     const { promise, resolve, reject } = Promise.withResolvers<
       TieringError | 'outage' | undefined
@@ -314,7 +318,7 @@ export class LeaderRemoteLog implements RemoteLog {
       this.#mayBeRepaired ||= previous !== undefined && sequence !== previous.sequence + 1n
       this.losses.add(losses)
     } catch (error) {
-      // An outage leaves the last manifest valid, but a lost or superseded one proves nothing.
+      // After an outage, the last manifest is still valid. If it is lost or taken over, it is not.
       if (error instanceof RemoteLogError) this.#manifest = undefined
       throw error
     }
@@ -328,7 +332,10 @@ export class LeaderRemoteLog implements RemoteLog {
     commands.release()
   }
 
-  /** Rule T10. Uploads do not wait for the controller. A failure is retried in the next round. */
+  /**
+   * Records in the metadata that the manifest exists, so that a lost manifest is not mistaken for a
+   * new partition (rule T10). Uploads do not wait for this, and the next round retries a failure.
+   */
   #register(): void {
     const { manifests, onFatal } = this.#options
     if (this.#isRegistering || manifests.has(this.#key)) return
@@ -345,7 +352,8 @@ export class LeaderRemoteLog implements RemoteLog {
     const lineage = await this.#writer.compare()
     this.#throwIfClosed()
     const { startOffset, endOffset } = localLogOf(this.#options.replica)
-    // Rule T4: a recorded start offset explains a gap only if it reaches the local log.
+    // A deletion during an outage can leave a gap between the manifest's end and the local log. The
+    // gap is legitimate only if all of it is below the recorded start offset (rule T4).
     const recorded = this.recordedStartOffset
     const isContinued =
       lineage === 'continues' || (lineage !== 'diverged' && startOffset <= recorded)
@@ -355,7 +363,8 @@ export class LeaderRemoteLog implements RemoteLog {
     if (lineage === 'continues') return manifest
     if (lineage === 'expired') return this.#advanceStart(manifest, startOffset)
     this.#writer.release()
-    // Only an undeclared restore can make a leader lack uploaded records.
+    // A leader lacks uploaded records only if its cluster was restored without noticing it.
+    // Reporting that stops the cluster from assigning their offsets again.
     if (lineage === 'diverged') await this.#writer.reportAhead()
     const message = `The local log, from ${startOffset} to ${endOffset}, does not continue the remote log, which ends at ${manifest.endOffset}`
     throw new RemoteLogError('DIVERGED', message)
@@ -407,7 +416,8 @@ export class LeaderRemoteLog implements RemoteLog {
     if (dropped.length > 0) await this.#request(() => deleteDropped(objects, manifest, dropped))
     this.#dropped.clear()
     if (!this.losses.isSweepDue(manifest.startOffset)) return
-    // A new claim makes garbage of this leader's own failed uploads, and notices a lost manifest.
+    // A sweep deletes the objects that no manifest can list anymore. Claiming again first makes
+    // that true of this leader's failed uploads, and also detects a lost manifest.
     this.#writer.release()
     const claimed = await this.#reconcile()
     const { signal } = this.#closing
@@ -424,6 +434,10 @@ export class LeaderRemoteLog implements RemoteLog {
   }
 
   #publish(manifest: Manifest | undefined): void {
+    assert(
+      manifest === undefined || manifest === this.#writer.manifest,
+      'Cannot publish a manifest that the store has not confirmed',
+    )
     const hasNewStart = manifest?.startOffset !== this.#manifest?.startOffset
     this.#manifest = manifest
     if (this.#mayBeRepaired) this.reader.reset()
@@ -442,7 +456,7 @@ export class LeaderRemoteLog implements RemoteLog {
     }
   }
 
-  /** One conflict is no failure: another writer may have preceded this leader's first write. */
+  /** Queues an operation. Retries one conflict, which a former leader's last write may cause. */
   #attempt(operation: () => Promise<void>): Promise<TieringError | undefined> {
     const attempt = () => operation().then(() => undefined, toTieringError)
     return this.#operations.run(async () => {
