@@ -1,9 +1,26 @@
 /**
- * Sends the clients of an isolated broker to other brokers. It closes the connection of a client
- * that it cannot help, and withholds Metadata from that client, which then asks another broker. An
- * error would not do: clients ask a broker that they are connected to, and this one names itself.
+ * Sends the Kafka clients of an isolated broker to other brokers.
+ *
+ * A broker is isolated when it cannot reach the controller, while the other brokers may still have
+ * a controller and may have taken over its partitions. Its metadata is then outdated and still
+ * names it as their leader. Returning an error does not help a client: the client asks the broker
+ * that it is connected to for the new leader, and this broker names itself again.
+ *
+ * The broker therefore *deflects* a client that it cannot serve: it closes the connection, and
+ * closes it again when that client asks for metadata, until the client tries another broker. The
+ * other brokers might also be dead, so `IsolationMonitor` alternates between periods of deflection
+ * and periods of normal service.
+ *
+ * Invariant: a client is deflected only during a period of deflection. A broker that is in contact
+ * with the controller never closes a connection here.
+ *
+ * Example: broker 1 is cut off with `orders-0` committed up to offset 500, and broker 2 becomes the
+ * leader. A consumer fetches from offset 400 at broker 1 and receives 100 records, which are valid
+ * whoever leads. Its fetch from 500 finds nothing, so broker 1 closes the connection. The consumer
+ * reconnects, asks for the metadata of `orders`, and is disconnected again. It then asks broker 3,
+ * which directs it to broker 2.
  */
-import { type Clock, TransientSet } from '@naru/base'
+import { assert, type Clock, TransientSet } from '@naru/base'
 import type { IsolationMonitor } from '@naru/consensus'
 import type { MetadataImage } from '@naru/metadata'
 import { kafkaErrors, type TopicId, zeroTopicId } from '@naru/model'
@@ -19,12 +36,16 @@ export interface DeflectorOptions {
 type FetchRequest = RequestOf<typeof apis.fetch>
 
 /**
- * APIs that need other brokers. A write to a sole replica does not, but its records would keep a
- * consumer here whose other partitions have moved.
+ * Requests that are deflected on arrival, because they need other brokers to succeed. A write to a
+ * partition with a single replica could succeed. But a consumer of that partition would then keep
+ * receiving records here, and would never learn that its other partitions have moved.
  */
 const refusedApis = keysOf([apis.produce, apis.shareFetch, apis.findCoordinator])
 
-/** APIs that may wait for other brokers. Administrative requests are left to their timeouts. */
+/**
+ * Requests that are handled normally, but are deflected if they take longer than `maxPendingMs` or
+ * their response is of no use. Administrative requests are left to their own timeouts.
+ */
 const waitingApis = keysOf([
   apis.fetch,
   apis.listOffsets,
@@ -43,24 +64,30 @@ const waitingApis = keysOf([
   apis.endTxn,
 ])
 
-/** A fetch that takes longer is waiting for new records rather than reading. */
+/** A request that takes longer is assumed to be waiting for new records or for other brokers. */
 const maxPendingMs = 400
-/** Beyond this many, every client counts as deflected. */
+/** Bounds the memory for deflected clients. At this limit, every client counts as deflected. */
 const maxDeflectedClients = 10_000
 const maxClientIdLength = 200
 
 interface PendingRequest {
   readonly sinceMs: number
   readonly context: HandlerContext
-  /** Other requests are not retained, because a JoinGroup may outlive its connection by minutes. */
+  /**
+   * The request, if it is a Fetch. The bodies of other requests are not kept, to save memory: a
+   * JoinGroup may remain pending for minutes after its connection has closed.
+   */
   readonly fetch: FetchRequest | undefined
 }
 
-/** Reads go on: of committed records, and of topics that no other broker can have taken over. */
+/** Wraps the request handlers of a broker, through `guard`, so that they deflect clients. */
 export class Deflector {
   readonly #options: DeflectorOptions
   readonly #pending = new TransientSet<PendingRequest>()
-  /** The clients that lost a connection in this period. Others may have come for old records. */
+  /**
+   * The clients that were disconnected in the current period. Only these are denied metadata,
+   * because any other client may want committed records, which this broker can still serve.
+   */
   readonly #deflected = new Set<string>()
 
   constructor(options: DeflectorOptions) {
@@ -108,7 +135,7 @@ export class Deflector {
     }
   }
 
-  /** Forgets the deflected clients once their period has ended. */
+  /** Whether a period of deflection is in progress. If not, forgets the deflected clients. */
   #isDeflecting(): boolean {
     const { isDeflecting } = this.#options.isolation
     if (!isDeflecting && this.#deflected.size > 0) this.#deflected.clear()
@@ -120,8 +147,10 @@ export class Deflector {
   }
 
   #deflect(context: HandlerContext): typeof closeConnection {
+    assert(this.#options.isolation.isDeflecting, 'Cannot deflect a client during normal service')
     if (!this.#wasDeflected(context)) this.#deflected.add(clientOf(context))
-    // The result alone would wait for earlier requests, and let later writes overtake this one.
+    // Returning `closeConnection` takes effect only after earlier requests have finished. Until
+    // then, later writes on the connection could be stored although this one was dropped.
     context.dropConnection()
     return closeConnection
   }
@@ -135,13 +164,20 @@ export class Deflector {
     }
   }
 
-  /** An incremental fetch without topics may be for any. */
+  /**
+   * Whether a fetch reads only topics whose leaders cannot have changed. An incremental fetch
+   * (KIP-227) omits the partitions that are unchanged since the previous request, so an empty list
+   * does not show what the client reads.
+   */
   #readsCurrentTopics(fetch: FetchRequest | undefined): boolean {
     if (fetch === undefined || fetch.topics.length === 0) return false
     return fetch.topics.every(({ topic, topicId }) => this.#isCurrent(topic, topicId))
   }
 
-  /** An unknown topic may have been created since. */
+  /**
+   * Whether this broker's metadata of a topic is still right, because no other broker can have
+   * taken over any of its partitions. An unknown topic may have been created during the isolation.
+   */
   #isCurrent(name: string, topicId: TopicId): boolean {
     const { image, isolation } = this.#options
     const topic = topicId === zeroTopicId ? image.topics.get(name) : image.topicsById.get(topicId)
@@ -149,7 +185,10 @@ export class Deflector {
   }
 }
 
-/** Whether a response leaves a consumer to ask this broker again and again. */
+/**
+ * Whether a response would only make the consumer repeat its request here: a Fetch without records,
+ * or a ListOffsets that reports that this broker is not the leader.
+ */
 function isFruitless(key: number, response: object | symbol): boolean {
   if (typeof response === 'symbol') return false
   if (key === apis.fetch.key) {

@@ -1,9 +1,26 @@
 /**
- * A consumer group member behind a gRPC stream: delivers records, tracks processed offsets and
- * handles control frames.
+ * Acts as a consumer group member on behalf of the client of a gRPC `Consume` stream.
+ *
+ * The broker joins the group, fetches the assigned partitions and pushes their records to the
+ * client, which sends back *frames* (stream messages) to acknowledge, commit, pause or seek. Each
+ * partition has a *cursor*, which is its read position, and a `SendWindow`, which limits the
+ * unacknowledged records and queues those that do not fit yet. A window is *starved* if the client
+ * has room but nothing is queued. A cursor is *saturated*, and is not fetched, if its queue is
+ * full.
+ *
+ * The difficulty is that a position can jump, through a rebalance or a seek, while records for the
+ * old position are still queued. Every jump therefore creates a new cursor with an empty window,
+ * and an `assigned` frame announces its start offset to the client.
+ *
+ * Invariant: records are sent only for a partition's current cursor, and only after the start of
+ * that cursor has been announced.
+ *
+ * Example: the client has received the offsets 100-115, and 116-199 are queued, when it seeks to
+ * offset 50. The queue is dropped with the old cursor. The client receives `assigned` with offset
+ * 50, and knows that every batch of the partition after that frame continues from there.
  */
 
-import { type Clock, sleep } from '@naru/base'
+import { assert, type Clock, sleep } from '@naru/base'
 import {
   formatPartition,
   type GroupConsumerOptions,
@@ -49,10 +66,7 @@ export interface StreamMemberOptions extends Omit<WindowLimits, 'partitionCount'
 export class StreamMember {
   readonly #options: StreamMemberOptions
   readonly #session: GroupSession<Buffer, Buffer>
-  /**
-   * The cursors whose start the client knows. An assignment, a seek and an offset reset each create
-   * a new cursor, so the records that are queued for the former position are never sent.
-   */
+  /** The window of each cursor whose start has been announced to the client. */
   readonly #windows = new WeakMap<Cursor, SendWindow>()
   /** The partitions of which records were sent since their start was announced. */
   readonly #delivering = new Set<string>()
@@ -100,6 +114,7 @@ export class StreamMember {
     }
   }
 
+  /** Ends the stream if one of its topics is deleted, even while no records arrive. */
   async #watchTopics(): Promise<undefined> {
     const { clock, host } = this.#options
     const { signal } = this.#leaving
@@ -114,7 +129,10 @@ export class StreamMember {
     this.#session.owned.failed.throwIfAborted()
   }
 
-  /** A function of its own, so that the records are unreachable while the next ones are awaited. */
+  /**
+   * Passes the next fetched records to their window. If this were the body of the calling loop, its
+   * variables would keep the records in memory for as long as the stream waits for more.
+   */
   async #deliverNext(): Promise<void> {
     const session = this.#session
     const pending = await session.next()
@@ -154,6 +172,11 @@ export class StreamMember {
     const { clock, stream } = this.#options
     const { topic, partition, isPaused, isSuspended } = cursor
     if (isPaused || isSuspended || this.#session.isStopping) return
+    assert(
+      cursor.isCurrent && this.#windows.get(cursor) === window,
+      () =>
+        `Cannot send records of ${formatPartition(cursor)} from an outdated or unannounced position`,
+    )
     const nowMs = clock.monotonic()
     for (let records = window.next(nowMs); records; records = window.next(nowMs))
       this.#sending = stream.send({ batch: { topic, partition, records, member: this.#member } })
@@ -163,7 +186,10 @@ export class StreamMember {
     if (this.#waiting?.cursor === cursor) this.#waiting.wake()
   }
 
-  /** Lets the client commit offsets in a transaction, which rules out auto-commit. */
+  /**
+   * The identity that the client needs to commit offsets in a transaction. Sent only with manual
+   * commits, because an automatic commit would store offsets outside of the transaction.
+   */
   get #member(): MemberEpoch | undefined {
     if (this.#options.consumer.commit !== 'manual') return undefined
     const { memberId, generationId: epoch } = this.#session.owned.groupMetadata
@@ -171,9 +197,10 @@ export class StreamMember {
   }
 
   /**
-   * A position that the log no longer has was reset. If the client has records from before, the
-   * stream ends: after a truncation, their late acknowledgement would be taken for that of the new
-   * records at the same offsets.
+   * Handles a cursor that the consumer has created by itself, because the log no longer has the
+   * previous position. If the client has already received records of the partition, the stream ends
+   * with an error. After a truncation, new records reuse the old offsets, and a late
+   * acknowledgement of the old records would mark the new ones as processed.
    */
   #announceReset(cursor: Cursor): Promise<void> {
     const name = formatPartition(cursor)

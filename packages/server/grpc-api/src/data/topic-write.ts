@@ -1,6 +1,24 @@
-/** Partitions the records of one `ProduceRequest`, and writes one batch per partition. */
+/**
+ * Divides the records of one gRPC `ProduceRequest` among partitions, and writes a batch to each.
+ *
+ * A request with an idempotency key (a *keyed* write, not to be confused with the keys of its
+ * records) can be retried through any broker without storing its records twice. Each partition's
+ * leader remembers the recent idempotency keys, so a retry must be divided exactly like the first
+ * attempt, even if the topic has gained partitions in between. A keyed batch can therefore be
+ * *conditional* on the partition count that it assumes. If that count is outdated, the leader
+ * acknowledges it only if it has the batch already.
+ *
+ * Invariant: the results account for each record of the request once, however many divisions were
+ * tried. The caller relies on that to report which records were written.
+ *
+ * Example: with 2 partitions, record A goes to partition 0 and B to partition 1. Only A is stored
+ * before the connection fails, and the topic then grows to 4 partitions. The retry first assumes 2
+ * partitions, conditionally. Partition 0 returns A's original offset, and partition 1 rejects B as
+ * outdated. A proves that there was an earlier attempt, so B is written to partition 1
+ * unconditionally. Had both been rejected, the request would have been divided among 4 partitions.
+ */
 
-import type { Clock } from '@naru/base'
+import { assert, type Clock } from '@naru/base'
 import { type Client, NaruError, partitionForKey, type TopicPartition } from '@naru/client'
 import { mapRecordErrors } from '@naru/client/internal'
 import { formerPartitionCounts, type MetadataImage, tracksExpansions } from '@naru/metadata'
@@ -63,7 +81,7 @@ export async function prepareWrite(
 export class TopicWrite {
   readonly #request: ProduceRequest
   readonly #options: WriteOptions
-  /** From the client's cache, for a topic that the image does not have yet. */
+  /** The partition count that the client knows, for a topic too new for this broker's metadata. */
   readonly #cachedCount: number
   readonly #ports: WritePorts
   readonly #keyed: KeyedWrite | undefined
@@ -83,9 +101,10 @@ export class TopicWrite {
   }
 
   /**
-   * Identifies how the batches reach their leaders. Writes may run concurrently only if their paths
-   * are the same. A keyed write that names no partition shares none: if the topic grows, its retry
-   * can go to other partitions, where a later request must not have arrived first.
+   * A token for the mechanism that keeps this write in order: a shared producer, or the stream's
+   * `Sequencer`. A stream may run writes concurrently only if their tokens are identical. A keyed
+   * write without an explicit partition has a token of its own, and so runs alone: if the topic
+   * grows, it may be divided again, and a later request must not reach the new partitions first.
    */
   get path(): unknown {
     if (this.#keyed === undefined) return this.#ports.producers.with(this.#options)
@@ -93,6 +112,17 @@ export class TopicWrite {
   }
 
   async run(inOrder: Sequencer = (_, write) => write()): Promise<BatchResult[]> {
+    const results = await this.#divideAndWrite(inOrder)
+    const expected = this.#request.records.length
+    const count = results.reduce((sum, { indexes }) => sum + indexes.length, 0)
+    assert(
+      count === expected,
+      () => `A write must have results for ${expected} records, got ${count}`,
+    )
+    return results
+  }
+
+  async #divideAndWrite(inOrder: Sequencer): Promise<BatchResult[]> {
     const { producers, image, clock } = this.#ports
     const { topic, partition } = this.#request
     const keyed = this.#keyed
@@ -176,7 +206,10 @@ export class TopicWrite {
   }
 }
 
-/** Whether a leader has rejected a batch for good, as it did in any earlier attempt. */
+/**
+ * Whether a leader has rejected a batch permanently, for example as too large. An earlier attempt
+ * would have been rejected too, so it cannot have stored the batch.
+ */
 function isInvalidBatch(outcome: BatchResult['outcome']): boolean {
   return (
     NaruError.is(outcome, 'NARU_BROKER') && !outcome.isRetriable && outcome.outcome !== 'unknown'

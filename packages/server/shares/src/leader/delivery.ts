@@ -1,4 +1,24 @@
-import { type Clock, crashOnAssertion, type LogFields, max, type Timer } from '@naru/base'
+/**
+ * Delivers the records of one partition to the members of one share group (a queue, KIP-932).
+ *
+ * A member *acquires* records, which locks them for a limited time, and then acknowledges them.
+ * Each acquisition uses one of a record's delivery attempts. `SharePartition` is the pure state
+ * machine that tracks this. This class performs its I/O: it reads the log, runs the timer for locks
+ * and delays, applies the group's rate limit (`Permits`), moves records that keep failing to the
+ * dead-letter topic (`Archiver`), and stores the state with the coordinator (`StateWriter`). To
+ * *commit* means to wait for such a write, which must happen before a member gets its response.
+ *
+ * Records that are due for another attempt can be scattered over the log, so one fetch may need
+ * several reads. These form its *turn*, and only one fetch has the turn at a time.
+ *
+ * Invariant: within a turn, records are acquired in ascending order of offsets, even if earlier
+ * records become available between two reads. A response must list its batches in that order.
+ *
+ * Example: the offsets 5 and 9,000 are due for a retry, and new records begin at 20,000. A fetch
+ * for 10 records reads three times, and acquires 5, 9,000 and 20,000-20,007. If the lock of another
+ * member on offset 7 expires after the second read, that record is left for the next turn.
+ */
+import { assert, type Clock, crashOnAssertion, type LogFields, max, type Timer } from '@naru/base'
 import { deliverAtHeader, isError, type KafkaError } from '@naru/model'
 import { isRemoteOffset, logStartOffsetOf } from '@naru/replicas'
 import {
@@ -27,7 +47,7 @@ import type { SharePartitionStatus } from './status.ts'
 
 /** The pause after a read that changed nothing, which would otherwise be repeated at once. */
 const stallPauseMs = 50
-/** Delays follow the wall clock, which may jump, and may exceed the range of a timer. */
+/** Caps the timer, because delays follow the wall clock, which may jump, and can last months. */
 const maxTimerMs = 60_000
 /** Records that are due may be scattered, and then need a read each. */
 const maxReadsPerTurn = 32
@@ -52,6 +72,7 @@ export interface DeliveryOptions extends PartitionReaderOptions {
 export interface Turn {
   readonly request: AcquireRequest
   readonly budget: RecordBudget
+  /** The lowest offset of the next read. 0 until the turn has acquired a record. */
   fromOffset: bigint
   /** The reads that are left. */
   reads: number
@@ -68,8 +89,9 @@ export interface Acquirer {
 export class Delivery {
   readonly writer: StateWriter
   /**
-   * The fetches that have locks which they have not sent. They cancel those before locks expire,
-   * or a pause of the process would use up an attempt of records that no member has seen.
+   * The fetches that have locked records but have not responded yet. Before locks expire, late
+   * fetches are asked to cancel theirs. Otherwise, a long pause of this process would use up a
+   * delivery attempt of records that no member has seen.
    */
   readonly unsent = new Set<{ cancelIfLate(): void }>()
   readonly #options: DeliveryOptions
@@ -101,7 +123,7 @@ export class Delivery {
       },
       onCommitted: () => {
         options.onWritten(undefined)
-        // A queue without workers has no fetch that would count its deleted records.
+        // Fetches normally notice deleted records, but a queue without members has no fetches.
         this.#advanceLogStart(logStartOffsetOf(options.replica))
         this.#archiver.run().catch(onException)
         options.onChanged()
@@ -134,7 +156,7 @@ export class Delivery {
 
   /** An estimate of the bytes that `acquire` would read, or 0. */
   readyBytes(): number {
-    // While writes fail, an acquisition could not be sent.
+    // While the state cannot be stored, acquired records could not be sent to the member.
     if (this.#isPaused || this.writer.isFailing) return 0
     const range = this.#readRange()
     if (range === undefined) return 0
@@ -142,7 +164,7 @@ export class Delivery {
     return isWaiting ? 0 : this.#reader.estimateBytes(range)
   }
 
-  /** Turns must not overlap. */
+  /** Starts the turn of a fetch. The caller must have finished the previous turn. */
   beginTurn(requested: AcquireRequest): Turn {
     const range = this.#readRange()
     const permits = range === undefined ? 0 : this.#permitsFor(range)
@@ -155,7 +177,10 @@ export class Delivery {
     return { request, budget, fromOffset: 0n, reads: range === undefined ? 0 : maxReadsPerTurn }
   }
 
-  /** Reads and locks records. Reports them synchronously, so that an abort cannot miss them. */
+  /**
+   * Performs one read of a turn, and locks the deliverable records. Passes them to `fetch` in the
+   * same synchronous step, so that a fetch that is aborted always knows which locks to cancel.
+   */
   async acquire(turn: Turn, limits: ReadLimits, fetch: Acquirer): Promise<KafkaError | undefined> {
     const { replica, signal, warn } = this.#options
     const partition = this.#partition
@@ -167,7 +192,7 @@ export class Delivery {
     if (signal.aborted || fetch.isAborted()) return undefined
     if (isError(read)) {
       warn('share-read-failed', { offset: range.offset, reason: read.message })
-      // Clients fetch again at once, and an outage of the bucket may be long.
+      // Clients retry at once, which would be a busy loop during an outage of the object store.
       if (read.retriable || isRemoteOffset(replica, range.offset)) this.#pause()
       return turn.fromOffset > 0n ? undefined : read
     }
@@ -183,6 +208,10 @@ export class Delivery {
       acquired,
       acquired.length > 0 ? fetch.onAcquired(acquired) : undefined,
     )
+    assert(
+      acquired[0] === undefined || acquired[0].firstOffset >= turn.fromOffset,
+      () => `A turn must continue at offset >= ${turn.fromOffset}, got ${acquired[0]?.firstOffset}`,
+    )
     if (partition.version === version) {
       if (limits.minOneBatch && this.#readRange()?.offset === range.offset) this.#pause()
       return undefined
@@ -195,7 +224,8 @@ export class Delivery {
 
   cancel(owner: string, acquired: readonly DeliveredRange[]): void {
     this.#update(() => this.#partition.cancel(owner, acquired))
-    // A stored lock would keep the records from other members after a failover.
+    // Paged state includes the locks. If a cancelled lock remained stored, the next leader would
+    // keep its records from the other members until it expired.
     if (this.#options.state.isPaged) this.writer.schedule()
   }
 
@@ -204,7 +234,10 @@ export class Delivery {
     return this.#partition.inheritedBy(owner)
   }
 
-  /** Needs no commit: if the change is lost, the next leader inherits the locks again. */
+  /**
+   * Releases the locks that an earlier leader granted to members that have gone. This needs no
+   * commit: if the change is lost, the next leader inherits the locks and can release them again.
+   */
   releaseInherited(isGone: (owner: string) => boolean): void {
     this.#update((time) => this.#partition.releaseInherited(isGone, time))
   }
@@ -247,7 +280,11 @@ export class Delivery {
     }
   }
 
-  /** Unread records may all have to wait, and would waste what is reserved for them. */
+  /**
+   * How many records the rate limit allows now. Requests more permits only for records that are
+   * known to be due, which `lastOffset` indicates. Records that have never been read may all turn
+   * out to be delayed, and permits that were reserved for them would be lost to the group.
+   */
   #permitsFor({ offset, upTo, lastOffset }: ReadRange): number {
     const wanted = lastOffset === undefined ? 0 : Number(upTo - offset)
     return this.#permits.available(this.#options.settings().maxRecordsPerSecond, wanted)
@@ -276,7 +313,7 @@ export class Delivery {
     if (partition.version !== version) this.writer.schedule()
   }
 
-  /** Every change of the core passes through here. */
+  /** Applies a change to the state machine, then updates the timer and wakes waiting fetches. */
   #update<T>(change: (time: Time) => T): T {
     const partition = this.#partition
     const { version, counters } = partition
@@ -294,7 +331,7 @@ export class Delivery {
     return result
   }
 
-  /** A timer that is due too early is left alone, because it arms the next. */
+  /** Sets the timer for the next deadline. An earlier timer is kept, and calls this again. */
   #armTimer(): void {
     const { clock, signal } = this.#options
     const time = this.#time()
@@ -329,7 +366,10 @@ export class Delivery {
   }
 }
 
-/** The state outlives the request in which an assertion fails, and must not be stored. */
+/**
+ * Ends the process if `change` fails an assertion. Failing only the request would leave the corrupt
+ * state in memory, and the next write would store it.
+ */
 function failFast<T>(change: () => T): T {
   try {
     return change()
