@@ -70,7 +70,7 @@ function changesOf(originals: SchemaLog, copies: SchemaLog, from: bigint): Store
     return mergeSchemas(originals, copies, from)
   } catch (cause) {
     throw new Error(
-      `Cannot copy the schemas: ${messageOf(cause)}. See docs/reference/MIRRORING.md#schemas`,
+      `Cannot copy the schemas: ${messageOf(cause)}. See docs/reference/services/mirror.md#schemas`,
       { cause },
     )
   }
