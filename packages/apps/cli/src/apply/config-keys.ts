@@ -42,12 +42,14 @@ export const registryKeys = [
 ] as const
 
 /**
- * Whether an override stays although the file omits it. Brokers set the tiering of a new topic,
- * the first worker of a queue sets its defaults, and operators pause and throttle.
+ * Whether a config that is set on a resource stays although the file omits it. Normally it is
+ * removed, but some configs are set by others than the file's author: brokers enable tiering on a
+ * new topic, the first worker of a queue selects the queue's defaults, and operators pause queues
+ * and throttle replication. `naru apply` must not undo those.
  */
 export function isKeptIfOmitted(kind: ConfigKind, name: string, value: string): boolean {
   if (!managedKeys[kind].has(name)) return true
-  // An older Kafka version has accepted a value that no file can declare.
+  // Older Kafka versions accept values that a file rejects, so the file could not have listed it.
   if (validateConfig(kind, name, value).problem !== undefined) return true
   if (name.startsWith('local.retention.')) return value === '-2'
   return /^remote\.storage\.enable$|^naru\.share\.(defaults|paused)$|queue\.topic\.name$|\.throttled\.rate$/.test(

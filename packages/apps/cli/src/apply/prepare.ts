@@ -37,7 +37,11 @@ type Options = PlanCommandOptions &
 const maxListedProblems = 100
 const waitIntervalMs = 2_000
 
-/** Throws, without a change, unless the files are valid. */
+/**
+ * Reads the files and the cluster, plans the changes, has the servers validate them, and calls
+ * `use` with the result. Throws before anything is changed if there is a problem. With `--wait`,
+ * the preparation is repeated while a server is unavailable, but `use` is never repeated.
+ */
 export async function withPlan(options: Options, use: (plan: Prepared) => Promise<void>) {
   const sources = []
   for (const path of options.file) sources.push(await readSourceFile(path))

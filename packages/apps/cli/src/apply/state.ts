@@ -1,4 +1,12 @@
-/** The resources that a file declares, or that a cluster has. */
+/**
+ * The data model of `naru apply`, which makes a cluster match YAML resource files.
+ *
+ * The files yield a *declaration*, and reading the cluster yields an *observation*. Both have the
+ * shape `State`, with one *section* for each kind of resource, and plan/plan.ts compares them. The
+ * command changes only what the files *manage*, that is, the sections and fields that they have.
+ * With `--prune`, it also deletes the resources that a declared section omits. The *caller* is the
+ * user who runs the command, and whose ACLs may hide parts of the cluster.
+ */
 import type { Acl, ClientQuota, UserView } from '@naru/client'
 import type { RegistryConfig, Schema, SchemaType } from '@naru/serdes'
 
@@ -9,7 +17,7 @@ export type Mechanism = UserView['credentials'][number]['mechanism']
 export interface Topic {
   readonly partitions?: number | undefined
   readonly replicas?: number | undefined
-  /** The overrides. */
+  /** The configs that are set on the topic itself, as opposed to the brokers' defaults. */
   readonly configs: Configs
 }
 
@@ -28,7 +36,7 @@ export interface Reference {
 }
 
 export interface SchemaVersion extends Pick<Schema, 'metadata' | 'ruleSet'> {
-  /** In a file, only the number by which references name this entry. */
+  /** In a file, this only labels the entry for references. The registry assigns its own number. */
   readonly version?: number | undefined
   readonly schemaType: SchemaType
   readonly schema: string
@@ -69,12 +77,17 @@ export interface State {
 export interface Declaration extends State {
   /** The topics that pruning leaves alone, with their subjects. A final `*` makes a prefix. */
   readonly unmanagedTopics?: readonly string[]
-  /** The principals in `users` and `acls`. If `acls` is declared, it has all of their ACLs. */
+  /**
+   * The principals that `users` or `acls` mention. If `acls` is declared, it is taken as the
+   * complete list of their ACLs, so their other ACLs are deleted even without `--prune`.
+   */
   readonly principals?: ReadonlySet<string>
 }
 
 export interface Caller {
-  /** Undefined if it comes from a certificate or a token, which only the broker maps. */
+  /**
+   * Undefined for a login by certificate or token, which only the broker can map to a principal.
+   */
   readonly principal: string | undefined
   readonly isSuperUser: boolean
   /** `allow.everyone.if.no.acl.found`. Undefined if the caller may not know. */

@@ -1,4 +1,9 @@
-/** `naru start --shards`: the supervisor of a host's shards. See docs/guides/SIZING.md#shards. */
+/**
+ * `naru start --shards`: runs several broker processes, the *shards*, on one host in order to use
+ * its cores. This process is their *supervisor*. It restarts them, merges their logs, and accepts
+ * the connections to the host's HTTP port, each of which it passes to a shard. See
+ * docs/guides/SIZING.md#shards.
+ */
 import { createServer, type Socket } from 'node:net'
 import type { Address, Logger } from '@naru/base'
 import { addressesOf, type BrokerConfig } from '@naru/broker/shards'
@@ -60,7 +65,10 @@ export async function runHost(host: LoadedConfig, onReady?: () => void): Promise
   process.exit(exitCodes.ok)
 }
 
-/** The supervisor formats the log. A restore is declared for one startup, not for restarts. */
+/**
+ * Returns the settings for one start of a shard. A shard logs JSON, because the supervisor formats
+ * the lines. `naru.storage.restored` is meant for one startup, so it is off in a restart.
+ */
 function supervisedSource(source: ConfigSource, hasBeenReady: boolean): ConfigSource {
   const where = 'supervisor'
   const settings = [...source.settings, { name: 'naru.log.format', value: 'json', where }]

@@ -4,7 +4,10 @@ import { type HealthCheck, overallStatus } from '@naru/monitoring'
 /** Stands for all topics, because only a grant on all of them is likely to cover this name. */
 const anyTopic = '-any-topic-'
 
-/** Brokers omit the topics that a user may not describe, whose faults must not pass as health. */
+/**
+ * Brokers omit the topics that a user may not describe, so a cluster may look healthy only because
+ * its faulty partitions are hidden. If there are such topics, the partition checks become unknown.
+ */
 export async function withHiddenTopics(
   client: Client,
   visible: readonly Pick<TopicView, 'name'>[],

@@ -1,3 +1,9 @@
+/**
+ * `naru cluster restore` makes this cluster the owner of an object store, from which it loads
+ * metadata and tiered records. The cluster is either empty, or has disks that are older than the
+ * store. In the second case, a *conflict* is data that is lost if one side prevails, and `--from`
+ * chooses the side. Brokers do the work; see docs/internals/CLUSTER-RESTORE.md.
+ */
 import { pluralize } from '@naru/base'
 import {
   confirm,
@@ -86,7 +92,7 @@ command.action((options) => {
       return printRows(view, [preview], { format, text, document: { applied: false } })
     }
     if (!yes || hasConflicts) process.stderr.write(formatReport(preview))
-    // Without a choice, the broker rejects the request, and there is nothing to confirm.
+    // With conflicts but no `--from`, the broker rejects the request, so no prompt is shown.
     if (from !== undefined || !hasConflicts)
       await confirm(options, plan, {
         expectedInput: 'restore',

@@ -1,3 +1,8 @@
+/**
+ * `naru mirror promote` ends the mirroring of topics, so that clients can write to them on the
+ * target cluster. A dry run first checks that they have caught up. It returns a *fingerprint* of
+ * the source's log ends, with which the real request fails if the source has changed since.
+ */
 import { pluralize } from '@naru/base'
 import {
   confirm,
@@ -46,7 +51,8 @@ command.action(async (name, topics, options) => {
   const operation = `promote ${topics.join(', ') || 'all topics'} of mirror ${name}`
   const call = { name, operation, interrupt: interruptSignal() }
   const request = { topics, force, keepGroups }
-  // The check is a request of its own, so nothing can follow it once this process has given up.
+  // The check is a separate request even with `--yes`. If this process times out or is interrupted
+  // during the check, the worker thus cannot go on to promote the topics.
   const plan = await callPromotion(options, { ...call, request: { ...request, dryRun: true } })
   if (!dryRun && !options.yes) process.stderr.write(textOf(plan.topics, true))
   for (const warning of plan.warnings) warn(warning)

@@ -1,3 +1,8 @@
+/**
+ * `naru mirror reverse` mirrors topics back to the cluster that was their source before a failover.
+ * That cluster may have records that were never mirrored. On Naru, they are *saved* in a separate
+ * topic, and then truncated. See docs/internals/MIRRORING.md#reversal.
+ */
 import { pluralize } from '@naru/base'
 import {
   confirm,

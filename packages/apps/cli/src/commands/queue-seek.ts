@@ -57,7 +57,10 @@ command.action(async (group, options) => {
   })
 })
 
-/** A group that a seek has created is listed like a queue, but is not yet one. */
+/**
+ * Retention spares unfinished jobs only if the group has `naru.share.defaults=queue`. A group that
+ * a seek has created lacks that config until its first worker joins, so the user is warned.
+ */
 async function warnOfRetention(client: Client, group: string): Promise<void> {
   const configs = await findConfigs(client, group)
   if (!configs || !awaitsDefaults(await client.admin.groups.describe(group), configs)) return

@@ -96,7 +96,8 @@ command.action(async (group, assignments, options) => {
     const resource = { kind: 'group', name: group } as const
     const current = await describeConfigs(client, group)
     const isNew = awaitsDefaults(await findGroup(client, group), current)
-    // The first member decides these defaults, so they have no value yet.
+    // The group's first member decides whether Kafka's defaults or those of a queue apply (see
+    // queue-configs.ts). Until then, the configs in which they differ have no value to show.
     const known = current.all.map(({ name, value, source }) => {
       return { name, value: isNew && source === 'default' && name in queueDefaults ? null : value }
     })
@@ -163,7 +164,10 @@ async function enableDeadLetters(
   return [{ resource: 'topic', name, setting, before: 'false', after: 'true' }]
 }
 
-/** Kafka accepts a name without the prefix, and then archives records without dead letters. */
+/**
+ * Rejects a dead-letter topic without the prefix that the brokers require. Apache Kafka accepts
+ * such a name, and then gives up failed records without writing their dead letters.
+ */
 async function checkPrefix({ admin }: Client, topic: string): Promise<void> {
   if (topic.startsWith('dlq.')) return
   const key = `${configKeys.deadLetterTopic}.prefix`

@@ -1,3 +1,9 @@
+/**
+ * `naru quorum rejoin`. After `naru quorum recover` has rebuilt the quorum from one broker, the
+ * *survivor*, the metadata logs of the other brokers are *superseded*. This command lets such a
+ * broker, while it is stopped, give up its metadata and keep its partitions. On a host with several
+ * shards, it handles each. See docs/internals/QUORUM-RECOVERY.md.
+ */
 import { max } from '@naru/base'
 import {
   type BrokerConfig,
@@ -59,7 +65,8 @@ async function findSuperseded(shards: readonly BrokerConfig[]) {
     if (!(error instanceof Failure && error.code === naruErrors.RECOVERY_REJECTED.code)) throw error
     rejections.push(error)
   }
-  // The survivor cannot start before its other shards have rejoined, so its files are the evidence.
+  // If the survivor is a shard of this host, it cannot start until the other shards have rejoined.
+  // No running broker can then confirm the recovery, so its time is read from the shards' files.
   let hostRecoveryMs = 0n
   for (const config of shards.length > 1 ? shards : []) {
     const recordedMs = await withStoppedBroker(config, recordedRecovery).catch(skip)

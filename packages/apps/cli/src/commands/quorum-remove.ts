@@ -83,7 +83,10 @@ async function remove({ cluster }: Admin, { id, directoryId }: Removal): Promise
   }
 }
 
-/** Removing a node that is waiting for its vote cancels that vote. */
+/**
+ * An impaired voter, such as one whose disk was replaced, may be outside the voter set until the
+ * controller adds it again. Removing such a node cancels that.
+ */
 function planOf(id: number, quorum: QuorumView, directoryId?: string): Removal {
   const { voters, leader, impairedVoters } = quorum
   const voter = [...voters, ...impairedVoters].find(({ nodeId }) => nodeId === id)

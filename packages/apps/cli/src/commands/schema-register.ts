@@ -23,7 +23,9 @@ command.action(async (subject, file, options) => {
   if (await skipIfRequested({ type: subjectType, view: versionView, options }, subject)) return
   await withRegistry(options, `register a schema under ${subject}`, async (registry) => {
     const id = await registry.register(subject, schema, options)
-    // The config may have added metadata and rules, without which an older version would match.
+    // Registering returns only the id, so the version is looked up. The subject's config may have
+    // added metadata and rules to the schema, and a lookup without them could find an older
+    // version.
     const { metadata, ruleSet } = await registry.getSchema(id, { subject })
     const entry = await registry.lookup(subject, { ...schema, metadata, ruleSet }, options)
     const text = () =>

@@ -95,7 +95,7 @@ async function listDeleted({ admin }: Client): Promise<readonly DeletedTopic[]> 
   try {
     return (await admin.storage.listDeleted()).topics
   } catch (error) {
-    // While a broker lacks the method, the cluster is at a level that retains no topics.
+    // If a broker is too old for this call, the feature level is too low to retain deleted topics.
     if (NaruError.is(error, 'NARU_UNSUPPORTED')) return []
     throw error
   }

@@ -8,7 +8,10 @@ const nameOf = (row: StorageVerification) => (row.topic ? formatPartition(row) :
 const remedy =
   'Put back copies of the lost objects, or run naru storage repair TOPIC:PARTITION, which gives up only the lost records\n'
 
-/** A leader rewrites a backup by itself, and a repair needs the manifest. */
+/**
+ * Whether to suggest `naru storage repair`, which helps only with damaged segments and pages. A
+ * leader rewrites a damaged backup by itself, and a repair cannot work without the manifest.
+ */
 const hasLostRecords = ({ findings }: StorageVerification) =>
   findings.some(
     ({ kind, key }) => kind !== 'unreferenced' && /^logs\/.*\.(segment|page)$/.test(key),

@@ -24,7 +24,7 @@ export async function promoteObservers(
   for (const [host, [id]] of [...Map.groupBy(ids, hostOf)].slice(0, maxVoters)) {
     if (id === undefined || voterHosts.has(host)) continue
     const observer = before.observers.find(({ nodeId }) => nodeId === id)
-    // The controller returns the vote of a replaced disk by itself.
+    // A former voter whose disk was replaced is skipped, since the controller adds it again.
     const isOwed = before.impairedVoters.some(({ nodeId }) => nodeId === id)
     if (observer?.directoryId === undefined || isOwed) continue
     try {

@@ -1,3 +1,8 @@
+/**
+ * Asks a mirror worker for a *promotion*, which ends the mirroring of topics and makes them
+ * writable. The response is a stream of JSON lines: the current step, and last the outcome. Closing
+ * the connection cancels the promotion, unless it has reached the step `promoting`.
+ */
 import { addAbortListener } from 'node:events'
 import { exitCodes, Failure, warn } from '@naru/cli-kit'
 import { serviceConnection } from '@naru/cli-kit/client'
@@ -75,7 +80,8 @@ export async function callPromotion(
     const { message, isTimeout } = new HttpRequestError(cause)
     const lost = isTimeout ? exitCodes.timedOut : exitCodes.unreachable
     const exitCode = call.interrupt.aborted ? exitCodes.interrupted : lost
-    // The worker may have passed the last step before it noticed the disconnection.
+    // Except for a dry run, the outcome is unknown: the worker may have begun to promote the topics
+    // before it noticed the disconnection.
     const { text, ...outcome } = describeFailure(call, message, !call.request.dryRun)
     if (call.interrupt.aborted) outcome.hint ??= 'Run the command again to promote the topics'
     throw new Failure('MIRROR_UNAVAILABLE', text, {

@@ -28,8 +28,9 @@ export function pauseCommand(verb: 'pause' | 'resume', description: string) {
       const operation = `${verb} queue ${name}`
       return withClient(options, operation, async (client) => {
         const { all, overrides } = await describeConfigs(client, name)
-        // Any name can have configs, so a misspelled one would seem to work. A pause outlives its
-        // group, and can still be ended.
+        // Brokers store configs for any group id, so pausing a misspelled name would seem to work.
+        // The queue must therefore exist, unless it is paused: that config outlives a deleted
+        // group, and `resume` must still be able to remove it.
         if (overrides[configKeys.paused] !== 'true') await requireQueue(client, name, operation)
         if (!all.some((config) => config.name === configKeys.paused))
           throw usageError(`Cannot ${operation}: the brokers lack the config ${configKeys.paused}`)

@@ -1,3 +1,8 @@
+/**
+ * The group configs that the `queue` commands use. A share group has Kafka's defaults, or with
+ * `naru.share.defaults=queue` those of a job queue, such as retries with backoff. If the first
+ * member of a group is a Naru worker, it selects the latter.
+ */
 import { type Client, type ConfigView, type GroupView, NaruError } from '@naru/client'
 
 export const configKeys = {

@@ -34,7 +34,8 @@ export class ScalingCommand {
     if (this.#options.cancel === true) return this.cancel()
     const reviewed = await this.plan()
     if (!(await this.review(reviewed))) return
-    // The prompt may have been open for hours. An old plan would undo the changes since then.
+    // Plan again, because the prompt may have been open for hours, and the reviewed plan would undo
+    // the reassignments since then.
     const plan = this.#options.yes === true ? reviewed : await this.plan()
     if (await this.execute(plan)) await this.report(plan, outcome)
   }

@@ -40,7 +40,8 @@ const needs: Record<Grantee, Needs> = {
     shared: { ALL: anyData, ALTER: [cluster], ALTER_CONFIGS: [cluster] },
     copiesInternal: true,
   },
-  // Only its trends use these. DESCRIBE_CONFIGS finds the brokers' gRPC listeners.
+  // The console needs its own rights only to record metrics over time. With DESCRIBE_CONFIGS, it
+  // finds the brokers' gRPC listeners.
   console: {
     internal: [resource('TOPIC', '_naru-console-history')],
     shared: { DESCRIBE: [cluster, anyTopic, resource('GROUP', '*')], DESCRIBE_CONFIGS: [cluster] },
@@ -54,7 +55,10 @@ export const userOf = (grantee: Grantee) => `naru-${grantee}`
 
 export const internalResourcesOf = (grantee: Grantee) => needs[grantee].internal ?? []
 
-/** A grant on all topics, except DESCRIBE, does not extend to those of other services. */
+/**
+ * Returns the ACLs of a service's user. A wildcard grant for more than DESCRIBE would also reach
+ * the state of the other services, so it comes with denials for their resources.
+ */
 export function aclsOf(grantee: Grantee): Acl[] {
   const { internal = [], shared = {}, copiesInternal } = needs[grantee]
   const subject = { principal: `User:${userOf(grantee)}`, host: '*' }

@@ -1,4 +1,8 @@
-/** The deleted topics whose objects the cluster's store retains. */
+/**
+ * The objects of a deleted tiered topic are *retained* in the object store for
+ * `naru.remote.storage.delete.delay.ms`, so that `naru topic restore` can bring the topic back.
+ * *Erasing* deletes them before that time.
+ */
 import { Failure, usageError, type View, warn } from '@naru/cli-kit'
 import { Option } from '@naru/cli-kit/program'
 import { type Client, type DeletedTopic, NaruError, type TopicView } from '@naru/client'
@@ -43,13 +47,16 @@ export async function requireDeletedTopic(
   )
 }
 
-/** Only an erasure depends on the result, which needs Naru's gRPC API. A deletion does not. */
+/**
+ * Whether the topic's objects would be retained after its deletion. Finding out needs Naru's gRPC
+ * API, which may be unreachable. That fails the command only if the user has asked for an erasure.
+ */
 export async function wouldBeRetained(
   { admin }: Client,
   name: string,
   isErased: boolean,
 ): Promise<boolean> {
-  // The permission to delete a topic does not include its configs.
+  // A user who may delete the topic may still lack the permission to read its configs.
   const configs = await admin.describeTopicConfigs(name).catch(() => undefined)
   const isTiered = configs?.some((it) => it.name === 'remote.storage.enable' && it.value === 'true')
   if (isTiered === false) return false

@@ -18,7 +18,8 @@ export function checkShape(data: unknown): { valid: ResourceFile; problems: Prob
   const problems = [...errors.values()].map(problemOf)
   if (errors.has('') || errors.size > maxProblems) return { valid: empty, problems }
   if (errors.size === 0) return { valid: data as ResourceFile, problems }
-  // Aliases share their values, so a deletion would also affect the valid uses.
+  // YAML aliases make several places share one object. The copy separates them, so that removing an
+  // invalid field in one place does not remove it where it is valid.
   const valid = JSON.parse(JSON.stringify(data))
   for (const error of errors.values()) remove(valid, error)
   return { valid, problems }
@@ -41,7 +42,8 @@ function problemOf({ type, path: pointer, schema, value }: ValueError): Problem 
   const name = path.at(-1) ?? 'The file'
   if (type === ValueErrorType.ObjectRequiredProperty)
     return { path, message: `${name} is required` }
-  // Without the space after its colon, a password becomes a part of its key.
+  // YAML can read `password:secret`, without a space, as one key. Messages therefore quote only
+  // keys that look like names.
   const isPrintable = /^[\w. -]{1,100}$/.test(name)
   if (type === ValueErrorType.ObjectAdditionalProperties) {
     if (isOperational(name)) return { path, message: `${name} is managed by the cluster` }

@@ -1,4 +1,7 @@
-/** Writes the resources of a cluster as a file. */
+/**
+ * Writes the resources of a cluster as a resource file, for `naru export`. Secrets become
+ * `${secret:NAME}` references, and what a file cannot express is omitted with a warning.
+ */
 import type { Acl, ClientQuota } from '@naru/client'
 import { hidden, redactConfig } from '@naru/connect/secrets'
 import { clientQuotaKeys } from '@naru/model'
@@ -51,7 +54,7 @@ export function exportFile(observed: Observation, selected: readonly Section[]):
   )
   visit(document, {
     Scalar(_, node) {
-      // Without quotes, it would merge maps.
+      // An unquoted `<<` is YAML's key for merging maps.
       if (node.value === '<<') node.type = 'QUOTE_SINGLE'
     },
     Seq(_, node) {
@@ -202,7 +205,8 @@ class Writer {
           type: schemaType,
           schema,
           references: references.length > 0 ? references : undefined,
-          // An omitted part would be inherited.
+          // A version in a file inherits the metadata and rules that it omits from the previous
+          // version, so their removal must be written as `{}`.
           metadata: rest.metadata ?? (versions[index - 1]?.metadata && {}),
           ruleSet: rest.ruleSet ?? (versions[index - 1]?.ruleSet && {}),
           skipCompatibilityCheck: subjectVersions.isCompatible(subject, index) ? undefined : true,

@@ -1,4 +1,7 @@
-/** Turns resource files into one declaration, and finds the lines of its parts. */
+/**
+ * Merges the resource files of `naru apply` into one declaration (see ../state.ts). Remembers which
+ * entry declares each resource, so that a problem can be reported with its file and line.
+ */
 import { extname } from 'node:path'
 import type { Acl, ClientQuota } from '@naru/client'
 import {
@@ -91,7 +94,8 @@ export class ResourceFiles {
   }
 
   #reject(path: Path, message: string): undefined {
-    // A field seems to be missing if it is invalid.
+    // `checkShape` has removed the invalid fields of an incomplete entry, and has reported them.
+    // Reporting them again as missing would mislead.
     if (!this.#incomplete.has(path.join('\n')))
       this.problems.push({ ...this.#document.locate(path), message })
   }
@@ -188,7 +192,7 @@ export class ResourceFiles {
     })
   }
 
-  /** Entries may overlap. */
+  /** Adds an ACL for each resource and operation. Several entries may declare the same ACL. */
   #addAcls(entry: AclEntry, path: Path): void {
     const { principal, host = '*', patternType = 'LITERAL', permission = 'ALLOW' } = entry
     const resources = Object.entries(aclResourceFields).flatMap(([resourceType, field]) =>
@@ -278,7 +282,8 @@ export class ResourceFiles {
         schemaType: type ?? schemaTypes[extname(file ?? '') as '.avsc'] ?? 'AVRO',
         schema,
         references,
-        // The registry inherits from its latest version, with which an older entry would not match.
+        // Omitted parts are taken from the previous entry. The registry would take them from its
+        // latest version, so an older entry would no longer match the version that it once created.
         metadata: entry.metadata ?? previous?.metadata,
         ruleSet: entry.ruleSet ?? previous?.ruleSet,
       })

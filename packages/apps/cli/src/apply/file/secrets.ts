@@ -1,4 +1,7 @@
-/** References to secrets, whose values exist only here and in the requests that need them. */
+/**
+ * Resolves the `${secret:NAME}` references of resource files. Declarations and plans keep the
+ * references, and values are filled in only for requests, so printing a plan reveals no secret.
+ */
 import { type Configs, entriesOf, type Path, type Problem, type State } from '../state.ts'
 
 /** A name is valid for an environment variable, a file and the key of a Kubernetes Secret. */

@@ -13,11 +13,14 @@ export interface LocatedProblem extends Location {
 }
 
 export const maxFileBytes = 16 << 20
-/** With aliases expanded, in characters. Each value counts as at least `nodeWeight`. */
+/**
+ * Nested aliases can make a small file expand exponentially. The *weight* of a document is its size
+ * in characters after expansion, where each value counts as at least `nodeWeight`.
+ */
 const maxWeight = 2 * maxFileBytes
 const nodeWeight = 32
 const maxDepth = 32
-/** The parser needs hundreds of bytes for each. A topic has about 40. */
+/** The parser needs hundreds of bytes for each token. The entry of a topic has about 40. */
 const maxTokens = 1_000_000
 
 interface Tree {

@@ -28,7 +28,8 @@ export function planAcls(planning: Planning, removals: readonly Change[]) {
   const after = [...new Set(before).difference(new Set(deleted)), ...created]
   checkLockouts({ before, after, created }, planning)
 
-  // A grant on a topic may be what lets the caller delete the topic or its schemas.
+  // A grant on a topic may be what lets the caller delete the topic or its schemas, so it is
+  // revoked late, after those deletions.
   const topics = [
     ...new Set(removals.map(({ kind, name }) => (kind === 'topic' ? name : topicOf(name)))),
   ]
@@ -77,7 +78,8 @@ function surplusOf({ declared, observed, prune, warnings }: Planning): Acl[] {
     }
     if (servicePrincipals.has(principal)) return keep('which a service may need')
     if (principal === caller && !isNamed(principal)) return keep('because you are that user')
-    // The denials stay too, because they limit the kept grant.
+    // If the caller's principal is unknown, any right to alter the cluster may be the caller's own,
+    // so it is kept. The denials on the cluster stay too, because they limit that right.
     if (caller === undefined && acls.some(endsAdministration))
       return keep('which may be yours', ({ resourceType }) => resourceType === 'CLUSTER')
     return acls
@@ -86,7 +88,11 @@ function surplusOf({ declared, observed, prune, warnings }: Planning): Acl[] {
 
 const openSetting = 'allow.everyone.if.no.acl.found'
 
-/** Rejects a revocation that would let everyone in. Returns those for which that is unknown. */
+/**
+ * With `allow.everyone.if.no.acl.found`, deleting the last ACL of a resource opens the resource to
+ * everyone, so this reports it as a problem. If the caller may not read that setting, returns those
+ * ACLs instead, so that the plan can warn of them.
+ */
 function checkOpenings(last: readonly Acl[], removals: readonly Change[], planning: Planning) {
   const { isAllowedByDefault } = planning.observed.caller
   const topics = new Set(removals.filter(({ kind }) => kind === 'topic').map(({ name }) => name))
@@ -101,7 +107,10 @@ function checkOpenings(last: readonly Acl[], removals: readonly Change[], planni
   return new Set(isAllowedByDefault === undefined ? opening : [])
 }
 
-/** The controller applies a request atomically, so a grant never appears without its exception. */
+/**
+ * Makes one change of all the ACLs. The controller applies a request atomically, so an ALLOW never
+ * takes effect without the DENY that restricts it.
+ */
 function changeOf(
   action: 'create' | 'delete',
   acls: readonly Acl[],
@@ -130,7 +139,10 @@ function mayRestrictUnknownCaller(
   return created.some((acl) => isOnCluster(acl) && (isOpen || acl.permission === 'DENY'))
 }
 
-/** Brokers accept an ACL that no client can match, so such a denial would have no effect. */
+/**
+ * Describes why no client could match the ACL. Brokers accept such an ACL, so a misspelled DENY
+ * would silently have no effect.
+ */
 function* mismatchesOf({ host, principal }: Acl): Generator<string> {
   if (host !== '*' && isIP(host) === 0) yield `host must be one IP address or *, got ${host}`
   const user = /^user:\s*(.+)$/i.exec(principal)?.[1]

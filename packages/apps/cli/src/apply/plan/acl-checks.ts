@@ -1,4 +1,8 @@
-/** Finds what a change of ACLs does besides its purpose: whom it locks out, and what it opens. */
+/**
+ * Finds two unintended effects of a change of ACLs. A *lockout* takes away access that the user who
+ * runs `naru apply` needs for the next run, or that a service needs for its own topics. And a
+ * resource that loses its last ACL is open to everyone if `allow.everyone.if.no.acl.found` is set.
+ */
 import type { Acl } from '@naru/client'
 import { aclKey, clusterResourceName, decidingAcl, matchesAclFilter } from '@naru/model'
 import { grantees, internalResourcesOf, userOf } from '../../security/service-acls.ts'
@@ -84,7 +88,10 @@ function* dependentsOf(
   }
 }
 
-/** The principal's address is unknown, so it may be any from which a grant admits it now. */
+/**
+ * Returns an operation that the principal may perform before the change, but not after it. The
+ * principal's address is unknown, so every host that its current grants name is tried.
+ */
 function lostOperation(
   { principal, operations }: Dependent,
   resource: Resource,

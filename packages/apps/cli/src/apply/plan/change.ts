@@ -1,4 +1,7 @@
-/** What a plan consists of. */
+/**
+ * The steps of a plan of `naru apply`. A `Change` has the text that the user reviews, and the
+ * `Request` that ../remote/execute.ts sends to a broker, the schema registry or Connect.
+ */
 import type { Acl, ConfigResource, QuotaEntity } from '@naru/client'
 import type { ClientQuotaKey } from '@naru/model'
 import type { RegistryConfig } from '@naru/serdes'
@@ -43,7 +46,10 @@ export type Request =
   | {
       readonly type: 'registerSchema'
       readonly registration: Registration
-      /** Set if the check is skipped: the config that the subject has before and afterwards. */
+      /**
+       * Set if the compatibility check is skipped. The subject's level is then NONE during the
+       * registration, and this config is restored afterwards.
+       */
       readonly suspendedConfig: RegistryConfig | undefined
     }
   | { readonly type: 'deleteSchema'; readonly version: number }

@@ -1,4 +1,10 @@
-/** Changes of the configs of the cluster, of brokers, of existing topics and of groups. */
+/**
+ * Plans the changes of the configs of the cluster, of brokers, of existing topics and of groups.
+ *
+ * A topic's retention comes from several *layers*: its own *override*, else the broker's dynamic
+ * default, else the cluster's, else the broker's properties. A change of any layer can make brokers
+ * delete records sooner. The plan reports that as a *loss*, which the user must confirm.
+ */
 import type { ConfigResource } from '@naru/client'
 import { topicConfigKey } from '@naru/model'
 import { configDifference, withChanges } from '../config-keys.ts'
@@ -12,7 +18,10 @@ type Layers = (kind: ConfigResource['kind'], name: string) => Configs
 
 const synonyms = retentionKeys.map((name) => topicConfigKey(name)?.synonym ?? '')
 
-/** Overrides that a hidden topic may have. Each exposes it to defaults that the others do not. */
+/**
+ * The user may not read the configs of a hidden topic, so a changed default is tested against each
+ * of these guesses. Each makes the topic depend on defaults that the other guesses do not.
+ */
 const possibleOverrides: readonly Configs[] = [
   {},
   { 'cleanup.policy': 'compact,delete' },
@@ -89,6 +98,7 @@ export function planTopicDefaultsAndOverrides(planning: Planning): Change[] {
   return timeline.changes
 }
 
+/** Simulates the changes in order, to find the losses of each. */
 class Timeline {
   readonly changes: Change[] = []
   readonly #observed: Observation

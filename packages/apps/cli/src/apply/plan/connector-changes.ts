@@ -1,3 +1,7 @@
+/**
+ * Plans the changes of connectors for `naru apply`. A Connect worker hides the secrets of a stored
+ * config, so it is asked to compare configs itself, and the plan prints few values.
+ */
 import { hidden, redactConfig } from '@naru/connect/secrets'
 import { secretNamesIn } from '../file/secrets.ts'
 import { type Configs, type Connector, entriesOf, unlisted } from '../state.ts'
@@ -42,11 +46,15 @@ function planUpdate(name: string, current: Connector, connector: Connector, plan
     const request = { type: 'setConnectorState', state } as const
     changes.push({ ...about(name), action: 'update', details, request })
   }
-  // A connector never runs with a config that the file does not mean to run.
+  // A connector is resumed after it has the new config, but paused or stopped before. It thus never
+  // runs with a config that the file does not intend to run.
   return state === 'running' ? changes : changes.reverse()
 }
 
-/** Compares what the worker shows, for want of its own comparison. */
+/**
+ * Returns the keys that differ, if the worker has not compared the configs itself. Secrets cannot
+ * be compared here, so they count as changed only with `--rewrite-secrets`.
+ */
 function compare(name: string, shown: Configs, config: Configs, planning: Planning): string[] {
   const keys = Object.keys({ ...shown, ...config })
   const isUnknown = (key: string) =>
@@ -64,8 +72,9 @@ function compare(name: string, shown: Configs, config: Configs, planning: Planni
 }
 
 /**
- * Only the worker knows which keys are secret, and it tells by hiding the current value. Any part
- * of a URL or of a list of properties may be a secret too.
+ * Describes a changed key without revealing a secret. Only the worker knows which keys are secret,
+ * and it shows that by hiding their current value, so the value of a new key is never printed. Nor
+ * is a URL or a list of properties, of which any part may be a secret.
  */
 function describe(key: string, before: string | undefined, after: string | undefined): string {
   if (before === undefined || after === undefined)
@@ -73,6 +82,6 @@ function describe(key: string, before: string | undefined, after: string | undef
   const isPlain = (text: string) =>
     !/^$|:\/\/|\$\{|=/.test(text) && !redactConfig({ [key]: text }, {})[key]?.includes(hidden)
   if (!isPlain(before) || !isPlain(after)) return `${key}: changed`
-  // An earlier file may have set the stored value from a secret.
+  // The old value is mostly left out, because an earlier file may have set it from a secret.
   return publicKeys.has(key) ? transition(key, before, after) : `${key}: changed to ${after}`
 }

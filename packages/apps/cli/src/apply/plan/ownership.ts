@@ -1,4 +1,8 @@
-/** The resources that belong to the platform, and those that pruning never touches. */
+/**
+ * Recognizes the resources that brokers, services and stream processors create for themselves.
+ * `naru apply --prune` deletes what the files omit, and files do not list these resources, so
+ * pruning must skip them.
+ */
 import { mirrorStateConfig } from '@naru/model'
 import { grantees, userOf } from '../../security/service-acls.ts'
 import type { Observation } from '../state.ts'
@@ -8,7 +12,10 @@ const streamsSuffix = /-(changelog|repartition)$/
 const manifestSuffix = '-streams-manifest'
 const storePrefix = 'naru-store-'
 
-/** A service writes each topic of its state with a transactional id that names the topic. */
+/**
+ * Selects the topics that belong to the platform. Most are known by their names. A service's state
+ * topic may have any name, but the service writes it with the transactional id `naru-store-TOPIC`.
+ */
 export function serviceTopicsOf(
   topics: readonly string[],
   transactionalIds: readonly string[],
@@ -39,7 +46,10 @@ export function isServiceSubject(subject: string, { serviceTopics }: Observation
   return serviceTopics.has(topicOf(subject)) || subject === ':.__GLOBAL:'
 }
 
-/** Also keeps what Kafka Streams, a mirror or the first worker of a queue may have created. */
+/**
+ * Whether pruning may delete a topic. Besides the services' topics, it spares mirror topics,
+ * dead-letter topics, and those that may belong to Kafka Streams.
+ */
 export function isPrunableTopic(name: string, { declared, observed }: Planning): boolean {
   const configs = observed.topics?.get(name)?.configs ?? {}
   const matches = (pattern: string) =>

@@ -1,4 +1,8 @@
-/** The planner: a pure function of the declared and the observed state. */
+/**
+ * The planner of `naru apply`: a pure function from the declared and the observed state (see
+ * ../state.ts) to a list of changes. The changes are applied one at a time to a running cluster,
+ * and any may fail, so their order must make each intermediate state safe.
+ */
 import type { Declaration, Observation, Problem } from '../state.ts'
 import { planAcls } from './acl-changes.ts'
 import type { Change, PlanOptions } from './change.ts'
@@ -26,24 +30,24 @@ export function plan(declared: Declaration, observed: Observation, options: Plan
   const acls = planAcls(planning, [...schemas.deletions, ...topics.deletions])
   const connectors = planConnectors(planning)
   const changes = [
-    // A new topic takes its size and its tiering from the cluster's defaults.
+    // Defaults come first, because a new topic takes its size and its tiering from them.
     ...planTopicDefaultsAndOverrides(planning),
     ...topics.updates,
-    // A group may name a dead-letter topic.
+    // Groups follow topics, because a group's config may name a dead-letter topic.
     ...planGroupConfigs(planning),
     ...schemas.updates,
-    // A new password never has the rights that the files take away.
+    // ACLs precede users, so that a new password never has the rights that the files take away.
     ...acls.updates,
     ...users.updates,
     // A connector starts at once, and may need all of the above.
     ...connectors.updates,
     // Deletions follow, so that a failure before them has lost nothing.
     ...connectors.deletions,
-    // A running connector would create its subjects and topics again.
+    // Connectors were deleted first, or they would create their subjects and topics again.
     ...schemas.deletions,
     ...topics.deletions,
     ...users.deletions,
-    // The rest may throttle the caller, or end its access.
+    // These changes come last, because they may throttle the caller or end its access.
     ...planQuotas(planning),
     ...acls.deletions,
     ...users.ownChanges,

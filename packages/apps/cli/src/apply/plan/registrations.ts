@@ -1,4 +1,8 @@
-/** Finds the version that each declared schema has in the registry, or will get. */
+/**
+ * Finds the version number that each schema of a resource file has in the registry, or predicts the
+ * one that it will get. Nothing is registered here. A schema's references contain version numbers,
+ * so the entries that it refers to are resolved first, depth first.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type { Schema, SchemaReference } from '@naru/serdes'
 import { qualifySubject } from '@naru/serdes/internal'
@@ -12,7 +16,7 @@ export interface RegistryView {
   lookup(subject: string, schema: Schema): Promise<number | undefined>
 }
 
-/** Subjects of the default context have no prefix. */
+/** The full name of the subject that a reference names. The default context has no prefix. */
 export function targetOf({ subject }: Pick<Reference, 'subject'>, parent: string): string {
   return qualifySubject(subject, parent).replace(/^:\.:/, '')
 }
@@ -32,7 +36,7 @@ class Search {
   readonly #declared: ReadonlyMap<string, Subject>
   readonly #registry: RegistryView
   readonly #resolved = new Map<string, Registration[]>()
-  /** The subjects whose next entry waits for its references. */
+  /** The subjects on the current path of the search. Reaching one again may mean a cycle. */
   readonly #waiting = new Set<string>()
 
   constructor(declared: ReadonlyMap<string, Subject>, registry: RegistryView) {

@@ -1,3 +1,6 @@
+/**
+ * Plans the changes of the schema registry for `naru apply`: settings, new versions and pruning.
+ */
 import type { RegistryConfig } from '@naru/serdes'
 import { registryKeys } from '../config-keys.ts'
 import { entriesOf, type Registration, type SchemaVersion, type Subject } from '../state.ts'
@@ -10,7 +13,8 @@ export function planSchemas(planning: Planning) {
   const { declared, observed } = planning
   const current = observed.registry ?? {}
   const settings = [
-    // The registry does not tell its defaults from its overrides, so none is removed.
+    // The registry's global config does not show which values are defaults and which were set, so a
+    // setting that the file omits keeps its value.
     ...configure(undefined, current, { ...current, ...declared.registry }),
     ...entriesOf(declared.schemas).flatMap(([subject]) =>
       configure(subject, observed.schemas?.get(subject)?.config ?? {}, configOf(subject, planning)),
@@ -33,7 +37,10 @@ const registryDefaults: RegistryConfig = {
   validateNewSchemas: true,
 }
 
-/** Names what stays in force although its lines may have been deleted from a file. */
+/**
+ * Warns of settings, metadata and rules that stay in force although the files omit them. A user who
+ * has deleted their lines may expect them to be gone.
+ */
 function warnOfOmissions(bySubject: ReadonlyMap<string, Registration[]>, planning: Planning): void {
   const { declared, observed, warnings } = planning
   for (const key of declared.registry ? registryKeys : []) {
@@ -91,7 +98,8 @@ function register(
       `The schema is not registered, but a later entry is, as version ${later.version}. A version cannot be changed or inserted: add it at the end`,
     )
   }
-  // An unresolved reference has been reported, and makes the schema invalid.
+  // Version 0 marks an unresolved reference. registrations.ts has reported it already, and the
+  // messages here would only be its consequences.
   if (!schema.references?.some((reference) => reference.version === 0))
     planning.problems.push(...messages.map((message) => ({ path, message })))
   const suspendedConfig = skipsCheck ? configOf(subject, planning) : undefined
@@ -105,7 +113,10 @@ function register(
   }
 }
 
-/** The versions of a subject that precede the first listed one stay. */
+/**
+ * Returns the stored versions that `--prune` deletes. Versions older than the first one that the
+ * file lists are kept, so a file need not list all old versions.
+ */
 function surplusOf(
   name: string,
   { versions }: Subject,

@@ -1,6 +1,7 @@
 /**
- * Checks schemas with the registry's own library. The registry can only check a schema against the
- * versions and references that it already has.
+ * Checks the validity and compatibility of planned schemas locally, with the library that the
+ * registry uses. Asking the registry is not enough: it knows only the versions and references that
+ * it already has, and a plan may add several that build on each other.
  */
 import {
   checkCompatibility,

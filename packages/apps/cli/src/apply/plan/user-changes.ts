@@ -1,9 +1,17 @@
+/**
+ * Plans the changes of SCRAM users for `naru apply`. Brokers do not reveal passwords, so a declared
+ * one has been compared by logging in with it (`passwordMatches`). The credentials of the caller,
+ * the brokers and the services are never deleted, which would lock them out.
+ */
 import { entriesOf, type Mechanism, type User, unlisted } from '../state.ts'
 import { type Change, type Planning, transition } from './change.ts'
 import { isPrunablePrincipal, servicePrincipals } from './ownership.ts'
 
 const allMechanisms: readonly Mechanism[] = ['SCRAM-SHA-256', 'SCRAM-SHA-512']
-/** The brokers' login in the settings of `naru security init`, which a broker does not reveal. */
+/**
+ * The user as which brokers log in after `naru security init`. A broker does not reveal its own
+ * login, so the name is assumed.
+ */
 const brokerUser = 'broker'
 const isPlatformUser = (name: string) =>
   name === brokerUser || servicePrincipals.has(`User:${name}`)
@@ -29,7 +37,7 @@ export function planUsers(planning: Planning) {
   return {
     updates: updates.filter((change) => !isOwn(change)),
     deletions: [...deletions, ...pruned],
-    /** The brokers close the caller's connections after this change. */
+    /** A change of the caller's own password must come last, since it closes its connections. */
     ownChanges: updates.filter(isOwn),
   }
 }
@@ -89,11 +97,12 @@ function planPassword(name: string, user: User, planning: Planning): Change[] {
     problems.push({ path: ['users', name], message })
     return []
   }
-  // A credential that is left out would keep the old password valid.
+  // Each existing mechanism gets the new password, or the old one would stay valid for it.
   const mechanisms = allMechanisms.filter((it) => wanted.includes(it) || existing.includes(it))
   const request = { type: 'setPassword', user: { password, mechanisms, iterations } } as const
   const change: Change = { ...about(name), action: current ? 'update' : 'create', details, request }
-  // An export lists these users too, but their passwords are in settings that no file changes.
+  // An exported file lists the users of brokers and services too. Those processes read their
+  // passwords from their own settings, which `naru apply` does not change.
   if (!isPlatformUser(name) || current === undefined || matches === true) return [change]
   const caution = `brokers or services that log in as ${name} fail until their settings have this password`
   return [{ ...change, caution }]

@@ -1,4 +1,7 @@
-/** Measures how much of a topic a loss affects now. */
+/**
+ * Estimates how many records and bytes a planned change would delete now, for example by shortening
+ * a retention or deleting a topic. The plan shows the numbers to the user.
+ */
 import { mapConcurrently } from '@naru/async'
 import { type Client, NaruError } from '@naru/client'
 import { systemClock } from '@naru/platform'

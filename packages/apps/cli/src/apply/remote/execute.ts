@@ -1,4 +1,4 @@
-/** Sends the request of a change. */
+/** Applies one change of a plan, by a request to the brokers, the schema registry or Connect. */
 import { sleep } from '@naru/base'
 import { exitCodes, Failure } from '@naru/cli-kit'
 import type { Acl, Client } from '@naru/client'
@@ -90,7 +90,11 @@ export async function execute(
   }
 }
 
-/** Between two batches, nothing is allowed that is denied both before and afterwards. */
+/**
+ * Sends ACLs in as many requests as they need, starting with the permission `first`. Denials are
+ * created first and deleted last, so that no access is allowed between two requests that is denied
+ * both before and after the change.
+ */
 async function inBatches(
   acls: readonly Acl[],
   first: Acl['permission'],
@@ -101,7 +105,7 @@ async function inBatches(
   while (ordered.length > 0) await send(ordered.splice(0, maxAclsPerRequest))
 }
 
-/** An update cannot remove `compatibility`. */
+/** Deletes the config and sets it again, because an update cannot remove `compatibility`. */
 async function replaceConfig(
   registry: SchemaRegistryClient,
   subject: string,
@@ -124,14 +128,17 @@ async function register(
   } finally {
     if (suspendedConfig) await replaceConfig(registry, subject, suspendedConfig)
   }
-  // Later changes refer to this schema by its planned number.
+  // Later schemas of the plan refer to this one by its predicted version, so that must be right.
   const actual = (await registry.lookup(subject, schema)).version
   if (actual === version) return
   const message = `The schema became version ${actual} of ${subject}, instead of ${version}`
   throw new Failure('REGISTRY_REJECTED', message)
 }
 
-/** A connector reports that it runs until its tasks have stopped, which would look like drift. */
+/**
+ * Requests a state, and waits for it. A connector is reported as running until its tasks have
+ * stopped, so a `naru diff` right afterwards would otherwise still find a difference.
+ */
 async function setState(session: Session, name: string, state: ConnectorState): Promise<void> {
   const operation = `${verbs[state]} connector ${name}`
   const path = connectorPath(name, `/${verbs[state]}`)

@@ -45,7 +45,7 @@ export async function readRegistry(
   const found = await findRegistrations(declared, {
     subjects,
     lastVersions,
-    // The planner explains why a schema is invalid.
+    // An invalid schema (422) counts as unregistered. The planner then explains what is wrong.
     lookup: (subject, schema) =>
       registry.lookup(subject, schema).then(
         (entry) => (entry.subject === subject ? entry.version : undefined),
@@ -63,14 +63,15 @@ export async function readRegistry(
 
 async function readSubject(registry: SchemaRegistryClient, name: string): Promise<Subject> {
   const config = (await registry.getConfig(name)) ?? {}
-  // The registry would respond with the versions of an alias's target.
+  // A context (`:.NAME:`) has no versions, and for an alias the registry would list those of its
+  // target.
   const hasVersions = !config.alias && !/^:\.[^:]*:$/.test(name)
   const versions = []
   for (const version of hasVersions ? await liveVersions(registry, name) : []) {
     const entry = await registry.getVersion(name, version).catch((error) => {
       if (!hasStatus(error, 404)) throw error
     })
-    // A subject of another context may have stood in for a missing one.
+    // If the subject does not exist, the list may be that of its namesake in another context.
     if (entry === undefined) continue
     const { schemaType, schema, references = [], metadata, ruleSet } = entry
     versions.push({ version, schemaType, schema, references, metadata, ruleSet })
@@ -124,7 +125,7 @@ interface ConfigInfos {
   readonly changed_keys?: readonly string[]
 }
 
-/** The keys that have a reference, but whose value neither the worker nor an export would hide. */
+/** The keys that are set from a secret, but whose value neither the worker nor an export hides. */
 export function exposedKeys(config: Configs, secrets: Secrets, infos: ConfigInfos): string[] {
   const shown = new Map(infos.configs.map(({ value }) => [value?.name, value?.value]))
   return Object.entries(config).flatMap(([key, text]) => {

@@ -25,7 +25,10 @@ export async function validate(reading: Reading, changes: readonly Change[]): Pr
   await checkVisibility(reading, changes)
 }
 
-/** A topic that the caller may neither describe nor create may exist, so it is no known drift. */
+/**
+ * A topic that the caller may not describe looks absent, so the plan creates it. If the dry run of
+ * that is denied too, the topic may well exist. This reports a problem instead of a difference.
+ */
 async function checkVisibility({ session, findings }: Reading, changes: readonly Change[]) {
   const denied = new Set(findings.denials.map(({ path }) => `${path}`))
   const names = changes
@@ -54,7 +57,10 @@ function pathOf({ request, path }: Change, message: string): Path {
   return [...path, ...mentioned(request.topic.configs).flatMap((key) => ['configs', key])]
 }
 
-/** The planner has checked the schemas. The registry also knows modes, rules and reservations. */
+/**
+ * Returns why the registry would reject a change. The planner has checked the schemas locally, but
+ * only the registry knows about modes such as READONLY, rules and reserved fields.
+ */
 async function askRegistry(session: Session, { request, name }: Change, all: readonly Change[]) {
   if (!/Schema$|Registry$/.test(request.type)) return []
   return session.withRegistry(`change ${name || 'the registry'}`, async (registry) => {
@@ -86,7 +92,7 @@ function dependsOnPlan(registration: Registration, changes: readonly Change[]): 
 
 /** What a request without a dry run needs: an operation on a topic, or else on the cluster. */
 function needOf({ request, name }: Change, session: Session): [AclOperation, string?] | undefined {
-  // A URL with credentials stands for another user.
+  // If a service's URL has credentials, the request runs as that user, whose ACLs are unknown.
   const isOwn = (service: 'registry' | 'connect') => !session.urlOf(service)?.includes('@')
   const onSubject = (operation: AclOperation): [AclOperation, string?] | undefined => {
     if (!isOwn('registry')) return undefined
