@@ -1,4 +1,8 @@
-/** Orders random transfers, and compares the processors' balances with its own bookkeeping. */
+/**
+ * The workload of `naru demo exactly-once`. The bank writes random transfer orders to a topic. A
+ * *processor* debits the payer, and writes a second order that credits the payee. At the end, the
+ * bank compares the processors' balances with its own bookkeeping.
+ */
 import { randomInt } from 'node:crypto'
 import type { Client, Producer } from '@naru/client'
 import type { DemoResources } from '../demo-resources.ts'
@@ -56,13 +60,14 @@ export class Bank implements AsyncDisposable {
   /** Stops ordering, lets the processors finish, and checks every account. */
   async audit(): Promise<BankAudit> {
     clearInterval(this.#timer)
-    // Once for the debits, and once for the credits that they order.
+    // The first pass completes the debits. The second completes the credits that those have
+    // written.
     await this.#drain()
     await this.#drain()
     if (this.#failure !== undefined) throw this.#failure
     await this[Symbol.asyncDispose]()
     const { client, settings } = this
-    // Fencing waits for the markers of the last commits, which make them visible.
+    // The last commits are visible only once their markers are written. Fencing waits for that.
     if (settings.isTransactional)
       await client.admin.transactions.fenceProducers(
         partitions.map((partition) => transactionalIdOf(settings, partition)),

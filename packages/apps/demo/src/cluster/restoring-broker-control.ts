@@ -37,7 +37,10 @@ export class RestoringBrokerControl implements BrokerControl, AsyncDisposable {
     return this.#run(() => this.#control.pause(nodeId))
   }
 
-  /** An interrupted scenario keeps running, so its operations are awaited and then refused. */
+  /**
+   * After Ctrl-C, the scenario's code keeps running. Disposal therefore rejects new operations and
+   * awaits those in flight, so that none stops a broker after the restarts.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isDisposed = true
     await Promise.allSettled(this.#operations)
