@@ -3,7 +3,9 @@ import type { Clock } from './clock.ts'
 import type { Logger } from './logger.ts'
 import type { StreamService } from './message-network.ts'
 
-/** Shorter failures are part of every restart. */
+/**
+ * A link that fails for less than this is not logged, since every restart of a peer causes that.
+ */
 const graceMs = 3_000
 const repeatIntervalMs = 60_000
 
@@ -26,7 +28,7 @@ export class LinkLog {
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #logger: Logger
   readonly #outages = new Map<number | string, Outage>()
-  /** Outlives an outage, so that a flapping link is bounded too. */
+  /** When each link was last logged. Kept after a recovery, so a flapping link is limited too. */
   readonly #loggedAtMs = new Map<number | string, number>()
 
   constructor(
@@ -42,7 +44,8 @@ export class LinkLog {
     const key = keyOf(link)
     const nowMs = this.#clock.monotonic()
     let outage = this.#outages.get(key)
-    // Links are opened on demand, so an old failure says nothing about the time since.
+    // After a long gap, a new outage begins. Links are opened on demand, so the peer may have been
+    // reachable in between.
     if (outage === undefined || nowMs - outage.lastFailureMs > repeatIntervalMs) {
       const isLogged = outage?.isLogged ?? false
       outage = { sinceMs: nowMs, lastFailureMs: nowMs, attempts: 0, isLogged }

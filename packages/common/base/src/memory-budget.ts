@@ -1,6 +1,8 @@
 /**
- * Derives the memory bounds of a process from the limit of its container. Pure. A process without
- * a limit has an infinite one. See docs/reference/BROKER-RESOURCES.md#memory.
+ * Derives the defaults of a process's memory *bounds*, such as the size of a cache, from the limit
+ * of its container. Each bound gets its minimum, plus its percentage of the memory that remains, up
+ * to its maximum. Pure. A process without a limit has an infinite one. See
+ * docs/reference/BROKER-RESOURCES.md#memory.
  */
 import { formatBytes } from './format-bytes.ts'
 import type { Logger } from './logger.ts'

@@ -2,8 +2,10 @@ import type { Clock } from './clock.ts'
 import { type MemoryHolder, SlowClientMonitor } from './slow-client-monitor.ts'
 
 /**
- * What memory is used for, in lock order: the holder of a lease may wait only for a kind further
- * down. Each kind has a reserve that the others cannot take, so such a wait always ends.
+ * What memory is used for. A request takes several kinds in turn, so one common limit could
+ * deadlock: if requests filled it, none could get the memory for its response. Each kind therefore
+ * has a *reserve* that the others cannot take, and the holder of a lease may wait only for a kind
+ * that is further down this list.
  */
 const kinds = [
   'grpc-request',
@@ -38,7 +40,10 @@ interface Account {
   /** In order of arrival. */
   readonly waiters: Waiter[]
   grants: number
-  /** Since there have been waiters: each principal's number of grants, and the rank of its last. */
+  /**
+   * For each principal that has been served since `waiters` was last empty: how many leases it has
+   * been granted, and the value of `grants` at the last one.
+   */
   readonly turns: Map<string, { readonly count: number; readonly order: number }>
 }
 
@@ -181,7 +186,7 @@ export class MemoryPool {
     this.#sharedFreeBytes -= Math.max(account.usedBytes, this.#reserveBytes) - before
     if (this.#sharedFreeBytes < this.#reserveBytes) this.#monitor.start()
     if (deltaBytes >= 0 || this.#waiterCount === 0) return
-    // Later kinds first: their waiters hold memory of earlier kinds.
+    // Later kinds are served first, since their waiters hold earlier kinds until they finish.
     for (const kind of kinds.toReversed()) this.#grant(this.#accounts[kind])
   }
 

@@ -1,3 +1,10 @@
+/**
+ * Shares the event loop among long-running tasks. Components use it through `TimeSlicer`.
+ *
+ * A *tick* is one iteration of the event loop, and its *slice* is the time that tasks may use in
+ * it. A *turn* is one run of one task, which must stop by itself when `shouldYield` is true. A
+ * queue's *virtual time* grows by the length of its turns, and the queue with the lowest goes next.
+ */
 import type { Clock } from './clock.ts'
 
 type SchedulerClock = Pick<Clock, 'monotonic' | 'setImmediate'>
@@ -58,7 +65,10 @@ export class Scheduler {
     return scheduler
   }
 
-  /** For a clock that has dropped its callbacks, for which its scheduler would wait forever. */
+  /**
+   * Forgets the scheduler of a simulated clock that has dropped its pending callbacks, as in a
+   * crash. That scheduler would wait for them forever.
+   */
   static discard(clock: SchedulerClock): void {
     schedulers.delete(clock)
   }
@@ -86,8 +96,9 @@ export class Scheduler {
   }
 
   /**
-   * Runs no more tasks in this tick, for I/O that advances by only one step per tick. Skipped ticks
-   * take at most half of the time: after a slice's worth of them, tasks run for as long.
+   * Runs no more tasks in this tick, to speed up I/O that advances by only one step per tick, such
+   * as accepting connections. So that tasks do not starve, `sliceMs` of skipped ticks are followed
+   * by as much time in which this has no effect.
    */
   skipTick(): void {
     const nowMs = this.#clock.monotonic()

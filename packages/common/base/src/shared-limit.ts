@@ -7,7 +7,7 @@ export interface SharedLimitOptions {
   readonly sharePercent?: number | undefined
 }
 
-/** Callers that do not authenticate cannot be distinguished, so they have no shares. */
+/** All unauthenticated callers have this one principal, so it may use all that the others leave. */
 export const anonymousPrincipal = 'User:ANONYMOUS'
 
 /** The most that a principal may hold of `left`, which is what the others leave of a limit. */

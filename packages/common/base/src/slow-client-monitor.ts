@@ -1,3 +1,8 @@
+/**
+ * A client that sends a request or reads a response slowly ties up memory of the `MemoryPool`, for
+ * which other clients then wait. While memory is scarce, this monitor samples the progress of each
+ * client, and *evicts* (disconnects) those that are too slow for the amount that they hold.
+ */
 import type { Clock } from './clock.ts'
 
 export type EvictionCause = 'slow' | 'shed'
@@ -48,7 +53,10 @@ export class SlowClientMonitor<Kind> {
     this.#clock.setTimer(sampleIntervalMs, () => this.#sample())
   }
 
-  /** The kernel grows a socket's buffers with its traffic, so the busiest clients go first. */
+  /**
+   * Evicts the fraction `share` of the clients whose socket buffers are filling, whatever their
+   * progress. The kernel grows those buffers with the traffic, so the busiest clients go first.
+   */
   shed(share: number): void {
     const clients = [...this.#clients.keys()].filter(({ hasBacklog }) => hasBacklog)
     clients.sort((a, b) => b.transferredBytes - a.transferredBytes)
