@@ -1,4 +1,7 @@
-/** Demotion of brokers that run but cannot serve. See decision record 0013. */
+/**
+ * A *demotion* moves the leaderships away from a broker or log directory that runs but cannot serve
+ * well. See docs/internals/decisions/0013-demote-brokers-that-cannot-serve.md.
+ */
 
 /** The index is the ordinal on disk: never reorder. */
 export const demotionReasons = [

@@ -1,4 +1,7 @@
-/** Why the log of a partition's leader is not known to be complete. */
+/**
+ * How a partition's leader came to be elected. Except for `clean`, a cause explains why the
+ * leader's log may lack committed records.
+ */
 
 /** The index is the id on disk: never reorder. The first is what older versions write. */
 export const electionCauses = [
@@ -30,8 +33,9 @@ export function describeElectionCause(cause: string): string {
 }
 
 /**
- * Whether a disaster has left the partition to whichever log remains. Such a cause outlasts an
- * unclean election, which only picks that log.
+ * Whether the whole cluster has gone back in time, by a quorum recovery or a restore. A following
+ * unclean election keeps such a cause instead of recording its own, because it only picks among the
+ * logs that the disaster has left.
  */
 export function isDisaster(cause: ElectionCause): boolean {
   return cause === 'quorum-recovery' || cause === 'store'

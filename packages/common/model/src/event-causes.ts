@@ -1,6 +1,7 @@
 /**
- * The stored cause of a registration that fences a previous process which had shut down cleanly.
- * The last brokers of a cluster to stop have no controller to tell.
- * The text is part of the metadata log's format.
+ * The cause that is recorded when a broker registers after a clean shutdown, but the controller
+ * still considers its previous process alive. That happens to the last brokers of a cluster to
+ * stop, which have no controller left to notify. The cause marks the resulting fencing as planned
+ * rather than a failure. The text is part of the metadata log's format.
  */
 export const cleanRestartCause = 'clean restart'

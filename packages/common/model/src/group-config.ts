@@ -81,7 +81,10 @@ export const queueBounds: Readonly<Partial<Record<GroupBrokerKeyName, number>>> 
   'group.share.max.record.lock.duration.ms': 3_600_000,
 }
 
-/** A day more than producers allow, so that a clock that is ahead makes no dead letter. */
+/**
+ * A record with a longer delay becomes a dead letter. The limit is a day more than producers allow,
+ * so that this does not happen only because a producer's clock is ahead.
+ */
 const maxGroupDelayMs = maxDeliveryDelayMs + 86_400_000
 
 const standaloneKeys = [
@@ -226,7 +229,10 @@ export const groupConfigKeys: readonly GroupConfigKey[] = [
   ...standaloneKeys,
 ]
 
-/** The dead-letter topic that a new queue gets. Groups may share one, since letters name theirs. */
+/**
+ * The dead-letter topic that a new queue gets. Different group ids may map to the same name, which
+ * is harmless because each dead letter names its group.
+ */
 export function defaultDeadLetterTopic(groupId: string, prefix = 'dlq.'): string {
   return `${prefix || 'dlq.'}${groupId.replace(/[^\w.-]/g, '_')}`.slice(0, maxTopicNameLength)
 }

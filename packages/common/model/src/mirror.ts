@@ -1,4 +1,8 @@
-/** The contract between brokers and offset-preserving mirrors. See docs/internals/MIRRORING.md. */
+/**
+ * The contract between brokers and mirrors. A *mirror* copies a topic from another cluster with its
+ * offsets intact. The resulting *mirror topic* is read-only for clients until it is *promoted*. Its
+ * state is kept in the topic configs below. See docs/internals/MIRRORING.md.
+ */
 
 export const mirrorStateConfig = 'naru.mirror.state'
 
@@ -18,11 +22,14 @@ export type MirrorState = (typeof mirrorStates)[number]
 export const mirrorTruncationConfig = 'naru.mirror.truncation'
 
 /**
- * Identifies what `naru topic restore` copies into a mirror topic, until it has promoted that. The
- * value starts with the id of the source's remote log or backup, and a slash.
+ * `naru topic restore` fills a mirror topic from the object store, and then promotes it. Until
+ * then, this config identifies the source, so that an interrupted restore continues only from the
+ * same one. The value starts with the id of the source's remote log or backup, and a slash.
  */
 export const mirrorOriginConfig = 'naru.mirror.origin'
-/** Ends an origin that is a deleted topic of the same cluster, which must still retain it. */
+/**
+ * Marks an origin that is a deleted topic of this cluster, whose objects must still be retained.
+ */
 export const retainedOriginSuffix = '/retained'
 
 /** The definitions of these topic configs. */
@@ -56,7 +63,10 @@ export const mirrorKeys = [
   },
 ] as const
 
-/** A replica must discard its records from `offset` on, unless it has reached `leaderEpoch`. */
+/**
+ * A replica must discard its records from `offset` on, unless its log already has `leaderEpoch` or
+ * a later epoch, and thus dates from after the truncation.
+ */
 export interface MirrorTruncation {
   readonly offset: bigint
   readonly leaderEpoch: number

@@ -88,7 +88,8 @@ export interface TieringConfig {
 const sameAsRetention = -2
 
 /**
- * A mirror reversal suspends local retention, because a replica with an empty log would miss it.
+ * `isSuspended` turns local retention off while `naru mirror reverse` works on the topic. Each
+ * replica must then truncate its own log, and one whose log was empty would miss that truncation.
  */
 export function parseTiering(
   setting: (name: (typeof tieredStorageKeys)[number]['name']) => string,

@@ -411,11 +411,13 @@ type TopicSetting = (name: TopicConfigName) => string
 /** Parses the effective values; `setting` gives the topic's own value or the broker's default. */
 export function parseTopicConfig(setting: TopicSetting): TopicConfig {
   const mirrorState = setting(mirrorStateConfig) as MirrorState
-  // A topic that is being reversed holds the only copy of the records that are yet to be saved.
+  // `naru mirror reverse` first saves the records that were never mirrored, of which this topic has
+  // the only copy. Retention and compaction are suspended meanwhile.
   const policies = mirrorState === 'demoting' ? [] : listOf(setting('cleanup.policy'))
   const deletes = policies.includes('delete')
   const hasCompactPolicy = policies.includes('compact')
-  // The controller rejects the combination, but cannot prevent a later static default.
+  // A tiered topic is never compacted. The controller rejects that combination, but a broker can
+  // still be restarted with `log.cleanup.policy=compact` as its default.
   const isCompacted = hasCompactPolicy && setting('remote.storage.enable') !== 'true'
   const compaction = isCompacted ? parseCompaction(setting) : undefined
   const retention = {
