@@ -16,7 +16,10 @@ import { resetSocket } from './reset-socket.ts'
 
 type Events = Parameters<ByteSocket['handle']>[0]
 
-/** A paused socket reads ahead until it has this much, which no budget accounts for. */
+/**
+ * A paused socket keeps reading until it has buffered this much. The broker's memory limit for
+ * requests does not count these bytes, so the amount is kept small.
+ */
 const readAheadBytes = 16 << 10
 
 /** TCP on Node's sockets. */
@@ -47,6 +50,8 @@ export async function connectTcp(
   try {
     return await attemptConnection(address, timeoutMs, quota)
   } catch (error) {
+    // If a host has several addresses, Node gives each but the last only 250 ms, which is too short
+    // for a distant host. If one was abandoned that way, try again with more time for each.
     const { cause } = error as Error
     const hasSkippedAddress =
       cause instanceof AggregateError && cause.errors.some(({ code }) => code === 'ETIMEDOUT')
@@ -128,7 +133,8 @@ export class TcpSocket implements ByteSocket {
   write(buffers: readonly Uint8Array[], onFlushed?: () => void): boolean {
     const socket = this.#socket
     if (socket.destroyed) return false
-    // After an error, the kernel may still reference the buffers.
+    // `onFlushed` lets the caller reuse the buffers, so it is not called after an error, when the
+    // kernel may still reference them.
     const onWritten = (error?: Error | null) => (error ? undefined : onFlushed?.())
     socket.cork()
     let isWritable = true
@@ -156,7 +162,8 @@ export class TcpSocket implements ByteSocket {
 
   reset(): void {
     if (this.#socket === this.#tcp) resetSocket(this.#tcp)
-    // A TLS socket cannot send RST, and one that is closing has a shutdown pending.
+    // RST must be sent through the underlying TCP socket, and cannot be sent at all once the TLS
+    // socket has begun to shut down (see reset-socket.ts).
     else if (this.#socket.writableEnded || this.#socket.destroyed) this.#socket.destroy()
     else this.#tcp.resetAndDestroy()
   }

@@ -4,7 +4,10 @@ import { fileVersion } from '../tls/key-material.ts'
 
 const fileNames = { AWS_SHARED_CREDENTIALS_FILE: 'credentials', AWS_CONFIG_FILE: 'config' }
 
-/** Changes with the shared files of the AWS SDK, which by itself reads them once per thread. */
+/**
+ * Returns a value that changes whenever the AWS credentials file or config file does. The SDK reads
+ * them only once per thread, so callers use this to notice rotated credentials.
+ */
 export function awsFilesVersion(): string {
   return Object.entries(fileNames)
     .map(([variable, name]) => process.env[variable] || `~/.aws/${name}`)

@@ -2,7 +2,7 @@ import { SerialQueue } from '@naru/async'
 import { type Clock, sleep } from '@naru/base'
 
 const burstMs = 20
-/** A task also seems slow if the process was suspended. */
+/** Limits the pause after a task that only seems slow, because the process was suspended. */
 const maxPauseMs = 250
 
 /**

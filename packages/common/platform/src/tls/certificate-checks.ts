@@ -1,4 +1,8 @@
-/** Finds out whether keys can serve their purpose, before a connection depends on them. */
+/**
+ * Checks a listener's private key, certificate and truststore (together its *keys*) before a
+ * connection depends on them. The *peers* are the other brokers. Their settings are unknown here,
+ * so they are presumed to equal this broker's, and a problem that rests on that is *presumed*.
+ */
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { duplexPair } from 'node:stream'
@@ -64,7 +68,8 @@ export async function findKeyProblems(
     if (isAllowed === false) add(side, `the certificate lacks the extended key usage ${side}`)
   }
   try {
-    // The truststore of any other listener is that of its clients' certificates.
+    // Without peers, the truststore is for clients' certificates, and need not cover the listener's
+    // own. The handshake then trusts the certificate itself.
     const trust = trustOptions(peers ? material.ca : cert)
     const errors = await verifyByHandshake({ ...material, ...ciphers, ...trust })
     for (const side of peers ? sides : []) {
@@ -121,7 +126,10 @@ export interface CertificateExpiry {
   readonly lifetimeMs: number
 }
 
-/** The certificates whose expiry would break connections. A renewal replaces its predecessor. */
+/**
+ * The certificates whose expiry would break connections. If several have the same subject, only the
+ * one that expires last counts, since it is the renewal of the others.
+ */
 export function expiriesOf({ cert, ca }: KeyMaterial): CertificateExpiry[] {
   const chain = cert === undefined ? [] : certificatesOf(cert)
   const trusted = ca === undefined ? [] : certificatesOf(ca)

@@ -29,8 +29,9 @@ export interface ListenerKeysOptions extends KeyWarningsOptions {
 }
 
 /**
- * The keys that a listener has loaded, and those in its files. Open connections outlast a bad
- * certificate, so without these checks it would first be noticed in a restart or a network fault.
+ * Reloads the TLS keys of a listener when their files change, after checking the new ones, the
+ * *candidate*. Open connections keep working with a bad certificate, so without the checks it would
+ * first be noticed when a restart or a network fault makes everyone reconnect.
  *
  * The first keys are used whatever their problems, because there are no others. Later ones replace
  * them only if they bring no new kind of problem.
@@ -46,7 +47,10 @@ export class ListenerKeys implements WatchedKeys {
   /** The content of the files while it differs from the loaded keys. */
   #candidate: KeyMaterial | Error | undefined
   #rejection: string | undefined
-  /** The presumed problems that all loaded keys have had, and that are thus part of the setup. */
+  /**
+   * Some problems exist only if the other brokers are configured like this one (`presumedKinds`).
+   * If all keys loaded so far have had such a problem, it is taken to be intended, and ignored.
+   */
   #tolerated: readonly ProblemKind[] = presumedKinds
   #isChecked = false
 
@@ -81,7 +85,7 @@ export class ListenerKeys implements WatchedKeys {
     })
   }
 
-  /** Why the files must not be loaded, as a restart would. Undefined if they are in use. */
+  /** Why the current files were rejected, if they were. A restart would load them regardless. */
   async checkFiles(): Promise<string | undefined> {
     await this.reload()
     return this.#rejection
@@ -120,7 +124,7 @@ export class ListenerKeys implements WatchedKeys {
   #readChanges(): void {
     const { settings } = this.#options
     const version = keyMaterialVersion(settings)
-    // A failed system call, as for a lack of descriptors, says nothing about the content.
+    // After a failed system call, as for a lack of descriptors, unchanged files are read again.
     const isUnread = this.#candidate instanceof Error && Object(this.#candidate.cause).syscall
     if (version === this.#version && !isUnread) return
     this.#version = version
@@ -131,7 +135,10 @@ export class ListenerKeys implements WatchedKeys {
     }
   }
 
-  /** Resolves with the reason for a rejection. Time may remove it, so each reload tries again. */
+  /**
+   * Puts the candidate to use, or resolves with the reason for rejecting it. Each reload tries
+   * again, because a certificate that is not valid yet may become so.
+   */
   async #tryCandidate(candidate: KeyMaterial | Error): Promise<string | undefined> {
     if (candidate instanceof Error) return candidate.message
     const problems = await this.#problemsOf(candidate)
