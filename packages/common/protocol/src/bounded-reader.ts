@@ -51,7 +51,8 @@ export class BoundedReader extends ByteReader {
     if (this.cost > maxElements) {
       throw new DecodeError(`Message must have at most ${maxElements} elements, got ${this.cost}`)
     }
-    // A topic name or group id is repeated for each partition in keys, records and error messages.
+    // The broker repeats a topic name or group id for each partition in keys, records and error
+    // messages, so a small request with one long string and many elements could fill its memory.
     if (this.#elements * this.#longestString > maxExpandedBytes) {
       throw new DecodeError(
         `A string of ${this.#longestString} bytes is too long for a message of ${this.#elements} elements`,

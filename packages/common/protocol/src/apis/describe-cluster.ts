@@ -13,6 +13,7 @@ const symptomsTag = 10_002
 const isHeldTag = 10_003
 const retentionWarningsTag = 10_004
 
+/** Why leaderships were moved away from a running broker, or from one of its log directories. */
 const demotion = s.struct({ reason: s.string, directory: s.string })
 
 export const describeClusterApi = defineApi({
@@ -50,9 +51,9 @@ export const describeClusterApi = defineApi({
     /** The active controller if it is no broker, in which case `controllerId` is any broker. */
     dedicatedControllerId: s.tagged(dedicatedControllerIdTag, 2, s.int32, -1),
     usesTieredStorage: s.tagged(usesTieredStorageTag, 2, s.boolean, false),
-    /** The faults that brokers have measured, and for which they are not demoted. */
+    /** Disk or network faults of brokers that have not been demoted for them. */
     symptoms: s.tagged(symptomsTag, 2, s.array(s.string), []),
-    /** No partition serves records until the cluster has taken its object store over. */
+    /** Set while a restored cluster serves no records, until it has taken its object store over. */
     isHeld: s.tagged(isHeldTag, 2, s.boolean, false),
     /** With `includeSymptoms`: the queues that keep topics beyond their retention. */
     retentionWarnings: s.tagged(retentionWarningsTag, 2, s.array(s.string), []),

@@ -2,7 +2,11 @@
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
-/** `count` of the lag's records wait for a time. Those at the unread offsets may wait too. */
+/**
+ * The part of a partition's lag that is not due yet. `count` records are known to wait for a later
+ * delivery time. The group has not yet read the `unreadCount` offsets from `unreadOffset` on, so
+ * their records may be delayed too.
+ */
 const delayed = s.struct({
   partitionIndex: s.int32,
   count: s.int32,
@@ -45,7 +49,9 @@ export const describeShareGroupOffsetsApi = defineApi({
                 lag: s.since(1, s.int64, -1n),
                 errorCode: s.int16,
                 errorMessage: s.errorMessage,
-                /** Naru's extension: the offsets that were deleted unfinished, if any. */
+                /**
+                 * Naru's extension: how many offsets were deleted before the group finished them.
+                 */
                 deletedCount: s.extension(s.int64),
               }),
             ),

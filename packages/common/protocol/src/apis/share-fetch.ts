@@ -29,8 +29,10 @@ export const shareFetchApi = defineApi({
     /** Partitions that leave the session. */
     forgottenTopicsData: s.array(s.struct({ topicId: s.uuid, partitions: s.array(s.int32) })),
     /**
-     * Naru's extension, of a member that takes its locks to the next leader. With `maxRecords` 0,
-     * its request waits for records, or for the connection's next request, and acquires none.
+     * Naru's extension, which marks the member as a Naru worker. Unlike those of Kafka's clients, a
+     * worker's record locks survive a change of leader. With `maxRecords` 0, its request acquires
+     * nothing, and only waits until there are records or the connection's next request arrives.
+     * `isPrefetch` means that it asks for more records than it can start at once.
      */
     worker: s.extension(s.struct({ isPrefetch: s.boolean })),
   }),

@@ -18,7 +18,9 @@ export const shareGroupHeartbeatApi = defineApi({
     /** In this and the following field, null means unchanged since the last heartbeat. */
     rackId: s.nullableString,
     subscribedTopicNames: s.nullableArray(s.string),
-    /** Naru's extension: a group that has had no member yet becomes a queue. */
+    /**
+     * Naru's extension: if the group has had no member yet, it gets the defaults of a job queue.
+     */
     createsQueue: s.extension(s.boolean),
   }),
   response: s.struct({
@@ -30,7 +32,10 @@ export const shareGroupHeartbeatApi = defineApi({
     heartbeatIntervalMs: s.int32,
     /** Null if unchanged. */
     assignment: s.nullableStruct(s.struct({ topicPartitions: s.array(topicPartitions) })),
-    /** Naru's extension, if the cluster has all others. `warning` says how jobs could be lost. */
+    /**
+     * Naru's extension. Its presence tells a worker that the cluster supports Naru's other
+     * extensions of share groups. `warning` says how jobs could be lost.
+     */
     queue: s.extension(s.struct({ warning: s.nullableString })),
   }),
 })
