@@ -27,8 +27,9 @@ export interface TransactionRange {
 }
 
 /**
- * Written when a mirror topic is promoted: the producer ids before it belong to another cluster.
- * Consumers see an abort marker without a transaction. The id is never allocated.
+ * Written when the mirroring of a topic ends and it becomes writable. The marker tells replicas
+ * that the producer ids before it are those of the source cluster, and must not be confused with
+ * this cluster's. Consumers see an abort marker without a transaction. The id is never allocated.
  */
 export const producerResetMarker: ProducerIdAndEpoch & ControlRecord = {
   producerId: (1n << 62n) - 1n,

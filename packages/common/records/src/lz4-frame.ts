@@ -1,4 +1,8 @@
-/** The LZ4 frame format. The addon decodes one whole frame at a time, with no output limit. */
+/**
+ * The LZ4 frame format. The optional native addon can decode a *whole frame* in one call, but
+ * without a limit on the output. It therefore gets only frames that are known to be small. Any
+ * other frame is parsed here and decoded block by block, so that the caller can stop at its limit.
+ */
 import { ByteReader, DecodeError } from '@naru/base'
 import {
   type Codec,
@@ -52,7 +56,8 @@ function* splitFrame(reader: ByteReader, addon: Addon): Generator<CompressedPart
   const { buffer, position: start } = reader
   const descriptor = readDescriptor(reader)
   const blocksStart = reader.position
-  // Each whole frame allocates a full block, however small it is, so only the first qualifies.
+  // The addon allocates a block of the maximum size even for a tiny frame. Only the first frame is
+  // decoded whole, so that a batch of many tiny frames cannot multiply that cost.
   if (addon !== undefined && start === 0 && skipWholeFrame(reader, descriptor)) {
     const frame = buffer.subarray(start, reader.position)
     yield { decompress: () => addon.decompressFrameSync(frame) }
@@ -85,7 +90,10 @@ function readDescriptor(reader: ByteReader): Descriptor {
   return { flags, maxBlockBytes, contentSize }
 }
 
-/** Returns false, from within the frame, unless the addon may decode it in one call. */
+/**
+ * Skips the frame and returns true if the addon may decode it in one call. Otherwise returns false,
+ * and leaves the reader within the frame.
+ */
 function skipWholeFrame(reader: ByteReader, descriptor: Descriptor): boolean {
   let maxBytes = 0
   for (const { data } of readBlocks(reader, descriptor)) {
@@ -97,7 +105,7 @@ function skipWholeFrame(reader: ByteReader, descriptor: Descriptor): boolean {
   return true
 }
 
-/** Verifies what the addon verifies in a whole frame. */
+/** Yields a part for each block. Verifies the same checksums and sizes as the addon would. */
 function* splitBlocks(
   reader: ByteReader,
   descriptor: Descriptor,

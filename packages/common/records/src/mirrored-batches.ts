@@ -22,7 +22,7 @@ import { isKeyed } from './keyed-producer.ts'
 import { RecordScanner } from './record-scanner.ts'
 import { maxElements } from './validate-batch.ts'
 
-/** Compaction holds offsets in doubles. */
+/** Compaction keeps offsets in JavaScript numbers, so they must be safe integers. */
 const maxOffset = BigInt(Number.MAX_SAFE_INTEGER)
 const maxControlBatchBytes = 1024
 
@@ -92,7 +92,7 @@ function problemOf(batch: Buffer, header: BatchHeader, expectedOffset: bigint): 
   const needsAllocatedId = isTransactional(attributes) || isControl(attributes)
   if (needsAllocatedId ? producerId < 0n || isKeyed(producerId) : producerId < noProducerId)
     return `has the invalid producer id ${producerId}`
-  // No marker could end this transaction.
+  // A marker with this id means a reset of the producers, so none could end this transaction.
   if (producerId === producerResetMarker.producerId && needsAllocatedId && !isControl(attributes))
     return `has the reserved producer id ${producerId}`
   return isControl(attributes) && !isReadableControlBatch(batch, header)
@@ -100,7 +100,7 @@ function problemOf(batch: Buffer, header: BatchHeader, expectedOffset: bigint): 
     : undefined
 }
 
-/** Every replica decodes control batches, also during recovery. */
+/** A malformed control batch must not be stored: every replica decodes it, also during recovery. */
 function isReadableControlBatch(batch: Buffer, header: BatchHeader): boolean {
   const isSmall = batch.length <= maxControlBatchBytes && header.lastOffsetDelta === 0
   if (!isSmall || compressionOf(header.attributes) !== 'none') return false

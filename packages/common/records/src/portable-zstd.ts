@@ -28,7 +28,8 @@ export function* portableZstdParts(bytes: Buffer): Generator<CompressedPart> {
     if (windowBytes > maxWindowBytes) {
       throw new DecodeError(`A zstd window must be <= ${maxWindowBytes}, got ${windowBytes}`)
     }
-    // A streaming encoder declares its level's window, but no match reaches beyond the content.
+    // The window is reduced to the size of the content, which makes it cheaper to move. A streaming
+    // encoder declares the full window of its level, but no match can reach beyond the content.
     let window = 0
     while (windowBytesOf(window) < Math.min(windowBytes, maxContentBytes)) window++
     movedBytes += blockCount * windowBytesOf(window)

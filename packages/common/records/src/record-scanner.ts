@@ -13,7 +13,10 @@ export interface ScannedRecord {
   readonly headerCount: number
 }
 
-/** The fields of a record, grouped so that only the last of a step has unbounded length. */
+/**
+ * The states of the parser. A *step* reads a few short fields, and then skips at most one of
+ * unbounded length. It thus needs only `maxStepBytes` at once, wherever the chunks end.
+ */
 const steps = { key: 0, value: 1, headerCount: 2, headerKey: 3, headerValue: 4 }
 /** The values of `field` in a {@link FieldObserver}. */
 export const recordFields: Readonly<Omit<typeof steps, 'headerCount'>> = steps
