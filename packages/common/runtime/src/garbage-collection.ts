@@ -17,8 +17,10 @@ export interface Heap {
 }
 
 /**
- * Bounds the memory held by dead buffers. V8 schedules young GCs without regard to buffer sizes and
- * full GCs at a multiple of the live size, so a full request pool would be retained several times.
+ * Forces garbage collections to bound the memory of dead buffers. V8 schedules young (minor) GCs
+ * without regard to buffer sizes, and full GCs at a multiple of the live size, so garbage could
+ * reach several times the broker's limit for requests. A buffer that survives two young GCs is
+ * *promoted*, and only a full GC frees it.
  */
 export class BufferCollector {
   readonly #heap: Heap
