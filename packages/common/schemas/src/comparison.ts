@@ -1,4 +1,9 @@
-/** Compares two possibly cyclic schema graphs. Each format supplies the rules for one pair. */
+/**
+ * Checks whether data that was written with one schema, the *writer*, can be read with another, the
+ * *reader*. Schemas are graphs of types, with cycles if they are recursive. Each format supplies
+ * the rules for one *pair* of a writer's and a reader's node, and this file walks the graphs. The
+ * `Budget` limits the work, because schemas come from clients.
+ */
 import { getOrCreate } from './collections.ts'
 import { abbreviate, type Budget, limits } from './limits.ts'
 import type { Difference } from './types.ts'

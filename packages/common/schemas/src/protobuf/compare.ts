@@ -1,4 +1,8 @@
-/** Types are matched by name and fields by number. Paths are `#/Message/oneof/number`. */
+/**
+ * Finds the differences between two Protobuf schemas, and which of them keep the *reader* from
+ * reading the data of the *writer*. Types are matched by name and fields by number. Paths are
+ * `#/Message/oneof/number`.
+ */
 import { indexBy, join, sortedBy } from '../collections.ts'
 import { type Comparison, compareGraphs, type Finding, type Problem } from '../comparison.ts'
 import type { Budget } from '../limits.ts'
@@ -109,7 +113,8 @@ function compareOneofs(
 ): void {
   for (const [name, before, after] of join(byName(writer.oneofs), byName(reader.oneofs))) {
     const sources = after?.fields.flatMap(({ number }) => written.get(number) ?? []) ?? []
-    // The writer can set one field of each origin at once, and the reader would keep only one.
+    // The *origin* of a field is its oneof in the writer, or else the field itself. The writer can
+    // set fields of different origins together, of which the reader's oneof would keep only one.
     const origins = new Set(sources.map(({ oneof, field }) => oneof ?? field.number))
     if (origins.size > 1) {
       const hasMultipleSources = sources.filter(({ oneof }) => !oneof).length > 1

@@ -1,4 +1,7 @@
-/** Gives a file whose fields are numbered by position the numbers of its predecessor. */
+/**
+ * A generated Protobuf schema numbers its fields by position, so removing one would shift the
+ * numbers of the rest. This gives the fields the numbers that they had in the previous version.
+ */
 import { Budget } from '../limits.ts'
 import { type Field, fieldsOf, type Message, type Value } from './model.ts'
 import { parseProto } from './parser.ts'
