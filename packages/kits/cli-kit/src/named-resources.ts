@@ -107,8 +107,9 @@ async function changeUnlessSkipped<Row, Options>(
   try {
     return await change()
   } catch (error) {
-    // Another process may have made the change since the check. After a timeout, it may have been
-    // this one, so only a rejection counts.
+    // Another process may have created or deleted the resource since the check, so the check is
+    // repeated. That is done only after a definite rejection: after a timeout, this command itself
+    // may have made the change, and must not report it as skipped.
     if (!(error instanceof Failure) || error.exitCode !== exitCodes.failed) throw error
     const { type, options } = subject
     if (options.ifNotExists && error.reason === type.duplicateReason) return undefined
@@ -189,7 +190,8 @@ class Report<Row> {
     if (first === undefined) return
     if (this.#options.format === 'ndjson')
       for (const { name, failure } of this.#failures) await print(failureDocument(failure, name))
-    // The other codes promise more, such as that no changes were made.
+    // A specific exit code is used only if every name has failed with it, because it makes a claim
+    // about the whole command, such as that no changes were made.
     const isUniform =
       failures.filter(({ exitCode }) => exitCode === first.exitCode).length === count
     const isInterrupted = this.#finalFailure?.exitCode === exitCodes.interrupted

@@ -1,4 +1,8 @@
-/** Where a command connects, and so where the credentials of its client properties go. */
+/**
+ * Resolves the addresses of the brokers and services that a command contacts. A command sends the
+ * credentials of its client properties there, so this also rejects an address that may belong to
+ * another cluster than those properties.
+ */
 
 import { secureFetch } from '@naru/client'
 import { defaultBootstrap, listOf } from '@naru/model'
@@ -74,7 +78,8 @@ export function findServiceUrl(
   const given = givenAddress(endpoint, flagValue, options)
   if (given !== undefined) return given.text
   const { text, source } = bootstrapOf(options)
-  // Properties without an address may be those of any cluster.
+  // Credentials that come without a bootstrap address may belong to a remote cluster, so they are
+  // not sent to a default port on this machine.
   const isUnknown = source === defaultSource && clientConfig(options).security().sasl !== undefined
   const isLocal = !isUnknown && listOf(text).every(isLoopback)
   return isLocal && mayReceiveCredentials(endpoint, endpoint.local, options)
