@@ -149,7 +149,8 @@ function overridesFor(nodeId: number, current: ExistingBroker | undefined, plan:
   // A single broker needs no inter-broker listener and starts faster without one.
   const isAlone = count + controllers === 1 && shardCount(current?.get) === 1
   if (isAlone && ids.length === 0 && !servers) overrides[internalListeners] = ''
-  // The default factors would wait for as many brokers as there are controllers.
+  // A default replication factor counts voters as future brokers. With fewer brokers than dedicated
+  // controllers, the creation of topics would wait for brokers that never come.
   for (const key of count < Math.min(controllers, maxVoters) ? replicationFactorKeys : []) {
     if (current?.get(key) === undefined) overrides[key] = String(count)
   }

@@ -7,8 +7,9 @@ import { maxBrokers, portsOf } from './port-layout.ts'
 /** Below the ephemeral range, so that no outgoing connection takes a restarting broker's port. */
 const firstPort = 15_000
 /**
- * A block has the four listener ranges of the port layout, a range of lock ports, and a gap. The
- * `servicePort` of a lease lies in such a gap, so a console never takes the port of another lease.
+ * Ports are leased from blocks of 8 ranges, each with one port per broker: the four listener ranges
+ * of port-layout.ts, a range of lock ports, and a gap. The `servicePort` of a lease lies in such a
+ * gap, so a console never takes the port of another lease.
  */
 const blockSize = 8 * maxBrokers
 const blockCount = 15

@@ -8,8 +8,9 @@ export interface Pause extends AsyncDisposable {
 }
 
 /**
- * Freezes a broker with `freeze`. A detached shell runs `resumeCommand` when its input ends, which
- * also happens if this process is killed.
+ * Freezes a broker with `freeze`. The broker must not stay frozen if this process is killed, so a
+ * detached shell, the *guard*, resumes it. The guard runs `resumeCommand` when its input pipe
+ * closes, which happens on disposal and when this process ends.
  */
 export async function pauseWith(
   freeze: () => unknown,

@@ -4,7 +4,10 @@ import type { ReadyMessage } from '../brokers/local-broker.ts'
 import { ForkedServer, type LaunchOptions, type ServerCommand } from '../processes/forked-server.ts'
 import type { ShardMessage, SupervisorMessage } from './protocol.ts'
 
-/** Below the timeout of the chart's probes, so that their response names the shard. */
+/**
+ * Shorter than the timeout of the Helm chart's health probes, so that a probe gets a response that
+ * names the unresponsive shard instead of timing out.
+ */
 const reportTimeoutMs = 4_000
 
 export interface ShardCommand extends ServerCommand {
@@ -15,7 +18,10 @@ export interface ShardCommand extends ServerCommand {
 
 type Gather = (kind: string) => Promise<readonly ShardStatus[]>
 
-/** One incarnation of a shard, and the supervisor's end of its IPC channel. */
+/**
+ * One process of a shard, from its start to its exit, and the supervisor's end of its IPC channel.
+ * protocol.ts explains the terms and messages.
+ */
 export class ShardProcess extends ForkedServer<ReadyMessage, { nodeId: number }> {
   readonly #attached = Promise.withResolvers<void>()
   /** A request stays here after its timeout, so that none pile up for a shard that hangs. */

@@ -30,7 +30,10 @@ export type Incarnation = Pick<
   'attached' | 'ready' | 'exited' | 'isReady' | 'isUp' | 'request' | 'handOver' | 'signal' | 'kill'
 >
 
-/** Keeps one shard running. */
+/**
+ * Keeps one shard, that is, one of the brokers of a host, running. Each process that is started for
+ * it is an *incarnation*.
+ */
 export class SupervisedShard {
   readonly #options: ShardOptions
   readonly #attached = Promise.withResolvers<void>()
@@ -78,7 +81,8 @@ export class SupervisedShard {
       if (stopping.aborted) return
       hasBeenReady ||= process.isReady
       failedStarts = process.isReady ? 0 : failedStarts + 1
-      // A first start that reports an error would report it again.
+      // If the shard has never been ready and exits with an error code, a restart would only repeat
+      // the error.
       const isRejected = !hasBeenReady && exit.code !== null && exit.code !== exitCodes.ok
       if (isRejected || failedStarts >= maxFailedStarts) throw this.#failure(exit)
       if (clock.monotonic() - startMs >= stableAfterMs) crashes = 0
