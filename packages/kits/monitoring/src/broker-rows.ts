@@ -2,6 +2,7 @@ import type { BrokerView, ClusterView, TopicView } from '@naru/client'
 import { hostKeyOf } from '@naru/model'
 
 export interface BrokerRow extends BrokerView {
+  /** A `demoted` broker runs, but its leaderships were moved away, as for a full disk. */
   readonly state: 'alive' | 'demoted' | 'fenced' | 'unreachable'
   readonly isController: boolean
   /** Number of partitions that the broker leads. */

@@ -1,3 +1,7 @@
+/**
+ * Reads a cluster's state for health checks and dashboards. A *sample* adds offsets and sizes, so
+ * that two samples yield rates. Optional parts that cannot be read are reported as unknown.
+ */
 import { type Clock, sleep } from '@naru/base'
 import { type Client, NaruError, type QuorumView, type TopicView } from '@naru/client'
 import { systemClock } from '@naru/platform'
@@ -50,7 +54,8 @@ export async function sampleCluster(
     known ?? fetchClusterState(client, clock),
     admin.partitions.progress().catch(undefinedOnClientError),
   ])
-  // Naru omits idle logs from its progress, and asking for their offsets would load them all.
+  // End offsets are requested only if Naru's gRPC report of progress is unavailable. That report
+  // omits idle logs, but asking for their offsets would make the brokers load all of them.
   const unreported = progress === undefined ? state.topics : []
   const [unreachable, endOffsets = [], directories] = await Promise.all([
     admin.cluster.unreachableBrokers(state.cluster),
@@ -94,7 +99,7 @@ export async function fetchStorage({
     if (error.kafka?.name === 'CLUSTER_AUTHORIZATION_FAILED')
       return denied('tiered storage', 'DESCRIBE and DESCRIBE_CONFIGS')
     const reason = `the state of tiered storage is unknown: ${error.message}`
-    // Brokers need not have a gRPC listener.
+    // The status needs gRPC, and a cluster without a gRPC listener is not unhealthy.
     return { reason, isFailure: error.code !== 'NARU_UNSUPPORTED' }
   }
 }

@@ -60,12 +60,16 @@ export function healthChecks(state: ClusterState): HealthCheck[] {
   const others = [brokersCheck(state), offlineCheck(state), underReplicatedCheck(state)]
   const known = hasController(state) ? others : others.map(asLastKnown)
   const storage = storageChecks(state)
-  // A hold stops replication, so it comes before its consequences.
+  // A restored cluster is *held* until it has taken its object store over, and replicates nothing
+  // meanwhile. The storage check reports that cause, so it precedes the checks that fail from it.
   const ordered = state.cluster.isHeld ? [...storage, ...known] : [...known, ...storage]
   return [quorum, ...ordered, ...retentionChecks(state.cluster)]
 }
 
-/** Not a failure, or one job that is delayed for a month would block every rolling restart. */
+/**
+ * Reports the queues whose unfinished jobs keep records beyond their topic's retention. This is
+ * only a warning, or one job that is delayed for a month would block every rolling restart.
+ */
 function retentionChecks({ retentionWarnings = [] }: ClusterView): HealthCheck[] {
   if (retentionWarnings.length === 0) return []
   const [first, ...others] = retentionWarnings
@@ -156,7 +160,10 @@ function brokersCheck({ cluster, topics }: ClusterState): HealthCheck {
   return { check: 'brokers', status: 'failing', detail: [liveness, ...faults].join('; ') }
 }
 
-/** Describes each demotion, and each fault that has led to none. */
+/**
+ * Describes the brokers whose leaderships were moved away (demotions), and the measured faults for
+ * which no broker has been demoted (symptoms).
+ */
 export function brokerFaults({ brokers, symptoms = [] }: ClusterView): string[] {
   const demoted = brokers.flatMap(({ nodeId, demotions = [] }) =>
     demotions.map((demotion) => describeDemotion(nodeId, demotion)),
@@ -181,7 +188,8 @@ function underReplicatedCheck({ cluster, quorum, topics }: ClusterState): Health
     )
   const isAlive = (id: number) =>
     cluster.brokers.some(({ nodeId, isFenced }) => nodeId === id && !isFenced)
-  // Only the list of reassignments tells a replica that is being added from one that lags.
+  // A user who may not describe the cluster cannot list reassignments either. Without that list, a
+  // replica that is being added looks like one that lags, so the result is unknown.
   const mayBeMoving =
     'reason' in quorum &&
     quorum.isDenied === true &&
