@@ -1,4 +1,7 @@
-/** Reads the planner's input from the cluster. */
+/**
+ * Reads the input of the reassignment planner from the cluster: the replicas and size of each
+ * partition, which brokers may receive replicas, and how much disk space they have.
+ */
 import { type Admin, type BrokerView, formatPartition, type LogDirectoryView } from '@naru/client'
 import { cordonKey } from '@naru/model'
 import type { ClusterLoad, Outage } from './planner/layout.ts'
@@ -13,8 +16,9 @@ export function fetchClusterLoad(admin: Admin): Promise<ClusterLoad> {
   return withRetries(async () => {
     const { brokers: views } = await admin.cluster.describe()
     const states = await Promise.all(views.map((view) => fetchBroker(admin, view)))
-    // A moving partition lists its old and its new replicas. Its move may start or end at any time,
-    // so the moves are read on both sides, or that union could pass for the assignment.
+    // During a reassignment, a partition lists both its old and its new replicas, and the planner
+    // needs only the target. A reassignment may start or end between two requests, so they are read
+    // both before and after the partitions. The combined list could otherwise pass for the target.
     const earlier = await admin.partitions.reassignments()
     const partitions = await admin.partitions.list()
     const reassignments = await admin.partitions.reassignments()
@@ -99,7 +103,10 @@ export function freeSpace(
   return free.length === 0 ? 0 : Math.min(...free) * free.length
 }
 
-/** The protocol does not identify volumes. Taking two for one only underestimates the space. */
+/**
+ * Guesses from size and free space whether two directories are on one volume, which the protocol
+ * does not say. A false match is safe, because it only underestimates the free space.
+ */
 function isSameVolume(a: LogDirectoryView, b: LogDirectoryView): boolean {
   const gapBytes = Math.abs(Number(a.usableBytes) - Number(b.usableBytes))
   return a.totalBytes === b.totalBytes && gapBytes <= volumeTolerance * Number(a.totalBytes)

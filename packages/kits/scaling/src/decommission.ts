@@ -1,4 +1,9 @@
-/** The steps of a decommission other than the moves. Each can be repeated. */
+/**
+ * The steps that remove brokers from a cluster: *cordon* them so that they get no new replicas
+ * (KIP-1066), *drain* them by moving their replicas away (moves.ts), hand their votes in the
+ * metadata quorum to observers, and unregister them once they have stopped. Each step can be
+ * repeated, so running the command again resumes an interrupted decommission.
+ */
 
 import { pluralize } from '@naru/base'
 import { type Admin, formatPartition, type QuorumReplica } from '@naru/client'
@@ -56,7 +61,10 @@ export async function drain(
   return first
 }
 
-/** Also checks the disks, because the metadata omits topics that the caller may not describe. */
+/**
+ * Throws if a broker still has a replica after `timeoutMs`. Also checks the log directories,
+ * because the metadata omits topics that the caller may not describe.
+ */
 export async function checkDrained(
   admin: Admin,
   nodeIds: readonly number[],
@@ -88,7 +96,8 @@ export function fetchVoterPlan(
     const view = await admin.cluster.quorum()
     const { voters, impairedVoters } = view
     const observers = view.observers.filter(({ nodeId }) => !hasSoleRole(view, nodeId, 'broker'))
-    // The controller would return these votes unless they are removed like the others.
+    // A node that has lost its vote, as after a disk replacement, is *owed* it: the controller adds
+    // the node to the voters again unless it is removed explicitly.
     const owed = impairedVoters.filter(
       ({ nodeId }) => leaving.includes(nodeId) && !voters.some((voter) => voter.nodeId === nodeId),
     )
@@ -104,7 +113,7 @@ export function fetchVoterPlan(
         directoryId,
         rack: broker?.rack ?? null,
         hostId: broker?.hostId ?? null,
-        // A dedicated controller has no session.
+        // A dedicated controller has no broker session, so its contact with the leader counts.
         isAlive: hasSoleRole(view, nodeId, 'controller') ? isFollowing(view, nodeId) : isAlive,
         isCordoned: isAlive && (await isCordoned(admin, nodeId)),
         isDemoted: broker?.demotions !== undefined,
@@ -158,7 +167,8 @@ export async function unregisterWhenStopped(
   const initial = await running()
   if (initial.length > 0) onWait(initial)
   while ((await running()).length > 0) await nextPoll()
-  // The wait is unbounded. If the decommission was cancelled meanwhile, this is only a restart.
+  // The wait may have been long. If the decommission was cancelled meanwhile, the brokers may have
+  // replicas again and merely be restarting, and must not be unregistered.
   await checkDrained(admin, nodeIds, 0)
   for (const nodeId of nodeIds) {
     await withRetries(() => admin.cluster.unregisterBroker(nodeId)).catch(
@@ -167,7 +177,10 @@ export async function unregisterWhenStopped(
   }
 }
 
-/** A new controller lists an observer only after its first contact, and would miss a successor. */
+/**
+ * Waits until the quorum lists every live broker. A new controller lists an observer only after its
+ * first contact, so a plan made earlier could overlook a broker that can take over a vote.
+ */
 async function awaitObservers(admin: Admin): Promise<void> {
   await findPersistent(async () => {
     const { voters, observers } = await admin.cluster.quorum()

@@ -1,4 +1,8 @@
-/** Demotes and reinstates brokers, and waits until the leaders have moved. Both can be repeated. */
+/**
+ * Demotes and reinstates brokers, and waits until the leaders have moved. A *demoted* broker keeps
+ * running, but gives up its partition leaderships and the controller role wherever another node can
+ * take them. *Reinstating* undoes that. Both can be repeated.
+ */
 import {
   type Admin,
   type BrokerView,

@@ -68,7 +68,8 @@ export async function finishMoves(
   const targets = new Map(moves.map((move) => [formatPartition(move), move.after]))
   const unreached = await findPersistent(async () => {
     await followMoves(admin, goal, (progress) => {
-      // Another command may redirect a move, but must not undo the replication factor.
+      // If another command has redirected a move, its new target is expected instead, unless that
+      // target lacks the replication factor that this command is to set.
       for (const move of progress.ongoing) {
         if (goal.kind !== 'replicationFactor' || move.target.length === goal.factor)
           targets.set(formatPartition(move), move.target)
@@ -142,7 +143,8 @@ export async function cancelMoves(admin: Admin, moves: readonly ReassignmentView
   await withRetries(async () => {
     const outcomes = await admin.partitions.reassignAll(cancellations)
     checkOutcomes(outcomes, 'cancel the move of', kafkaErrors.NO_REASSIGNMENT_IN_PROGRESS)
-    // A reassignment overwrites the order of the replicas, which would shift the leaders later.
+    // A cancellation restores the replicas, but not their order. The current leader is put first,
+    // or the next preferred election would move the leadership.
     const reordered = (await admin.partitions.list())
       .filter(({ adding, removing }) => adding.length + removing.length === 0)
       .filter((view) => sameMembers(view.replicas, originals.get(formatPartition(view)) ?? []))
@@ -174,7 +176,10 @@ async function followMoves(
   }
 }
 
-/** After its copies, a move waits until `min.insync.replicas` of its target are in sync. */
+/**
+ * Whether a move may be waiting for the broker. While it copies, it needs the new replicas.
+ * Afterwards, it waits until `min.insync.replicas` of its target replicas are in sync.
+ */
 function awaits(move: ReassignmentView, nodeId: number): boolean {
   return (move.copiedBytes < move.totalBytes ? move.adding : move.target).includes(nodeId)
 }
@@ -188,7 +193,10 @@ function setThrottle(admin: Admin, rate: number): Promise<void> {
   return admin.configs.alter(allBrokers, { [reassignmentThrottleKey]: value })
 }
 
-/** The controller would do this too, but not before the next command might inherit the throttle. */
+/**
+ * Removes the throttle if no reassignment is left. The controller does so too, but only after some
+ * seconds, in which the next command would inherit the throttle.
+ */
 function releaseThrottle(admin: Admin): Promise<void> {
   return withRetries(async () => {
     const configs = await admin.configs.describe(allBrokers, [reassignmentThrottleKey])

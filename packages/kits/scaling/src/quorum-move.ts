@@ -39,7 +39,8 @@ export function planQuorumMove(quorum: QuorumView, targetIds: readonly number[])
   const hasVote = ({ nodeId }: { nodeId: number }) => voters.some((it) => it.nodeId === nodeId)
   const rankOf = ({ nodeId }: { nodeId: number }) =>
     Number(isFollowing(quorum, nodeId)) + Number(nodeId === leader)
-  // The controller would return the votes that it owes unless they are removed like the others.
+  // The controller adds a node that has lost its vote, as after a disk replacement, to the voters
+  // again. Such a node must therefore be removed explicitly too.
   const leaving = [...voters, ...impairedVoters.filter((node) => !hasVote(node))]
     .filter((node) => !isTarget(node))
     .sort((a, b) => rankOf(a) - rankOf(b))

@@ -1,4 +1,9 @@
-/** The assignment that the planner edits, with running totals per broker. */
+/**
+ * The assignment that the reassignment planner edits, with running totals per broker. A *copy* is a
+ * planned replica on a broker that does not have the partition yet. Several brokers, called
+ * *shards*, may run on one *host*. They fail together, so a host gets at most one replica of a
+ * partition.
+ */
 import type { TopicPartition } from '@naru/client'
 
 /** Why a broker that is expected to return would not bring a new replica in sync now. */
@@ -39,7 +44,9 @@ export interface PlannedBroker extends BrokerLoad {
   readonly partitions: Set<PlannedPartition>
   leaders: number
   bytes: number
-  /** Bytes to copy to the broker. Departing replicas free their space too late to count. */
+  /**
+   * Bytes to copy to the broker. Departing replicas are not subtracted, as they are deleted later.
+   */
   incomingBytes: number
 }
 
@@ -95,8 +102,9 @@ export class Layout {
   }
 
   /**
-   * The number of replicas with another shard number than a broker, other than that of `excluded`.
-   * Equal numbers keep the replication streams few, and their batches large.
+   * Counts the replicas whose shard number differs from that of the given broker, except the one on
+   * `excluded`. If shard N replicates only to shard N of other hosts, there are fewer replication
+   * streams, with larger batches.
    */
   shardMismatches(
     { replicas }: PlannedPartition,

@@ -1,7 +1,7 @@
 /**
  * Plans partition moves. Pure and deterministic. The priorities are, in order: the replication
  * factor, racks, replicas per broker, bytes per broker, and leaders per broker. No plan puts two
- * replicas of a partition on one host.
+ * replicas of a partition on one host. layout.ts explains the terms copy, host and shard.
  */
 
 import { formatBytes, pluralize } from '@naru/base'
@@ -213,7 +213,10 @@ function checkOnline(partition: PlannedPartition): void {
   )
 }
 
-/** Rejects a copy that shares a rack only because the broker of an emptier rack is down. */
+/**
+ * Rejects a plan that puts a new replica in the same rack as another only because the broker of an
+ * emptier rack is down. A passing outage would otherwise leave the partition in fewer racks.
+ */
 function checkRacks(layout: Layout): void {
   const down = [...layout.brokers.values()].filter(({ outage }) => outage !== undefined)
   for (const partition of layout.partitions) {

@@ -25,10 +25,12 @@ export interface VoterPlan {
 }
 
 /**
- * A voter leaves once enough successors have joined to keep `targetSize` voters. By default that is
- * the largest odd number, because an even quorum tolerates no more failures than one voter fewer,
- * and so that a new process can resume after any step. A host has at most one voter, so a successor
- * on the host of a departing voter joins only after it has left.
+ * Replaces the departing voters with observers, their *successors*. A voter leaves once enough
+ * successors have joined to keep `targetSize` voters. By default, that is the current size rounded
+ * down to an odd number. An even quorum tolerates no more failures than one voter fewer, and a
+ * command that was interrupted after growing from 3 to 4 voters aims for 3 again when it is rerun.
+ * A host has at most one voter, so a successor on the host of a departing voter joins only after
+ * that voter has left.
  *
  * Throws a `ScalingError` if a step would leave no live majority.
  */
@@ -58,8 +60,9 @@ export function planVoterChanges(
   let claimed = 0
   const deadFirst = voters.filter(isLeaving).sort((a, b) => Number(a.isAlive) - Number(b.isAlive))
   for (const node of deadFirst) {
-    // Voter changes cannot be made conditional. Of two concurrent decommissions, the one with the
-    // higher id therefore counts the other's voter as gone, or both would rely on one successor.
+    // Two concurrent decommissions could each remove a voter after adding the same successor,
+    // because a voter change cannot be made conditional on the voter set. A cordoned voter is taken
+    // for part of another decommission, and the one with the higher node id counts it as gone.
     const ahead = voters.filter((v) => v.isCordoned && !isLeaving(v) && v.nodeId < node.nodeId)
     claimed = Math.max(claimed, ahead.length)
     growTo(targetSize + ahead.length + 1)
@@ -67,7 +70,8 @@ export function planVoterChanges(
     voters = voters.filter((voter) => voter !== node)
     checkMajority(voters, node)
   }
-  // Dead brokers have no cordon, so their decommissions can still share a successor.
+  // A dead broker cannot be cordoned, so its decommission goes unnoticed above, and may have relied
+  // on the same successor. Any missing voters are added now.
   growTo(targetSize)
   return { changes, targetSize, finalSize: voters.length - claimed }
 }
