@@ -18,8 +18,9 @@ interface Definition {
 }
 
 /**
- * A body is held as bytes, as text, parsed, and in the form that the service gives it. A user's
- * share is half, which must fit a body of the default `max.request.bytes`.
+ * The cost is 4 because a body is in memory as bytes, as text, parsed, and in the service's own
+ * form. One user may take half of the bound, so the minimum must fit two bodies of the default
+ * `max.request.bytes`.
  */
 const bufferedBytes: MemoryBound = { max: 64 << 20, min: 16 << 20, cost: 4, percent: 20 }
 

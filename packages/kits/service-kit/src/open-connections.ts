@@ -1,9 +1,11 @@
 import type { Server, Socket } from 'node:net'
 
 /**
- * Bounds the connections of a service that authenticates. A connection has no principal, because a
- * reverse proxy may use it for many. At the limit, a new one therefore replaces the one that has
- * gone longest without an authenticated request, and only requests count toward a share.
+ * Bounds the connections of a service that authenticates its callers. Connections cannot be limited
+ * per user, because a reverse proxy may use one for many users, and rejecting new ones would let
+ * idle connections lock everyone out. At the limit, a new connection therefore replaces the one
+ * that has gone longest without an authenticated request. request-limits.ts limits each user's
+ * requests instead.
  */
 export class OpenConnections {
   /** By remote address, which a TLS socket has in common with its TCP socket. */
@@ -30,7 +32,7 @@ export class OpenConnections {
     connection.requests++
     return () => {
       connection.requests--
-      // The least recently used connection is first.
+      // Move the connection to the end of the map, because eviction starts at the front.
       if (this.#connections.get(key) !== connection) return
       this.#connections.delete(key)
       this.#connections.set(key, connection)

@@ -1,4 +1,8 @@
-/** Process-wide bounds on the memory and time that HTTP clients can hold. */
+/**
+ * Process-wide bounds on the memory and time that HTTP clients can hold. Large request and response
+ * bodies are charged to a *budget*, `max.buffered.bytes`, until their request ends. Each user may
+ * take only a *share* of it (see caller-limit.ts), and gets status 429 beyond that.
+ */
 import type { Socket } from 'node:net'
 import { type Readable, Transform } from 'node:stream'
 import type { Clock } from '@naru/base'
@@ -49,7 +53,8 @@ export function limitRequests(
   app.addHook('onSend', (request, reply, body, done) => {
     const bytes = typeof body === 'string' || Buffer.isBuffer(body) ? body.length : 0
     if (bytes <= smallBodyBytes) return done()
-    // Other requests may have taken effect, so their responses overdraw the budget.
+    // Only the response to a repeatable request may be replaced with an error. Any other request
+    // may have taken effect, so its response is sent even if that exceeds the budget.
     const rejection = request.routeOptions.config.isRepeatable && budget.check(request)
     if (rejection) return done(rejection)
     budget.charge(reply, bytes)

@@ -1,3 +1,8 @@
+/**
+ * The life cycle that all *services* share: HTTP servers that run beside a cluster, such as the
+ * schema registry and Connect. `startService` connects to the cluster, sets up TLS, authentication
+ * and metrics, lets the definition load its state and add its routes, and then opens the port.
+ */
 import type { AddressInfo } from 'node:net'
 import type { Server as TlsServer } from 'node:tls'
 import { type Clock, type Logger, type MemoryBound, type Random, silentLogger } from '@naru/base'
@@ -41,14 +46,18 @@ export interface ServiceDefinition<Keys extends ServiceKeys = ServiceKeys>
   /** The title of the OpenAPI document. */
   readonly title: string
   readonly clientOptions?: ConnectOptions
-  /** Bounds that shrink under a memory limit. One that has the name of a key sets its default. */
+  /**
+   * Limits that are lowered in a container with little memory. A bound that is named like a config
+   * key supplies the default of that key.
+   */
   readonly memoryBounds?: Readonly<Record<string, MemoryBound>>
   /** A resource type without a rule, except `topic` and `cluster`, needs ALTER on the cluster. */
   readonly accessRules?: AccessRules
   /**
    * The configs of further clusters, by the name that a route gives as its `cluster`. If there are
-   * any, the service starts without contacting a cluster, so that each can fail alone. Secrets
-   * change in `config`, and the results must follow them.
+   * any, the service starts without contacting a cluster, so that an outage of one does not affect
+   * the others. Rotated secrets are updated in place in `config`, so the returned configs must read
+   * them from there instead of copying them.
    */
   otherClusters?(config: ServiceConfig<Keys>): ReadonlyMap<string, ServiceConfig>
   /** The web pages of other origins that may call the service. Default: none. */
@@ -70,7 +79,7 @@ export interface ServiceContext<Keys = unknown> {
   openClient(clientId: string): Promise<Client>
   /** Verifies an Authorization header for a public route. Rejects with 401 if it is invalid. */
   authenticate(request: HttpRequest, header: string): Promise<Caller>
-  /** Calls another service as this one. Suits the `fetch` option of `SchemaRegistryClient`. */
+  /** Calls another service with this service's credentials. Suits `SchemaRegistryClient`. */
   readonly fetch: Fetch
   /** Like `fetch`, it trusts the listener's truststore, but it adds no credentials. */
   readonly anonymousFetch: Fetch

@@ -1,4 +1,8 @@
-/** Enforces the `access` that each route declares, with the caller's own ACLs. */
+/**
+ * Authenticates each HTTP request of a service, and enforces the `access` that its route declares.
+ * A service has no users or permissions of its own: it logs in to the cluster with the credentials
+ * of the request's sender, the *caller*, and applies that user's Kafka ACLs. See sessions.ts.
+ */
 import { assert } from '@naru/base'
 import type { AclOperation } from '@naru/client'
 import type { Access, HttpApp, HttpReply, HttpRequest } from '../routes.ts'
@@ -25,12 +29,15 @@ const standardRules: AccessRules = {
     name === undefined ? undefined : caller.requireTopics(aclOperationOf(operation), [name]),
 }
 
-/** A service acts with its own permissions, so by default only administrators may direct it. */
+/**
+ * The rule for resource types that have no other. A service does such work with its own
+ * permissions, which may exceed the caller's, so only administrators may request it.
+ */
 const requireAdministrator: AccessRule = (caller) => caller.requireCluster('ALTER')
 
 /** The topic whose ACLs apply to a schema subject: `T` for `T-key` and `T-value`, or its name. */
 export function topicOfSubject(subject: string): string {
-  // The context does not count, because clients look for a topic's subject in all of them.
+  // A context prefix (`:.NAME:`) is ignored, because clients look for a subject in all contexts.
   return subject.replace(/^:\.[^:]*:/, '').replace(/(?<=.)-(key|value)$/, '')
 }
 
@@ -53,7 +60,7 @@ export function authenticates(options: AccessOptions): boolean {
   return clusters.some(({ sessions }) => sessions !== undefined)
 }
 
-/** Logs in to the cluster of the request's route, with credentials from elsewhere. */
+/** Logs in to the cluster of the request's route, with `header` instead of the request's own. */
 export async function authenticate(
   options: AccessOptions,
   request: HttpRequest,

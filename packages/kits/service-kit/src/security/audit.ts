@@ -1,4 +1,6 @@
-/** Writes the events of a broker's audit log for the requests of a service. */
+/**
+ * Logs the changes, denials and failed logins of a service, in the format of a broker's audit log.
+ */
 import {
   type AuditCaller,
   type AuditDetails,
@@ -40,7 +42,7 @@ export class RequestAudit {
         route.schema = Object.assign({ 'x-audit-exempt': exemption }, route.schema)
         return
       }
-      // Not a response hook: Fastify may skip those if the client has disconnected.
+      // The handler is wrapped, because Fastify may skip response hooks after a disconnect.
       route.handler = function (request, reply) {
         const detail = config.audit?.describe?.(
           declaredPart(route.schema?.body, request.body) as never,
@@ -77,7 +79,7 @@ export class RequestAudit {
   rejection(request: HttpRequest, status: number, reason: string): void {
     if (status === 403)
       this.#record('access-denied', request, { resource: resourceOf(request), reason })
-    // A client may send its credentials only after a challenge.
+    // A request without credentials is no failed login: a client may wait for the challenge.
     if (status === 401 && request.headers.authorization !== undefined)
       this.#record('login-failed', request, { reason })
     if (request.caller !== undefined) this.#finish(request, status)
@@ -90,7 +92,7 @@ export class RequestAudit {
     this.#recordChange(request, { change, outcome: outcomeOf(status), status })
   }
 
-  /** Any user can cause failed changes, so those are limited. */
+  /** Failed changes are logged at a limited rate, since any user can cause them. Others are not. */
   #recordChange(request: HttpRequest, details: AuditDetails): void {
     if (details['outcome'] === 'failed') this.#record('admin-change', request, details)
     else this.#log.recordChange(callerOf(request), { api: apiOf(request), ...details })
@@ -105,7 +107,10 @@ function exemptionOf({ access, audit }: FastifyContextConfig): string | undefine
   return access === 'public' ? 'The route has no caller' : audit?.exempt
 }
 
-/** The handler ignores an undeclared field, so `dryRun` must not hide the change from the log. */
+/**
+ * Returns the fields of the body that the route's schema declares. Dry runs are not logged, so a
+ * client could otherwise hide a change by sending `dryRun` to a route that ignores that field.
+ */
 function declaredPart(schema: unknown, body: unknown): unknown {
   const { properties } = Object(schema)
   if (properties === undefined) return body

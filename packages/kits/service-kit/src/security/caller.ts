@@ -1,7 +1,10 @@
 import type { AclOperation, Client } from '@naru/client'
 import { HttpError } from '../http-error.ts'
 
-/** The sender of a request. It is one object for a password, or for a token and its renewals. */
+/**
+ * The user who has sent an HTTP request to a service. All requests with the same password share one
+ * object, as do those with a token and its renewals.
+ */
 export interface Caller {
   /** `User:ANONYMOUS` if the service does not authenticate callers. */
   readonly principal: string

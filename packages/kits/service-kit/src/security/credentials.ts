@@ -1,14 +1,18 @@
+/**
+ * Converts between an HTTP Authorization header and the SASL credentials with which a service logs
+ * in to the cluster as its caller. Nothing is verified here: the brokers do that.
+ */
 import type { SaslOptions } from '@naru/client'
 
 export type PasswordMechanism = Exclude<SaslOptions['mechanism'], 'OAUTHBEARER'>
 
 export interface Credentials {
   readonly sasl: SaslOptions
-  /** Claimed, until the cluster has accepted `sasl`. */
+  /** The user whom the header names. Not to be trusted until the cluster has accepted `sasl`. */
   readonly principal: string
-  /** Equal for all spellings of the header. */
+  /** The header in a canonical form, which is equal for all of its spellings. */
   readonly header: string
-  /** Equal for a token and its renewals, which have the same rights. */
+  /** A key that is equal for a token and its renewals, so that they can share a session. */
   readonly grant: string
   /** Seconds since the epoch, or infinity for a password. */
   readonly expiresAt: number
@@ -51,7 +55,7 @@ export async function formatAuthorization(sasl: SaslOptions): Promise<string> {
   return `Bearer ${typeof sasl.token === 'string' ? sasl.token : await sasl.token()}`
 }
 
-/** The broker verifies the token's signature, which covers these claims. */
+/** Reads the claims of a JWT without verifying it. The broker checks the signature at the login. */
 function parseToken(token: string, subjectClaim: string): Credentials | undefined {
   try {
     const claims = JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString())

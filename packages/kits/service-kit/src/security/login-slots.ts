@@ -14,9 +14,11 @@ interface Address {
 }
 
 /**
- * Bounds the pending logins. Their principals are only claimed, so each client address gets a
- * share, of which each name gets a share in turn. Logins wait instead of failing, because all
- * callers behind a reverse proxy have one address.
+ * Bounds the logins that a service has pending at the cluster, so that a flood of them cannot lock
+ * other users out. A user name is not verified yet, and an attacker can invent any number. The
+ * limit is therefore divided among client addresses first, and each address's share among names.
+ * Logins queue instead of failing at once, because all callers behind a reverse proxy have one
+ * address.
  */
 export class LoginSlots {
   readonly #clock: Pick<Clock, 'setTimer'>
@@ -34,7 +36,8 @@ export class LoginSlots {
       names: new SharedLimit({ subject, capacity: () => this.#pending.shareOf(address) }),
       limit: pLimit(maxRunning / 2),
     }
-    // The prefix keeps a client from claiming the exemption of the anonymous user.
+    // `SharedLimit` gives all of its capacity to `User:ANONYMOUS`. The prefix keeps a client from
+    // gaining that by claiming this name.
     const name = names.tryAcquire(`claimed ${principal}`)
     if (name === undefined) throw tooManyLogins()
     this.#addresses.set(address, { names, limit })

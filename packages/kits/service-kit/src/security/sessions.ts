@@ -1,3 +1,12 @@
+/**
+ * Authenticates the callers of a service by logging in to the cluster with their credentials.
+ *
+ * A login is too expensive for each request, so each accepted Authorization header is cached as an
+ * *entry*. Every `cacheMs`, an entry is dropped if it was idle, and otherwise verified by a new
+ * login. A *session* has the client that acts as the caller. The entries of a token and of its
+ * renewals form one *grant* and share a session, so that long-running work outlives the first
+ * token. The session closes with its last entry.
+ */
 import { hash } from 'node:crypto'
 import type { Clock, Logger, Timer } from '@naru/base'
 import { type Client, NaruError, type SaslOptions } from '@naru/client'
@@ -110,8 +119,9 @@ export class Sessions implements AsyncDisposable {
   }
 
   /**
-   * A broker closes the connections of revoked credentials, so a lost connection is a reason to
-   * verify them at once. One that is lost meanwhile may be that of a broker with newer metadata.
+   * Verifies the credentials after a lost connection, because a broker closes the connections of
+   * revoked credentials. If another connection is lost meanwhile, the check is repeated: the broker
+   * that accepted the login may not have known of the revocation yet.
    */
   async #checkRevocation(entries: ReadonlySet<Entry>): Promise<void> {
     const grant = newestOf(entries)?.grant
@@ -150,8 +160,9 @@ export class Sessions implements AsyncDisposable {
   }
 
   /**
-   * Only a successful login evicts credentials: those that no work depends on, or else those of a
-   * principal that would still have as many as the new one.
+   * Makes room for one entry, or returns false. This runs only after a successful login, so wrong
+   * passwords evict nothing. It evicts an entry that no work in flight needs, or else one of the
+   * principal with the most entries, if that keeps at least as many as the new entry's principal.
    */
   #makeRoom({ principal }: Credentials): boolean {
     if (this.#isClosed) return false

@@ -1,3 +1,8 @@
+/**
+ * A service keeps its state in a compacted topic, its *store*. Each instance replays the topic into
+ * memory and keeps following it, so its state may lag. `catchUp` waits until the state is current.
+ * fenced-writer.ts writes to a store.
+ */
 import { abortable, SerialQueue } from '@naru/async'
 import { sleep } from '@naru/base'
 import {
@@ -154,7 +159,10 @@ export class CompactedTopic implements AsyncDisposable {
     return offsets
   }
 
-  /** Callers share the next lookup. The one in flight may predate a write that they know of. */
+  /**
+   * Looks up the last stable offsets, with one request for concurrent callers. A caller never joins
+   * the request in flight, which may have been sent before a write that the caller must see.
+   */
   #lastStableOffsets(): Promise<Offsets> {
     this.#nextLookup ??= this.#lookups.run(() => {
       this.#nextLookup = undefined
@@ -189,7 +197,8 @@ export class CompactedTopic implements AsyncDisposable {
 
   async #poll(signal: AbortSignal): Promise<void> {
     if (!this.#isReadable) {
-      // On an idle topic, a poll that has recovered would not return.
+      // A poll of an idle topic does not return, so it cannot show that reading works again. Being
+      // at the end of every partition shows that instead.
       const offsets = [...(await this.#lastStableOffsets())]
       this.#isReadable = offsets.every(([partition, end]) => this.#positions.get(partition) === end)
     }

@@ -13,9 +13,13 @@ export interface FencedWriterOptions {
 export type Update<T> = () => { readonly records: readonly StoreRecord[]; readonly result: T }
 
 /**
- * Runs read-modify-write updates of a topic one at a time. All writers of the topic share one
- * transactional id, so an update that was derived from stale state cannot commit, even if several
- * instances consider themselves the leader.
+ * Runs the read-modify-write updates of a service's state topic one at a time.
+ *
+ * Several instances may consider themselves the leader, so all of them write with the same
+ * transactional id. To take over, an instance opens a new producer, which fences the others, and
+ * then writes a *barrier* record and reads it back. Its state then includes all earlier writes. If
+ * another instance takes over later, this one's next commit fails, so an update that was derived
+ * from stale state never commits.
  */
 export class FencedWriter {
   readonly #client: Client
@@ -40,12 +44,13 @@ export class FencedWriter {
     })
   }
 
-  /** Resolves when the records are committed and applied. After an abort they may still be. */
+  /** Resolves when the records are committed and applied, which may also happen after an abort. */
   write<T>(update: Update<T>, signal?: AbortSignal): Promise<T> {
     const attempt = async () => {
       signal?.throwIfAborted()
       this.#options.checkLeadership()
-      // A rejection writes nothing, so fencing would not reveal that its basis was stale.
+      // `update` may throw or write nothing. No commit would then reveal that this instance has
+      // been fenced and its state is stale, so the state is brought up to date first.
       await this.#topic.catchUp()
       const producer = this.#producer ?? (await this.#takeOver())
       signal?.throwIfAborted()
