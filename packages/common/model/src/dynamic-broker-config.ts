@@ -56,7 +56,7 @@ const dynamicOnlyKeys = [
     default: 'true',
     effect: 'supported',
     documentation:
-      'Whether the controller demotes brokers with a sick disk or network. If false, it only reports them, and lifts the demotions that no operator has requested. Cluster-wide only.',
+      'Whether the controller moves leaderships away from (demotes) brokers with a full, slow or hung disk or a faulty network. If false, it only reports these faults, and ends all demotions except those that an operator has requested. Cluster-wide only.',
   },
   {
     name: deleteDelayKey,

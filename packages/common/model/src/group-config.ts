@@ -118,7 +118,7 @@ const standaloneKeys = [
     ...string,
     default: '',
     documentation:
-      'Topic for the records that are rejected or reach the delivery limit (KIP-1191); empty for none. It needs the prefix `errors.deadletterqueue.topic.name.prefix` and the topic config `errors.deadletterqueue.group.enable=true`. Setting it needs WRITE on it, and READ on the topics of the group.',
+      'Topic for the records that are rejected or reach the delivery limit (KIP-1191); empty for none. It needs the prefix `errors.deadletterqueue.topic.name.prefix` and the topic config `errors.deadletterqueue.group.enable=true`. Setting this key requires the WRITE permission on that topic, and READ on the topics of the group.',
   },
   {
     name: 'errors.deadletterqueue.copy.record.enable',
@@ -138,7 +138,7 @@ const standaloneKeys = [
       .map((entry) => `\`${entry.join('=')}\``)
       .join(
         ', ',
-      )}. Failed records then wait until the group has a dead-letter topic, unless its name is set to the empty string. Time retention keeps the unfinished jobs of a queue.`,
+      )}. Failed records then wait until the group has a dead-letter topic, unless its name is set to the empty string. The unfinished jobs of a queue are kept beyond the retention time of their topic.`,
   },
   {
     name: 'naru.share.delivery.delay.max.ms',
@@ -148,7 +148,7 @@ const standaloneKeys = [
     min: 0,
     max: maxGroupDelayMs,
     documentation:
-      'Longest delay that the record header `naru.deliver.at.ms` or a retry may request. A record with a longer one becomes a dead letter, or waits if the group has none. With 0, the header is ignored.',
+      'Longest delay that the record header `naru.deliver.at.ms` or a retry may request. A record with a longer one becomes a dead letter, or waits if the group has no dead-letter topic. With 0, the header is ignored.',
   },
   {
     name: 'naru.share.max.records.per.second',
@@ -174,14 +174,14 @@ const standaloneKeys = [
     min: 0,
     max: 4_000_000,
     documentation:
-      'How many records of a partition may wait for a retry, a delivery time, their key or their dead letter, in addition to `share.partition.max.record.locks`.',
+      'How many records of a partition may wait for a retry, their delivery time, an earlier record with the same key, or the write of their dead letter, in addition to `share.partition.max.record.locks`.',
   },
   {
     name: 'naru.share.paused',
     ...boolean,
     default: 'false',
     documentation:
-      'Whether no records are delivered. Members still finish those that they have received.',
+      'Pauses the delivery of records. Members still finish the records that they have received.',
   },
   {
     name: 'naru.share.retry.backoff.ms',
@@ -204,7 +204,7 @@ const standaloneKeys = [
     default: 'records',
     oneOf: ['records', 'offsets'],
     documentation:
-      'What `share.partition.max.record.locks` limits. With `offsets`, as in Kafka, it is the distance from the first unfinished record, so one slow record can stall its partition.',
+      'What `share.partition.max.record.locks` limits. With `records`, it is the number of locked records. With `offsets`, as in Kafka, it is the distance from the first unfinished record, so one slow record can stall its partition.',
   },
 ] as const satisfies readonly ConfigKey[]
 

@@ -41,7 +41,7 @@ export const mirrorKeys = [
     synonym: '',
     effect: 'supported',
     documentation:
-      'Set by `naru topic restore` until it is complete: what a rerun may continue from.',
+      'Set by `naru topic restore` until it is complete. Identifies the source of the records, so that an interrupted restore can be continued.',
   },
   {
     name: mirrorStateConfig,

@@ -1,7 +1,7 @@
 const copyLag = {
   effect: 'accepted',
   documentation:
-    'A tiered topic must have the default value: `naru.remote.upload.interval.ms` times its uploads.',
+    'A tiered topic must have the default value, because `naru.remote.upload.interval.ms` determines when records are uploaded.',
 } as const
 
 /** The topic configs of tiered storage (KIP-405, KIP-950). */

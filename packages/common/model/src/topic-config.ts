@@ -289,7 +289,7 @@ const keys = [
     min: -1,
     effect: 'supported',
     documentation:
-      'Retention time; -1 for no limit. Records are kept from the oldest unfinished job of a queue on.',
+      'Retention time; -1 for no limit. If a queue reads the topic, its oldest unfinished job and all later records are kept beyond this time.',
   },
   {
     name: 'segment.bytes',

@@ -30,7 +30,8 @@ export const acceptedKeyGroups: readonly AcceptedKeyGroup[] = [
     },
   },
   {
-    reason: 'The metadata log is truncated after each snapshot; its retention cannot be tightened.',
+    reason:
+      'The metadata log is truncated after each snapshot; a shorter retention cannot be configured.',
     supported: {
       values: "-1, Kafka's default or more",
       test: (value, key) => Number(value) < 0 || Number(value) >= Number(key.default),

@@ -56,7 +56,7 @@ export const listenerSecurityKeys = [
     oneOf: ['required', 'requested', 'none'],
     isCaseInsensitive: true,
     documentation:
-      'Whether clients present a certificate. A SASL_SSL listener uses only the prefixed key (KIP-684).',
+      'Whether clients present a certificate. A SASL_SSL listener uses only `listener.name.NAME.ssl.client.auth` (KIP-684).',
   },
   {
     name: 'ssl.enabled.protocols',
@@ -69,7 +69,7 @@ export const listenerSecurityKeys = [
     ...list,
     default: '',
     documentation:
-      "The only cipher suites to use, by their IANA names. A TLS version without one is disabled. If empty, Node's defaults apply.",
+      "The only cipher suites to use, by their IANA names. A TLS version for which no suite is listed is disabled. If empty, Node's defaults apply.",
   },
   {
     name: 'ssl.endpoint.identification.algorithm',
@@ -96,7 +96,7 @@ export const listenerSecurityKeys = [
     name: 'sasl.jaas.config',
     ...password,
     documentation:
-      'Options of a mechanism: `user_NAME` defines a PLAIN user; `username` and `password` are the login of this broker on the others.',
+      'Options of a mechanism: `user_NAME` defines a PLAIN user; `username` and `password` are the credentials with which this broker logs in to other brokers.',
   },
   {
     name: 'sasl.server.max.receive.size',
@@ -161,7 +161,8 @@ export const listenerSecurityKeys = [
     ...int,
     default: '30',
     min: 0,
-    documentation: 'Tolerance for the times in a token.',
+    documentation:
+      'Clock difference that is tolerated when the validity period of a token is checked.',
   },
   {
     name: 'sasl.oauthbearer.token.endpoint.url',
@@ -182,7 +183,7 @@ export const authenticationKeys = [
     name: 'sasl.mechanism.inter.broker.protocol',
     ...string,
     documentation:
-      'The mechanism with which brokers log in on the inter-broker listener. Defaults to its first.',
+      'The mechanism with which brokers log in on the inter-broker listener. Defaults to the first mechanism that this listener enables.',
   },
   {
     name: 'sasl.mechanism.controller.protocol',
@@ -222,7 +223,7 @@ export const authenticationKeys = [
     name: 'naru.broker.principals',
     ...string,
     documentation:
-      'Principals of the other brokers, separated by semicolons. Only they, and the principal of this broker, may join the quorum, replicate and forward identities.',
+      'Principals of the other brokers, separated by semicolons. Only they, and the principal of this broker, may join the quorum, replicate partitions, and forward requests on behalf of other users.',
   },
   {
     name: 'naru.bootstrap.users',

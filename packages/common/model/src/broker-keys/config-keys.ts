@@ -43,7 +43,7 @@ const keys = [
       test: (value) => /^[!-~]{0,200}$/.test(value),
     },
     documentation:
-      'Id of a new cluster; random if empty. A node of a cluster that was given another id does not start. Also set by the variables `CLUSTER_ID` and `KAFKA_KRAFT_CLUSTER_ID`.',
+      'Id of a new cluster; random if empty. A node does not start if its cluster was created with a different value of this key. Also set by the variables `CLUSTER_ID` and `KAFKA_KRAFT_CLUSTER_ID`.',
   },
   {
     name: 'broker.rack',
@@ -69,7 +69,7 @@ const keys = [
     default: '0',
     min: 0,
     documentation:
-      'Number of this broker on its host (`naru.host.id`). Placement prefers replicas with equal numbers, which keeps replication batches large.',
+      'Number of this broker on its host (`naru.host.id`). The replicas of a partition are preferably placed on shards with the same number, which keeps replication batches large.',
   },
   {
     name: 'listeners',
@@ -156,7 +156,7 @@ const keys = [
     ...boolean,
     default: 'false',
     documentation:
-      'Declares that the directories were copied after a clean stop and that the originals have not run since, so that the copies count as the originals. Applies to one move; remove it afterwards.',
+      'Declares that the directories were copied after a clean stop and that the originals have not run since, so that the broker trusts the copies to be complete. Applies to one move; remove it afterwards.',
   },
   {
     name: 'naru.storage.restored',
@@ -440,7 +440,7 @@ const keys = [
     default: '8000000',
     min: 1000,
     documentation:
-      'Producer ids and idempotency keys that a broker retains, summed over its partitions. Each takes 60 to 200 bytes. A topic may hold 75% of what the others leave, and every partition 100 entries. Beyond that, new producers get the retriable NOT_ENOUGH_REPLICAS until others expire.',
+      'Producer ids and idempotency keys that a broker retains, summed over its partitions. Each takes 60 to 200 bytes. One topic may use 75% of the entries that other topics are not using, but each partition may always have 100. Beyond that, new producers get the retriable NOT_ENOUGH_REPLICAS until others expire.',
   },
   ...groupKeys,
   ...shareKeys,

@@ -63,14 +63,14 @@ export const groupKeys = [
     ...int,
     default: '15000',
     min: 0,
-    documentation: 'Upper bound for the group-level override of this interval.',
+    documentation: 'Upper bound for the group-level `consumer.assignment.interval.ms`.',
   },
   {
     name: 'group.consumer.max.heartbeat.interval.ms',
     ...int,
     default: '15000',
     min: 1,
-    documentation: 'Upper bound for the group-level override of this interval.',
+    documentation: 'Upper bound for the group-level `consumer.heartbeat.interval.ms`.',
   },
   {
     name: 'group.consumer.max.session.timeout.ms',
@@ -101,14 +101,14 @@ export const groupKeys = [
     ...int,
     default: '0',
     min: 0,
-    documentation: 'Lower bound for the group-level override of this interval.',
+    documentation: 'Lower bound for the group-level `consumer.assignment.interval.ms`.',
   },
   {
     name: 'group.consumer.min.heartbeat.interval.ms',
     ...int,
     default: '5000',
     min: 1,
-    documentation: 'Lower bound for the group-level override of this interval.',
+    documentation: 'Lower bound for the group-level `consumer.heartbeat.interval.ms`.',
   },
   {
     name: 'group.consumer.min.session.timeout.ms',
@@ -139,7 +139,7 @@ export const groupKeys = [
     default: '268435456',
     min: 1,
     documentation:
-      'Estimated memory for the groups, members and offsets that a broker coordinates. Idle groups take at most a quarter, and the others are kept on disk. When groups in use fill the limit, requests that would add more fail with COORDINATOR_NOT_AVAILABLE.',
+      'Limit on the estimated memory for the groups, members and offsets that a broker coordinates. Idle groups are cached in at most a quarter of it, and otherwise read from disk when needed. When groups in use fill the limit, requests that would add more fail with COORDINATOR_NOT_AVAILABLE.',
   },
   {
     name: 'offset.metadata.max.bytes',

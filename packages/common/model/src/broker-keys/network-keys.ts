@@ -51,7 +51,7 @@ export const networkKeys = [
     min: 1,
     max: 100,
     documentation:
-      'The part of the connections, gRPC calls and streams, fetch sessions, and group and transaction state that one authenticated principal may hold, out of what the others leave.',
+      'Keeps one user from exhausting the limits on connections, gRPC calls and streams, fetch sessions, and group and transaction state. An authenticated principal may use this percentage of the capacity that other principals are not using.',
   },
   {
     name: 'max.connections.per.ip',

@@ -83,7 +83,7 @@ export const quorumKeys = [
     ...list,
     default: '',
     documentation:
-      'The host:port advertised to gRPC clients; defaults to `naru.grpc.listeners`. Kafka clients discover it through DescribeConfigs, and replace an empty host, as in `:9192`, with the host they connected to. An entry `NAME://host:port` is the only one that the clients of that listener and of its gRPC port see.',
+      'The host:port advertised to gRPC clients; defaults to `naru.grpc.listeners`. Kafka clients discover it through DescribeConfigs, and replace an empty host, as in `:9192`, with the host they connected to. If there is an entry `NAME://host:port`, the clients of the listener NAME and of its gRPC port are given only that address.',
   },
   {
     name: 'naru.grpc.max.streams',
@@ -91,7 +91,7 @@ export const quorumKeys = [
     default: '1000',
     min: 1,
     documentation:
-      'Maximum concurrent gRPC streams, applied separately to consumers, queue workers and producers. Several gRPC ports get equal parts. A stalled stream holds up to 1 MB. Further streams fail with RESOURCE_EXHAUSTED.',
+      'Maximum concurrent gRPC streams, applied separately to consumers, queue workers and producers. The limit is divided equally among the gRPC ports. A stalled stream holds up to 1 MB. Further streams fail with RESOURCE_EXHAUSTED.',
   },
   {
     name: 'naru.grpc.keepalive.ms',

@@ -33,7 +33,7 @@ export const remoteStorageKeys = [
     default: '1000',
     min: 1,
     documentation:
-      'How often the leader of a tiered partition checks for records to upload. A broker that leads more than 1,000 adds a random delay of up to 1 ms for each further one, and at most 30 s. An upload can be late by twice the part of that which exceeds an eighth of its interval.',
+      'How often the leader of a tiered partition checks for records to upload. To spread its load, a broker that leads more than 1,000 tiered partitions adds a random delay of up to 1 ms per additional partition, and at most 30 s. If that delay exceeds an eighth of `naru.remote.upload.interval.ms`, an upload can be late by twice the excess.',
   },
   {
     name: copyQuotaKey,
@@ -98,7 +98,7 @@ export const remoteStorageKeys = [
     default: 'STANDARD',
     oneOf: ['STANDARD', 'STANDARD_IA', 'ONEZONE_IA', 'INTELLIGENT_TIERING', 'GLACIER_IR'],
     documentation:
-      'Storage class of new segments of tiered topics that have at least 128 KiB and half of `naru.remote.storage.segment.bytes`. Archive classes are not allowed, because consumers could not read them.',
+      'Storage class of new segments of tiered topics whose size is at least 128 KiB and at least half of `naru.remote.storage.segment.bytes`. Archive classes are not allowed, because consumers could not read them.',
   },
   {
     name: 'naru.remote.storage.request.timeout.ms',
@@ -130,7 +130,7 @@ export const remoteStorageKeys = [
     default: '3600000',
     min: 1,
     documentation:
-      'How often a broker lists the objects of the partitions that it leads, to find lost ones and to delete those of failed uploads. Also how long the prefix of a deleted topic is watched for late uploads.',
+      'How often a broker lists the objects of the partitions that it leads, to detect missing objects and to delete the leftovers of failed uploads. Also how long brokers keep checking for uploads that complete after their topic was deleted.',
   },
   ...tieredTopicKeys,
 ] as const satisfies readonly ConfigKey[]

@@ -10,7 +10,7 @@ export const shareKeys = [
     effect: 'supported',
     default: 'false',
     documentation:
-      'Whether the dead-letter topic of a share group is created if it does not exist (KIP-1191). Naming such a topic then needs CREATE on it.',
+      'Whether the dead-letter topic of a share group is created if it does not exist (KIP-1191). A user who configures a missing topic as the dead-letter topic then needs the CREATE permission on it.',
   },
   {
     name: 'errors.deadletterqueue.topic.name.prefix',
@@ -55,7 +55,7 @@ export const shareKeys = [
     min: 2,
     max: 25,
     documentation:
-      'Upper bound for the group-level `share.delivery.count.limit`. Unless this is set, that of a queue is 100.',
+      'Upper bound for the group-level `share.delivery.count.limit`. If this key is not set, the bound for groups with `naru.share.defaults=queue` is 100.',
   },
   {
     name: 'group.share.max.heartbeat.interval.ms',
@@ -79,7 +79,7 @@ export const shareKeys = [
     min: 1,
     max: 3_600_000,
     documentation:
-      'Upper bound for the group-level `share.record.lock.duration.ms`. Unless this is set, that of a queue is 3600000.',
+      'Upper bound for the group-level `share.record.lock.duration.ms`. If this key is not set, the bound for groups with `naru.share.defaults=queue` is 3600000.',
   },
   {
     name: 'group.share.max.session.timeout.ms',
@@ -117,7 +117,7 @@ export const shareKeys = [
     min: 2,
     max: 25,
     documentation:
-      'Lower bound for the group-level `share.delivery.count.limit`. Unless this is set, that of a queue is 1.',
+      'Lower bound for the group-level `share.delivery.count.limit`. If this key is not set, the bound for groups with `naru.share.defaults=queue` is 1.',
   },
   {
     name: 'group.share.min.heartbeat.interval.ms',
@@ -141,7 +141,7 @@ export const shareKeys = [
     min: 1,
     max: 3_600_000,
     documentation:
-      'Lower bound for the group-level `share.record.lock.duration.ms`. Unless this is set, that of a queue is 5000.',
+      'Lower bound for the group-level `share.record.lock.duration.ms`. If this key is not set, the bound for groups with `naru.share.defaults=queue` is 5000.',
   },
   {
     name: 'group.share.min.session.timeout.ms',
@@ -181,7 +181,7 @@ export const shareKeys = [
     default: '134217728',
     min: 1,
     documentation:
-      'Estimated memory for the share-partition state that a broker coordinates, of which new share-partitions may use 75%. Idle groups take at most a quarter, and the others are kept on disk. Beyond the limit, groups still finish their records, but have no more unfinished ones than `share.partition.max.record.locks`.',
+      'Limit on the estimated memory for the delivery state of the share groups that a broker coordinates. The state of idle groups is cached in at most a quarter of it, and otherwise read from disk when needed. Above 75% of the limit, no group can start on a new partition. Above the limit, groups keep working, but may have only `share.partition.max.record.locks` unfinished records per partition.',
   },
   {
     name: 'share.coordinator.state.topic.min.isr',

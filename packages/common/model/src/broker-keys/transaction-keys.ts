@@ -18,7 +18,7 @@ export const transactionKeys = [
     default: '134217728',
     min: 1,
     documentation:
-      'Estimated memory for the transactional ids that a broker coordinates, of which new ids may use 75%. Idle ids take at most a quarter, and the others are kept on disk. When open transactions fill the limit, requests that would add more fail with COORDINATOR_NOT_AVAILABLE.',
+      'Limit on the estimated memory for the transactional ids that a broker coordinates. Idle ids are cached in at most a quarter of it, and otherwise read from disk when needed. Above 75% of the limit, new ids are rejected. When open transactions fill the limit, requests that would add more fail with COORDINATOR_NOT_AVAILABLE.',
   },
   {
     name: 'transaction.max.timeout.ms',
