@@ -1,4 +1,8 @@
-/** The calls of aggregate functions in standard SQL, which become functions of their own. */
+/**
+ * Implements `DISTINCT` and `FILTER (WHERE ...)` on an aggregate call, by deriving a variant of its
+ * function. The condition of FILTER becomes the first argument. MIN and MAX need no variant,
+ * because they ignore duplicates and NULLs.
+ */
 import { SqlError } from '../errors.ts'
 import type { AggregateOverload, Aggregator, BoundCall } from '../functions/definition.ts'
 import type { Expression, FunctionCall } from '../parser/ast.ts'
@@ -18,7 +22,8 @@ export function standardCall(call: Typed, condition: Typed | undefined, syntax: 
     throw new SqlError('MISPLACED_FUNCTION', message, { at: syntax.at })
   }
   const plain = call.definition.overloads[call.overload] as AggregateOverload
-  // An argument is not computed for other rows, since the condition may guard it from failing.
+  // Arguments are computed only for rows that pass the filter, since they may fail for the others,
+  // as in `SUM(1 / x) FILTER (WHERE x <> 0)`.
   const guarded = (operand: Typed): Typed =>
     condition
       ? { kind: 'case', type: operand.type, operands: [condition, operand], syntax: operand.syntax }
@@ -41,7 +46,7 @@ export function standardCall(call: Typed, condition: Typed | undefined, syntax: 
     create: adapt(plain.create),
     createForTable: adapt(plain.createForTable ?? plain.create),
   }
-  // The identity of a call has the name of its function.
+  // The planner merges calls with equal names and operands, so a variant needs its own name.
   const variant = `${name} ${isDistinct ? 'DISTINCT' : 'ALL'}${condition ? ' FILTER' : ''}`
   return {
     ...call,

@@ -46,7 +46,10 @@ export function lenientBoolean(text: Typed, syntax: Expression): Typed {
   }
 }
 
-/** Both arguments are strings, so the wrong order would silently yield NULL for every row. */
+/**
+ * REGEXP_EXTRACT takes the text first with standard semantics, and the pattern first in ksqlDB.
+ * Both are strings, so the wrong order would silently yield NULL for every row.
+ */
 function checkExtraction(call: FunctionCall, semantics: Semantics): void {
   const { name, operands } = call
   const [first, second, group] = operands
@@ -100,7 +103,8 @@ export function checkDialect(node: Typed, semantics: Semantics): void {
 
 function checkJavaPattern(call: Expression, pattern: string): void {
   const hint = "For example: 'yyyy-MM-dd HH:mm:ss'. TO_CHAR takes a template of PostgreSQL."
-  // Both are valid in Java, where %m is a minute after a percent sign, and DD the day of the year.
+  // Such patterns would compile, but mean something else: in Java, %m is a percent sign and the
+  // minute, and DD the day of the year.
   const dialect = /%[a-z]/i.test(pattern)
     ? 'MySQL'
     : /MM\W?DD|DD\W?MM|HH24/.test(pattern) && 'PostgreSQL'

@@ -66,7 +66,10 @@ export function callOf(operands: readonly Typed[]): Call {
   }
 }
 
-/** The text of a TIME depends on the semantics, so it is left to the evaluator. */
+/**
+ * Whether a constant can be converted during analysis. The text of a TIME differs between standard
+ * and ksqlDB semantics, which only the evaluator knows.
+ */
 const isFoldable = ({ type }: Typed) => type.kind !== 'TIME'
 
 /** An explicit `CAST`. */
@@ -80,7 +83,7 @@ export function cast(operand: Typed, type: SqlType, syntax = operand.syntax): Ty
     if (operand.kind === 'constant' && isFoldable(operand))
       return { ...convert(operand, type), syntax }
   } catch (error) {
-    // Like any failing cast, it yields NULL and an entry in the processing log for each row.
+    // Leaves the cast to fail for each row at run time, like that of a column.
     if (!(error instanceof SqlError)) throw error
   }
   return { kind: 'cast', type, operands: [operand], syntax }
@@ -98,7 +101,7 @@ export function convert(operand: Typed, type: SqlType): Typed {
   }
 }
 
-/** The operand of an implicit conversion that keeps different values different, or else `node`. */
+/** Removes an implicit conversion around `node`, unless it can round different values to one. */
 export function unwidened(node: Typed): Typed {
   const [operand] = node.operands
   if (node.kind !== 'cast' || operand?.syntax !== node.syntax) return node

@@ -1,3 +1,8 @@
+/**
+ * The catalog has the definitions of all streams and tables (together called *sources*), views,
+ * types and persistent queries. A statement changes it by a *command*. Every server applies the
+ * same commands in the same order (server/cluster/command-log.ts), and so has the same catalog.
+ */
 import { didYouMean, SqlError } from '../errors.ts'
 import type { Name } from '../parser/ast.ts'
 import { formatName, type SqlType } from '../types/sql-type.ts'
@@ -41,11 +46,11 @@ export interface PersistentQuery {
   readonly startFrom?: string | undefined
   /** The query of a source table has no sink. It only makes the table queryable. */
   readonly sink?: Source | undefined
-  /** How it keeps its sink in the order of event time. Fixed when the query is created. */
+  /** How it keeps its sink in the order of event time, if it does. See engine/output-order.ts. */
   readonly ordering?: 'repartition' | 'inPlace' | undefined
   /** The topics of the tables that it joins by event time. */
   readonly versionedTopics?: readonly string[] | undefined
-  /** Whether it writes every update in order, because a query has needed its versions. Derived. */
+  /** Whether it must write every update, because a query has joined its table. See lineage.ts. */
   readonly writesVersions?: boolean | undefined
   /** Whether the query defines its sink or source table, as opposed to inserting into it. */
   readonly isDefining: boolean
@@ -141,7 +146,10 @@ export function definingQuery({ queries }: Catalog, name: string): PersistentQue
     .find(({ isDefining, sink, sources }) => isDefining && (sink ?? sources[0])?.name === name)
 }
 
-/** Gives each source what the writers of its topic imply, whichever source they name. */
+/**
+ * Several sources can be declared over one topic, and a query that writes one of them affects the
+ * readers of all. Returns the sources with those properties, such as the delay, shared by topic.
+ */
 export function withWriters({ sources }: Catalog): Catalog['sources'] {
   const byTopic = Map.groupBy(sources.values(), ({ topic }) => topic)
   const traits = new Map(byTopic.entries().map(([topic, all]) => [topic, traitsOf(all)]))

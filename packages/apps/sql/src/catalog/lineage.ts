@@ -1,4 +1,13 @@
-/** How queries feed each other. They are linked by topics, which several sources can share. */
+/**
+ * Follows the topics by which persistent queries feed each other, and derives two flags:
+ *
+ * `writesVersions`: a query normally caches a table's updates and writes only some. A join by event
+ * time needs each intermediate value (*version*), so the writers of a joined table must write all.
+ *
+ * `isUnordered`: if several tasks or queries write one partition, each at its own speed, its rows
+ * are not in the order of event time, and readers must allow for that. See "Chains of applications"
+ * in docs/internals/WATERMARKS.md.
+ */
 import type { Source } from './source.ts'
 
 /** The part of a `PersistentQuery` that links it to others. */
@@ -54,8 +63,8 @@ export function tableWritersOf<Q extends Linked>(
 }
 
 /**
- * Stops the writers of joined tables from skipping updates. That is never undone, because they may
- * have gained a repartition topic with a backlog.
+ * Sets `writesVersions` on the writers of joined tables. The flag is never cleared, because it may
+ * have added a repartition topic to the query, whose unprocessed rows would be lost.
  */
 export function withVersionWriters<Q extends Linked>(
   queries: ReadonlyMap<string, Q>,
@@ -74,7 +83,10 @@ export function withVersionWriters<Q extends Linked>(
   ])
 }
 
-/** The topics that the backlog of a query upstream can put out of the order of event time. */
+/**
+ * The topics whose rows may be out of the order of event time: those with several writers or a
+ * writer without `ordering`, and those that are computed from such a stream.
+ */
 export function unorderedTopicsOf({ sources, queries }: Streams): Set<string> {
   const flagged = sources.values().filter(({ isUnordered }) => isUnordered)
   const topics = new Set(flagged.map(({ topic }) => topic))
@@ -91,7 +103,7 @@ export function unorderedTopicsOf({ sources, queries }: Streams): Set<string> {
   return topics
 }
 
-/** Marks the streams of unordered topics. That is never undone, because their rows stay. */
+/** Sets `isUnordered`. The flag is never cleared, because the rows outlive their writers. */
 export function withDisorder(next: Streams, previous: Streams['sources']): Streams['sources'] {
   const topics = unorderedTopicsOf(next)
   const changed = [...next.sources].filter(
@@ -105,7 +117,10 @@ export function withDisorder(next: Streams, previous: Streams['sources']): Strea
   ])
 }
 
-/** The queries that the query `id` waits for in `topic`. In a cycle, it would wait for itself. */
+/**
+ * The queries whose backlog the query `id` must wait for before it treats `topic` as idle. None if
+ * the query is part of a cycle, where it would wait for itself.
+ */
 export function upstreamOf<Q extends Linked>(catalog: Queries<Q>, id: string, topic: string): Q[] {
   const found = [...queriesBefore(catalog, [topic])]
   return found.some((query) => query.id === id) ? [] : found

@@ -1,3 +1,4 @@
+/** A *source* is a stream or table of the catalog: a topic with declared columns and formats. */
 import { type Span, SqlError } from '../errors.ts'
 import type { SourceKind, WindowType } from '../parser/ast.ts'
 import {
@@ -77,7 +78,7 @@ export interface Source {
   readonly partitioner?: 'CUSTOM' | 'MIXED' | undefined
   /** How much event time the queries that write it can hold a row back, as an outer join does. */
   readonly delayMs?: number | undefined
-  /** Whether a query has ever written the topic of this stream out of order. Derived. */
+  /** Whether a query has ever written this stream's topic out of order. Set by lineage.ts. */
   readonly isUnordered?: boolean | undefined
   /** Created with `CREATE SOURCE`. */
   readonly isReadOnly: boolean
@@ -87,7 +88,10 @@ export interface Source {
   readonly derivedFrom: readonly string[]
   /** Whether that `SELECT` only filters and projects a table that is not computed. */
   readonly isCopy?: boolean | undefined
-  /** In a query's copy, whether a query computes its topic, maybe under another name. */
+  /**
+   * Whether a query computes the topic, possibly as another table. Set by `withWriters`, only in
+   * the definitions that a query is planned with.
+   */
   readonly hasComputedTopic?: boolean | undefined
   /** Whether it reads a table with a `TIMESTAMP` column, whose tombstones have no event time. */
   readonly estimatesDeletions?: boolean | undefined
@@ -101,7 +105,11 @@ export const valueColumns = ({ columns }: Columns) => columns.filter(({ role }) 
 export const recordColumns = ({ columns }: Columns) =>
   columns.filter(({ role }) => role !== 'proctime')
 
-/** Whether each update of a table includes all before it, whatever their timestamps. */
+/**
+ * Whether a table is the result of a computation, such as a running total. Each update then
+ * includes all that were written before it, so the last one is current even if its timestamp is
+ * lower.
+ */
 export const isComputed = ({ derivedFrom, isCopy, hasComputedTopic }: Source) =>
   hasComputedTopic === true || (derivedFrom.length > 0 && !isCopy)
 

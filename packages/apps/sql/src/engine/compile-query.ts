@@ -51,7 +51,8 @@ export function compilePersistentQuery(
   const target = query.sink ?? { ...source, columns }
   const { properties, sink } = query
   const ordering = query.ordering ?? (query.writesVersions ? 'inPlace' : undefined)
-  // Final results are ordered by default, and a windowed table has no versions.
+  // An ordered table emits the versions that a later join by event time would need. EMIT FINAL is
+  // ordered by default, so its ordering is no sign of a join. A windowed table has no versions.
   const isFinal = allSteps(root).some((step) => step.kind === 'aggregate' && step.emitsFinal)
   const mayBeJoined = query.writesVersions || (ordering !== undefined && !isFinal)
   const emitsVersions = mayBeJoined && root.isTable && target.window === undefined

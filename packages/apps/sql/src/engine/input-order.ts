@@ -1,4 +1,9 @@
-/** What a query needs from the writers of its input. */
+/**
+ * Checks between the queries that write a topic and those that read it. A reader may rely on rows
+ * that are in the order of event time, on a bound for how long writers delay rows, or on getting
+ * every update (*version*) of a table. See "Chains of applications" in
+ * docs/internals/WATERMARKS.md.
+ */
 import type { Catalog, PersistentQuery } from '../catalog/catalog.ts'
 import { queriesBefore, tableWritersOf } from '../catalog/lineage.ts'
 import type { Source } from '../catalog/source.ts'
@@ -16,7 +21,10 @@ export function versionedTopicsOf(root: Step): string[] | undefined {
   return topics.length > 0 ? [...new Set(topics)] : undefined
 }
 
-/** A push query changes no other query, so the tables that it joins may lack versions. */
+/**
+ * Warns a push query that joins a table by event time. Unlike a persistent query, it does not make
+ * the table's writers emit every update.
+ */
 export function skippedVersionWarnings(root: Step, catalog: Catalog): string[] {
   return [...tableWritersOf(catalog, versionedTopicsOf(root))]
     .filter(({ ordering }) => ordering === undefined)
@@ -26,7 +34,10 @@ export function skippedVersionWarnings(root: Step, catalog: Catalog): string[] {
     )
 }
 
-/** A running query keeps its windows open only for the delay that its input had at its creation. */
+/**
+ * Rejects a new writer of `sink` that delays rows more than running readers expect. A reader keeps
+ * its windows open only for the delay known at its creation, and would drop the rows as late.
+ */
 export function checkDelay(
   sink: Source,
   delayMs: number,
@@ -57,7 +68,9 @@ export function hasOrderedReaders(sink: Source, catalog: Catalog, functions: Fun
 const writesVersions = (query: PersistentQuery) =>
   query.sink?.kind === 'TABLE' && (query.ordering !== undefined || query.writesVersions === true)
 
-/** The ids of the queries for which `sink` reaches one of `topicsOf`, also through others. */
+/**
+ * The ids of the queries whose `topicsOf` get rows of `sink`, directly or through other queries.
+ */
 function readersOf(sink: Source, catalog: Catalog, topicsOf: (query: PersistentQuery) => string[]) {
   const reads = ({ sources }: PersistentQuery) => sources.some(({ topic }) => topic === sink.topic)
   const queries = [...catalog.queries.values()]

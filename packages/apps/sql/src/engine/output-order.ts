@@ -1,4 +1,11 @@
-/** How a query keeps its topic in the order of event time, for the queries that read it. */
+/**
+ * Chooses how a query keeps its output in the order of event time. Tasks run at different speeds,
+ * so a partition that several tasks write is out of order. The choices are:
+ *
+ * - `inPlace`: each partition has only one writing task anyway.
+ * - `repartition`: rows pass through a repartition topic, where one task merges them by time.
+ * - undefined: the output is unordered, and its readers must allow for that.
+ */
 import type { Catalog, PersistentQuery } from '../catalog/catalog.ts'
 import { keyColumns, type Source } from '../catalog/source.ts'
 import { hashesAlike } from '../formats/capabilities.ts'
@@ -23,7 +30,8 @@ export async function chooseOrdering(
   const ordering = await orderingOf(plan, sink, partitions, requested, environment)
   const steps = allSteps(plan.root)
   if (requested !== undefined || steps.some(hasState)) return ordering
-  // A query without state keeps the order only where no row has to wait for another partition.
+  // A merge makes rows wait for other partitions. A stateless query gives up the order to avoid
+  // that latency, unless a running reader depends on the order.
   const merges = ordering === 'repartition' || new Set(plan.sources.map((it) => it.topic)).size > 1
   return merges && !hasOrderedReaders(sink, catalog, environment.functions) ? undefined : ordering
 }
@@ -40,16 +48,17 @@ async function orderingOf(
   requested: boolean | undefined,
   environment: Environment,
 ): Promise<Ordering> {
-  // An ordered table must write every update, where it would otherwise cache them. Final results
-  // have no updates.
+  // Tables are unordered by default, because an ordered one must write every update instead of
+  // caching them. EMIT FINAL has no updates, so it does not pay that price.
   const isFinal = allSteps(root).some((step) => step.kind === 'aggregate' && step.emitsFinal)
   if (!(requested ?? (isFinal || sink.kind === 'STREAM'))) return undefined
   const topics = await Promise.all(sources.map(({ topic }) => environment.describeTopic(topic)))
   const counts = topics.map((topic) => topic?.partitions ?? 1)
   const tasks = Math.max(...counts)
   if (tasks === 1) return 'inPlace'
-  // The user may know that a source is going to get keys of another partitioner, and windowed keys
-  // are not partitioned as their input is.
+  // An explicit ORDERED always repartitions: the user may know that a source is going to get keys
+  // of another partitioner. So does a table, whose windowed keys are not partitioned as its input
+  // is.
   if (requested || sink.kind === 'TABLE') return 'repartition'
   const columns = keyColumns(sink)
   if (columns.length === 0) return partitions >= tasks ? 'inPlace' : 'repartition'
@@ -61,7 +70,7 @@ async function orderingOf(
     hashesAlike(root.key, { columns, format: sink.keyFormat })
   if (!staysInPartition) return 'repartition'
   for (const { topic, window } of sources) {
-    // The partition of a windowed key is not that of its bytes.
+    // A windowed key is not partitioned by all of its bytes, so it would always look misplaced.
     if (window === undefined && (await environment.hasMisplacedKeys?.(topic))) return 'repartition'
   }
   return 'inPlace'

@@ -4,7 +4,10 @@ import type { QueryPlan } from '../plan/query-planner.ts'
 import { attributeOf, isEventTime, spreadOf } from '../plan/time-attributes.ts'
 import { watermarkLagOf } from '../plan/watermarks.ts'
 
-/** The disorder of the input bounds that of a `TIMESTAMP` column only if that is an event time. */
+/**
+ * How far the rows of the result may be out of order. With a `TIMESTAMP` column, that is known only
+ * if the column is a time attribute (see plan/time-attributes.ts).
+ */
 export function outputLagOf(
   { root, valueColumns }: QueryPlan,
   timestamp: TimestampColumn | undefined,
@@ -17,8 +20,9 @@ export function outputLagOf(
 }
 
 /**
- * The column of a stream with a watermark that equals the timestamp of each record. Readers take
- * their time from it, so that it stays an event time when other writers insert rows.
+ * Finds a selected column that equals the timestamp of each record, if the input has a watermark.
+ * That becomes the `TIMESTAMP` column of the result, so that it remains the event time when other
+ * writers insert rows.
  */
 export function outputTimeOf(
   { root, valueColumns }: QueryPlan,

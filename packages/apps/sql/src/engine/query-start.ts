@@ -70,7 +70,7 @@ function timeOf(text: string, clause: WithClause): number {
     const time = /^\d{11,15}$/.test(text) ? Number(text) : parseTimestamp(text)
     if (time >= 0) return time
   } catch {
-    // The error names both forms.
+    // Falls through to an error that names both valid forms, a query id and a time.
   }
   throw clause.invalid(startProperty, "the id of a query, or a time such as '2026-01-31T12:00:00Z'")
 }

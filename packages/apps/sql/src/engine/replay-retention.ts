@@ -2,13 +2,15 @@ import type { Source } from '../catalog/source.ts'
 import type { Environment, NewTopic, QueryStart } from './plan.ts'
 
 /**
- * No record outlives Kafka's default `retention.ms` plus `segment.ms`. Older rows are a backfill.
+ * Kafka's default `retention.ms` plus `segment.ms`. A topic with those defaults has no older
+ * records, so an older row indicates a backfill.
  */
 const backfillAgeMs = 14 * 86_400_000
 
 /**
- * Results carry their event time, by which brokers would delete those of a replay within minutes.
- * A new sink without a retention of its own therefore has none if its query replays old rows.
+ * Gives a new sink topic unlimited retention if its query will read old rows, unless the statement
+ * sets a retention. Results have the event time of their input as their timestamp, so brokers would
+ * otherwise delete them within minutes.
  */
 export async function withReplayRetention(
   topic: NewTopic | undefined,

@@ -1,4 +1,8 @@
-/** Plans a stored query, and tells how to replace one of another state version. */
+/**
+ * Plans a persistent query again from the SQL text that the catalog stores. If a release with
+ * another state layout (`currentStateVersion`) has created the query, it cannot run. Its error then
+ * lists the statements that create a *successor*, a new query that replaces it.
+ */
 import { currentStateVersion, type PersistentQuery } from '../catalog/catalog.ts'
 import { formatColumns, type Source } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
@@ -14,7 +18,7 @@ import { formatName } from '../types/sql-type.ts'
 const statementOf = ({ statement }: PersistentQuery) =>
   parseStatement(statement) as StatementOf<'createAsSelect' | 'insertSelect'>
 
-/** @param query Any but that of a source table. */
+/** @param query Must have a SELECT, which the query of `CREATE SOURCE TABLE` lacks. */
 export function planStored(
   query: PersistentQuery,
   functions: FunctionRegistry,
@@ -110,7 +114,10 @@ function remedyOf(query: PersistentQuery, functions: FunctionRegistry): string[]
   ]
 }
 
-/** The statement of `query` with another beginning and one more property, without its own start. */
+/**
+ * The statement of `query`, with `head` in place of its verb and target, and with `name = value` in
+ * its WITH clause. The original START_FROM and QUERY_ID are removed.
+ */
 function rewritten(query: PersistentQuery, head: string, name?: string, value?: string): string {
   const statement = statementOf(query)
   const text = query.statement

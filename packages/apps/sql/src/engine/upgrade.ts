@@ -37,11 +37,15 @@ export function checkUpgrade(
   })
 }
 
-/** A table computes a row only when it changes, so other rows would keep the old definition. */
+/**
+ * Names a change that would leave a table inconsistent. A query computes a row only when its input
+ * changes, so all other rows would keep the results of the old definition.
+ */
 function changeOfRows(current: ProjectStep, next: ProjectStep): string | undefined {
   if (tableFiltersOf(current) !== tableFiltersOf(next)) return 'a condition on a table'
   if (!next.isTable) return undefined
-  // A column that the source has gained is NULL in the existing rows of both, without a default.
+  // The query may append a column that the source has gained, since old rows read as NULL in both
+  // the source and the result. That is not so if the source's schema gives the column a default.
   const declared = allSteps(next).flatMap((step) =>
     step.kind === 'source' ? step.source.columns : [],
   )

@@ -1,4 +1,4 @@
-/** What a statement implies for other queries, or depends on in them. */
+/** Warns of a valid statement that interacts with other queries in a way that is easy to miss. */
 import type { Catalog, PersistentQuery } from '../catalog/catalog.ts'
 import { tableWritersOf } from '../catalog/lineage.ts'
 import type { Source } from '../catalog/source.ts'
@@ -20,7 +20,7 @@ export function withWarnings(
   return warnings.length > 0 ? { ...plan, warnings: [...(plan.warnings ?? []), ...warnings] } : plan
 }
 
-/** A query has its own copy of each source. */
+/** A query stores the definitions of its sources, so a changed watermark does not affect it. */
 function lagWarnings({ name, watermarkLagMs }: Source, { sources, queries }: Catalog): string[] {
   if (sources.get(name)?.watermarkLagMs === watermarkLagMs) return []
   const isOutdated = (copy: Source) => copy.name === name && copy.watermarkLagMs !== watermarkLagMs

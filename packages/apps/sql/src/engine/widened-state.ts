@@ -1,4 +1,9 @@
-/** Whether the state and the results of a query stay exact when its columns get wider. */
+/**
+ * Decides whether a running query can keep its state when an input column is *widened*, as from
+ * INTEGER to BIGINT. It compares the plans for the old and the new type, step by step. Keys must
+ * keep their types, stored values must stay readable, and stored results must equal what the new
+ * plan would have computed.
+ */
 import { isSame, type Typed, textOf } from '../analyzer/typed.ts'
 import type { PersistentQuery } from '../catalog/catalog.ts'
 import { type AggregateStep, allSteps, extremeOf, isDistinct, type Step } from '../plan/steps.ts'
@@ -6,7 +11,7 @@ import { foldOf } from '../topology/aggregate.ts'
 import { numericKinds, type SqlType, sameType } from '../types/sql-type.ts'
 import { widensTo } from '../types/widening.ts'
 
-/** The steps that store rows at most as values, whose encoding a wider type can read. */
+/** The steps that store columns only in values, if at all. A wider type can read those values. */
 const rowSteps = new Set<string>([
   'source',
   'filter',
@@ -29,7 +34,10 @@ const typeBlind = new Set<string>(
   GREATEST LEAST AS_VALUE COUNT SUM MIN MAX AVG LATEST_BY_OFFSET EARLIEST_BY_OFFSET COLLECT_LIST
   COLLECT_SET TOPK TOPKDISTINCT`.split(/\s+/),
 )
-/** These only stop overflowing, but a row that is retracted must yield what it has added. */
+/**
+ * With a wider type, these differ only where they used to overflow. That is acceptable unless an
+ * aggregate retracts rows: it would then subtract a value that it never added.
+ */
 const arithmetic = new Set<string>(['+', '-', '*', 'negate', 'ABS'])
 
 /** Why `next` cannot continue from the state of `current`, if it cannot. */
@@ -43,7 +51,7 @@ export function obstacleToWidening(
     return 'The column is part of a key'
   const keepsResults = after.some(({ kind, isTable }) => isTable || !rowSteps.has(kind))
   const retracts = after.some((step) => step.kind === 'aggregate' && step.input.isTable)
-  // Inputs come last, and name the cause best.
+  // Starts at the sources, because the first step that is affected gives the clearest message.
   for (const [index, step] of [...after.entries()].reverse()) {
     const old = before[index] as Step
     const keyTypesOf = (it: Step) =>
@@ -97,7 +105,7 @@ function keepsMeaning(old: Typed, next: Typed, retracts: boolean): boolean {
 function keepsAggregates(old: AggregateStep, next: AggregateStep, query: PersistentQuery): boolean {
   const argumentsOf = ({ calls }: AggregateStep) => calls.flatMap(({ operands }) => operands)
   if (every(argumentsOf(old), argumentsOf(next), (a, b) => sameType(a.type, b.type))) return true
-  // Such values are the keys of a store, in an encoding of their type.
+  // MIN, MAX and DISTINCT keep their arguments as store keys, whose encoding depends on the type.
   if ((next.keepsRows && next.calls.some(extremeOf)) || next.calls.some(isDistinct)) return false
   const context = { properties: query.properties, isStored: true, now: () => 0, onError() {} }
   // The state of a sum is not limited to the precision of its type.

@@ -1,4 +1,9 @@
-/** Carries a widened column through the queries downstream, in the command that widens it. */
+/**
+ * When a statement *widens* a column, as from INTEGER to BIGINT, the queries that read the column
+ * must follow, and so must their sinks and the readers of those. All these changes join the
+ * statement's command, so they take effect together. The statement is rejected if any query cannot
+ * keep its state (widened-state.ts).
+ */
 import { applyCommand, type Catalog, type PersistentQuery } from '../catalog/catalog.ts'
 import { formatColumns, type Source, valueColumns } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
@@ -112,7 +117,7 @@ async function checkQuery(
   return schemasToRegister(sink, true, environment)
 }
 
-/** Attributes a rejection to the query, whose text its position refers to. */
+/** Names the query in an error, and drops the position, which is not in the user's statement. */
 async function naming<T>(query: PersistentQuery, run: () => T | Promise<T>): Promise<T> {
   try {
     return await run()

@@ -1,4 +1,7 @@
-/** What each format can express. */
+/**
+ * What each serialization format can express. A key or value with one column is either *wrapped* in
+ * a record, as `{"ID": 1}`, or *bare* (unwrapped), as `1`.
+ */
 import type { Column, Format, FormatName } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
 import * as types from '../types/sql-type.ts'
@@ -82,7 +85,7 @@ export function checkPayload({ columns, format, isKey }: Payload): void {
   }
 }
 
-/** False if the format could write a NULL in a key column only as one of its values. */
+/** False if the format cannot distinguish a NULL key column from a value such as 0 or ''. */
 export function holdsNullKey({ name, nullable }: Format, { kind }: types.SqlType): boolean {
   if (name === 'KAFKA') return kind !== 'BYTES'
   if (name === 'DELIMITED') return kind !== 'BYTES' && kind !== 'STRING'
@@ -94,7 +97,7 @@ interface KeyEncoding {
   readonly format: Format | undefined
 }
 
-/** Whether equal keys have equal bytes. */
+/** Whether two encodings give equal keys the same bytes, and thus the same partition. */
 export function hashesAlike(a: KeyEncoding, b: KeyEncoding): boolean {
   const signatureOf = ({ columns, format }: KeyEncoding) =>
     format &&

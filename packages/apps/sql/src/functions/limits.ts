@@ -6,7 +6,7 @@ import { EvaluationError } from '../errors.ts'
 
 export const maxStringLength = 4 << 20
 export const maxArrayLength = 100_000
-/** A compressed batch can hold a far larger record, which a parser would multiply in one call. */
+/** Compression lets a small batch hold a huge record, which one native call would have to parse. */
 export const maxRecordBytes = 16 << 20
 const maxSearchSteps = 2 ** 30
 
@@ -18,7 +18,8 @@ export function setInterruption(test: () => boolean): void {
 }
 
 /**
- * Lets the watchdog stop a query without ending its thread. It stays interrupted if this is caught.
+ * Throws if the watchdog has interrupted the query. Long loops call this, so that a query can be
+ * stopped without ending its thread. If the error is caught, the next call throws again.
  */
 export function checkpoint(): void {
   if (isInterrupted()) throw new Error('The query was interrupted')

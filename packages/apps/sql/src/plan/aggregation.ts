@@ -1,3 +1,8 @@
+/**
+ * Plans `GROUP BY` and `HAVING`. The aggregate step yields the grouping keys and the result of each
+ * aggregate call. Expressions such as `SUM(x) + 1` are then *lifted*: rewritten to read those
+ * results instead of the input's columns.
+ */
 import * as typed from '../analyzer/typed.ts'
 import { SqlError } from '../errors.ts'
 import type { AggregateOverload } from '../functions/definition.ts'
@@ -28,7 +33,7 @@ export interface Clauses extends Pick<Query, 'window' | 'emit'> {
   /** The expressions that are computed from each group, such as those of SELECT. */
   readonly results: readonly Typed[]
   readonly having: Typed | undefined
-  /** Whether the query lacks GROUP BY, so that its only group remains without rows. */
+  /** Whether the query lacks GROUP BY. Its only group has a result even after losing all rows. */
   readonly isGlobal?: boolean
   /** See `AggregateStep`. */
   readonly resultTimeMs?: number | undefined
@@ -61,10 +66,11 @@ export function planAggregation(
   const ttlMs = window === undefined ? ttlOver(input.step, planning) : undefined
   const isStandard = planning.semantics === 'standard'
   const needsRepartition =
-    // Records without a key form one group, but can be in any partition.
+    // In standard SQL, NULL keys form one group, but records without a key can be in any partition.
     isStandard ||
     ttlMs !== undefined ||
-    // The sets of a window expire by the time of the input, which nothing in the task may hold.
+    // The DISTINCT values of a window expire by the time of the task's input. Repartitioning
+    // ensures that no earlier operator in the same task holds that time back.
     (window !== undefined && calls.some(isDistinct)) ||
     input.step.isTable ||
     input.step.key.window !== undefined ||
@@ -72,7 +78,8 @@ export function planAggregation(
     input.keys.length !== keys.length ||
     keys.some((key, index) => !input.keys[index]?.some((current) => typed.isSame(current, key)))
   const layout = needsRepartition ? internalKey(keys.map(({ type }) => type)) : input.step.key
-  // A plain fold retracts the previous row that its input table supplies, from one value per group.
+  // A fold stores only one state per group, and relies on the input table to supply the old row
+  // that an update replaces. Otherwise the step must store each row's arguments (`keepsRows`).
   const canFold =
     !isStandard &&
     !calls.some((call) => extremeOf(call) || isDistinct(call)) &&

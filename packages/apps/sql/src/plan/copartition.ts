@@ -1,4 +1,9 @@
-/** Brings the rows of two sides that have equal join keys into the same task. */
+/**
+ * Brings the rows of a join's two sides that have equal join keys into the same task. A partition
+ * is chosen by hashing the bytes of the key, so both sides must have the join key as their record
+ * key, in the same encoding. If one side already has a suitable key, it is the *host*, and only the
+ * other side is repartitioned, with the host's key format.
+ */
 import type { Typed } from '../analyzer/typed.ts'
 import { hashesAlike } from '../formats/capabilities.ts'
 import type { Join } from '../parser/ast.ts'
@@ -26,10 +31,11 @@ function hasJoinKey({ step, keys, positions }: JoinInput): boolean {
   return positions?.every(isUnchanged) ?? false
 }
 
-/** Whether the side can stay where it is, so that the other one comes to it. */
+/** Whether the side is already partitioned by the join key, in a way that the other can match. */
 function isInPlace(input: JoinInput): boolean {
   const { isOpaque, isScattered, format } = input.step.key
-  // Producers differ in how they write several columns, and some formats read NULL as zero.
+  // Equal keys must have equal bytes. That is uncertain for a topic's key of several columns:
+  // producers differ in how they write them, and some formats read NULL as zero.
   const isCanonical = input.keys.length === 1 || format === undefined
   return hasJoinKey(input) && !isOpaque && !isScattered && isCanonical
 }
@@ -75,7 +81,9 @@ export function copartitionFlagged(left: JoinInput, right: JoinInput, name: stri
   return { left: align(left, 'left'), right: align(right, 'right') }
 }
 
-/** The table that a foreign key refers to. The requests for its rows come to it. */
+/**
+ * The table that a foreign key refers to, repartitioned if a key's partition cannot be computed.
+ */
 export function referencedTable(input: JoinInput, name: string): Step {
   if (isInPlace(input)) return input.step
   return move(input, steps.internalKey(typesOf(input)), `${name}-right`, false)
@@ -91,7 +99,10 @@ function move(input: JoinInput, key: steps.KeyLayout, name: string, keepsNullKey
   return { ...steps.repartition(rekeyed(), key, name, keepsNullKeys), isTable: step.isTable }
 }
 
-/** NULL equals nothing, but two keys that contain it would have equal bytes. */
+/**
+ * Drops the rows with a NULL in their join key. NULL equals nothing in SQL, but the join compares
+ * bytes, and would match two such keys.
+ */
 function withoutNullKeys({ step, keys }: JoinInput): Step {
   const isPresent = (key: Typed): Typed => {
     const { at } = key.syntax

@@ -1,4 +1,7 @@
-/** `SELECT DISTINCT`: the first row of each partition, which has all columns as its key. */
+/**
+ * Plans `SELECT DISTINCT` as a deduplication with `ROW_NUMBER` (ranking.ts): partition by all
+ * selected columns, and keep the first row of each partition.
+ */
 import { identityOf, slot, type Typed } from '../analyzer/typed.ts'
 import { SqlError } from '../errors.ts'
 import type { Query } from '../parser/ast.ts'
@@ -26,7 +29,8 @@ export function planDistinct(input: Selection, query: Query, planning: Planning)
   const rowNumber = slot(-1, { type: BIGINT, syntax })
   const ranking = { rowNumber, partitionBy: keys.map(checkKeyType), orderBy: [], limit: 1 }
   const result = planRanking(input, ranking, (it) => lifted.get(identityOf(it)) as Typed, planning)
-  // With that key, a stream would have no columns left for its values.
+  // The ranking has made every column part of the key. A stream drops that key, because it would
+  // have no columns left for the values of its records.
   if (result.step.isTable) return result
   return { ...result, step: withKey(result.step, internalKey([])), keys: [] }
 }

@@ -1,3 +1,4 @@
+/** Describes a plan as text: for `EXPLAIN`, and to compare the state of two queries. */
 import { identityOf, type Typed, textOf } from '../analyzer/typed.ts'
 import type { Semantics } from '../semantics.ts'
 import { formatName, formatType } from '../types/sql-type.ts'
@@ -100,7 +101,7 @@ function closesByLag(step: Step): boolean {
  */
 export function stateLayout(root: Step): string[] {
   const steps = allSteps(root)
-  // The rows of a subquery are in the state of the steps after it.
+  // Later steps store the rows of a subquery, so even its filters and projections must not change.
   const nested = steps.flatMap((step) => (step.kind === 'subquery' ? explain(step) : []))
   // A join or a repartition keeps only the columns that the query uses.
   const keepsRows = steps.some(({ kind }) =>
@@ -114,7 +115,8 @@ export function stateLayout(root: Step): string[] {
       const used = step.types.map((type, index) => (positions?.has(index) ? formatType(type) : '-'))
       return lineOf(step) + (keepsRows ? ` (${used.join(', ')})` : '')
     }
-    // A longer grace period would open windows again whose results are final.
+    // The lag is part of the layout, because a longer one would reopen windows whose results have
+    // been emitted as final.
     const lag = closesByLag(step) ? ` ${inputsOf(step).map(watermarkLagOf)}` : ''
     if (step.kind === 'aggregate')
       return lineOf(step) + [...step.keys, ...step.calls].map(identityOf) + step.keepsRows + lag

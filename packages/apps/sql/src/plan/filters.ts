@@ -1,8 +1,12 @@
+/**
+ * Adds filters to a plan. A predicate is split at its ANDs, and each condition is pushed as close
+ * to the source as gives the same result, so that fewer rows are repartitioned and stored.
+ */
 import { findAll, type Typed } from '../analyzer/typed.ts'
 import { shifted } from './join-condition.ts'
 import { outputOf, type Step } from './steps.ts'
 
-/** Regrouped conditions form a chain, whose depth must stay bounded. */
+/** Split conditions are recombined as nested ANDs. The limit bounds the recursion over those. */
 export const maxConditions = 100
 
 /**
@@ -44,7 +48,8 @@ function pushDown(input: Step, predicate: Typed): Step | undefined {
   const { type } = input
   const width = input.left.types.length
   const end = width + input.right.types.length
-  // Removing a row of a side that can be missing would make its matches unmatched.
+  // A condition cannot move to a side that an outer join pads with NULLs. Removing a row there
+  // would emit its partners as unmatched, instead of removing the joined rows.
   const sideOf = (condition: Typed) => {
     const indexes = slotsOf(condition)
     const isIn = (from: number, to: number) =>

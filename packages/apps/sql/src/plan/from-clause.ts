@@ -1,3 +1,4 @@
+/** Plans a FROM clause: its sources and subqueries, joined from left to right. */
 import { columnsOf, Scope, type ScopeColumn } from '../analyzer/scope.ts'
 import { unwidened } from '../analyzer/typed.ts'
 import { findSource } from '../catalog/catalog.ts'
@@ -22,7 +23,8 @@ const maxJoins = 32
 
 export function sourceStep(source: Source, isStored: boolean): SourceStep {
   const isOpaque = usesRegistry(source.keyFormat)
-  // A table is gathered as it is read, because it must have one row per key.
+  // With mixed partitioners, a key can be in several partitions. A table must have one row per key,
+  // so it is repartitioned as it is read, and only a stream stays scattered.
   const isScattered = source.partitioner === 'MIXED' && source.kind === 'STREAM'
   const format = isOpaque ? undefined : source.keyFormat
   return {
@@ -46,8 +48,8 @@ export function planFrom(
   const sourceSide = (relation: SourceRelation, offset: number): Side => {
     const source = findSource(planning, relation)
     const columns = columnsOf(source, relation.alias, offset)
-    // Knowing the previous row, a filter can omit tombstones of rows that it never let through.
-    // A persistent query may get its filter later, when it is replaced.
+    // A filtered table is stored, so that the filter knows the previous row and can omit the
+    // tombstones of rows that it never let through. A persistent query always stores its tables.
     const step = {
       ...sourceStep(source, planning.isPersistent || query.where !== undefined),
       name: planning.names.first('table', `-${source.name}`),

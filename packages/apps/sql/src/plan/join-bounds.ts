@@ -1,9 +1,16 @@
-/** Finds the bounds that the conditions of a join put on the event times of its two streams. */
+/**
+ * Recognizes an interval join: one whose conditions bound the distance between the event times of
+ * two streams, as `b.ts BETWEEN a.ts AND a.ts + INTERVAL '1' HOUR` does. The join operator compares
+ * record timestamps rather than columns, so each side is *retimed*: its timestamps are set to a
+ * fixed distance from its time column (see time-attributes.ts).
+ */
 import { slot, type Typed } from '../analyzer/typed.ts'
 import type { Step } from './steps.ts'
 import { attributeOf, retimed, shiftOf, spreadOf, type TimeAttribute } from './time-attributes.ts'
 
-/** The two streams, retimed so that the bounds are those of WITHIN. */
+/**
+ * The retimed streams. A right row matches from `beforeMs` before to `afterMs` after a left one.
+ */
 export interface Interval {
   readonly left: Step
   readonly right: Step
@@ -40,7 +47,10 @@ function orderingsOf(node: Typed): [a: Typed, b: Typed, gap: number][] {
   return both.filter((_, index) => (index === 0 ? forward : backward))
 }
 
-/** @param conditions Conditions on the joined row, all of which a match satisfies. */
+/**
+ * Returns the narrowest interval that the conditions imply, or undefined if they imply none.
+ * @param conditions Conditions on the joined row, all of which a match satisfies.
+ */
 export function intervalOf(
   conditions: readonly Typed[],
   left: Step,

@@ -1,3 +1,8 @@
+/**
+ * Plans the joins that ksqlDB has: two streams with `WITHIN`, a stream that looks up a table, and
+ * two tables by primary or foreign key. standard-joins.ts plans the others. Equalities in `ON` form
+ * the join key, and the rest of the condition is the *residual*, which is tested on joined rows.
+ */
 import { Scope, type ScopeColumn } from '../analyzer/scope.ts'
 import { describe, identityOf, isSame, type Typed, textOf, unwidened } from '../analyzer/typed.ts'
 import type { KeyWindow } from '../catalog/source.ts'
@@ -98,8 +103,10 @@ export const needsKeyFlag = (left: Side, right: Side, { type }: Join, { semantic
   semantics === 'standard' && type === 'OUTER' && left.step.isTable && right.step.isTable
 
 /**
- * Without any lag, a join keeps ksqlDB's grace of about a day. An outer join would then emit a row
- * as unmatched even if a match follows, which only ksqlDB's semantics allow.
+ * Gives `WITHIN` without `GRACE PERIOD` the watermark lag of its inputs as its grace period. If no
+ * input declares a lag, the period stays unset, which selects ksqlDB's default of about a day. An
+ * outer join would then emit a row as unmatched even if a match follows, so with standard semantics
+ * it gets the default lag instead.
  */
 function withDefaultGrace(join: Join, sides: readonly Step[], { semantics }: JoinContext): Join {
   const { within, type, at } = join
@@ -136,7 +143,11 @@ function primaryKeyOf(left: Side, right: Side, equalities: readonly Equality[]):
   })
 }
 
-/** The columns of a side that can be missing are NULL, so only in ksqlDB do they denote the key. */
+/**
+ * For each column of the join key, the expressions by which a query can select it. In `a LEFT JOIN
+ * b ON a.id = b.id`, `b.id` is NULL for an unmatched row, so only `a.id` denotes the key. ksqlDB's
+ * semantics accept both.
+ */
 export function resultKeys(
   left: Side,
   key: readonly Equality[],

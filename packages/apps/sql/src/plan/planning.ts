@@ -17,7 +17,10 @@ export interface Planning extends PlannerContext {
   readonly names: StepNames
 }
 
-/** The TTL of the state over `input`. A table without windows bounds that state by its own size. */
+/**
+ * The TTL for the state of a step that reads `input`. None applies after a table without windows,
+ * because such state grows only with the table itself.
+ */
 export function ttlOver(input: Step, { stateTtlMs }: Planning): number | undefined {
   return input.isTable && input.key.window === undefined ? undefined : stateTtlMs
 }

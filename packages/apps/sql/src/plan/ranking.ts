@@ -1,4 +1,10 @@
-/** Deduplication and top-N: `ROW_NUMBER` in a subquery, bounded by the query around it. */
+/**
+ * Plans deduplication and top-N queries, which SQL writes as
+ * `SELECT * FROM (SELECT *, ROW_NUMBER() OVER (...) AS n FROM s) WHERE n <= 3`.
+ *
+ * The outer condition supplies the limit. A "partition" here is that of `OVER (PARTITION BY ...)`.
+ * The result is a table if a later row can change the numbers of earlier ones, and else a stream.
+ */
 import { describe, isSame, slot, type Typed } from '../analyzer/typed.ts'
 import { type Span, SqlError } from '../errors.ts'
 import type { Expression, Query, RowNumber, SortKey, Subquery } from '../parser/ast.ts'
@@ -12,7 +18,7 @@ import type { Selection } from './subqueries.ts'
 import { isEventTime, windowAmong } from './time-attributes.ts'
 import { watermarkLagOf } from './watermarks.ts'
 
-/** One row can move all others of its partition, each of which is then emitted. */
+/** Bounds the output per record: one new row can renumber every other row of its partition. */
 const maxLimit = 1000
 
 /** The greatest value that the enclosing query accepts in a column, by the column's name. */
@@ -97,7 +103,10 @@ function sortable(expression: Typed): Typed {
   throw invalid(`ORDER BY requires a column, got the constant ${describe(expression)}`, at)
 }
 
-/** Records often share a timestamp, and `ORDER BY ROWTIME DESC` is meant to keep the last one. */
+/**
+ * Adds ROWOFFSET as a last sort key. Records often share a timestamp, and `ORDER BY ROWTIME DESC`
+ * is meant to keep the last one.
+ */
 function tieBreakers({ scope }: FromClause, orderBy: readonly SortKey<Typed>[]): SortKey<Typed>[] {
   const last = orderBy.at(-1)
   if (last === undefined) return []
@@ -176,7 +185,8 @@ export function planRanking(
     columns: kept.map(({ expression }) => lift(expression)),
     limit,
     isTable,
-    // The rows of a partition stay in one task, whatever their numbers.
+    // Records stay in the task that PARTITION BY selects, so a key that includes the row number
+    // does not determine where its record is.
     key: { ...internalKey(keys.map(({ type }) => type)), isScattered: isNumbered },
     types: [...kept.map(({ expression }) => expression.type), BIGINT],
   }
@@ -191,7 +201,10 @@ export function planRanking(
   }
 }
 
-/** If each partition is in one window, its numbers are final when that closes. */
+/**
+ * If PARTITION BY includes a window's bound, the row numbers are final when that window closes.
+ * Returns a step that emits them once, as a stream.
+ */
 function rankOfWindows(step: RankStep): RankStep | undefined {
   const window = windowAmong(step.partitionBy, step.input)
   if (window === undefined) return undefined

@@ -9,8 +9,9 @@ import { noKey } from './steps.ts'
 import { type Selection, withKey } from './subqueries.ts'
 
 /**
- * A stream has no key unless it selects all of it, and a value. A table cannot do without its key,
- * and PARTITION BY asks for one, so these gain the key columns that they do not select.
+ * With standard semantics, a stream keeps its key only if the query selects all key columns and at
+ * least one other column. A table needs its key, and PARTITION BY asks for one, so in these cases
+ * unselected key columns are added. ksqlDB's semantics require each key column exactly once.
  */
 export function splitProjection(
   { step, keys, selected }: Selection,
@@ -44,7 +45,10 @@ export function splitProjection(
   return { step, keyColumns, valueColumns }
 }
 
-/** The columns that select the first of `candidates` that any column selects. */
+/**
+ * The selected columns that hold one key column. `candidates` are the expressions that denote it,
+ * in order of preference, and only the first one that is selected counts.
+ */
 function copiesOf(candidates: readonly Typed[], selected: readonly Selected[]): Selected[] {
   const all = candidates.map((key) => selected.filter(({ expression }) => isSame(expression, key)))
   return all.find((copies) => copies.length > 0) ?? []

@@ -1,4 +1,10 @@
-/** The steps whose results depend on the order of their rows, and not only on the watermark. */
+/**
+ * Finds the *ordered steps* of a plan, whose results depend on the order in which rows arrive. A
+ * window waits for the watermark and so tolerates disorder. In contrast, order matters to a step
+ * that keeps the first row of each key, expires its state, or computes a table whose intermediate
+ * values (*versions*) a join looks up by event time. Such a step must sort its input if upstream
+ * queries write that out of order. See "Chains of applications" in docs/internals/WATERMARKS.md.
+ */
 import { type AggregateStep, allSteps, type RankStep, type Step } from './steps.ts'
 
 const isGrouping = (step: Step): step is AggregateStep | RankStep =>
@@ -15,7 +21,8 @@ export function orderedStepsOf(root: Step, writesVersions: boolean): Step[] {
   const steps = allSteps(root).filter(isGrouping)
   const versioned = new Set(writesVersions ? steps : versionedStepsOf(root))
   const expiring = steps.filter(({ ttlMs }) => ttlMs !== undefined)
-  // The rows of a windowed subquery expire by the times of their updates.
+  // A later step expires the rows of a windowed subquery by the times of their updates, so order
+  // matters to that subquery too.
   const feedsExpiry = new Set(expiring.filter(({ input }) => input.isTable).flatMap(allSteps))
   return steps.filter((step) => {
     if (step.input.isTable) return false

@@ -1,4 +1,12 @@
-/** The joins of standard SQL that ksqlDB lacks: by a comma, by an interval, and without a bound. */
+/**
+ * Plans the joins of standard SQL that ksqlDB lacks (joins.ts has those of ksqlDB):
+ *
+ * - A comma join, `FROM a, b`, takes its condition from WHERE.
+ * - An *interval join* matches rows of two streams that are close in event time (join-bounds.ts).
+ * - An *updating join* stores both sides, and yields a table that changes whenever either does.
+ *
+ * A stream never ends, so an updating join keeps its rows only for `STATE_TTL`.
+ */
 import { type CheckerOptions, check } from '../analyzer/checker.ts'
 import { Scope } from '../analyzer/scope.ts'
 import type { Typed } from '../analyzer/typed.ts'
@@ -41,7 +49,10 @@ const optionsOf = (left: Side, right: Side, context: Context): CheckerOptions =>
   scope: new Scope([...left.columns, ...right.columns]),
 })
 
-/** A comma binds less tightly than JOIN, which matters once a join preserves its right side. */
+/**
+ * SQL reads `a, b RIGHT JOIN c` as `a, (b RIGHT JOIN c)`, but the planner joins from left to right.
+ * The results differ for right and full joins, so those are rejected after a comma.
+ */
 export function checkCommas(joins: readonly Join[]): void {
   const first = joins.findIndex(({ isComma }) => isComma)
   const outer = joins.find(
@@ -75,7 +86,7 @@ export function withCondition(join: Join, left: Side, right: Side, context: Cont
     .filter(({ operands }) => operands.map(sidesOf).sort().join(' ') === 'false true')
     .map(({ syntax }) => syntax)
   if (first === undefined) {
-    // A mistake in WHERE is the more likely reason.
+    // `availableIn` skips invalid conditions. Report such an error first, as the likelier cause.
     if (context.where && !context.hasMoreJoins) check(context.where, options)
     throw invalidJoin(
       `WHERE requires an equality between ${join.relation.alias} and a source before it`,
@@ -92,7 +103,7 @@ export function withCondition(join: Join, left: Side, right: Side, context: Cont
   return { ...join, on: others.reduce(and, first) }
 }
 
-/** Undefined if the join is one of ksqlDB's, or lacks the TTL that it needs. */
+/** Returns undefined to leave the join to `planJoin`, which also reports a missing TTL. */
 export function planStandardJoin(
   left: Side,
   right: Side,
@@ -111,7 +122,8 @@ export function planStandardJoin(
     const own = filters.conjunctsOf(check(join.on, options))
     const interval = intervalOf(own, a, b)
     if (interval !== undefined) return joinInterval(operands, interval)
-    // A comparison of both sides in WHERE is not true for a row without a match.
+    // WHERE may supply the bounds. A comparison of both sides there removes every unmatched row, so
+    // an outer join becomes an inner one.
     const filtered = intervalOf([...own, ...availableIn(context.where, options)], a, b)
     if (filtered) return joinInterval({ ...operands, join: { ...join, type: 'INNER' } }, filtered)
   } else if (isKeyJoin(operands)) return undefined
@@ -160,7 +172,9 @@ function isKeyJoin({
   return type !== 'OUTER' || (residual === undefined && equalities.length === key.length)
 }
 
-/** @param ttlMs Set if the interval is that of the TTL, within which rows may also be late. */
+/**
+ * @param ttlMs Set if the interval comes from `STATE_TTL`, which is then also the minimum grace.
+ */
 function joinInterval(operands: Operands, interval: Interval, ttlMs?: number): Side {
   const { left, right, join, equalities, residual, context } = operands
   const { beforeMs, afterMs } = interval
@@ -212,7 +226,8 @@ function joinUpdating(operands: Operands, ttlMs: number | undefined): Side {
   const sideOf = ({ step, keys }: Side, own: readonly Typed[], offset: number) => {
     const types = step.isTable ? step.key.columns.map(({ type }) => type) : [BIGINT]
     const candidates = (position: number) => (step.isTable ? (keys[position] ?? []) : [])
-    // In a full join, the unmatched rows of the two sides would have the same key.
+    // A key column that is part of the join key need not be repeated, except in a full join. There,
+    // the unmatched rows of the two sides would otherwise have the same key.
     const isImplied = (position: number) =>
       join.type !== 'OUTER' && own.some((key) => denotes(candidates(position), key))
     const positions = [...types.keys()].filter((position) => !isImplied(position))

@@ -1,4 +1,12 @@
-/** The logical plan: a tree of steps over keyed rows. */
+/**
+ * The logical plan of a query: a tree of *steps*, whose leaves read topics and whose root yields
+ * the result. `topology/build.ts` translates it to a Streams topology.
+ *
+ * Each step yields records with a key and a *row*, an array of values. Expressions refer to columns
+ * by their *position* in the row. The key is separate from the row, and determines the partition
+ * and thus the task that processes a record. In the steps of `ROW_NUMBER` and `OVER`, "partition"
+ * has its SQL meaning instead: the rows with equal `PARTITION BY` values.
+ */
 import type { Typed, TypedCall, TypedOver } from '../analyzer/typed.ts'
 import type { Format, KeyWindow, Source } from '../catalog/source.ts'
 import type { AggregateOverload } from '../functions/definition.ts'
@@ -65,8 +73,8 @@ export interface RekeyStep extends Output {
 }
 
 /**
- * Selects and widens the columns of the key, also of a record without a value. It yields a stream,
- * which for a table holds its upserts.
+ * Reorders, drops or widens the columns of the key. Unlike `RekeyStep`, it does not read the row,
+ * so it also works for tombstones. The output is a stream: for a table, that of its updates.
  */
 export interface ConvertKeyStep extends Output {
   readonly kind: 'convertKey'
@@ -115,7 +123,10 @@ export interface JoinStep extends Output {
 export interface UpdatingJoinSide {
   /** The join key, over the side's own row. */
   readonly keys: readonly Typed[]
-  /** The positions of the side's key that extend that of the result. A stream numbers its rows. */
+  /**
+   * The columns of this side's key that are appended to the key of the result. The rows of a stream
+   * have no unique key, so a sequence number takes its place.
+   */
   readonly positions: readonly number[]
 }
 
@@ -134,11 +145,14 @@ export interface UpdatingJoinStep extends Output {
   readonly hasKeyFlag: boolean
   /** What a joined row must satisfy to count as a match. */
   readonly condition: Typed | undefined
-  /** How long the row of a stream takes part. */
+  /** How long a row of a stream remains available for matches. */
   readonly ttlMs: number | undefined
 }
 
-/** Sets the timestamp of each record to `time + offsetMs`, which is at most `delayMs` earlier. */
+/**
+ * Sets the timestamp of each record to `time + offsetMs`. That moves a timestamp back by at most
+ * `delayMs`, so later windows must stay open that much longer.
+ */
 export interface RetimeStep extends Output {
   readonly kind: 'retime'
   readonly input: Step
@@ -196,13 +210,15 @@ export interface RankStep extends Output {
   readonly columns: readonly Typed[]
   readonly limit: number
   /**
-   * Set if each partition is in one window, and is emitted when that closes: from the timestamp of
-   * its rows to that of its results.
+   * Set if each partition lies in one window, and is emitted when that window closes. The results
+   * have the timestamp of the partition's rows plus this duration.
    */
   readonly resultTimeMs?: number | undefined
   /** How long a partition of a stream, or a row of a windowed table, is kept without a record. */
   readonly ttlMs: number | undefined
-  /** Whether each row becomes the version of its time, for a join that reads the latest rows. */
+  /**
+   * Whether every row passes with the number 1, unranked. See `withEveryRow` in topology/join.ts.
+   */
   readonly emitsEveryRow?: boolean
   /** Set for a stream in the order of event time: how long a row waits for earlier ones. */
   readonly graceMs: number | undefined
@@ -244,8 +260,8 @@ export interface AggregateStep extends Output {
   readonly window: WindowClause | undefined
   readonly emitsFinal: boolean
   /**
-   * Set for the windows of a window function: from the start of a window,
-   * or the last row of a session, to the timestamp of its results.
+   * Set for `TUMBLE`, `HOP` and `SESSION` in FROM. The timestamp of a result is this duration after
+   * the start of its window, or after the last row of its session.
    */
   readonly resultTimeMs?: number | undefined
 }
@@ -301,8 +317,9 @@ export function localSteps(step: Step): Step[] {
 }
 
 /**
- * All readers of a topic run in one task. If that task also read a repartition topic, it could be
- * its own upstream, and would wait for its own progress in event time.
+ * Whether the task of `step` reads a topic that the plan reads more than once. All readers of a
+ * topic run in one task. If that task also read a repartition topic, it could be its own upstream,
+ * and would wait for its own progress in event time. Such a step is therefore repartitioned too.
  */
 export const readsSharedTopic = (step: Step) =>
   localSteps(step).some((local) => local.kind === 'source' && local.isShared)

@@ -1,4 +1,4 @@
-/** Turns planned queries into a relation that stands where a source can. */
+/** Turns a planned subquery or `UNION ALL` into a relation that FROM can use like a source. */
 import { convert, describe, isSame, type Typed } from '../analyzer/typed.ts'
 import { SqlError } from '../errors.ts'
 import { commonType } from '../types/coercion.ts'

@@ -1,4 +1,8 @@
-/** Which version of a table's row a stream joins: `FOR SYSTEM_TIME AS OF` and its default. */
+/**
+ * Plans a *lookup*: a join in which each row of a stream reads a table once, so that later changes
+ * of the table do not change the result. By default the row sees the table as of its own event
+ * time. With `FOR SYSTEM_TIME AS OF PROCTIME()`, it sees the current rows.
+ */
 import { type CheckerOptions, check } from '../analyzer/checker.ts'
 import { type Typed, textOf } from '../analyzer/typed.ts'
 import { systemColumns } from '../catalog/source.ts'
@@ -27,7 +31,10 @@ export function isLookedUpByDefault(table: Step, semantics: Semantics): boolean 
   )
 }
 
-/** Undefined unless a stream is joined with a table. `stream` has the time of the lookup. */
+/**
+ * Undefined unless a stream is joined with a table. The returned `stream` is `left`, with the time
+ * of the lookup as the timestamp of each record.
+ */
 export function lookupOf(
   left: Step,
   right: Step,

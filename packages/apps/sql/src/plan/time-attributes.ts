@@ -1,6 +1,12 @@
 /**
- * The columns whose values stay within a known distance of their record's timestamp. Only for them
- * does a watermark say which rows can still arrive.
+ * Tracks the *time attributes* of a plan: the columns whose values stay within a known distance of
+ * their record's timestamp. A watermark applies to record timestamps, so only for such a column can
+ * a window or a join know which values may still arrive.
+ *
+ * Example: a source's `WATERMARK FOR` column equals the timestamp, so its lag is 0. A join within
+ * one hour gives each result the later of two timestamps, so the lag is then between 0 and one
+ * hour. Before a window on that column, the plan *retimes* the records: it moves their timestamps
+ * back to the column's value.
  */
 import type { Typed } from '../analyzer/typed.ts'
 import { systemColumns } from '../catalog/source.ts'
@@ -67,8 +73,8 @@ export function isEventTime(step: Step, expression: Typed): boolean {
 }
 
 /**
- * `step`, with `time` as the timestamp of each record. Undefined unless that is an event-time
- * column, whose records a join may have given later timestamps.
+ * Returns `step` with the column `time` as the timestamp of each record, which a join may have
+ * moved forward. Undefined if `time` is not an event-time column.
  */
 export function withEventTime(step: Step, time: Typed): Step | undefined {
   if (isEventTime(step, time)) return step
@@ -163,13 +169,19 @@ function ofWindows({ name, type, sizeMs, input, time }: WindowStep): Attributes 
   return [...input.types.map((_, index) => attributesOf(input)[index]), ...bounds]
 }
 
-/** What remains of `columns` in the results of the window that `windowAmong` chose for `input`. */
+/**
+ * The attributes of `columns` in the results of the window that `windowAmong` chose for `input`.
+ * Only the bounds of that window remain attributes.
+ */
 function ofClosed(columns: readonly Typed[], input: Step): Attributes {
   const name = input.kind === 'retime' ? attributeOf(input.time, input)?.window?.name : undefined
   return columns.map((column) => closed(attributeOf(column, input), name))
 }
 
-/** A joined row has the later of two timestamps. The time of a side that can be missing is NULL. */
+/**
+ * A joined row has the later of the two timestamps, so each lag can grow by the join's window. A
+ * side that an outer join pads with NULLs loses its attributes.
+ */
 function ofJoin({ left, right, type, within, ttlMs, isStandard }: JoinStep): Attributes {
   if (within === undefined) return attributesOf(left)
   if (isStandard && ttlMs !== undefined) return []

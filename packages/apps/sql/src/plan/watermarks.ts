@@ -1,3 +1,8 @@
+/**
+ * Derives the grace periods of windows and joins from the *lag* of their sources. A source with
+ * `WATERMARK FOR ts AS ts - INTERVAL '5' SECOND` has a lag of 5 s: its rows may be that far out of
+ * order without being late.
+ */
 import { defaultGraceMs } from '@naru/streams/internal'
 import { SqlError } from '../errors.ts'
 import type { WindowClause } from '../parser/ast.ts'
@@ -10,7 +15,7 @@ function emitsOnClose(step: Step): boolean {
   return step.kind === 'windowResults' || step.kind === 'over'
 }
 
-/** A lookup keeps the time of the stream's row. */
+/** The inputs that determine a step's event time. A table that a stream looks up is not one. */
 function timedInputsOf(step: Step): readonly Step[] {
   const isLookup = step.kind === 'join' && !step.isTable && step.right.isTable
   return isLookup ? [step.left] : inputsOf(step)

@@ -1,3 +1,7 @@
+/**
+ * Plans a `GROUP BY` whose keys include a window's bounds, as after `TUMBLE`, `HOP` or `SESSION` in
+ * FROM. Each group is emitted once, when its window closes, so the result is a stream.
+ */
 import { findAll, isCallOf, isSame, substitute, type Typed } from '../analyzer/typed.ts'
 import type { WindowClause } from '../parser/ast.ts'
 import { type Aggregation, type Clauses, planAggregation } from './aggregation.ts'
@@ -34,7 +38,8 @@ export function planWindowAggregation(
     })
   const { having } = clauses
   const aggregation = planAggregation(
-    // A key of the input would not do, because its groups with a NULL can be in any partition.
+    // Forces a repartition even if the input has the grouping key, because records with a NULL key
+    // can be in any partition.
     { step: { ...input, key: { ...input.key, isScattered: true } }, keys: [] },
     {
       keys,
@@ -60,7 +65,10 @@ export function planWindowAggregation(
   return { step: having ? filter(step, lift(having)) : step, lift }
 }
 
-/** The aggregation assigns the windows itself, if it needs their bounds only as keys. */
+/**
+ * Replaces the window step with a windowed aggregation of its input, which avoids copying each row
+ * for each of its windows. That requires the query to use the bounds only as grouping keys.
+ */
 function fusedWindows(step: WindowStep, { keys, results, having }: Clauses): Windows | undefined {
   const { input, time, type, sizeMs, offsetMs, partitionBy, usesWallClock } = step
   const own = keys.filter((key) => isBelow(key, input))
@@ -91,7 +99,11 @@ function fusedWindows(step: WindowStep, { keys, results, having }: Clauses): Win
   }
 }
 
-/** The rows have their bounds, which are ordinary keys. Each window becomes one millisecond. */
+/**
+ * The general case: the rows already have their bounds, which are grouped like any other key.
+ * `windowAmong` gives all rows of a window the same timestamp, so a tumbling window of 1 ms
+ * collects them, and closes when they are complete.
+ */
 function assignedWindows(rows: Step, { keys }: Clauses): Windows | undefined {
   const found = windowAmong(keys, rows)
   if (found === undefined) return undefined

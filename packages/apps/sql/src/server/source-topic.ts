@@ -7,7 +7,10 @@ import type { Backend } from './backend.ts'
 const maxAttempts = 20
 const retryMs = 100
 
-/** A producer or consumer would create a topic that has been deleted, or wait for it. */
+/**
+ * Rejects if the topic of a stream or table has been deleted. A producer or consumer would instead
+ * create it again, or wait for it.
+ */
 export async function requireTopic(
   { context }: Backend,
   { name, topic }: Pick<Source, 'name' | 'topic'>,

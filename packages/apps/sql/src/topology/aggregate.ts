@@ -1,3 +1,8 @@
+/**
+ * Builds an aggregation that is a *fold*: it keeps one state per group and window, and adds each
+ * row to that state. group-aggregates.ts builds those that store single rows or expire their
+ * groups.
+ */
 import type { Serde } from '@naru/client'
 import type { KStream, KTable, ProcessorSupplier, WindowOptions } from '@naru/streams'
 import { sortedByTime } from '@naru/streams/internal'
@@ -120,7 +125,10 @@ export function buildAggregate(
   return (states as KTable<Key, Row>).mapValues(fold.rowOf)
 }
 
-/** Brings the rows to the task of their group, if an operator precedes the aggregator there. */
+/**
+ * Repartitions explicitly if a sort or the DISTINCT sets precede the aggregator, because those must
+ * run in the task of the group. Otherwise `groupByKey` repartitions as needed.
+ */
 function localRows(
   step: AggregateStep,
   rows: KStream<Key | null, Row>,
@@ -130,7 +138,8 @@ function localRows(
   const { name, needsRepartition, calls } = step
   const isSorted = sortedSteps.has(step)
   if (!isSorted && !calls.some(isDistinct)) return rows
-  // The task of a join holds no time for the writers of its table, so another task must.
+  // If the query joins this table by event time, the sort needs a task of its own. The join's task
+  // does not hold its time back for the queries that write the table's input.
   const moves = needsRepartition || (isSorted && versionedSteps.has(step))
   const local = moves ? rows.repartition({ ...serdes, name }) : rows
   return isSorted ? sortedByTime(local, { ...serdes, name: `${name}-sort` }) : local
@@ -150,7 +159,8 @@ function withSets(
     const sets = open(task)
     return {
       process(record) {
-        // Without a watermark, rows close windows, unless they are ahead of the clock.
+        // Without a watermark, row timestamps close the windows. The stream time caps them, so that
+        // a row from the future expires no sets.
         sets.begin(record.timestamp, task.watermark ?? Math.min(record.timestamp, task.streamTime))
         task.forward({ ...record, value: [record.value, sets] })
       },
@@ -160,8 +170,9 @@ function withSets(
 }
 
 /**
- * Without a watermark, a row can extend a closed session while that is retained, if the result is
- * still open. With one, such a row is late, so the retention only serves pull queries.
+ * How long after a row its window can get further rows, and so needs its DISTINCT values. Without a
+ * watermark, a row can extend a closed session that is still retained, if the merged session is
+ * open. With a watermark such a row is late, so the retention does not count.
  */
 function lifetimeOf(windows: WindowOptions, input: Step): number {
   const { graceMs = 0, retentionMs = 0 } = windows

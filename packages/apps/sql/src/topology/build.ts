@@ -56,7 +56,8 @@ export function buildStep(step: Step, context: BuildContext, store?: string): St
     case 'union':
       return buildUnion(step, step.inputs.map(recordsOf))
     case 'subquery': {
-      // A join then reads a store of the results, instead of computing them again.
+      // This identity step lets a later join store the subquery's rows, instead of computing them
+      // again for each lookup.
       const options = { ...stateSerdes(step), name: step.name, immutableValues: true }
       return (build(step.input) as Table).transformValues<Row>(() => (row) => row, options)
     }
@@ -94,7 +95,7 @@ interface Fusion {
 const isFusible = ({ kind, isTable }: Step) =>
   !isTable && ['source', 'filter', 'project', 'subquery'].includes(kind)
 
-/** Runs consecutive steps in one processor, which spares each of them a record of its own. */
+/** Runs consecutive stateless steps in one processor, to avoid allocating a record per step. */
 function buildFused(step: Step, context: BuildContext): Stream {
   const { records, rowOf } = fusionOf(step, context)
   const processor = mapRecords(context, (record, origin) => {
@@ -155,7 +156,8 @@ function buildSourceTable(step: SourceStep, context: BuildContext): Table {
   const rows = buildFused(step, context)
   const store = step.isStored ? name : undefined
   const serdes = stateSerdes(step)
-  // A cached row would fail apart from its record, which could then not be the dead letter.
+  // A cache forwards a row after its input record has been processed. If the row then failed, that
+  // record could no longer be written to the dead-letter topic.
   const caching = failurePolicyOf(context) !== 'dead-letter'
   return rows.toTable({ ...serdes, name, store, caching, immutableValues: true })
 }

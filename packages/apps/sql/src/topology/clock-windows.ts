@@ -60,7 +60,7 @@ export function buildClockWindows(
         return undefined
       },
       onTimer: (_time, id) => ({ id, isEmitted: false }),
-      // The result has a step of its own, so that the group is deleted even if that fails.
+      // Emitting and deleting are separate actions, so the group is deleted even if emitting fails.
       *resume(closing) {
         const group = groups.get(closing.id)
         if (group === null) return

@@ -1,4 +1,8 @@
-/** The fold of an aggregation that has DISTINCT calls. */
+/**
+ * Updates the state of a group for calls such as `COUNT(DISTINCT x)`. Such a call receives a value
+ * only if it is new to the group's *set* of seen values. All calls share that set, which is in a
+ * separate store (distinct-sets.ts).
+ */
 import type { TypedCall } from '../analyzer/typed.ts'
 import type { AggregateOverload, Aggregator } from '../functions/definition.ts'
 import { arrayOf, DOUBLE } from '../types/sql-type.ts'
@@ -15,8 +19,9 @@ export interface FoldPart {
 }
 
 /**
- * The last column of the state refers to the group's set, and between `merge` and the `add` that
- * always follows it, also to the sets of the other sessions.
+ * The last column of the state refers to the group's set. When session windows merge, `merge` has
+ * no access to the store, so it only appends the references of the other sessions. The `add` that
+ * always follows copies their values into the first set.
  */
 export const setsIn = (state: Row) => state.at(-1) as readonly SetReference[]
 

@@ -1,4 +1,11 @@
-/** The values that the DISTINCT aggregates of each group have seen, one per store entry. */
+/**
+ * Stores the *set* of values (*members*) that the DISTINCT aggregates of each group have seen. Each
+ * member is a store entry of its own, so adding one does not rewrite the whole set.
+ *
+ * A set is *due* for deletion when its group can get no more rows. The same store has a queue of
+ * the sets by due time. A *sweep* deletes a bounded number of entries from the front of that queue,
+ * so a large set never blocks the task. Keys are `m<set id> <member>` and `q<due time><set id>`.
+ */
 import type { KeyValueStore } from '@naru/streams'
 import { sortKeyEncoder } from '../formats/sort-key.ts'
 import { DOUBLE } from '../types/sql-type.ts'
@@ -9,9 +16,9 @@ import type { OperatorTask } from './runtime.ts'
 /** Stands for a set in the state of its group. Its members are deleted from `dueAt` on. */
 export type SetReference = readonly [id: number, size: number, dueAt: number]
 
-/** More than a member can add, with its set, so that deletion keeps up with any input. */
+/** The entries swept per new member. This exceeds what a member adds, so deletion keeps up. */
 const entriesPerMember = 4
-/** For the sets that are still due when the input pauses. */
+/** New members drive the sweeps, so a timer must continue them while the input pauses. */
 const idleSweep = { type: 'wallClock', intervalMs: 5000 } as const
 const entriesPerIdleSweep = 5000
 /** Holds the last id, and the time up to which sets may have been deleted. */
@@ -49,13 +56,16 @@ export class DistinctSets {
     this.#lifetimeMs = lifetimeMs
   }
 
-  /** Precedes each row of a window. */
+  /** A windowed aggregation calls this before each row. */
   begin(timestamp: number, now: number): void {
     this.#timestamp = timestamp
     this.#now = now
   }
 
-  /** Creates or keeps the set of the current row's group, which is about to absorb `others`. */
+  /**
+   * Creates the set of the current row's group, or postpones its deletion as far as the row
+   * requires. `others` are the sets of the sessions that are being merged into the group.
+   */
   retain(own: SetReference | undefined, others: readonly SetReference[]): SetReference {
     const [lastId, sweptUntil] = this.#header()
     if ([own, ...others].some((set) => set !== undefined && set[2] <= sweptUntil))
@@ -65,7 +75,7 @@ export class DistinctSets {
     const lifetimeMs = this.#lifetimeMs ?? Infinity
     const neededUntil = Math.max(this.#timestamp + lifetimeMs, ...others.map((set) => set[2]))
     if (neededUntil <= dueAt || lifetimeMs === Infinity) return own ?? [id, size, Infinity]
-    // The margin saves moving the set in the queue for each row.
+    // Twice the lifetime, so that the queue entry need not move again for each row.
     const later = Math.max(neededUntil, this.#timestamp + 2 * lifetimeMs)
     if (own !== undefined) this.#store.delete(queueKey(dueAt, id))
     this.#store.put(queueKey(later, id), [id])
@@ -94,7 +104,7 @@ export class DistinctSets {
     return this.#store.prefixScan(prefix).map(({ key }) => key.slice(prefix.length))
   }
 
-  /** Queues the set of a group that has been forgotten. */
+  /** Makes the set of an expired group due for deletion at once. */
   release([id]: SetReference): void {
     this.#store.put(queueKey(-1, id), [id])
   }

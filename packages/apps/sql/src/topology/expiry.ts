@@ -1,5 +1,7 @@
 /**
- * `STATE_TTL`: forgets the keys of an operator that have had no record for a span of event time.
+ * Implements `STATE_TTL`: deletes an operator's state for the keys that have had no record for a
+ * span of event time. One store has the time of each key's latest record, and another queues the
+ * keys by time. Each record triggers a *sweep*, which deletes a few expired keys from that queue.
  */
 import type { StoreDefinition } from '@naru/streams'
 import { encodeTime } from '../formats/sort-key.ts'
@@ -9,12 +11,14 @@ import { DOUBLE, STRING } from '../types/sql-type.ts'
 import { rowStore } from './row-stores.ts'
 import type { OperatorTask } from './runtime.ts'
 
-/** More than a record can add, so that expiry keeps up with any input. */
+/**
+ * The rows swept per record. This exceeds what a record adds, so expiry keeps up with any input.
+ */
 const rowsPerRecord = 8
-/** For the keys that are still due when the input pauses. */
+/** Records drive the sweeps, so a timer must continue them while the input pauses. */
 const idleSweep = { type: 'wallClock', intervalMs: 5000 } as const
 const rowsPerIdleSweep = 5000
-/** No key of an operator is empty. */
+/** The entry with the operator's own event time. No real key is empty, so none collides with it. */
 const clockId = ''
 
 /**
@@ -30,8 +34,9 @@ export interface Expiry {
 }
 
 /**
- * A record finds its key's state expired by its own timestamp, so results do not depend on when a
- * sweep runs. A key is queued once, and again only if it turns out to be active when it is due.
+ * Each record first checks by its own timestamp whether its key has expired, so its result does not
+ * depend on whether a sweep has reached that key. A record does not move its key in the queue.
+ * Instead, the sweep queues a key again if it has had a record meanwhile.
  */
 export function expiryOf(name: string, ttlMs: number | undefined, input: Step): Expiry {
   if (ttlMs === undefined) return { stores: [], open: () => () => {} }
@@ -58,10 +63,12 @@ export function expiryOf(name: string, ttlMs: number | undefined, input: Step): 
         if (++rows >= maxRows) return
       }
     }
-    // The task's stream time would include its other inputs, which can be far ahead.
+    // Uses the operator's own time. The task's stream time includes its other inputs, which can be
+    // far ahead.
     task.schedule(idleSweep, () => sweep(timeOf(clockId) ?? 0, rowsPerIdleSweep))
     return (id, timestamp) => {
-      // A row from the future must not expire the others.
+      // The stream time ignores rows from the future. Capping by it keeps such a row from expiring
+      // all other keys.
       const reached = Math.max(0, task.streamTime)
       const time = Math.min(timestamp, reached)
       const now = Math.max(time, Math.min(timeOf(clockId) ?? 0, reached))

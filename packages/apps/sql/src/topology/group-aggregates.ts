@@ -1,4 +1,8 @@
-/** The aggregations that need more state than one value per group. */
+/**
+ * Builds the aggregations that need more than the one state per group of aggregate.ts: those of a
+ * stream whose groups expire by `STATE_TTL`, and those of a table that store each row's arguments,
+ * in order to retract them when the row changes.
+ */
 import type { Typed } from '../analyzer/typed.ts'
 import { type AggregateStep, isDistinct } from '../plan/steps.ts'
 import { valuesEqual } from '../types/compare.ts'

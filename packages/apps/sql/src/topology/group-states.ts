@@ -1,4 +1,8 @@
-/** The state of aggregate calls by group, for the operators that also remove rows from a group. */
+/**
+ * The state of aggregate calls by group, for the operators that also remove rows from a group. Most
+ * functions can undo a row, as SUM does by subtracting it. MIN and MAX cannot, so they keep all
+ * their arguments in a sorted store, where the next best value is found.
+ */
 import type { KeyValueStore } from '@naru/streams'
 import type { Typed, TypedCall } from '../analyzer/typed.ts'
 import type { EvaluationContext } from '../expressions/compile.ts'

@@ -1,4 +1,8 @@
-/** Moves rows to the task of their group, for the operators that keep the rows of each group. */
+/**
+ * Repartitions rows by *group*: their GROUP BY, PARTITION BY or join key. The operator of a group
+ * receives `Change`s. When an update moves a table's row to another group, the old group gets a
+ * removal, and the new one gets the row.
+ */
 import type { KStream, ProcessorSupplier, StoreDefinition } from '@naru/streams'
 import { checkedOrder, sortedByTime } from '@naru/streams/internal'
 import type { Typed } from '../analyzer/typed.ts'
@@ -78,7 +82,10 @@ export function groupChanges(
   return grouping.isSorted ? sortedByTime(moved, { ...serdes, name: `${name}-sort` }) : moved
 }
 
-/** Remembers the group of each row, which an expression such as RANDOM() could not tell again. */
+/**
+ * Stores the group of each row, to remove the row from it later. Evaluating the key of the old row
+ * again would not do, because an expression such as RANDOM() may give another result.
+ */
 function tableChanges(
   { name, input, keys, ttlMs }: Grouping,
   table: Table,
@@ -111,7 +118,9 @@ function tableChanges(
     }
   }
   const rows = table.toStream()
-  // The timestamps of a window never fall, and its aggregate reports the rows instead.
+  // `checkedOrder` reports updates that are out of order, which can make the versions for a join by
+  // event time wrong. A windowed table needs no check: the timestamps of a window never decrease,
+  // and its aggregation reports such rows itself.
   const checked = input.key.window
     ? rows
     : checkedOrder(rows, `${name}-row-order`, stateSerdes(input).keySerde)

@@ -1,3 +1,8 @@
+/**
+ * Builds a `JoinStep` with the joins of the Streams DSL. A stream that joins a table by event time
+ * reads a *version store*, which keeps the earlier values (versions) of each row. See "Tables that
+ * a stream looks up" in docs/internals/WATERMARKS.md.
+ */
 import { compile, compileRow } from '../expressions/compile.ts'
 import { type Key, valuesOf } from '../formats/row-serde.ts'
 import { keepsLatestRow } from '../plan/ranking.ts'
@@ -86,8 +91,9 @@ const beforeFirstVersion = (time: number) =>
   'table. If the table was loaded or compacted since, join it FOR SYSTEM_TIME AS OF PROCTIME()'
 
 /**
- * Removes the stores of the subqueries that join tables. Such a store has no version for the time
- * between two rows that arrive out of order, whereas the sides of the join have one.
+ * Removes the stores of the subqueries that join tables, so that a lookup by event time evaluates
+ * the join over the versions of its sides. If the sides' updates arrive out of order, a store of
+ * the join's results lacks the version for the time between them.
  */
 function unstored(step: Step): Step {
   if (!localSteps(step).some(({ kind }) => kind === 'join')) return step
@@ -110,9 +116,12 @@ const statelessKinds: readonly Step['kind'][] = [
 ]
 
 /**
- * Turns a view of the latest rows of a stream into a table of all its rows, whose version store
- * finds the latest as of any time. Undefined for other tables. That includes a view after an
- * operator with state, since a version store takes the last update of such a table for its latest.
+ * If the table is a `ROW_NUMBER` subquery that keeps the latest row of a stream per key, makes it
+ * emit every row. The ranking would drop a row that arrives after a newer one, although a lookup
+ * for an earlier time needs it. The version store finds the latest row as of any time by itself.
+ *
+ * Undefined for other tables, and if a step with state precedes the ranking. A version store treats
+ * the last update of such a table as its latest, whatever its timestamp.
  */
 function withEveryRow(step: Step): Step | undefined {
   if (step.kind === 'subquery') return withEveryRow(step.input)
@@ -138,8 +147,9 @@ function onlyIf(matches: (row: Row) => unknown, join: Joiner): Joiner {
 const hasNull = (key: Key | null) => key !== null && valuesOf(key).includes(null)
 
 /**
- * Keeps the keys with a NULL from matching each other in a full join. Such a row of a stream goes
- * around the join. A table has one result per key, so with ksqlDB's key only its left row can stay.
+ * Keeps the keys with a NULL from matching each other in a full join. For streams, `buildJoin` adds
+ * those rows to the result as unmatched. For tables without the key flag (see `needsKeyFlag`), both
+ * unmatched rows would have the same key, so the right one is dropped and reported.
  */
 function withoutNullKeys(step: JoinStep, [left, right]: Sides, context: BuildContext): Sides {
   if (!step.isTable)

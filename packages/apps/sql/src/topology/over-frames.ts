@@ -1,4 +1,8 @@
-/** The state of the calls of `OVER` that share a frame. Rows arrive in the order of event time. */
+/**
+ * The state of the calls of `OVER` that share a *frame*, such as `ROWS 3 PRECEDING`. A partition
+ * here is the rows with equal `PARTITION BY` values. over.ts supplies them in the order of event
+ * time.
+ */
 import type { StoreDefinition } from '@naru/streams'
 import { aggregateOf } from '../analyzer/over-calls.ts'
 import type { Typed, TypedCall, TypedOver } from '../analyzer/typed.ts'
@@ -14,7 +18,7 @@ import { rowStore, typesOf } from './row-stores.ts'
 import type { OperatorTask } from './runtime.ts'
 
 export interface FrameState {
-  /** Adds the `values` of a row. `LAG` returns its results, since it then forgets them. */
+  /** Adds the `values` of a row. `LAG` returns its results here, as this row overwrites them. */
   add(partition: string, values: Row): Row | undefined
   /** The results of aggregates, over the rows that are in the frame. */
   resultsOf?(partition: string): Row

@@ -1,4 +1,9 @@
-/** `LAG` and the aggregates with `OVER`. The work per row does not grow with a frame. */
+/**
+ * Builds `LAG` and the aggregates with `OVER`. Rows wait in a timer queue until the watermark
+ * passes them, and so are processed in the order of event time. A *frame* is the span of preceding
+ * rows that a call covers, among those with the same `PARTITION BY` values (a partition). Its state
+ * is updated as rows enter and leave, so the work per row does not grow with the frame.
+ */
 import type { KStream, StreamRecord } from '@naru/streams'
 import { inTimeOrder, type OrderedSupplier, processWithTimers } from '@naru/streams/internal'
 import type { TypedOver } from '../analyzer/typed.ts'
@@ -13,10 +18,10 @@ import { rowEncoder, rowStore, rowType, typesOf } from './row-stores.ts'
 import { type BuildContext, type Stream, stateSerdes } from './runtime.ts'
 
 /**
- * What happens to a partition at a time. A row is added when it is due, and postpones the others:
- * - `emit` follows the rows of the same time, which a RANGE includes.
- * - `leave` removes the row from a range. It has one payload per frame, of which one is set.
- * - `expire` forgets the partition, unless it has had further rows.
+ * An entry of the timer queue. Each input row is an `add`, which schedules the other kinds:
+ * - `emit` outputs the row after all rows of the same time are added, since a RANGE includes them.
+ * - `leave` removes the row from one RANGE frame. Only the payload for that frame is not null.
+ * - `expire` deletes the partition's state, unless it has had further rows.
  */
 type Event = readonly [kind: 'add' | 'emit' | 'leave' | 'expire', row?: Row | null, ...Row]
 

@@ -1,4 +1,8 @@
-/** Aggregations that combine their rows before repartitioning (docs/internals/PANES.md). */
+/**
+ * Pre-aggregates rows in the task that reads them, to reduce the traffic of the repartition topic.
+ * That topic then gets one *partial aggregate* per key and *pane*, a span of time in which no
+ * window starts or ends. See docs/internals/PANES.md.
+ */
 import type { Serde } from '@naru/client'
 import type { KStream, WindowOptions } from '@naru/streams'
 import { combinedInPanes, PartialAggregate, textSerde } from '@naru/streams/internal'
@@ -21,8 +25,9 @@ const stateBytes = 128
 const unboundedKinds: readonly SqlType['kind'][] = ['STRING', 'BYTES', 'ARRAY', 'MAP']
 
 /**
- * Combines the rows if no result shows them singly or in order, and the states have a bounded size.
- * Streams merges a `PartialAggregate` itself, so later callbacks still get only rows.
+ * Pre-aggregates only if no reader needs an update for each row, the functions do not depend on the
+ * order of rows, and their states have a bounded size. The result is typed as rows, because Streams
+ * merges a `PartialAggregate` itself and never passes one to `add`.
  */
 export function combinedRows(
   step: AggregateStep,

@@ -1,4 +1,7 @@
-/** Complete topologies: a plan, and where its rows go. */
+/**
+ * Builds the complete Streams topology of a query. A persistent query writes its rows to a topic,
+ * and a transient (push) query passes them to a listener.
+ */
 
 import {
   type LateRecord,
@@ -126,7 +129,7 @@ function sinkMapper(root: ProjectStep, sink: Source, { onError }: BuildContext) 
   const timestampOf = sink.timestamp && timestampReader(sink.columns, sink.timestamp)
   const { format, columns } = keyPayload
   const isTable = sink.kind === 'TABLE'
-  // A NULL that is written as zero would overwrite the row of that key.
+  // Some formats write a NULL key column as zero, which would overwrite the row whose key is zero.
   const isRecoded = root.key.format?.name !== format.name
   const notNullable = columns.flatMap(({ type }, index) =>
     isRecoded && !holdsNullKey(format, type) ? index : [],
@@ -145,7 +148,8 @@ function sinkMapper(root: ProjectStep, sink: Source, { onError }: BuildContext) 
 
 /** An aggregate is read from its own store, with HAVING and the projection applied on the way. */
 function materializationOf(root: ProjectStep, table: Source, runtime: Runtime): Materialization {
-  // The query has already applied its policy to the row. A reader sees NULL for what failed.
+  // The query has already applied its failure policy to this row. If an expression fails again
+  // here, the pull query gets NULL for it.
   const properties = { ...runtime.properties, [failurePolicyKey]: 'skip' }
   const context = evaluationContext({ ...runtime, properties })
   const { origin, apply } = composeRowSteps(root, context)

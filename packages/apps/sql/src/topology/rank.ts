@@ -1,4 +1,13 @@
-/** Keeps the first rows of each partition of `ROW_NUMBER`. */
+/**
+ * Builds `ROW_NUMBER`, which keeps the first `limit` rows of each partition. A partition here is
+ * the rows with equal `PARTITION BY` values. The plan (plan/ranking.ts) selects one of four
+ * operators:
+ *
+ * - `firstArrivals` only counts, because its rows arrive in their final order.
+ * - `sortedRows` maintains a table, and emits each number whose row has changed.
+ * - `rankWindows` emits the ranking of a window once, when the window closes.
+ * - `everyRow` passes all rows on to a join by event time (see `withEveryRow` in join.ts).
+ */
 import { hash } from 'node:crypto'
 import type {
   KeyValueStore,
@@ -51,7 +60,8 @@ export function buildRank(
   )
   if (step.resultTimeMs !== undefined) return rankWindows(step, changes, step.resultTimeMs)
   if (step.emitsEveryRow) return buildGrouped(step, changes, everyRow(step))
-  // The row of a table can change the numbers of an earlier time without changing the present ones.
+  // Reports a table's updates that are out of order. Such an update can change the ranking of an
+  // earlier time without changing the present one, which a join by event time would miss.
   const checked = step.input.isTable
     ? checkedOrder(changes, `${name}-group-order`, internalSerde(typesOf(keys)))
     : changes
@@ -139,7 +149,7 @@ function sortedRows(step: RankStep): GroupOperator {
   const positions = rowStore(`${name}-positions`, [STRING])
   const isNumbered = step.key.columns.length > partitionBy.length
   const [idOf, keyOf] = [rowEncoder(typesOf(partitionBy)), rowDecoder(typesOf(partitionBy))]
-  // The rows of a table expire one by one, before they get here.
+  // For a table, `groupChanges` expires single rows, so whole partitions need no expiry.
   const expiry = expiryOf(name, step.input.isTable ? undefined : step.ttlMs, step.input)
   const supplier: GroupOperator['supplier'] = (task) => {
     const partitions = new SortedPartitions(step, task.getStore(rows), task.getStore(positions))
@@ -169,7 +179,10 @@ function sortedRows(step: RankStep): GroupOperator {
   return { supplier, stores: [rows, positions, ...expiry.stores] }
 }
 
-/** Follows a partition of a stream, whose rows have no IDs, in the key of its latest update. */
+/**
+ * A partition plus this suffix is the key in `#positions` for the time of its latest update. Only
+ * streams use it, and their rows have no ids that could collide with it.
+ */
 const updateTimeSuffix = 't'
 
 /** A row number, and the row that now has it. */
@@ -182,7 +195,10 @@ type Update = [number: bigint, row: Row | null]
 class SortedPartitions {
   readonly #step: RankStep
   readonly #rows: KeyValueStore<string, Row>
-  /** The position of each row of a table, and of the last numbered row of each full partition. */
+  /**
+   * The position of each row of a table, by partition and id. Under the partition alone is the
+   * position of row number `limit`, which shows without a scan whether a row is among the first.
+   */
   readonly #positions: KeyValueStore<string, Row>
   readonly #encodeRow: (row: Row) => string
   readonly #sortKeys: ReturnType<typeof sortKeyEncoder>[]
@@ -219,8 +235,9 @@ class SortedPartitions {
   }
 
   /**
-   * The updates for a version store, after a row of a stream. A row that precedes an earlier update
-   * may have had any number until then, so all rows are repeated at its time.
+   * The updates to emit after a row of a stream, if the result is joined by event time. A row that
+   * is older than the latest update may have had any number between the two times, even if it has
+   * none now. All numbered rows are then emitted again, so that the join learns of that span.
    */
   versions(partition: string, timestamp: number, updates: Update[]): Update[] {
     const id = partition + updateTimeSuffix

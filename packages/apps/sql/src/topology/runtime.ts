@@ -1,3 +1,4 @@
+/** What the operators of a query share: the build context, error reporting and serdes. */
 import type { Serde } from '@naru/client'
 import type { SchemaRegistryClient } from '@naru/serdes'
 import type {
@@ -46,7 +47,10 @@ interface TaskContext {
 /** What the steps of one topology share. */
 export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry'> {
   readonly builder: StreamsBuilder
-  /** Running processors. The one with a current record tells where an expression failed. */
+  /**
+   * The running processors. When an expression fails, the one that has a current record supplies
+   * the topic, partition and offset for the processing log.
+   */
   readonly tasks: Set<TaskContext>
   /** The steps that sort their input, because a stream before them is unordered. */
   readonly sortedSteps: ReadonlySet<Step>
@@ -109,7 +113,10 @@ export function evaluationContext(
   }
 }
 
-/** Applies the failure policy, except in an outage of the registry, which fails good records. */
+/**
+ * Applies the query's failure policy to a failed record. An outage of the schema registry always
+ * fails the query instead, because skipping would lose valid records.
+ */
 export function errorHandler(runtime: Runtime): (error: ProcessingError) => 'continue' | 'fail' {
   const decision = failurePolicyOf(runtime) === 'stop' ? 'fail' : 'continue'
   return ({ stage, message, cause, topic, partition, offset }) => {

@@ -1,4 +1,8 @@
-/** `SESSION` without an aggregation of its own: keeps the rows of a session until it closes. */
+/**
+ * Builds `SESSION` in FROM, for a query that needs the single rows and not only their aggregate.
+ * The bounds of a session are unknown until it closes, so its rows are stored until then, and are
+ * emitted with the bounds appended. A partition here is the rows with equal `PARTITION BY` values.
+ */
 import { processWithTimers, type TimerSupplier } from '@naru/streams/internal'
 import { SqlError } from '../errors.ts'
 import type { Key } from '../formats/row-serde.ts'
@@ -34,7 +38,7 @@ export function buildSessions(step: WindowStep, input: Stream, context: BuildCon
   const { name, partitionBy: keys, sizeMs: gapMs } = step
   /** By partition and the time of the last row. */
   const sessionsStore = rowStore(`${name}-sessions`, [DOUBLE, DOUBLE, DOUBLE], { isOrdered: true })
-  /** By partition, time and the size of the session when the row was added. */
+  /** By partition and time, then by the session's row count, which separates rows of one time. */
   const rowsStore = rowStore(`${name}-rows`, step.input.types, { isOrdered: true })
   const idOf = rowEncoder(typesOf(keys))
   const supplier: TimerSupplier<Row, Change, Key | null, Row | null, Closed> = (task) => {

@@ -1,4 +1,12 @@
-/** Joins the current rows of two sides, any number of which can have the same join key. */
+/**
+ * Builds a many-to-many join whose result is a table. Both sides are stored by join key (a
+ * *group*). When a row changes, its result with each row of the other side is updated or deleted. A
+ * row of a stream is deleted after the TTL. A side is *preserved* if an outer join also shows its
+ * rows that have no match.
+ *
+ * One change can have any number of results, so they are emitted in steps, between which the task
+ * can pause. A `Cursor` records how far that has got.
+ */
 import type { KeyValueStore } from '@naru/streams'
 import {
   checkedOrder,
@@ -40,9 +48,9 @@ interface Cause {
 /** A change of a row whose results are being emitted. */
 interface Cursor extends Omit<Cause, 'key'>, Omit<Member, 'row'> {
   readonly existed: boolean
-  /** Whether the result has the row without a match. */
+  /** Whether the result table currently has this row as unmatched, padded with NULLs. */
   isShownAlone: boolean
-  /** The lowest id of the other side that remains. */
+  /** The id at which the scan of the other side continues. */
   from: string
   isDone: boolean
 }
@@ -51,7 +59,9 @@ interface Cursor extends Omit<Cause, 'key'>, Omit<Member, 'row'> {
 type Tagged = readonly [side: Index, id: string | null, left: Row | null, right: Row | null]
 
 const encodeNumber = rowEncoder([BIGINT])
-/** No other key of the counts is empty. */
+/**
+ * The key in the counts store of the last number given to a stream's row. No other key is empty.
+ */
 const sequenceId = ''
 
 function sideOf(step: UpdatingJoinStep, index: Index) {
@@ -144,7 +154,10 @@ class JoinedRows {
   readonly #rows: readonly [KeyValueStore<string, Row>, KeyValueStore<string, Row>]
   /** How many matches each row of a preserved side has. */
   readonly #counts: KeyValueStore<string, Row>
-  /** The pairs that satisfied the condition, which need not give the same result twice. */
+  /**
+   * The pairs that satisfied the condition. Evaluating it again could give another result, as with
+   * RANDOM(), and leave a result that is never deleted.
+   */
   readonly #pairs: KeyValueStore<string, Row>
   readonly #condition: ((row: Row) => unknown) | undefined
   readonly #hasKeyFlag: boolean
@@ -199,7 +212,8 @@ class JoinedRows {
         const [wasMatch, isMatch] = this.#match(cause, own, other, existed)
         const delta = BigInt(+isMatch - +wasMatch)
         const [, otherCount] = [own, other].map((member) => this.#count(cause, member, delta))
-        // A row without a match can have the key of a pair, so deletions go first.
+        // The result of an unmatched row can have the same key as that of a pair. Deletions
+        // therefore go first, or they would remove the result that was just written.
         if (delta > 0n && isShownAlone) this.#emit(cause, false, own)
         if (delta > 0n && otherCount === 1n) this.#emit(cause, false, other)
         if (wasMatch || isMatch) this.#emit(cause, isMatch, own, other)

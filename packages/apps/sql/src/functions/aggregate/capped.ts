@@ -54,7 +54,8 @@ export function histogramOfTable(limit: number): Aggregator<Capped<SqlMap>> {
     (change: bigint) =>
     ([counts, omitted]: Capped<SqlMap>, [value = null]: Row): Capped<SqlMap> => {
       if (value === null) return [counts, omitted]
-      // An omitted row may have this value, and would be missing from its count.
+      // While any row is omitted, no new value is added. An omitted row may have that value, whose
+      // count would then be too low.
       const isKept = counts.has(value) || (omitted === 0n && counts.size < reserveFactor * limit)
       if (!isKept) return [counts, omitted + change]
       const count = ((counts.get(value) ?? 0n) as bigint) + change

@@ -1,4 +1,8 @@
-/** The life cycle of the Streams applications that run queries. */
+/**
+ * Names and cleans up the Streams applications that run queries. Each has a consumer group,
+ * internal topics and a state directory, all named by its application id. An *orphan* is what
+ * remains of an application whose query no longer exists.
+ */
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { escapeFileName, sleep, unescapeFileName } from '@naru/base'
@@ -8,7 +12,7 @@ import { resetApplication } from '@naru/streams'
 import { namePrefix, type SqlContext } from '../config.ts'
 
 const removalRetryMs = 200
-/** A younger application may not have joined its group yet. */
+/** A younger application may belong to a query that is starting, and has not joined its group. */
 const minOrphanAgeMs = 60_000
 const manifestSuffix = '-streams-manifest'
 
@@ -25,7 +29,7 @@ export class Applications {
     this.#stateDir = context.config['ksql.streams.state.dir']
   }
 
-  /** Ends with the time and a random number. */
+  /** The id ends with the creation time, which `removeOrphans` reads, and a random number. */
   newId(queryId: string): string {
     const { clock, random } = this.#context
     const name = queryId.replace(/\W/g, '_').slice(0, 80)
@@ -45,7 +49,7 @@ export class Applications {
       const own = members.filter(({ clientId }) => clientId === this.clientIdOf(applicationId))
       if (own.length > 0) await groups.removeMembers(applicationId, own)
     } catch (error) {
-      // The member's session expires by itself.
+      // A failure only delays the rebalance until the member's session expires.
       if (!NaruError.is(error)) throw error
     }
   }
@@ -66,7 +70,10 @@ export class Applications {
     }
   }
 
-  /** Removes what servers left behind when they crashed. `findLive` is called after the listing. */
+  /**
+   * Removes what servers left behind when they crashed. `findLive` is called after the listing, so
+   * that a query that is created in between is not mistaken for an orphan.
+   */
   async removeOrphans(findLive: () => Promise<ReadonlySet<string>>): Promise<void> {
     const { client, clock } = this.#context
     const manifests = (await client.admin.listTopics())
@@ -78,7 +85,8 @@ export class Applications {
     for (const id of new Set([...manifests, ...local]).difference(live)) {
       const createdAt = Number.parseInt(id.split('.').at(-2) ?? '', 36)
       if (!id.startsWith(this.#prefix) || !(clock.now() - createdAt > minOrphanAgeMs)) continue
-      // The group of another server's push query is not empty, so this fails.
+      // `live` lacks the push queries of other servers. Deleting one of those fails harmlessly,
+      // because its group has a member.
       await this.#delete(id).catch(() => {})
     }
   }

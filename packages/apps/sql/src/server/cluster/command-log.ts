@@ -1,3 +1,11 @@
+/**
+ * The command topic, through which the SQL servers share their catalog. Each record is a *command*,
+ * one change of the catalog, and every server applies all of them in order.
+ *
+ * There is no leader. Any server may append, in a transaction that fences the previous writer. A
+ * command is written only if the catalog against which it was validated is still the latest.
+ * Otherwise the server plans the statement again.
+ */
 import { SerialQueue } from '@naru/async'
 import { sleep } from '@naru/base'
 import { NaruError } from '@naru/client'
@@ -33,7 +41,6 @@ const fencingErrors = [
   kafkaErrors.INVALID_TXN_STATE,
 ]
 
-/** The catalog of a cluster of servers, as a fold over its command topic. */
 export class CommandLog {
   catalog: Catalog = emptyCatalog
   /** The application ids by query id. */
@@ -80,7 +87,7 @@ export class CommandLog {
 
   /**
    * Calls `attempt` with the latest catalog, one caller at a time, until it returns a result.
-   * It returns undefined if its `append` lost against another server.
+   * `attempt` must return undefined if its `append` lost against another server.
    */
   update<T>(attempt: (catalog: Catalog) => Promise<T | undefined>): Promise<T> {
     const { clock, random } = this.#context

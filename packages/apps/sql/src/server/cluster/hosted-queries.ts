@@ -1,4 +1,7 @@
-/** The persistent queries of a query thread. */
+/**
+ * Runs persistent queries on a query thread. The main thread controls each through a `QueryRunner`
+ * (query-runner.ts), which calls these functions and receives the query's status.
+ */
 import { addAbortListener } from 'node:events'
 import { sleep } from '@naru/base'
 import type { KafkaStreams, StreamsState, TaskStatus, UpstreamApplication } from '@naru/streams'
@@ -18,7 +21,10 @@ export interface RunningQuery extends CompiledQuery {
   summarize(tasks: readonly TaskStatus[]): QueryProgress
 }
 
-/** For each topic that a query reads, the queries whose results reach it. */
+/**
+ * For each topic that a query reads, the queries whose results reach it. While one of those has a
+ * backlog, the topic must not count as idle, or its pending rows would become late.
+ */
 export type Upstream = readonly {
   readonly topic: string
   readonly applications: readonly UpstreamApplication[]
@@ -37,7 +43,7 @@ export interface QueryStatus {
   readonly progress?: QueryProgress
   /** Why the query makes no progress, while it keeps recovering. */
   readonly stall?: string | undefined
-  /** Whether the query waits until the receiver has applied all commands. */
+  /** Asks the main thread to apply all commands before it acknowledges. See `PauseGate`. */
   readonly needsCatchUp?: boolean
 }
 
@@ -49,7 +55,7 @@ export const hostedQueries = new Map<string, RunningQuery>()
 /** By application id, also of push queries. */
 const upstreams = new Map<string, Upstream>()
 
-/** The writers of an application's inputs, which `setUpstream` replaces until this is disposed. */
+/** Registers an application's `Upstream`, so that `setUpstream` can update it until disposal. */
 export function followUpstream(applicationId: string, initial: Upstream) {
   upstreams.set(applicationId, initial)
   return {

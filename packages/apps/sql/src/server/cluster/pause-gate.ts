@@ -1,8 +1,10 @@
 import type { KafkaStreams } from '@naru/streams'
 
 /**
- * Keeps a query paused from when it joins its group until its server has applied all commands. A
- * server that has missed a PAUSE would otherwise process rows that `START_FROM` has handed over.
+ * Keeps a query paused after it joins its consumer group, until this server has read the command
+ * topic to its end. Suppose that a user pauses a query and starts a new one at its offsets, with
+ * `START_FROM`. A server that has not yet seen the PAUSE could otherwise rejoin the group and
+ * continue the old query, so that both would process the same rows.
  */
 export class PauseGate {
   readonly #streams: KafkaStreams

@@ -27,7 +27,7 @@ export interface QueryProgress {
   readonly lateRecords: number
   /** Rows that failed, or that lacked a key or a value which an operator requires. */
   readonly skippedRecords: number
-  /** The tasks that the other members leave out, because they are not known to be running. */
+  /** The number of tasks that are not known to be running, which the fields above do not cover. */
   readonly missingTasks: number
 }
 
@@ -81,7 +81,7 @@ function slowestOf(inputs: readonly Input[], sources: readonly QuerySource[]) {
     const isOnlyFollowing = isRepartition && !(input.lag && Number.isFinite(input.time))
     return isOnlyFollowing ? [] : { input, source, isRepartition }
   })
-  // The last two keys make every server name the same input.
+  // The last two sort keys break ties, so that every server names the same input.
   return candidates.sort(
     (a, b) =>
       (a.input.time ?? -1) - (b.input.time ?? -1) ||

@@ -95,11 +95,11 @@ export class QueryRunner {
     const isChanged = isPaused !== this.#query.isPaused
     this.#query = query
     if (!isChanged) return
-    // After the loss of the thread, the next one starts from `query`.
+    // If the thread has ended, the error can be ignored: the next thread starts from `query`.
     this.#thread?.run('setPaused', { applicationId: this.applicationId, isPaused }).catch(() => {})
   }
 
-  /** Replaces the queries whose backlog keeps the partitions of the sources from being idle. */
+  /** Updates the queries that write this query's input. See `Upstream` in hosted-queries.ts. */
   setUpstream(upstream: Upstream): void {
     if (JSON.stringify(upstream) === JSON.stringify(this.#upstream)) return
     this.#upstream = upstream

@@ -1,4 +1,7 @@
-/** Where a new query starts. The offsets are committed before its command, so all servers agree. */
+/**
+ * Sets where a new query starts, by committing offsets for its consumer group. That happens before
+ * the query is written to the command topic, so every server finds the same start.
+ */
 import { formatPartition, type Position, type TopicPartition } from '@naru/client'
 import { fence, findUndrained } from '@naru/streams/internal'
 import { SqlError } from '../../errors.ts'
@@ -49,10 +52,11 @@ export async function deletedInputWarnings(
 }
 
 /**
- * Copies the offsets of another application. Without one, both start at the earliest.
+ * Starts a query where its predecessor stopped, by copying the committed offsets. A partition
+ * without an offset is read from its beginning.
  *
- * A slow server may still run a paused query, so its members are fenced. A server that joins the
- * group later reads the command topic before it processes a row (`hosted-queries.ts`).
+ * A slow server may still run a paused predecessor, so its group's members are fenced first. A
+ * server that rejoins learns of the pause before it processes a row (pause-gate.ts).
  */
 export async function startAfter(
   context: ClusterContext,

@@ -11,7 +11,10 @@ export function checkPull(query: Query, source: Source, properties: QueryPropert
   throw new SqlError('INVALID_QUERY', message, { at: query.from.at, hint: 'Add EMIT CHANGES.' })
 }
 
-/** The rows of a table's store have no position, and ksqlDB applies the rule to streams too. */
+/**
+ * A table's store does not keep the partition and offset of its rows, so a pull query cannot select
+ * them. ksqlDB applies the same rule to streams.
+ */
 function rejectPositions(query: Query): void {
   for (const node of allQueries(query).flatMap(nodesOf)) {
     if (node.kind !== 'column' || !['ROWPARTITION', 'ROWOFFSET'].includes(node.name)) continue

@@ -13,7 +13,11 @@ interface RequestOptions {
   write(text: string): Promise<void>
 }
 
-/** A request for rows, and how far its response has got. */
+/**
+ * The main thread's side of a `SELECT` or `PRINT`. A query thread produces the response in chunks.
+ * This class writes them to the client and records the progress, so that another thread can
+ * continue if the first one is *lost*, that is, terminated or crashed.
+ */
 export class QueryRequest {
   readonly session: Session
   readonly controller: AbortController
@@ -40,7 +44,7 @@ export class QueryRequest {
     return new Promise((resolve) => (this.#onLastPart = resolve))
   }
 
-  /** A lost thread does not wait for its last chunk, which the next write must not overtake. */
+  /** The latest write, which may still be pending after its thread is lost. The next must wait. */
   get written(): Promise<void> | undefined {
     return this.#writing
   }

@@ -1,3 +1,8 @@
+/**
+ * What the main thread and a query thread exchange for a `SELECT`: the main thread sends a *job*,
+ * and receives the response in *chunks*. If the query thread is terminated (*lost*), the *cursors*
+ * in those chunks let another thread continue reading a topic without repeating a row.
+ */
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Column } from '../../catalog/source.ts'
 import { expandViews } from '../../catalog/views.ts'
@@ -26,7 +31,7 @@ export interface ResultRow {
 export interface QueryResult {
   readonly columns: readonly Column[]
   readonly isContinuous: boolean
-  /** The reader of `batches` applies it. */
+  /** The query's LIMIT, which the reader of `batches` must apply. */
   readonly limit: number | undefined
   readonly batches: AsyncIterable<Iterable<ResultRow>> | Iterable<ResultRow>[]
   finalMessage(isLimitReached: boolean): string | undefined
@@ -55,7 +60,7 @@ export interface SelectJob {
   readonly variables: Readonly<Record<string, string>>
   readonly properties: QueryProperties
   readonly format: ResultFormatName
-  /** Otherwise they are omitted, because ksqlDB's clients would take one for an error. */
+  /** Whether to send tombstones. The clients of ksqlDB would take one for an error. */
   readonly marksTombstones: boolean
   /** The number of rows that a lost thread has sent, if it has sent the header. */
   readonly sentCount?: number | undefined

@@ -1,4 +1,11 @@
-/** Authorizes a `SELECT` or `PRINT`, and hands it to a thread. */
+/**
+ * Authorizes a `SELECT` or `PRINT`, and hands it to a query thread. A query that only filters and
+ * projects a stream needs just a consumer. Any other push query runs as a Streams application.
+ *
+ * A pull query of a table reads the store of the persistent query that maintains the table. If it
+ * is *plain*, that is, too cheap to block a thread, it runs on the thread that has the store.
+ * Otherwise it runs on another thread, to which the rows are relayed.
+ */
 
 import { type Catalog, findSource } from '../../catalog/catalog.ts'
 import type { Source } from '../../catalog/source.ts'
@@ -44,7 +51,8 @@ export async function runQuery(
   const { caller, properties } = request.session
   const isPush = statement.query.emit !== undefined
   const first = firstSourceOf(statement.query)
-  // Only lookups are frequent enough to skip the round trip.
+  // Catching up with the command topic costs a round trip to the brokers. Pull queries of tables
+  // are frequent, so they skip it and use the catalog as it is.
   if (isPush || log.catalog.sources.get(first.name)?.kind !== 'TABLE') await log.catchUp()
   const { catalog } = log
   await authorizeSources(caller, statement, catalog, 'READ')
@@ -100,7 +108,7 @@ function pullApart(
       try {
         return (await thread.run('pullTable', job, request.options(catalog))).text
       } catch (error) {
-        // A scan has no position at which another thread could continue.
+        // Another thread would have to start over, and would repeat the rows already sent.
         throw error instanceof ThreadLostError && request.hasOutput() ? error.final() : error
       }
     }),
@@ -130,9 +138,10 @@ function runTopology(
     await running?.catch(() => applications.leave(applicationId))
     await applications.remove(applicationId)
   })
-  // The query's state is not in step with the client's rows, so it cannot be resumed.
+  // Not retried if the thread is lost: the query's state does not show which rows were sent.
   const thread = threads.select('transient')
-  // The query would wait forever for one that has been terminated.
+  // The query waits for the backlog of the queries that write its input. Keep that list current, or
+  // it would wait forever for one that has been terminated.
   const onChange = () => {
     const upstream = persistent.upstreamOf({ id, sources })
     thread.run('setUpstream', { applicationId, upstream }).catch((error) => controller.abort(error))

@@ -20,7 +20,7 @@ import { accessPathOf } from './table-access.ts'
 import { localRow, localRows, remoteRows } from './table-rows.ts'
 
 interface PullJob extends Omit<SelectJob, 'properties'> {
-  /** Undefined for the server's defaults, which take longer to clone than a key to look up. */
+  /** Undefined for the server's defaults. Sending them to the thread costs more than a lookup. */
   readonly properties: SelectJob['properties'] | undefined
   /** The application that maintains the table, if it runs on this thread. */
   readonly applicationId?: string
@@ -44,7 +44,8 @@ export async function lookUp(
 }
 
 /**
- * `isLookup` tells that any statement with the same `lookupPrefixOf` reads one key of the table.
+ * Plans and runs a pull query. `isLookup` reports that it reads one key and that its plan is now
+ * cached, so `lookUp` can serve the statements that differ only in that key (lookup-cache.ts).
  */
 export async function pullTable(
   executor: Executor,

@@ -15,12 +15,15 @@ const maxLookups = 1000
 const retryTimeoutMs = 30_000
 const retryMs = 50
 
-/** Finds the threads that have the stores of tables. */
+/** Finds the thread that has a table's store: that of the query which maintains the table. */
 export class Tables {
   readonly #clock: Clock
   readonly #log: CommandLog
   readonly #persistent: PersistentQueries
-  /** The tables of plain lookups by their prefix, so that the main thread need not parse them. */
+  /**
+   * The table of each known `SELECT ... WHERE key = literal`, by the text before the literal. The
+   * main thread can route such a statement without parsing it. See lookup-cache.ts.
+   */
   readonly #lookups = new Map<string, Source>()
   #catalog: Catalog | undefined
 

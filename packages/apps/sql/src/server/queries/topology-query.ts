@@ -15,7 +15,10 @@ import type { Call } from '../threads/channel.ts'
 import type { CallerHeaders, Executor } from '../threads/executor.ts'
 import { type Chunk, finalMessage, type ResultRow, type SelectJob, statementOf } from './result.ts'
 
-/** The application pauses at the first size, but finishes the records that it has begun. */
+/**
+ * The application pauses when this many rows wait for the client. It still finishes the records
+ * that it has begun, so the queue can grow further, and the query fails at `maxRows`.
+ */
 const pauseRows = 1000
 const maxRows = 500_000
 
@@ -66,7 +69,8 @@ export async function queryTopology(
     'naru.query.late.rows.topic': '',
   })
   if (properties['ksql.streams.auto.offset.reset'] === 'latest') {
-    // Lookups and aggregates need all rows of a table.
+    // Joins and aggregates need all rows of a table, so a table starts at its end only if the query
+    // just filters and projects it.
     const isCopy = isRowQuery(statement.query, environment.functions)
     const skipped = query.sources.filter(({ kind }) => isCopy || kind === 'STREAM')
     const topics = skipped.map(({ topic }) => topic)

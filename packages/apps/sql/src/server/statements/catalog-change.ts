@@ -1,4 +1,8 @@
-/** Statements that change the catalog: validate, create what they need, log, and then delete. */
+/**
+ * Executes a statement that changes the catalog: plans and authorizes it, creates its topic and
+ * schemas, appends its command to the command topic, and only then deletes what it drops. If
+ * another server appends first, the attempt is *lost*, and the statement is planned again.
+ */
 import { NaruError } from '@naru/client'
 import { fence } from '@naru/streams/internal'
 import type { Catalog, PersistentQuery } from '../../catalog/catalog.ts'
@@ -26,7 +30,8 @@ export async function changeCatalog(
   session: Session,
 ): Promise<Entity> {
   const id = commandIdOf(statement)
-  // The winner of a race may adopt a topic of the loser, so the loser cleans up only at the end.
+  // What a lost attempt has created is rolled back only at the end, because the winning statement
+  // may use the same topic.
   await using lostAttempts = new AsyncDisposableStack()
   const { plan, version, startWarnings } = await backend.log.update(async (catalog) => {
     await authorizeSources(session.caller, statement, catalog)
@@ -46,7 +51,7 @@ export async function changeCatalog(
   })
   const { command, message, queryId = null, warnings = [] } = plan
   if (command === undefined) return warning(message)
-  // A query that still runs would create its sink topic again.
+  // Waits for terminated queries to stop, or one could create its deleted sink topic again.
   await Promise.all((command.queries ?? []).map(([query]) => backend.persistent.removed(query)))
   await fenceWidened(backend, plan)
   await deleteData(backend, plan, session)
@@ -60,8 +65,9 @@ export async function changeCatalog(
 }
 
 /**
- * A slow server would go on skipping the values that its narrow columns cannot hold. Once it is
- * fenced, it commits nothing until it has applied the command (`PauseGate`).
+ * Fences the queries whose columns got wider types. A server that has not yet seen the command
+ * would go on skipping the values that the old types cannot hold. Once it is fenced, it commits
+ * nothing until it has applied the command (`PauseGate`).
  */
 async function fenceWidened({ context, log }: Backend, { widenedQueries = [] }: StatementPlan) {
   const applicationIds = widenedQueries.flatMap((id) => log.applications.get(id) ?? [])
@@ -87,7 +93,7 @@ async function commitStart(
       isPaused: catalog.queries.get(start.queryId)?.isPaused === true,
     })
   }
-  // The query would start at the end, and so process the rows before that time.
+  // A future time resolves to the end offsets, so the query would also read rows before that time.
   if (start.timestamp > context.clock.now()) {
     const time = new Date(start.timestamp).toISOString()
     throw new SqlError('INVALID_PROPERTY', `START_FROM must not be in the future, got ${time}`)
@@ -95,7 +101,10 @@ async function commitStart(
   return startAt(context, applicationId, start.topics, { timestamp: BigInt(start.timestamp) })
 }
 
-/** Returns false if another server was first. Unless the command is logged, nothing remains. */
+/**
+ * Returns false if another server was first. What this creates is rolled back with `lostAttempts`,
+ * unless the command has been written or may have been.
+ */
 async function commit(
   backend: Backend,
   catalog: Catalog,

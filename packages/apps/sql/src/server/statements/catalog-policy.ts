@@ -6,7 +6,10 @@ import type { SqlContext } from '../config.ts'
 
 /** Leaves room for the rest of the record below the brokers' default `message.max.bytes`. */
 const maxCommandBytes = 1_000_000
-/** The command topic keeps every command, so a user may rewrite its objects only this often. */
+/**
+ * The command topic keeps every command forever. The bytes that a user may append per hour are
+ * therefore limited to this multiple of `ksql.catalog.user.max.bytes`.
+ */
 const rewritesPerHour = 10
 const hourMs = 3_600_000
 const titles = {
@@ -60,7 +63,7 @@ export class CatalogPolicy {
   ): void {
     const limit = this.#context.config[key]
     const growth = changes.reduce((sum, change) => sum + growthOf(change), 0)
-    // RESUME turns one `true` into `false` for each query.
+    // One byte per object is free, so that RESUME can change `isPaused` from `true` to `false`.
     if (growth <= changes.length || usedBytes + growth <= limit) return
     const message = `${subject} must have <= ${limit} bytes (${key}), got ${usedBytes + growth}`
     throw new SqlError('LIMIT_EXCEEDED', message, { hint: 'Drop what is no longer needed.' })
@@ -87,7 +90,7 @@ export class CatalogPolicy {
   }
 }
 
-/** Every caller is one if the server does not authenticate. */
+/** Every caller is an administrator if the server does not authenticate. */
 async function isAdministrator(caller: Caller): Promise<boolean> {
   try {
     await caller.requireCluster('ALTER')

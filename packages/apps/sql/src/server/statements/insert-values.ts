@@ -7,7 +7,7 @@ import type { Session } from '../session.ts'
 import { requireTopic } from '../source-topic.ts'
 import { runStatementJob } from './planning.ts'
 
-/** A client closes its producers. */
+/** One producer for each caller's client. Closing the client also closes the producer. */
 const producers = new WeakMap<object, Producer>()
 
 export async function insertValues(

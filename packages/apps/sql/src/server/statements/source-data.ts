@@ -8,7 +8,10 @@ import type { Backend } from '../backend.ts'
 import type { Session } from '../session.ts'
 import { environmentOf } from './planning.ts'
 
-/** The registry follows an alias to a subject of another topic, which the plan does not name. */
+/**
+ * A subject can be an alias of another topic's subject, which the registry then changes instead.
+ * The caller needs the permission on that topic too.
+ */
 export async function authorizeAliases(
   { registry }: Backend,
   { registerSchemas = [], deleteSubjects = [] }: StatementPlan,
@@ -75,7 +78,8 @@ export async function deleteData(
 ): Promise<void> {
   const { admin } = backend.context.client
   const { caller } = session
-  // As the caller, who may have set an alias since the statement was authorized.
+  // Calls the registry as the caller. With the server's credentials, a caller could set an alias
+  // after `authorizeAliases`, and so delete the subject of another topic.
   const { registry } = environmentOf(backend, session)
   if (deleteTopic !== undefined && (await admin.findTopic(deleteTopic)))
     await caller.client.admin.deleteTopic(deleteTopic)

@@ -26,7 +26,10 @@ function subjectOf(text: string): Statement {
   return { ...parsed.statement, at: parsed.at, text: parsed.text.replace(/^EXPLAIN\s*/i, '') }
 }
 
-/** Emits each topic before it describes it. The call is canceled if the caller may not. */
+/**
+ * Plans a statement. Before it looks at a topic, it emits the name to the main thread, which
+ * cancels the call unless the caller may describe that topic.
+ */
 export function planQuery(
   executor: Executor,
   job: StatementJob,
@@ -79,7 +82,7 @@ export async function evaluateValues(
 ) {
   const statement = parseStatement(text) as StatementOf<'insertValues'>
   const records = await insertedRecords(statement, catalog, runtime('', properties))
-  // Cloning a view would copy all of the memory behind it.
+  // A Buffer can be a slice of a larger one, all of which would be cloned to the main thread.
   const copy = (bytes: Buffer | null) => bytes && new Uint8Array(bytes)
   return records.map((record) => ({ ...record, key: copy(record.key), value: copy(record.value) }))
 }

@@ -5,7 +5,10 @@ import type { Source } from '../../catalog/source.ts'
 import { sourceSerdes } from '../../formats/row-serde.ts'
 import { timestampReader } from '../../topology/source-rows.ts'
 
-/** A key of another partitioner is in the partition of murmur2 at most every second time. */
+/**
+ * A few partitions suffice: a key of another partitioner is in the partition that murmur2 would
+ * choose with a probability of at most one half.
+ */
 const maxPartitions = 16
 const limits = { maxRecords: 500, timeoutMs: 1000 }
 const fetchLimits = { fetchMaxBytes: 1 << 20, fetchMaxWaitMs: 50 }

@@ -31,7 +31,7 @@ export class Activity {
   }
 
   get turn(): Turn {
-    // In this order, the job is never that of an earlier turn.
+    // Reads the number first, so that it is never paired with the job of an earlier turn.
     const number = Atomics.load(this.#shared, slots.turn)
     return { job: Atomics.load(this.#shared, slots.job), number }
   }

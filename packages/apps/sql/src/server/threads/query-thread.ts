@@ -1,3 +1,10 @@
+/**
+ * The main thread's handle on a worker thread. SQL can be arbitrarily expensive, so it runs on such
+ * threads, as *jobs* (jobs.ts). A watchdog interrupts a job that exceeds its CPU or memory limit. A
+ * persistent query that only delays its neighbors is *evicted*: restarted on the thread for slow
+ * queries. If a thread is terminated, its other jobs fail with `ThreadLostError` and may be
+ * retried.
+ */
 import { once } from 'node:events'
 import { isDeepStrictEqual } from 'node:util'
 import { Worker } from 'node:worker_threads'
@@ -143,7 +150,7 @@ export class QueryThread {
       if (job.verdict === undefined) return value as ResultOf<Name>
       throw new Error('The job has ended early')
     } catch (error) {
-      // The catalog may have been lost with the request.
+      // The request was not delivered, so the next one must send the catalog again.
       if (error instanceof CloneError) this.#catalog = undefined
       throw job.verdict === undefined ? error : errorOf(job.verdict, error as RemoteError)
     } finally {
@@ -165,7 +172,10 @@ export class QueryThread {
     await this.closed
   }
 
-  /** Lookups in the tables of a thread count as part of those tables. */
+  /**
+   * Whether the job is a *tenant*, which gets a memory allowance of its own. Lookups on the thread
+   * of a persistent query use the allowance of that query.
+   */
   #isTenant(job: Job): boolean {
     if (['close', 'measureMemory', 'renewSecrets'].includes(job.name)) return false
     return isApplication(job) || !this.#jobs.values().some(({ name }) => name === 'runPersistent')
@@ -190,7 +200,8 @@ export class QueryThread {
   async #awaitEnd(): Promise<void> {
     const { signal } = this.#ending
     await once(signal, 'abort')
-    // A native call cannot be interrupted, but no JavaScript runs after it.
+    // Termination waits for a native call to return. Giving up on the wait is safe, because no
+    // JavaScript runs after that call.
     const timeout = sleep(this.#options.context.clock, closeTimeoutMs)
     await Promise.race([this.#worker.terminate(), timeout])
     this.#channel.close(signal.reason)
@@ -217,8 +228,9 @@ export class QueryThread {
   }
 
   /**
-   * Finds memory that is retained over many turns. A heap does not tell whose it is, so a query is
-   * stopped only if it has had the thread to itself. Otherwise the thread's queries are separated.
+   * Ends a thread whose memory has grown gradually, which the watchdog does not see. A heap does
+   * not show which query owns the memory, so a query is blamed only if it has had the thread to
+   * itself. Otherwise the busiest query is evicted, if it can be, to separate the suspects.
    */
   async #checkMemory(): Promise<void> {
     const tenants = () => [...this.#jobs].filter(([, job]) => this.#isTenant(job))

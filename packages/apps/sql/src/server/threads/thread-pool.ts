@@ -7,14 +7,16 @@ import { QueryThread, type ThreadOptions } from './query-thread.ts'
 import { writeLine } from './thread-logger.ts'
 
 /**
- * The threads of one group never run the jobs of another. `transient` has what clients wait for,
- * except plain reads of tables, which run with their tables. `slow` has evicted persistent queries.
+ * Each group has its own threads, so that its jobs cannot delay those of another.
+ * - `persistent`: persistent queries, and cheap reads of their tables.
+ * - `transient`: all other work that a client waits for, such as push queries and planning.
+ * - `slow`: persistent queries that were moved away because they blocked their thread.
  */
 export type ThreadGroup = 'persistent' | 'transient' | 'slow'
 
 /** `ksql.query.threads` if it is 0. Each thread has its own heap and its own copy of the code. */
 export const defaultThreads = Math.min(Math.max(2, availableParallelism()), 4)
-/** A job whose threads end for no known reason may be that reason. */
+/** If threads keep ending for no known reason, the retried job may itself be the cause. */
 const maxAttempts = 3
 
 /** Starts threads as they are needed, up to a bound for each group. */

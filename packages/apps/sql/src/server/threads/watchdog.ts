@@ -1,6 +1,8 @@
 /**
- * Watches one thread for a job that does not yield, or that takes too much memory. Only CPU time
- * counts, and only that of a single turn, so neither a busy machine nor a long backfill trips it.
+ * Watches one thread for a job that does not yield, or that takes too much memory. The limits apply
+ * to one *turn*, an unbroken run of JavaScript (activity.ts), and only CPU time counts. Neither a
+ * busy machine nor a long backfill therefore trips them. A job that stays within the limits but
+ * often blocks its thread is *evicted* to another thread.
  */
 import { type Clock, formatBytes, sleep } from '@naru/base'
 import type { Turn } from './activity.ts'
@@ -29,11 +31,11 @@ export interface Supervised {
 }
 
 const sampleIntervalMs = 50
-/** Above the pauses of garbage collection, and the loading of a library. */
+/** The stall time that leads to eviction. Garbage collection or loading a library takes less. */
 const evictionMs = 500
 /** The share of the time for which a job may hold up its thread in the long run. */
 const toleratedStallShare = 0.1
-/** The CPU time that an interrupted job has for reaching a checkpoint. */
+/** The CPU time that an interrupted job has to reach `checkpoint()` (functions/limits.ts). */
 const graceMs = 500
 
 interface LongTurn extends Turn {

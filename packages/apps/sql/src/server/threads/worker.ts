@@ -38,7 +38,7 @@ interface Request {
 }
 
 function serve(port: MessagePort, setup: Setup): void {
-  // For the next thread, if the main thread runs without the cache.
+  // Saves the compiled code for the next thread, in case the main thread runs without the cache.
   flushCompileCache()
   const activity = new Activity(setup.activity)
   activity.publish(ownSystemThreadId())
