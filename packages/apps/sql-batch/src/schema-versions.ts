@@ -1,4 +1,9 @@
-/** Lines up the versions of a topic's schema, so that `UNION ALL BY NAME` alters no value. */
+/**
+ * The records of each schema version are loaded separately, and combined with DuckDB's `UNION ALL
+ * BY NAME`. That alone would yield NULL for renamed fields and defaults, and round numbers where
+ * another version has a float. These expressions *align* each version first, or fail if a value
+ * would change.
+ */
 import type { DataSchema, Field, StructSchema } from '@naru/data'
 import { timeUnitOf, traceField } from '@naru/data/internal'
 import { columnType, quoteName, quoteText, toJson } from './column-types.ts'
@@ -8,7 +13,7 @@ const isStruct = (schema: DataSchema) => schema.type === 'struct'
 const isFloat = ({ type }: DataSchema) => type === 'float32' || type === 'float64'
 const isExact = ({ type }: DataSchema) => type === 'decimal' || type.startsWith('int')
 
-/** A value of one version in SQL. */
+/** A value or nested field of one schema version, and the SQL expression that reads it. */
 export interface Position {
   readonly sql: string
   readonly schema: DataSchema

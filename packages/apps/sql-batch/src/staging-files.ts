@@ -31,7 +31,11 @@ interface StagingFile {
   pending: string
 }
 
-/** The records of one topic as JSON lines, in one file for each type of value. */
+/**
+ * Temporary files of JSON lines, from which DuckDB loads the records of one topic. There is one
+ * file for each *shape* of value: a registered schema, or a kind of data without one. A line has
+ * the key (`k`), timestamp (`t`), partition (`p`), offset (`o`) and value (`v`).
+ */
 export class StagingFiles {
   readonly #directory: string
   /** By the text of their shape. */
@@ -76,7 +80,8 @@ export class StagingFiles {
   rowsQuery(schema: DataSchema, isTable: boolean): string {
     const file = this.#byShape.get(schema)
     const records = file ? typedRecords(this.#reader(file), schema) : noRecords(columnType(schema))
-    // A key that has moved to another partition has the row with the later timestamp.
+    // A key's latest row has the highest offset within a partition. If the key is in several
+    // partitions, the latest timestamp decides between them.
     const latest = `(FROM (FROM ${records} ${firstOfEach('k, p', 'o DESC')}) ${firstOfEach('k', 't DESC, p DESC')})`
     return `SELECT v.*, ${positionColumns} FROM ${isTable ? latest : records} WHERE v IS NOT NULL`
   }
@@ -128,7 +133,7 @@ type Reader = (typing: string) => string
 const columnsOption = (type: string) =>
   `columns = {k: 'VARCHAR', t: 'BIGINT', p: 'INTEGER', o: 'BIGINT', v: ${quoteText(type)}}`
 
-/** Unlike a cast, the JSON reader does not interpret the escapes of a BLOB. */
+/** Reads BLOBs as text and casts them, because the JSON reader does not interpret their escapes. */
 function typedRecords(read: Reader, schema: DataSchema): string {
   const text = read(columnsOption(columnType(schema, 'VARCHAR')))
   return `(SELECT * REPLACE (v::${columnType(schema)} AS v) FROM ${text})`

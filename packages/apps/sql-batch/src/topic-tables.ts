@@ -43,7 +43,10 @@ export class TopicTables {
     this.#decoder = new RecordDecoder(source.registry)
   }
 
-  /** Only DuckDB's binder knows which names are tables, so each failure reveals one. */
+  /**
+   * Loads the topics that a statement reads. Only DuckDB knows which names are tables, so this
+   * prepares the statement, loads the table that the error reports as missing, and repeats.
+   */
   async loadFor(sql: string, signal: AbortSignal): Promise<void> {
     const { client, catalog } = this.#source
     let missing = await this.#bind(sql)
@@ -52,7 +55,7 @@ export class TopicTables {
     const relations: readonly Relation[] = [...((await catalog?.(signal)) ?? []), ...topics]
     const text = sql.toLowerCase()
     const mentioned = new Set(relations.filter(({ name }) => text.includes(name.toLowerCase())))
-    // All at once, so that the topics of a join are read as of the same moment.
+    // Fixes all end offsets first, so that the topics of a join are read as of the same moment.
     const snapshots = new Map<string, Promise<TopicSnapshot>>()
     for (const { topic } of mentioned)
       if (!snapshots.has(topic)) snapshots.set(topic, takeSnapshot(client, topic))
