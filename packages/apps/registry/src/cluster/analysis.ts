@@ -1,3 +1,9 @@
+/**
+ * Keeps an expensive schema from blocking the registry. A *query* is a synchronous function of the
+ * registry's state, which calls `analyze` for each *task*, such as parsing a schema
+ * (core/schema-tasks.ts). A task first runs inline with a short timeout. If it exceeds that, it
+ * runs in the *sandbox*, a separate process with resource limits.
+ */
 import { hash } from 'node:crypto'
 import { serialize } from 'node:v8'
 import type { Clock } from '@naru/base'
@@ -74,7 +80,7 @@ export async function withAnalysis<T>(
   }
 }
 
-/** JSON would repeat a shared reference once for each path to it. */
+/** Uses V8's serializer, because JSON would repeat a referenced schema for each path to it. */
 function keyOf(task: keyof Tasks, input: Input): string {
   return `${task}:${hash('sha256', serialize(input))}`
 }

@@ -22,7 +22,8 @@ export async function forward(
   { method, url, rawBody: body, caller }: RawRequest,
   { send, ...limits }: { send: Fetch; timeoutMs: number; signal: AbortSignal },
 ): Promise<unknown> {
-  // On a pooled connection, a leader that was already down would look like an unknown outcome.
+  // Uses a new connection each time. If the leader is down, it is refused, which proves that
+  // nothing was written. A pooled connection would just break, and leave the outcome unknown.
   const headers = { ...caller.headers, connection: 'close', [forwardedHeader]: 'true' }
   // A request target may be an absolute URL (RFC 9112 §3.2.2), whose host must not be used.
   const path = url.replace(/^https?:\/\/[^/]*/i, '')

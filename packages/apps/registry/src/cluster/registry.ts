@@ -26,7 +26,11 @@ type Context = Pick<RegistryContext, 'anonymousFetch' | 'clock' | 'config'>
 const retryBackoffMs = 50
 const requestOverheadBytes = 16_384
 
-/** Runs queries on this instance and commands on the leader. */
+/**
+ * Runs reads (*queries*) on this instance and writes (*commands*) on the elected leader. Every
+ * instance replays the schemas topic into memory, so its state may lag behind the leader's. To
+ * *catch up* is to read that topic to its current end.
+ */
 export class Registry {
   readonly #context: Context
   readonly #dependencies: Dependencies
@@ -41,7 +45,10 @@ export class Registry {
     this.#waitingBytes = new CallerLimit(context.config, 'max.buffered.bytes', 'waiting bytes')
   }
 
-  /** Reads from memory. A rejection may be due to lag, so it is confirmed after catching up. */
+  /**
+   * Reads from memory. An error such as "not found" may only mean that this instance lags, so the
+   * query is then repeated after catching up.
+   */
   read<T>(request: RawRequest, query: Query<T>): T | Promise<T> {
     try {
       return query(this.#dependencies.state, deferAll)
@@ -136,7 +143,9 @@ export class Registry {
         'The request was forwarded to a follower; check host.name of each instance',
       )
     }
-    // Joining the group takes only READ on it, which must not attract other users' credentials.
+    // Any user with READ on the election's group can become leader. Credentials are therefore
+    // forwarded only to a leader that has proved its WRITE permission, by writing its URL to the
+    // topic.
     if ('authorization' in request.caller.headers && !codec.leaderUrls.has(leader.url)) {
       await topic.catchUp(deadline)
       if (!codec.leaderUrls.has(leader.url))

@@ -34,7 +34,11 @@ const maxSearchBytes = 1 << 20
 /** Each stored version is parsed for comparison at most once. */
 const storedForms = new WeakMap<SchemaVersion, Forms>()
 
-/** The text and references that a client submitted for a subject. Valid until the state changes. */
+/**
+ * A schema that a client has submitted for a subject. The methods find it among the subject's
+ * versions, validate it and check its compatibility, and parse it only if they must. Its metadata
+ * and rules (the *contract*) are passed separately. An instance is valid until the state changes.
+ */
 export class Candidate {
   readonly #state: RegistryState
   readonly #subject: string

@@ -1,15 +1,23 @@
 import { fingerprintOf, type RetiredId, type SchemaContent, type SchemaVersion } from './model.ts'
 import { setOrDelete, VersionIndex } from './version-index.ts'
 
-/** The schema ids of one context. Lookups include soft-deleted versions. */
+/**
+ * The schema ids of one context, a namespace of subjects (contexts.ts). Lookups include
+ * soft-deleted versions. Records carry only the id of their schema, so an id must never change its
+ * meaning. After a permanent deletion it is *retired*: only a hash of the schema (its fingerprint)
+ * remains, so that no other schema can be imported with that id.
+ */
 export class ContextIds {
   readonly #byId = new VersionIndex<number>()
   readonly #byFingerprint = new VersionIndex<string>()
   readonly #retired = new Map<number, RetiredId>()
-  /** Other registries have assigned ids twice. Such an id keeps the schema that it had first. */
+  /**
+   * The version that defines each id. A topic that another registry wrote may have one id for two
+   * schemas, of which the first one counts.
+   */
   readonly #owners = new Map<number, SchemaVersion>()
   #maxId = 0
-  /** The history of the cluster in which an id was last assigned. */
+  /** The cluster's history when an id was last assigned. See `RegistryState.nextId`. */
   history = 0
 
   /** The highest id that was ever assigned. */

@@ -1,4 +1,7 @@
-/** The metadata and rules of a schema. The registry stores and merges them; clients run them. */
+/**
+ * A schema's *contract* is its metadata and its rules, such as a validation or the encryption of a
+ * field. The registry only stores and merges contracts. Clients run the rules.
+ */
 
 export interface Metadata {
   /** Tags by field path. */
@@ -85,7 +88,8 @@ export function contractKey({ metadata, ruleSet }: Contract): string {
 
 /**
  * The contract of a new version. A part that the request omits comes from the `previous` version,
- * and an empty one clears it. The config's defaults go below the result, and its overrides above.
+ * and an empty one clears it. That result takes precedence over the config's defaults, and the
+ * config's overrides take precedence over both.
  */
 export function inheritContract(
   config: ContractConfig,

@@ -1,4 +1,8 @@
-/** Finds the version of a subject that a submitted schema and contract stand for. */
+/**
+ * Finds the version of a subject that matches a submitted schema and its *contract*: its metadata
+ * and rules. Registration completes a contract from the config and the previous version
+ * (contract.ts), so the stored one may differ from what the client sends.
+ */
 import type { Candidate, SchemaRequest } from './candidate.ts'
 import {
   type Contract,
@@ -50,14 +54,16 @@ export function findRegistered(
     )
   }
   if (effectiveMode(state, subject) === 'IMPORT') return find(request, request)
-  // An old version must not let a producer evade the rules that the config imposes.
+  // If the config adds metadata or rules, only the completed contract may match. A producer could
+  // otherwise get the id of an old version, and evade the rules.
   const isComplete =
     request.schema !== undefined && !hasContractConfig(effectiveConfig(state, subject))
   const inherited = inheritedContract(state, request)
   const found = (isComplete ? find(request, request) : undefined) ?? find(inherited, request)
   const declared = declaredVersion(request)
   if (found || declared === undefined || declared === `${nextVersion(state, subject)}`) return found
-  // Registration corrects a wrong confluent:version, so a repeated request finds another number.
+  // Registration corrects a wrong `confluent:version`. Ignore that property here, or each retry of
+  // such a request would add a version.
   return find(inherited, {}, request.version ?? latestVersion)
 }
 

@@ -1,3 +1,7 @@
+/**
+ * The data that the registry stores. A *context* is a namespace of subjects with its own schema ids
+ * (contexts.ts). A *contract* is the metadata and rules of a schema (contract.ts).
+ */
 import { hash } from 'node:crypto'
 import type { CompatibilityLevel, CompatibilityPolicy, SchemaType } from '@naru/schemas'
 import { type Contract, type ContractConfig, contractKey } from './contract.ts'
@@ -47,7 +51,7 @@ export interface SchemaVersion extends SubjectVersion, SchemaContent {
   readonly md5?: string | undefined
 }
 
-/** What remains of a permanently deleted schema. */
+/** What remains of a permanently deleted schema, so that its id is never given to another. */
 export interface RetiredId {
   readonly id: number
   readonly fingerprint: string
@@ -62,7 +66,7 @@ export type Change =
   | { readonly type: 'MODE'; readonly subject: Scope; readonly value: Mode | null }
   | { readonly type: 'CONTEXT'; readonly context: string; readonly value: true | null }
   | ({ readonly type: 'RETIRED_ID'; readonly context: string } & RetiredId)
-  /** The history of the cluster in which a context has last assigned an id. */
+  /** Lets a context detect that the cluster has been restored. See `RegistryState.nextId`. */
   | { readonly type: 'HISTORY'; readonly context: string; readonly value: number }
 
 /**
@@ -79,7 +83,7 @@ export interface Decision<T> {
   readonly result: T
 }
 
-/** Retired ids store this, so it must not change for existing content. */
+/** A hash of the content. `RetiredId` stores it, so it must not change for existing content. */
 export function fingerprintOf(content: SchemaContent): string {
   const { schemaType, references, schema, metadata, ruleSet } = content
   const contract = metadata || ruleSet ? [contractKey(content)] : []

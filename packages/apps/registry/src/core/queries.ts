@@ -112,7 +112,7 @@ export function resolveAlias(state: RegistryState, text: string): string {
   return alias ? resolveSubject(alias, text) : text
 }
 
-/** The reading of `subject` that has a version with this id. */
+/** The first of the subjects that `subject` may mean (`readingsOf`) that has this id. */
 export function subjectWithId(
   state: RegistryState,
   id: number,

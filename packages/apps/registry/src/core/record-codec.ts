@@ -7,7 +7,7 @@ import type { RegistryState } from './state.ts'
 
 /** Other registries ignore NOOP records, which makes them a safe place for Naru's own state. */
 const retiredIdPrefix = '__naru_retired_id_'
-/** The stored names call a history a generation. */
+/** The record of a `HISTORY` change (model.ts), which the stored format calls a generation. */
 const historyName = '__naru_generation'
 const leaderPrefix = '__naru_leader_'
 const tenant = 'default'
@@ -34,7 +34,7 @@ const parseRetiredId = compileParser(
 
 export const noopRecord: StoreRecord = { key: scopedKey('NOOP', null), value: null }
 
-/** Proves that the instance at `url` may write the topic. */
+/** Proves that the instance at `url` may write the topic, so followers may send it credentials. */
 export function leaderRecord(url: string): StoreRecord {
   return { key: scopedKey('NOOP', leaderPrefix + url), value: '{}' }
 }
@@ -43,8 +43,8 @@ export class RecordCodec {
   /** The URLs of all replayed leader records. */
   readonly leaderUrls = new Set<string>()
   /**
-   * Other spellings of a key that are in the topic. Compaction compares bytes, so each needs its
-   * own tombstone, or its value would return once our tombstone expires.
+   * For each key, the equivalent JSON texts that other registries have written. Compaction compares
+   * bytes, so each needs its own tombstone, or its value would return once our tombstone expires.
    */
   readonly #spellings = new Map<string, Set<string>>()
 
@@ -55,7 +55,7 @@ export class RecordCodec {
     const { keytype, subject } = parseKey(key)
     if (keytype === 'NOOP' && value !== null && subject?.startsWith(leaderPrefix))
       this.leaderUrls.add(subject.slice(leaderPrefix.length))
-    // Even a schema that is skipped has used its id.
+    // Reserves the id before decoding, so that it is not reused even if the record is unreadable.
     if (keytype === 'SCHEMA' && value !== null) state.reserveId(subject ?? null, parseId(value).id)
     const change = decodeChange(key, value)
     if (change === undefined) return

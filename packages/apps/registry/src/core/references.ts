@@ -101,7 +101,10 @@ export function referenceKey(references: readonly Reference[], parent: string): 
   )
 }
 
-/** Clients would resolve such a reference through the alias, and the registry would not. */
+/**
+ * Rejects a reference to a subject that is an alias of another. Clients would follow the alias and
+ * the registry would not, so they would use different schemas.
+ */
 export function rejectAliases(
   state: RegistryState,
   references: readonly Reference[],

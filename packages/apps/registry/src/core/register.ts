@@ -44,7 +44,8 @@ export function register(
   if (context !== defaultContext && !state.declaredContexts.has(context)) {
     changes.unshift({ type: 'CONTEXT', context, value: true })
   }
-  // The history goes last, so that a backup cannot have it without the id that skips.
+  // The first id after a restore skips those that may have been lost (see `nextId`), and HISTORY
+  // records that this is done. It goes last: a backup with only HISTORY would never skip them.
   if (id === state.nextId(subject) && state.idsOf(subject).history !== state.history) {
     changes.push({ type: 'HISTORY', context, value: state.history })
   }
@@ -117,6 +118,7 @@ function importedVersion(
 }
 
 /**
+ * Rejects a schema whose GUID, an MD5 of its content (guid.ts), already stands for another.
  * Collisions are easy to construct, and would have records decoded with the wrong schema. A GUID
  * covers only the names of references, which may stand for other texts in another context.
  */

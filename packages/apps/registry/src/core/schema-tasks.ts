@@ -1,4 +1,7 @@
-/** All work whose cost a schema controls. It takes and returns plain data, to run anywhere. */
+/**
+ * All work that a hostile schema can make expensive, such as parsing. Each *task* takes and returns
+ * plain data, so that it can run in a separate process (cluster/analysis.ts).
+ */
 import { hash } from 'node:crypto'
 import {
   type CompatibilityConfig,
@@ -15,7 +18,10 @@ export const moduleUrl = import.meta.url
 
 export type Tasks = typeof tasks
 
-/** Runs a task. Callers must let its exceptions pass, and be safe to repeat. */
+/**
+ * Runs a task. A slow task throws, and its caller is run again once the result is ready. Callers
+ * must therefore let exceptions pass, and be safe to repeat.
+ */
 export type Analyze = <Name extends keyof Tasks>(
   name: Name,
   input: Parameters<Tasks[Name]>[0],

@@ -39,7 +39,7 @@ export function checkCapacity({ bytes, options: { maxBytes } }: RegistryState): 
 
 export function updateConfig(state: RegistryState, subject: Scope, update: ConfigUpdate): Change[] {
   checkWritable(state, subject)
-  // Clients would resolve such a reference through the alias, and the registry would not.
+  // A referenced subject must not become an alias. See `rejectAliases` in references.ts.
   if (
     update.alias &&
     state.versionsIn(subject).some((entry) => state.referrers(entry).length > 0)

@@ -27,7 +27,10 @@ export type ReadonlyIds = Readonly<Omit<ContextIds, 'reserve' | 'retire' | 'repl
 const entryBytes = 1024
 const noIds: ReadonlyIds = new ContextIds()
 
-/** The contents of the topic, indexed. Lookups include soft-deleted versions. */
+/**
+ * The contents of the schemas topic, indexed. Lookups include soft-deleted versions. See model.ts
+ * for the terms.
+ */
 export class RegistryState {
   readonly options: StateOptions
   readonly #versions = new Map<string, SchemaVersion>()
@@ -113,10 +116,13 @@ export class RegistryState {
   }
 
   /**
-   * The id for a new schema in the context that has this scope. A restore may have lost the last
-   * schemas, while records and clients still have their ids. The first id of a history skips
-   * those, or the records would be read with another schema. It skips one id per leader epoch,
-   * which rises with the time, so a second restore from one backup skips the ids of the first.
+   * The id for a new schema in the context that has this scope.
+   *
+   * A restore may have lost the newest schemas, while records and clients still have their ids.
+   * Reusing such an id would decode those records with the wrong schema, so the first id after a
+   * restore (in a new history) leaves a gap. The gap is the distance between the leader epochs of
+   * the two histories. A later restore starts at a higher epoch, so a second restore from the same
+   * backup also skips the ids that were assigned after the first.
    */
   nextId(scope: Scope): number {
     const { maxId, history } = this.idsOf(scope)

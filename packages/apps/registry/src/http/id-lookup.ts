@@ -14,7 +14,7 @@ type Request<Params> = RawRequest &
 
 interface Found {
   readonly entry: SchemaVersion
-  /** The reading of the `subject` parameter that selected the context. */
+  /** The `subject` parameter, qualified with the context in which the id was found. */
   readonly subject: string
   readonly uses: readonly SchemaVersion[]
 }
@@ -31,7 +31,8 @@ export async function findById(
     const match = isOpen ? subjectWithId(state, id, named) : named
     const subject = match ?? named
     const entry = requireId(state, id, subject)
-    // The subject may have just been given this id in another context.
+    // Each context has its own ids. If this instance lags, the subject may have just got this id in
+    // another context, and the default context's schema would be the wrong one.
     const isDoubtful = match === undefined && state.contextsWithIds().length > 0
     return { entry, subject, uses: state.idsOf(subject).uses(id), isDoubtful }
   }
@@ -42,7 +43,10 @@ export async function findById(
   return { entry, subject, uses: await readableUses(request.caller, id, uses) }
 }
 
-/** At least one use: those in the context of the path first, and then those in the default one. */
+/**
+ * The readable versions that have the GUID, of which there is at least one. Versions in the
+ * request's context come first, and then those in the default context.
+ */
 export async function findByGuid(
   registry: Registry,
   request: Request<{ readonly guid: string }>,

@@ -1,4 +1,7 @@
-/** Maps the subject that a request names to the one that it means. */
+/**
+ * Maps the subject that a request names to the one that it means. The name may be an alias of
+ * another subject, or may lack its *context*, a namespace that is written `:.context:name`.
+ */
 import { type HttpApp, HttpError } from '@naru/service-kit'
 import type { Query } from '../cluster/analysis.ts'
 import type { RawRequest } from '../cluster/forward.ts'
@@ -9,7 +12,7 @@ import { parseContext, parseSubject } from './requests.ts'
 
 type Parameters = Record<string, unknown>
 
-/** Bounds the parsing of one lookup. */
+/** The most contexts that one lookup tries, since it may parse the schema for each. */
 const maxFallbacks = 32
 
 /**
@@ -50,8 +53,8 @@ export function addAliases(app: HttpApp, registry: Registry): void {
 }
 
 /**
- * Runs a query on the subject of the path and, if the default context does not know that subject,
- * on its other readings.
+ * Runs a query on the subject of the path. Confluent's clients omit the context, so if the default
+ * context does not know that subject, the same name is tried in the other contexts.
  */
 export async function inAnyContext<T>(
   registry: Registry,
@@ -85,7 +88,7 @@ export async function inAnyContext<T>(
   }
 }
 
-/** A schema is invalid in a context that lacks its references. */
+/** Includes "invalid schema" (42201), which a context reports if it lacks the references. */
 function isMiss(error: unknown): boolean {
   return error instanceof HttpError && (error.statusCode === 404 || error.errorCode === 42201)
 }
