@@ -27,7 +27,11 @@ export function forCaller(
   return { ...context, caller, client: caller.client }
 }
 
-/** Each stage of a record has its own reserve in the pool, so that no stage starves the next. */
+/**
+ * The kind of memory that a record is charged to at each stage of a produce or a fetch. Each kind
+ * has its own reserve in the pool, so an early stage cannot take the memory that the next one
+ * needs.
+ */
 export const stages = {
   receiving: 'large-request',
   writing: 'request',

@@ -98,7 +98,8 @@ export class ConsumerInstance {
   /** By default, commits all records that were returned. */
   async commit(offsets: readonly OffsetToCommit[] = this.#reader.positions): Promise<void> {
     if (offsets.length === 0) return
-    // The coordinator would let a member overwrite the progress of a partition's new owner.
+    // The coordinator does not check that a member owns the partitions that it commits, so a former
+    // owner could overwrite the progress of the new one.
     if (this.#subscription !== undefined) this.#requireAssigned(offsets)
     await this.#offsets.commit(offsets, this.#subscription?.groupMetadata)
   }

@@ -43,8 +43,9 @@ export const fetchMaxBytes = 1 << 20
 export const memoryBackoffMs = 250
 
 /**
- * Reads records as JSON. Its positions pass only the records that `read` has returned, so that the
- * read-ahead can be dropped at any time: on a seek, after an error, or when memory is scarce.
+ * Reads records as JSON. Its positions advance only past the records that `read` has returned. What
+ * it has fetched beyond them, the *read-ahead*, can therefore be dropped at any time: on a seek,
+ * after an error, or when the memory pool *evicts* the reader to free memory.
  */
 export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
   transferredBytes = 0
@@ -105,7 +106,7 @@ export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
     return this.#isReading ? 0 : (this.#ahead?.budget.heldBytes(kind) ?? 0)
   }
 
-  /** The reader stays usable, and may be evicted again. */
+  /** The pool stops watching what it evicts. The reader stays usable, so it registers again. */
   evict(): void {
     this.#dropReadAhead()
     this.#context.memory.watch(this)

@@ -3,7 +3,10 @@ import type { Budgeted, ReadBudget } from '@naru/client/internal'
 import { stages } from '../context.ts'
 import { outOfMemory } from '../errors.ts'
 
-/** Charges the buffers of a consumer. Rejects instead of waiting: records can be fetched again. */
+/**
+ * Charges a consumer's fetched and decoded batches to the proxy's memory pool. If the pool is full,
+ * the read fails instead of waiting, because the records can be dropped and fetched again.
+ */
 export class SheddingBudget implements ReadBudget, Disposable {
   readonly allowsPrefetch = false
   readonly maxBatchBytes = 32 << 20
@@ -34,8 +37,9 @@ export class SheddingBudget implements ReadBudget, Disposable {
 
   async decode<T>(run: () => T, sizeOf: (value: T) => number): Promise<T> {
     this.releaseDecoded()
-    // Not `available`, which this consumer's own fetch may have used up. That shortage would end
-    // with each rejection, so that stalled clients would never be evicted.
+    // Does not test `available`, which this consumer's own fetch may have brought to 0. Rejecting
+    // would free that fetch and end the shortage, so the pool would never evict the stalled clients
+    // that hold the rest.
     if (this.#pool.isOverdrawn(stages.sending)) throw outOfMemory()
     const value = run()
     this.#decoded.resize(sizeOf(value))

@@ -64,7 +64,11 @@ export class Subscription {
     }
   }
 
-  /** The member fetches nothing itself. It ends when it loses its partitions. */
+  /**
+   * Takes part in the group until the partitions are lost. The member pauses all of them, because
+   * the reader does the fetching. `next()` thus yields no batch, and returns when the membership
+   * ends.
+   */
   async #participate(): Promise<void> {
     const { client, config } = this.#context
     const { groupId, topics, autoOffsetReset } = this.#options
@@ -96,7 +100,8 @@ export async function compileTopicPattern(source: string): Promise<RegExp> {
   try {
     const pattern = RE2JS.compile(source)
     if (pattern.programSize() > maxPatternInstructions) throw new Error('too complex')
-    // Every method of a RegExp matches through `exec`.
+    // The client expects a RegExp. All its methods match through `exec`, so replacing that
+    // suffices.
     const exec = (name: string) => (pattern.matches(name) ? /.*/.exec(name) : null)
     return Object.assign(/.*/, { exec })
   } catch (error) {

@@ -1,7 +1,11 @@
 /**
- * A leader deduplicates a key only within its partition. A request therefore first claims its key
- * in a partition that depends on the key alone. The first claim wins and fixes where each record
- * goes, even if a retry sees more partitions or a newer key schema.
+ * Makes the retries of a request with an `Idempotency-Key` header go to the same partitions. The
+ * key is mapped to a producer id, by which a leader drops duplicates, but only within its
+ * partition. A retry that sees more partitions or a newer key schema could choose another one.
+ *
+ * A request therefore first *claims* its key: it writes its choice of partitions, the `WritePlan`,
+ * to an internal topic, in a partition that depends on the key alone. That write is deduplicated
+ * too, so a retry gets the offset of the first claim, reads that plan, and follows it.
  */
 import { crc32 } from 'node:zlib'
 import { NaruError } from '@naru/client'

@@ -14,8 +14,10 @@ interface Period {
 }
 
 /**
- * Counts the claims that one partition still retains. A full partition forgets its oldest keys, so
- * without shares one user could make the retries of another write duplicates.
+ * Limits each user's share of the idempotency keys in one partition of the claims topic
+ * (key-claims.ts). A broker remembers a bounded number of keys per partition, and forgets the
+ * oldest. One user could otherwise push out the keys of another, whose retries would then write
+ * duplicates.
  */
 export class RecentClaims {
   readonly #limit: CallerLimit

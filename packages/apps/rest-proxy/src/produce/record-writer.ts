@@ -37,7 +37,11 @@ export class RecordWriters {
   }
 }
 
-/** Writes one caller's records with acks=all. Requests without a key share a producer. */
+/**
+ * Writes one caller's records with acks=all. Requests without an `Idempotency-Key` share a
+ * producer. A request with one (`keyed`) is written to the partitions that key-claims.ts has fixed
+ * for it.
+ */
 export class RecordWriter {
   readonly context: CallerContext
   readonly #producer: Producer
@@ -46,7 +50,7 @@ export class RecordWriter {
   constructor(context: CallerContext, claims: KeyClaims) {
     this.context = context
     this.#claims = claims
-    // Requests are charged before they get here, so the producer needs no limit of its own.
+    // The proxy's memory pool already bounds the requests, so the producer needs no limit.
     this.#producer = context.client.producer({ acks: 'all', bufferMemory: Infinity })
   }
 
@@ -122,7 +126,10 @@ export class RecordWriter {
     return acknowledgements
   }
 
-  /** The fingerprint covers only the request's body, so a retry may belong to another trace. */
+  /**
+   * Tracing adds headers that differ in a retry. The retry is still recognized, because the
+   * fingerprint covers only the request's body.
+   */
   #writeBatch(
     target: TopicPartition,
     batch: readonly Record[],

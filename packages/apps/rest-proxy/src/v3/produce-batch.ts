@@ -53,7 +53,8 @@ export function addBatchRoute(context: ProxyContext, writers: RecordWriters): vo
         })
       } catch (error) {
         const failure = failureOf(context, error)
-        // A retry is recognized only if it writes the same records as the original.
+        // With an Idempotency-Key, one bad entry fails the whole request. The entry might succeed
+        // in a retry, which is deduplicated only if it writes the same records as the original.
         if (keyed) throw new HttpError(failure.error_code, `Entry ${id}: ${failure.message}`)
         result.failures.push({ id, ...failure })
       }

@@ -22,7 +22,7 @@ const schema = {
   response: { 200: Type.Object({ error_code: int32, ...receiptShape.properties }) },
 }
 const parseRecord = bodyParser(recordShape, 400)
-/** The footprint of the records of one stream whose status has not been sent. */
+/** Reading pauses while the records that await their status take more memory than this. */
 const maxInFlightBytes = 4 << 20
 /** An incomplete record beyond this size reserves memory for the largest possible one. */
 const smallRecordBytes = 64 << 10
@@ -32,7 +32,7 @@ const maxWithheldBytes = 8 << 20
 export function addStreamingRoute(context: ProxyContext, writers: RecordWriters): void {
   const { app } = context
   app.removeAllContentTypeParsers()
-  // The handler reads and validates the records. The empty one satisfies the route's schema.
+  // The handler reads and validates the body itself. `{}` is a placeholder for the route's schema.
   app.addContentTypeParser(['application/json', 'application/x-ndjson'], async () => ({}))
   const config = { ...acts('write', 'topic', 'topic_name'), isStreaming: true, isLongLived: true }
   app.post(route, { config, schema }, async (request, reply) => {
@@ -63,9 +63,10 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
   #isAwaitingInput = false
   #stallTimer: Timer | undefined
   /**
-   * Statuses that wait for the end of the request; undefined once they are sent as they come. nginx
-   * stops forwarding a request body when the response begins. A sender that has declared the length
-   * of its body, as nginx does, needs no status to finish it.
+   * Statuses that are held back until the request ends, or undefined once they are sent at once.
+   * nginx stops forwarding a request body when the response begins. Holding back is safe if the
+   * sender has declared a Content-Length, as nginx does, because it needs no status to finish its
+   * body.
    */
   #withheld: string[] | undefined
   readonly #withheldMemory: MemoryLease
@@ -125,7 +126,8 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
         await this.#submit(document, lease)
         if (this.#inFlightBytes > maxInFlightBytes) await this.#reports.drain()
       }
-      // Reserving step by step could leave every stream waiting with half a record.
+      // Reserves the maximum at once. Streams that reserved piece by piece could deadlock, each
+      // holding half a record and waiting for more memory.
       if (splitter.bufferedBytes > smallRecordBytes)
         this.#reservation ??= await memory.acquire(stages.receiving, maxBytes, signal, principal)
       this.#isAwaitingInput = true
@@ -134,7 +136,10 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
     splitter.end()
   }
 
-  /** Precedes the idle timeout: a reverse proxy may take a closed connection for a clean end. */
+  /**
+   * Reports a stalled body before the idle timeout closes the connection, which a reverse proxy may
+   * present to the client as a complete response.
+   */
   #failIfStalled(body: PassThrough): void {
     const { clock, config } = this.#ports.context
     this.#stallTimer = clock.setTimer(config['idle.timeout.ms'] / 2, () => {
