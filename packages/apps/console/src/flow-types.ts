@@ -1,4 +1,4 @@
-/** The response of `/api/flow`, shared with the UI. */
+/** The response of `/api/flow`, shared with the UI: a graph of topics, readers and writers. */
 import type { Measure } from './api-types.ts'
 
 /** A `bundle` stands for many topics that have the same readers and writers. */
@@ -53,7 +53,7 @@ export interface FlowView extends FlowGraph {
   readonly marked: readonly string[]
   /** The number of selected nodes beyond the limits of one drawing. */
   readonly omitted: number
-  /** What is left out for lack of an edge. A search or a focus leaves nothing out for that. */
+  /** How many nodes are hidden because they have no edge. A search or a focus hides none. */
   readonly unconnected: { readonly topics: number; readonly groups: number }
 }
 

@@ -36,8 +36,8 @@ export function withoutInternalTopics<State extends Pick<ClusterState, 'topics'>
 }
 
 /**
- * The topics and groups that the pages hide by default. A name counts only if it is reserved, or a
- * service reports it: `_staging` and `connect-events` may well be a user's.
+ * The topics and groups that the pages hide by default. A name is hidden only if it is reserved, or
+ * a service reports it as its own. `_staging` and `connect-events` may well belong to a user.
  */
 export class InternalNames {
   readonly #topics: ReadonlySet<string>

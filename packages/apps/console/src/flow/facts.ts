@@ -1,4 +1,8 @@
-/** What the brokers and the services tell one caller. A service may name any topic. */
+/**
+ * The input of the flow page, which draws topics with their readers and writers. *Facts* are what
+ * the brokers and the services report to one user. A service may name topics that the user may not
+ * describe, which graph.ts removes.
+ */
 import type { GroupListing } from '@naru/client'
 import type { Measure } from '../api-types.ts'
 

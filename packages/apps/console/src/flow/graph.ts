@@ -1,3 +1,4 @@
+/** Builds the graph of the flow page from what the brokers and services report (facts.ts). */
 import type { Measure } from '../api-types.ts'
 import {
   type FlowEdge,
@@ -61,7 +62,8 @@ function actorsOf({ groups, connect, queries, mirrors }: Facts, internal: Intern
   const processor = (kind: NodeKind, role: NodeRole, fact: ProcessorFact): Actor => {
     const { name, state, deadLetterTopic, groupId = '' } = fact
     const lags = lagsByGroup.get(groupId) ?? new Map<string, Measure>()
-    // Other offsets are not inputs: a group keeps those of a topic that its sink no longer reads.
+    // Committed offsets reveal a query's repartition topics. They do not prove any other input,
+    // because a group keeps the offsets of a topic that it no longer reads.
     const repartitioned = [...lags.keys()].filter((topic) => topic.startsWith(`${groupId}-`))
     const inputs = kind === 'query' ? [...fact.reads, ...repartitioned] : fact.reads
     const reads = inputs.map((topic) => [topic, lags.get(topic)] as const)

@@ -1,23 +1,26 @@
 import { type Clock, sleep } from '@naru/base'
 import type { Absence } from '../flow-types.ts'
 
-/** How long a result is reused. A service may write each denial to its audit log. */
+/** How long a result is reused. A denial is kept longer, because a service may audit each one. */
 const reuseMs = { value: 2000, unavailable: 2000, forbidden: 60_000 }
-/** A refresh delays requests for this long. Later ones get the previous result. */
+/** Requests wait for a refresh until this long after its start, and then get the old result. */
 const maxWaitMs = 2000
-/** A result that has been due for longer is not shown. */
+/** A result that expired longer ago than this is not shown even as a fallback. */
 const maxOverdueMs = 30_000
 
 type Result<T> = T | Exclude<Absence, 'pending'>
 
-/** Reads a source on demand, so that a slow one delays neither a page nor the other sources. */
+/**
+ * Caches the latest response of one source of the flow page, such as Connect, and refreshes it on
+ * demand. The wait for a refresh is bounded, so a slow source does not block the page.
+ */
 export class Latest<T extends object> {
   readonly #read: () => Promise<Result<T>>
   readonly #clock: Clock
   #last: { readonly result: Result<T>; readonly dueAtMs: number } | undefined
   #refresh: Promise<unknown> | undefined
 
-  /** A rejection of `read` counts as `unavailable`. Its message could name what is hidden. */
+  /** If `read` rejects, the result is `unavailable`. The error could name hidden resources. */
   constructor(clock: Clock, read: () => Promise<Result<T>>) {
     this.#clock = clock
     this.#read = read

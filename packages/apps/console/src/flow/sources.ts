@@ -21,7 +21,10 @@ const timeoutMs = 10_000
 
 type Context = Pick<ConsoleContext, 'anonymousFetch' | 'clock' | 'config' | 'trends' | 'monitors'>
 
-/** Gathers the facts of the flow. Each caller has its own, read with its own credentials. */
+/**
+ * Gathers what the flow page draws (facts.ts) from the brokers, Connect, SQL and the mirror
+ * service. Each caller has its own cache, which is filled with its own credentials.
+ */
 export class FlowSources {
   readonly #context: Context
   readonly #sources = new WeakMap<Caller, ReturnType<typeof sourcesOf>>()
@@ -55,14 +58,14 @@ export class FlowSources {
     }
   }
 
-  /** While Connect does not tell the caller its names, they are not hidden. */
+  /** The topics and groups that pages hide by default. Connect's count only if it reports them. */
   async internalNames(caller: Caller): Promise<InternalNames> {
     return new InternalNames(present(await this.#of(caller).connectNames?.get()))
   }
 
   /**
-   * The live rate spans about a second, so it is often 0 between the batches of a busy producer,
-   * and it is unknown when a page opens. It serves only for writes that the trends lack.
+   * Prefers the rate that was recorded for the trend charts. The live rate spans about a second, so
+   * it is often 0 between the batches of a busy producer, and it is unknown when a page opens.
    */
   #rateOf(topic: string, live: Measure): Measure {
     const { clock, trends } = this.#context

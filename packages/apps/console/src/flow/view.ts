@@ -1,4 +1,4 @@
-/** Selects the part of a graph that one drawing shows. No rate or lag affects the selection. */
+/** Selects the part of the flow graph that the page draws. No rate or lag affects the selection. */
 import { sumOf } from '@naru/monitoring'
 import {
   type FlowEdge,
@@ -11,7 +11,7 @@ import {
 /** The layout runs in the page, and its time grows faster than the graph. */
 export const maxNodes = 150
 export const maxEdges = 250
-/** More topics with the same readers and writers are drawn as one node. */
+/** If more topics than this have the same readers and writers, one *bundle* node replaces them. */
 const maxParallelTopics = 8
 
 export interface Selection {
@@ -142,8 +142,9 @@ function bundle(graph: Graph, bundles: readonly (readonly FlowNode[])[]) {
 }
 
 /**
- * Keeps what is nearest to the seeds, or without any, the largest pipelines. They are taken one
- * after another, so that at most one is cut.
+ * Cuts the graph to `maxNodes` and `maxEdges`. Its connected components (pipelines) are added
+ * largest first, so at most one is incomplete. Each is traversed from a *seed*, a node that the
+ * focus or search has selected, if it has one.
  */
 function bounded(graph: Graph, seeds: readonly string[]): Graph {
   const remaining = new Set([...seeds, ...graph.nodes.map(({ id }) => id)])

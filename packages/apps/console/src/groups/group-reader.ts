@@ -113,7 +113,7 @@ export class GroupReader {
     return type === 'share' ? deliveryOf(this.#client, groupId) : undefined
   }
 
-  /** A share group has no committed offsets, so only its lag tells. */
+  /** Always true for a share group, which has no committed offsets. Its lag is checked later. */
   async #mayConsume(view: GroupView, topic: string): Promise<boolean> {
     if (view.type === 'share' || subscribes(view, topic)) return true
     const offsets = await this.#client.admin.groups.offsets(view.groupId, { requireStable: false })
@@ -151,7 +151,10 @@ function summaryOf({ listing, view, lags, delivery }: Examined, ages: Ages): Gro
   }
 }
 
-/** Brokers hide the offsets of topics that the caller may not describe, so none is not 0. */
+/**
+ * Unknown, rather than 0, without any partition: brokers hide the offsets of the topics that the
+ * caller may not describe.
+ */
 export function totalLag(lags: readonly PartitionLag[]): Measure {
   return lags.length === 0 ? null : sumOf(lags.map(({ lag }) => measured(lag)))
 }

@@ -8,7 +8,7 @@ import type { RecordMemory } from '../records/record-memory.ts'
 /** The limits of one request. The partitions beyond them are left to later requests. */
 const maxLookups = 100
 const maxDurationMs = 1000
-/** Each fetch may return only a transaction marker. */
+/** A fetch may return only a transaction marker, so finding a record can take several. */
 const maxFetches = 5
 const maxCached = 10_000
 /** Limits how long a timestamp outlives its topic, or the caller's permission to read it. */
@@ -43,7 +43,7 @@ export class RecordTimes {
     this.#expire()
     const ages = new Map<PartitionLag, Measure>()
     const deadlineMs = this.#clock.monotonic() + maxDurationMs
-    // An evicted budget rejects further reads, and nothing is held between them.
+    // Eviction needs no handler: no records are kept between reads, and later reads just fail.
     using budget = this.#memory.budget(this.#caller.principal, () => {})
     const topics = [...new Set(lags.flatMap(({ topic, lag }) => (lag ? topic : [])))]
     const readable = await this.#caller.allowedTopics('READ', topics)

@@ -35,7 +35,8 @@ export class Logins {
   async beforeAuthentication(request: HttpRequest): Promise<void> {
     const { method, headers, routeOptions } = request
     if (routeOptions.config.access === 'public') return
-    // A cookie must not renew itself beyond `session.timeout.ms`.
+    // Logging in ignores the cookie. Otherwise an old cookie could be exchanged for a new one, and
+    // extend its session beyond `session.timeout.ms`.
     const isLoggingIn = method === 'POST' && routeOptions.url?.endsWith('/api/session')
     const usesCookie = headers.authorization === undefined && !isLoggingIn
     const opened = usesCookie ? await this.cookie.openWithExpiry(headers.cookie) : undefined
@@ -65,7 +66,10 @@ export class Logins {
     return typeof login === 'object' ? login : undefined
   }
 
-  /** Ends a stream together with its login. Other logins of the user may share its caller. */
+  /**
+   * Closes a long-lived response when its login ends or expires. Closing the whole `Caller` would
+   * not do, because other logins of the same user may share it.
+   */
   #endWithLogin(request: HttpRequest, { raw }: HttpReply): void {
     const opened = this.#opened.get(request)
     const { socket, routeOptions } = request

@@ -47,12 +47,13 @@ export class SealedCookie<Value> {
 
   constructor(config: CookieConfig, clock: Pick<Clock, 'now'>, options: CookieOptions) {
     const scope = `${options.purpose} ${config['cluster.name']} ${config['bootstrap.servers']}`
-    // Browsers share cookies between ports, and so between the consoles of local clusters.
+    // The name depends on the cluster. Browsers share cookies between ports, so the consoles of
+    // local clusters would otherwise overwrite each other's cookies.
     const name = `naru-${options.purpose}-${hash('sha256', scope).slice(0, 8)}`
     this.#names = Array.from({ length: maxParts }, (_, index) => `${name}-${index}`)
-    // The cookie of one cluster must not open for another, which would receive its password.
     const secret = config['session.secret'] || randomBytes(32)
-    // Nor may a new provider receive the refresh tokens of the previous one.
+    // The key depends on the cluster and the identity provider, so that a cookie's password or
+    // refresh token is never sent to a different one.
     this.#key = createHmac('sha256', secret)
       .update(`${scope} ${config['oidc.issuer.url']}`)
       .digest()

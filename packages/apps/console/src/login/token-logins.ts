@@ -26,7 +26,11 @@ const keepFailureMs = 2000
 const minRenewalIntervalMs = 1000
 const maxEndedLogins = 10_000
 
-/** Renews and ends logins. A provider may revoke a refresh token that it receives twice. */
+/**
+ * Renews and ends the logins of single sign-on. A renewal spends the refresh token, and yields a
+ * new *version* of the login. A provider may revoke a refresh token that it receives twice, so all
+ * requests with the same version share one renewal.
+ */
 export class TokenLogins {
   readonly #options: TokenLoginsOptions
   /** In flight or recent, by the version of the login that they replace. */
@@ -63,7 +67,8 @@ export class TokenLogins {
     if (!this.isDue(login)) return login
     const renewed = await (this.#renewals.get(versionOf(login)) ?? this.#startRenewal(login))
     this.#requireActive(login)
-    // A late request must not put a spent refresh token back into the cookie.
+    // If the result has itself been renewed since, follow the chain. A late request would otherwise
+    // put a spent refresh token back into the cookie.
     return this.#renewals.has(versionOf(renewed)) ? this.renew(renewed) : renewed
   }
 
@@ -85,7 +90,7 @@ export class TokenLogins {
     }
     for (const { id, close } of this.#streams) if (id === login.id) close()
     this.#revoke(login)
-    // The cookie may be older than a renewal, and not every provider revokes the successors too.
+    // Also revokes the tokens of renewals that this cookie has missed. Not every provider does so.
     for (const [version, renewal] of this.#renewals) {
       if (!version.startsWith(login.id)) continue
       renewal.then(

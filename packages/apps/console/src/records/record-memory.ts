@@ -3,13 +3,13 @@ import { type ReadBudget, unlimitedBudget } from '@naru/client/internal'
 import { HttpError } from '@naru/service-kit'
 
 const maxBatchBytes = 32 << 20
-/** A reader that has held memory for this long must yield it when it runs out. */
+/** When memory runs out, a reader that has held some for this long can be evicted. */
 const maxReservationMs = 5000
 
 interface Reader {
   readonly principal: string
   heldBytes: number
-  /** Spans consecutive batches, because a slow client may still advance. */
+  /** Not reset by each batch, or a slow client could keep its memory by advancing a little. */
   heldSinceMs: number
   readonly onEvicted: () => void
 }
@@ -26,8 +26,8 @@ export class RecordMemory {
   }
 
   /**
-   * The budget of one reader, which `onEvicted` must end. It rejects instead of waiting, because a
-   * page reads again from its position.
+   * The budget of one reader. `onEvicted` must stop that reader. Without free memory, a read fails
+   * instead of waiting, because the page can repeat it from its position.
    */
   budget(principal: string, onEvicted: () => void): ReadBudget & Disposable {
     const reader = { principal, heldBytes: 0, heldSinceMs: 0, onEvicted }

@@ -97,7 +97,8 @@ export function addGroupRoutes({ app, clock, memory }: ConsoleContext, sources: 
     },
   )
 
-  // Takes the plan rather than the position, so that the result is exactly what was previewed.
+  // Takes the offsets that `reset-plan` returned, so that the result is what the user previewed. A
+  // position such as "latest" could have moved since.
   app.put(
     '/api/groups/:group/offsets',
     { config: { ...config, audit: { describe: topicsOf } }, schema: { params, body: commit } },

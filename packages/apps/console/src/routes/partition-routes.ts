@@ -68,7 +68,8 @@ export function addPartitionRoutes({ app, monitors }: ConsoleContext): void {
     },
   )
 
-  // Takes the plan rather than the position, so that the result is exactly what was previewed.
+  // Takes the offsets that `deletion-plan` returned, so that only what the user previewed is
+  // deleted. A position such as "latest" could have moved since.
   app.post(
     '/api/topics/:topic/delete-records',
     {

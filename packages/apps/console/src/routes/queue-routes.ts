@@ -1,4 +1,4 @@
-/** What only share groups have. The group routes describe and seek them. */
+/** The routes that only queues (share groups) have. group-routes.ts describes and seeks them. */
 import { type Clock, sleep } from '@naru/base'
 import type { FailedJob as DeadLetter } from '@naru/client'
 import { type Caller, HttpError, Type } from '@naru/service-kit'
@@ -41,7 +41,7 @@ export function addQueueRoutes(context: ConsoleContext, decoderFor: DecoderFor):
     { config: { ...config, isRepeatable: true }, schema: { params } },
     async ({ caller, params: { group } }): Promise<QueueCounts> => {
       using resources = streams.reserve(caller)
-      // An evicted budget rejects further reads, and nothing is held between them.
+      // Eviction needs no handler: no records are kept between reads, and later reads just fail.
       const budget = resources.use(memory.budget(caller.principal, () => {}))
       return await countJobs(caller, group, { clock, budget })
     },

@@ -1,6 +1,9 @@
 /**
- * Breaks each fencing of a broker down into steps. An event is a step only if its cause, or the
- * known time of the failure, ties it to the fencing. Being recent is no evidence.
+ * Turns the cluster's events into the failovers that the timeline page shows. Each fencing of a
+ * broker is one failover, with steps such as "Process exited" and "Leaders elected". An event
+ * becomes a step only if its recorded cause, or the known time of the failure, ties it to the
+ * fencing: an election shortly before may be unrelated. Exit times come from the launcher of a
+ * local cluster.
  */
 import { pluralize } from '@naru/base'
 import { type ClusterEvent, formatPartition } from '@naru/client'
@@ -161,8 +164,8 @@ function originOf(
 }
 
 /**
- * The election that replaced the broker, if it was the controller when it failed. That takes the
- * time of the failure: the log alone reads the same if a live controller was replaced first.
+ * The election that replaced the broker, if it was the controller when it failed. This needs the
+ * time of the failure, because the events look the same if it was replaced first and failed later.
  */
 function successorOf(nodeId: number, before: readonly TimedEvent[], failedMs: number) {
   const elections = before.filter((event) => event.type === 'quorumLeaderElected')

@@ -9,7 +9,7 @@ import type { LagReading, Source } from './recorder.ts'
 
 export const maxGroups = 1000
 const concurrentGroups = 50
-/** A topic that does not exist, which only an ACL for all topics covers. */
+/** A made-up name. A user who may describe it is taken to have an ACL for all topics. */
 const probeTopic = 'any-topic.naru-console-probe'
 /** Other groups, such as those of Connect workers, commit no offsets. */
 const consumingProtocols = ['', 'consumer', 'share', 'streams']

@@ -1,8 +1,14 @@
-/** A frame is what the console knows about one step of time, and a record of the trend topic. */
+/**
+ * The data model of the *trends*, the console's charts of the last 24 hours. Time is divided into
+ * *steps*, and a *frame* has the health, write rates and lags of one step.
+ *
+ * There are two *tiers*: an hour of 10-second steps, and a day of 5-minute steps that summarize
+ * those. Each tier is a ring buffer of *slots*, in which a new frame overwrites the oldest. Frames
+ * are also saved in a compacted topic, to survive a restart.
+ */
 import { compileParser, type Static, Type } from '@naru/service-kit'
 import type { RecordedHealth } from '../trend-types.ts'
 
-/** Each tier is a ring of frames. The coarse one summarizes the fine one. */
 export const fine = { stepMs: 10_000, slots: 360, firstSlot: 0 } as const
 export const coarse = { stepMs: 300_000, slots: 288, firstSlot: fine.slots } as const
 export const slotCount = fine.slots + coarse.slots
@@ -41,7 +47,7 @@ const shape = Type.Object({
   responses: Type.Integer({ minimum: 0 }),
   health: Type.Union(healthStates.map((state) => Type.Literal(state))),
   summary: Type.String({ maxLength: maxSummaryLength }),
-  /** Whether a topic that was written to is missing. */
+  /** Whether a topic with writes is missing from `topics`, for lack of room. */
   isPartial: Type.Boolean(),
   /** Rows of a node id or a topic, with records and bytes per second. Null is unknown. */
   brokers: rates('^\\d{1,10}$'),
@@ -58,7 +64,7 @@ export type TableName = 'brokers' | 'topics' | 'lags'
 export type FrameHeader = Omit<Static<typeof shape>, TableName>
 export type Frame = FrameHeader & { readonly [Name in TableName]: readonly Row[] }
 
-/** The name of a topic has no spaces. */
+/** The first space is the separator, because a topic's name cannot contain one. */
 export function lagName(topic: string, groupId: string): string {
   return `${topic} ${groupId}`
 }

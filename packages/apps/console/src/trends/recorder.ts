@@ -1,3 +1,9 @@
+/**
+ * Records the console's trend charts. Every 10 seconds (a *step*), it samples the cluster and
+ * stores the result as a *frame* (frame.ts). It then synchronizes with the *archive*, the topic
+ * that keeps the frames. Each console does so on its own, so replicas need no leader, and fill each
+ * other's gaps.
+ */
 import { type Clock, type Logger, sleep } from '@naru/base'
 import { NaruError, type TopicPartition, type TopicView } from '@naru/client'
 import type { ClusterSample } from '@naru/monitoring'
@@ -40,7 +46,7 @@ export interface Trends {
   readonly deniedGroups: ReadonlySet<string>
 }
 
-/** Within a step: when a sample stops retrying, and when it goes without the remaining lags. */
+/** From the start of a sample: when it stops retrying, and when it stops waiting for lags. */
 const retryMs = 4000
 const deadlineMs = 8000
 /** Keeps a timer that is slightly early from sampling a step twice. */
@@ -50,10 +56,6 @@ const minIntervalMs = 1000
 const deniedNote =
   "No trends are recorded, because the console's own user may not describe the cluster and all topics. `naru security services` grants that."
 
-/**
- * Samples a cluster at every step, and exchanges frames with the archive. Each console does so on
- * its own, so replicas need no leader, and fill each other's gaps.
- */
 export class Recorder implements Trends {
   readonly store = new TrendStore()
   omitted: Omissions = { topics: new Set(), groups: new Set() }
@@ -65,7 +67,7 @@ export class Recorder implements Trends {
   readonly #health: HealthTracker
   readonly #problems = new Map<'sampling' | 'saving', string>()
   #last: TimedSample | undefined
-  /** Until then, a failure may as well be a wrong address, so it is not recorded as an outage. */
+  /** Before the first response, a failure may be a wrong address, so it counts as no outage. */
   #hasResponded = false
   /** Monotonic. A request cannot be cancelled, so each kind of work waits for its predecessor. */
   #samplingSinceMs: number | undefined
@@ -90,7 +92,8 @@ export class Recorder implements Trends {
     const clock = this.#clock
     let dueMs = clock.monotonic()
     while (!signal.aborted) {
-      // A console that was suspended may not have read a response that has arrived.
+      // A late timer means that this process was suspended. The response may then be waiting
+      // unread, so a pending sample proves no outage.
       const wasRunning = clock.monotonic() - dueMs < retryMs
       if (this.#samplingSinceMs === undefined) void this.#step(signal)
       else if (wasRunning && clock.monotonic() - this.#samplingSinceMs > deadlineMs) {
@@ -135,7 +138,7 @@ export class Recorder implements Trends {
   async #record(startMs: number, now: TimedSample, deadline: AbortSignal): Promise<void> {
     const clock = this.#clock
     const atMs = now.durationMs > fine.stepMs ? stepStart(fine, clock.now()) : startMs
-    // A slow sample does not show when its offsets were read.
+    // A slow sample yields no rates, because it is unknown when its offsets were read.
     const isPrompt = now.durationMs < retryMs
     const last = isPrompt ? this.#last : undefined
     this.#last = isPrompt ? now : undefined
@@ -152,7 +155,11 @@ export class Recorder implements Trends {
     this.deniedGroups = idsWith('denied')
   }
 
-  /** A broker reports no offsets before a log is used. An empty log ended where it now starts. */
+  /**
+   * Completes the previous sample, so that the first writes to a partition count in its rate. A
+   * broker reports no offsets for an unused log. That log was empty, so it ended at its current
+   * start offset.
+   */
   async #withUnusedLogs(
     last: TimedSample,
     now: ClusterSample,
@@ -201,6 +208,7 @@ export class Recorder implements Trends {
     if (archive === undefined || this.#isSaving || shutdown.aborted) return
     this.#isSaving = true
     try {
+      // Does not create the topic in an empty or held cluster, which may be about to be restored.
       // `naru cluster restore` needs a cluster without topics.
       const state = await archive.open(topics.length > 0 && !cluster.isHeld)
       if (state === 'new') this.store.markAllUnsaved()

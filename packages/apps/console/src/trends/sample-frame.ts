@@ -1,4 +1,4 @@
-/** Turns samples of the cluster into frames. */
+/** Computes a frame of the trends (frame.ts). Rates are the differences between two samples. */
 import { formatPartition, type TopicView } from '@naru/client'
 import {
   type ClusterSample,
@@ -11,7 +11,7 @@ import type { HealthTracker } from '../cluster/health.ts'
 import { withoutInternalTopics } from '../internal-names.ts'
 import { type Frame, fine, maxSummaryLength, type Row } from './frame.ts'
 
-/** An average over a longer time would fill the gap before it. */
+/** Samples further apart yield no rate, which would be an average over the gap between them. */
 const maxRateSpanMs = 2.5 * fine.stepMs
 const maxRateError = 0.2
 
@@ -81,7 +81,10 @@ function givesRate(last: TimedSample, now: TimedSample): boolean {
   return spanMs <= maxRateSpanMs && errorMs <= spanMs * maxRateError
 }
 
-/** A partition counts from its first sample. Otherwise a new one would put a gap in totals. */
+/**
+ * Leaves out the partitions that the previous sample lacks. Such a partition has no rate yet, and
+ * would make the totals of its topic and broker unknown.
+ */
 function withoutNewPartitions(now: ClusterSample, before: ClusterSample): ClusterSample {
   const idOf = ({ name, topicId }: ClusterSample['topics'][number]) => `${topicId}/${name}`
   const counts = new Map(before.topics.map((topic) => [idOf(topic), topic.partitions.length]))

@@ -1,8 +1,16 @@
+/**
+ * The values of the trend charts. A *series* belongs to one broker, topic or consumed topic of a
+ * group, and has a value for each *slot*, a position in the ring buffers of frame.ts. The number of
+ * series is bounded. In a full table, an *active* series, one with a value above 0, replaces one
+ * that has long been idle.
+ */
 import { maxNameBytes, maxSeries, type Row, slotCount, trendRetentionMs } from './frame.ts'
 
 /** A value is NaN where its subject did not exist, and negative where it was not measured. */
 const unknown = -1
-/** A series that was active more recently keeps its place, so that two never take turns. */
+/**
+ * Only a series that has been idle this long is evicted, so two cannot keep evicting each other.
+ */
 const minIdleMs = 600_000
 
 interface Series {
@@ -81,7 +89,7 @@ export class SeriesTable {
       for (const column of this.#columns) {
         const base = column * slotCount
         const summary = this.#summarize(values, base, sources)
-        // A topic whose only writes were not counted must not look idle.
+        // If one column is unknown where another shows writes, a summary of 0 would be wrong.
         const isMissed = (slot: number) => values[base + slot] === unknown && isActiveIn(slot)
         values[base + target] = summary === 0 && sources.some(isMissed) ? unknown : summary
       }
@@ -99,7 +107,7 @@ export class SeriesTable {
       max = Math.max(max, value)
     }
     if (known === 0) return absent === sources.length ? Number.NaN : unknown
-    // Nothing is written to a topic while it does not exist.
+    // A slot in which the topic did not exist counts as a rate of 0. An unknown one is left out.
     return this.#summary === 'mean' ? sum / (known + absent) : max
   }
 

@@ -12,7 +12,8 @@ const withoutCredentials =
 export function startTrends(service: ServiceContext<typeof consoleKeys>): Trends {
   const { client, clock, config, logger, resources, signal } = service
   const { own, callers } = clusterSecurity(config)
-  // The brokers would log a failed login at every step.
+  // The cluster requires a login, and the console has none of its own. Sampling anyway would make
+  // the brokers log a failed login every time.
   if (callers && !own.sasl && config['authentication.bootstrap.servers'] === '') {
     const none = new Set<string>()
     const omitted = { topics: none, groups: none }

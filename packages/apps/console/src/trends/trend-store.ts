@@ -19,8 +19,9 @@ export interface Omissions {
 }
 
 /**
- * The frames of the last 24 hours, in rings of a fixed size. They are also the buffer of what the
- * topic lacks, so an outage of any length needs no further memory.
+ * The trends of the last 24 hours, in memory of a fixed size. frame.ts explains frames, steps and
+ * slots. A frame that the trend topic lacks is only flagged as unsaved, so an outage of any length
+ * needs no further memory.
  */
 export class TrendStore {
   readonly brokers = new SeriesTable(2, 'mean')
@@ -51,7 +52,7 @@ export class TrendStore {
   load(frame: Frame, nowMs: number): void {
     const { atMs } = frame
     if (atMs > nowMs + fine.stepMs || atMs < nowMs - trendRetentionMs) return
-    // Compaction would keep the worse frame, because it is the later one.
+    // If our frame is better, save it again. Compaction would otherwise keep the worse, later one.
     if (this.#put(frame, nowMs, true) === undefined) this.#unsaved.add(slotOf(frame))
   }
 
@@ -107,8 +108,9 @@ export class TrendStore {
   }
 
   /**
-   * A step keeps the frame with the most responses, so that a console that is cut off cannot
-   * overwrite what another has seen. A frame in the future is from before a step of the clock.
+   * Within one step, the frame with the most responses wins, so a console that is cut off
+   * cannot overwrite what another has seen. For different steps the later one wins, unless the
+   * stored frame is in the future, as after the clock was set back.
    */
   #accepts(frame: FrameHeader, nowMs: number): boolean {
     const held = this.#headers.get(slotOf(frame))
@@ -117,7 +119,7 @@ export class TrendStore {
     return (frame.responses - held.responses || frame.samples - held.samples) >= 0
   }
 
-  /** The first sample of a console has no rates, unlike that of a replica in the same step. */
+  /** A console's first sample has no rates, and must not replace another console's that has. */
   #erasesRates(frame: Frame): boolean {
     if (frame.stepMs !== fine.stepMs || !this.header(frame)?.responses) return false
     const hasRates = (rows: readonly Row[]) => rows.some(([, records]) => records !== null)

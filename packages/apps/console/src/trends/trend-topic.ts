@@ -3,7 +3,7 @@ import { unlimitedBudget } from '@naru/client/internal'
 import { trendRetentionMs } from './frame.ts'
 import type { Archive } from './recorder.ts'
 
-/** Compaction keeps one frame per slot. The retention also holds if the cleaner falls behind. */
+/** Compaction keeps one frame per slot. Retention bounds the topic if the cleaner falls behind. */
 const configs = {
   'cleanup.policy': 'compact,delete',
   'retention.ms': String(trendRetentionMs + 3_600_000),
@@ -14,7 +14,7 @@ const configs = {
 const limits = { maxBytes: 512 << 10, budget: { ...unlimitedBudget, maxBatchBytes: 4 << 20 } }
 const unreadable = ['CORRUPT_MESSAGE', 'MESSAGE_TOO_LARGE', 'INVALID_RECORD']
 
-/** Keeps frames in partition 0 of a topic. */
+/** Saves the frames of the trend charts (frame.ts) in partition 0 of a topic. */
 export class TrendTopic implements Archive, Disposable {
   readonly name: string
   readonly #client: Client
@@ -50,7 +50,7 @@ export class TrendTopic implements Archive, Disposable {
       const fetched = await this.#fetch(offset)
       for (const { value } of fetched?.records ?? []) yield value
       if (fetched?.nextOffset === offset) return
-      // The length of an unreadable batch is unknown, and may be millions of offsets.
+      // An unreadable batch may span millions of offsets, so the skip doubles with each failure.
       this.#offset = fetched?.nextOffset ?? (offset + skip < end ? offset + skip : end)
       skip = fetched === undefined ? skip * 2n : 1n
     }

@@ -3,7 +3,10 @@ import { coarse, type FrameHeader, fine, slotOf, stepStart } from './frame.ts'
 import type { SeriesTable } from './series-table.ts'
 import type { TrendStore } from './trend-store.ts'
 
-/** Reads one range of a store. A step without a response from the cluster is a gap. */
+/**
+ * Reads one time range of the trends as chart lines, with a value for each step (see frame.ts). A
+ * step without a response from the cluster is a gap.
+ */
 export class TrendView {
   readonly period: { readonly fromMs: number; readonly toMs: number; readonly stepMs: number }
   readonly #headers: (FrameHeader | undefined)[]
