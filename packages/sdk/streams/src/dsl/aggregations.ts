@@ -1,3 +1,8 @@
+/**
+ * Builds the operators for `count`, `reduce` and `aggregate` of a grouped stream, with or without
+ * windows. window-aggregators.ts assigns records to windows, table-writer.ts stores and emits the
+ * updates, and final-results.ts emits windows that have closed.
+ */
 import { checkInteger, TopologyError } from '../errors.ts'
 import { countSerde } from '../state/codec.ts'
 import type { StoreDefinition } from '../state/store-definition.ts'
@@ -124,7 +129,8 @@ function windowStoreOf(
   strategy: WindowStrategy,
 ): StoreDefinition {
   const { graceMs = defaultGraceMs, retentionMs, emit } = windows
-  // Kafka's retention of a session ends 1 ms before it closes, which would lose its final result.
+  // Kafka Streams expires a session 1 ms before it closes. To emit a final result, the store must
+  // keep the window for its whole lifetime.
   const neededMs = Math.max(
     strategy.minRetentionMs,
     emit === 'onWindowClose' ? strategy.lifetimeMs : 0,
@@ -174,8 +180,9 @@ function aggregateWindows(
     const writer = new TableWriter(context, store.name, emission)
     const add = strategy.create(writer, aggregation)
     const time = context.operatorTime(store.name)
-    // At least once, the store can be ahead of the offsets. A replay must not restart the windows
-    // that it has expired, and replace their results with partial ones.
+    // Under at-least-once, the store can be ahead of the committed offsets. Time resumes from the
+    // store, or a replay would reopen expired windows and overwrite their results with partial
+    // ones.
     time.recover(writer.store.raw.time)
     time.retain(writer.store.raw)
     if (windows.hidesOpenWindows) writer.store.raw.maxVisibleTime = () => time.now - openMs
@@ -200,7 +207,7 @@ function aggregateWindows(
   stream.graph.add(name, [stream.node], operator, [store], {
     order: 'events',
     delayMs: emitsOnClose ? openMs - (resultTimeMs ?? 0) : 0,
-    // Kafka's retention is 1 ms too short for a record that just reaches an earlier one.
+    // The retention of Kafka Streams is 1 ms too short for two records at the maximum distance.
     extraRetentionMs: strategy.scansByKey ? 1 : 0,
   })
   return {

@@ -5,8 +5,10 @@ import { apply } from './stateless.ts'
 import { orderCheck } from './version-order.ts'
 
 /**
- * Precedes an operator whose versions are exact only if the records of each key are in order. If
- * its output becomes versions, the other records are reported as late. All are passed on.
+ * Passes all records on, and reports as late each one whose timestamp is before that of an earlier
+ * record of its key. Place it before an operator that needs this order to compute what its table
+ * was at each point in time. The check runs only if a join looks that table up by event time. See
+ * version-order.ts.
  */
 export function checkedOrder<K, V>(
   stream: KStream<K, V>,

@@ -1,3 +1,9 @@
+/**
+ * Emits the result of each window once, when it closes (`emit: 'onWindowClose'`). Any number of
+ * windows can close together, so this runs as a job that a commit can interrupt
+ * (processor/pending-work.ts). `markReleased` lets downstream event time advance only as far as the
+ * window being emitted, so that the remaining results are not late there.
+ */
 import type { OperatorTime } from '../processor/node-time.ts'
 import { parseTimedId, type TimedKey } from '../state/key-layout.ts'
 import { packHeaders, unpackHeaders } from '../state/schema-headers.ts'
@@ -5,7 +11,9 @@ import type { StreamRecord } from '../topology/processor-api.ts'
 import { releaseStep } from './graph-builder.ts'
 import type { TableWriter } from './table-writer.ts'
 
-/** The windows that closed between the times `before` and `now`, and follow `last`. */
+/**
+ * A job's cursor: it emits the windows that closed from `before` to `now`, resuming after `last`.
+ */
 interface Closing<Headers = StreamRecord['headers']> {
   readonly before: number
   readonly now: number

@@ -1,7 +1,11 @@
 /**
- * KIP-213. A left row subscribes to its foreign key on the right table's partition, which responds
- * at once and on every later change. Responses from different partitions can overtake each other,
- * so each carries a hash of the left row and is ignored if that row has changed since.
+ * The join of two tables by a foreign key (KIP-213), whose rows are in different tasks.
+ *
+ * A left row *subscribes* to its foreign key, through a repartition topic. The task of the right
+ * row *registers* the subscription and responds, and *publishes* each later change of its row. The
+ * left task *resolves* the responses into results. Responses from different partitions can overtake
+ * each other, so each carries a hash of the left row and is ignored if that row has changed since.
+ * `emitsVersions` is set if another join looks up the result by event time (version-order.ts).
  */
 import { hash } from 'node:crypto'
 import type { NodeContext } from '../processor/node-context.ts'
@@ -33,7 +37,7 @@ import { repartition } from './stateless.ts'
 import { tableOf } from './tables.ts'
 import { advance, latestTimeOf, reportSkippedVersion } from './version-order.ts'
 
-/** What the right side does with a subscription, and whether a miss always yields a result. */
+/** Whether to add or remove a subscription. `AndEmit` asks for output even without a right row. */
 const actions = { add: 'a', addAndEmit: 'A', remove: 'r', removeAndEmit: 'R' } as const
 
 /** `replyTo` is the left row's 4-byte partition, followed by its hash. */
@@ -60,8 +64,9 @@ interface Join {
 }
 
 /**
- * For versions, the store of subscriptions has the time at which each foreign key last changed its
- * row or lost a subscriber. No subscription has this prefix.
+ * With `emitsVersions`, the store of subscriptions also keeps the time at which each foreign key
+ * last changed its row or lost a subscriber. This is the key of that entry. No subscription has its
+ * prefix.
  */
 const timeKeyOf = (foreignKey: Binary) => sized(null) + foreignKey
 
@@ -138,8 +143,8 @@ function register(join: Join, right: TableView): Operator<unknown, Binary> {
         const timestamp = Math.max(record.timestamp, row?.timestamp ?? -1, changedAt)
         const response = pack([replyTo, data, action])
         context.emit(derive(record, primaryKey, response, timestamp))
-        // The earlier repetition tells a version store that it lacks the versions between the two
-        // times.
+        // The right row is newer than the left one, so the result between their timestamps is
+        // unknown. Repeating the response at the earlier time makes a version store record that.
         if (emitsVersions && timestamp > record.timestamp)
           context.emit(derive(record, primaryKey, response))
       },
@@ -167,7 +172,8 @@ function publish(join: Join): Operator<unknown, Change> {
       process({ key, value, timestamp, headers }) {
         const foreignKey = foreignKeys.encode(key)
         if (context.emitsVersions) {
-          // The left rows that have moved on since that time get no response.
+          // An update that is out of order cannot reach the left rows that have unsubscribed since
+          // its timestamp, so their earlier results may be wrong.
           const timeId = store.idOf(timeKeyOf(foreignKey))
           if (timestamp < latestTimeOf(store, timeId)) reportSkippedVersion(context, timestamp)
           else advance(context, store, timeId, timestamp)
@@ -198,7 +204,8 @@ function resolve<K, L, R>(
         if (replyTo !== replyToOf(row)) {
           if (context.emitsVersions && record.timestamp < changedAt)
             reportSkippedVersion(context, record.timestamp)
-          // The changes of a row without a foreign key send nothing, so no other response follows.
+          // A stale response is normally followed by a current one. But a row that is deleted, or
+          // has no foreign key, subscribes to nothing, so this response must delete its result.
           const isLast =
             action === actions.removeAndEmit &&
             (row === null || (foreignKeyOf(row as L, key) ?? null) === null)
@@ -206,7 +213,8 @@ function resolve<K, L, R>(
         }
         const hasResult = row !== null && (data !== null || join.isLeftJoin)
         if (matched !== undefined) {
-          // A miss must retract the result if the response that would have done so was ignored.
+          // The response that should have deleted an earlier result may have been ignored as stale.
+          // `matched` shows whether a response without a right row still has to emit a tombstone.
           const id = matched.idOf(record.key)
           const hadResult = matched.get(id) !== null
           if (hasResult !== hadResult) matched.put(id, hasResult ? '' : null, record.timestamp)

@@ -1,3 +1,9 @@
+/**
+ * What the DSL's operators share while they build a topology. A *flow* is the internal form of a
+ * `KStream` or `KTable`: the node that emits its records, and what is known about them. A table
+ * flow emits `Change` records, and also offers a *view*, through which a join looks up rows by key.
+ * *Versions* are the earlier rows that a join by event time needs (version-store.ts).
+ */
 import { type Serde, serdes } from '@naru/client'
 import type { NodeContext } from '../processor/node-context.ts'
 import { checkSynchronous, type Step } from '../processor/step-runner.ts'
@@ -83,9 +89,9 @@ export interface DefaultSerdes {
 
 /** The topology under construction. */
 export class GraphBuilder {
-  /** The nodes that read records as upserts, so that their stores only copy those. */
+  /** The nodes whose tables only copy their input records, as opposed to computing rows. */
   readonly upsertNodes = new Set<string>()
-  /** The stores that nodes need only if their output becomes versions. */
+  /** By node, a store that is added only if a join by event time reads the node's output. */
   readonly versionStores = new Map<string, StoreDefinition>()
   readonly topology = new Topology()
   readonly #keySerde: Serde<unknown>

@@ -1,4 +1,7 @@
-/** Gathers the upserts of a table whose keys can be in several partitions. */
+/**
+ * Builds a table from a topic in which one key can be in several partitions, as after partitions
+ * were added. Offsets cannot order the updates of such a key, so the latest Kafka timestamp wins.
+ */
 import { type Binary, int32, readInt32 } from '../state/binary.ts'
 import { binarySerde } from '../state/codec.ts'
 import { stores } from '../state/store-definition.ts'
@@ -9,7 +12,10 @@ import { repartition } from './stateless.ts'
 /** Has the partition of the input record, and then its timestamp as a double. */
 const headerKey = 'naru.upsert'
 
-/** An extracted time would not do: it need not grow with updates, and a tombstone has none. */
+/**
+ * Adds the input's partition and Kafka timestamp as a header. An extracted event time would not do:
+ * it need not grow with the updates of a row, and a tombstone has no value to extract it from.
+ */
 const addOrigin: Operator = (context) => ({
   process(record) {
     const step = context.task.runner.current
@@ -20,7 +26,10 @@ const addOrigin: Operator = (context) => ({
   },
 })
 
-/** The store has the partition that leads for each key, with the key's latest timestamp there. */
+/**
+ * For each key, the store keeps its latest timestamp and the partition that had it, the *leader*.
+ * An older record from another partition is dropped. The higher partition wins a tie.
+ */
 const dropSuperseded =
   (name: string): Operator =>
   (context) => {

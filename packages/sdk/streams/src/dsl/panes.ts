@@ -73,9 +73,9 @@ function paneAt(timestamp: number, { sizeMs, advanceMs, graceMs = 0 }: PaneWindo
 /**
  * The panes of one task. A commit drains them, so they need no store.
  *
- * The buffer holds the time of its output just before the first window of any pane closes. Suppose
- * that it has the keys a and b for the window [0, 10) when time reaches 10. If a left with that
- * time, the next task would close the window, and drop both as late.
+ * The event time that goes downstream stays just below the close of any window with a buffered
+ * pane. Suppose that the buffer has the keys `a` and `b` for the window [0, 10) when time reaches
+ * 10. If `a` were sent with that time, the next task would close the window, and drop both as late.
  */
 class PaneBuffer implements Processor, UpdateBuffer {
   readonly #context: NodeContext
@@ -112,7 +112,8 @@ class PaneBuffer implements Processor, UpdateBuffer {
     const isDue = watermark >= this.#dueAt
     if (isFull || isDue) runner.defer(this.drain(isFull ? Infinity : watermark))
     if (isBuffered) return
-    // With the held time, a late record would slip into its window, unless a commit came between.
+    // The due panes go first, which lets the downstream time advance. Sent before them, a late
+    // record would still find its window open, so the result would depend on when commits happen.
     if (isDue) runner.defer([continuationOf(context.currentStep(), () => context.emit(record))])
     else context.emit(record)
   }
@@ -144,7 +145,7 @@ class PaneBuffer implements Processor, UpdateBuffer {
   #tryAdd(record: StreamRecord, watermark: number): boolean {
     const { key, timestamp } = record
     const { windows, isFinal } = this.#options
-    // An update has the headers of its record, such as the context of a trace.
+    // An update must carry the headers of its record, such as a trace context. A pane has none.
     if (!isFinal && record.headers.length > 0) return false
     const { start, closesAt } = windows ? paneAt(timestamp, windows) : allTime
     if (key === null || closesAt <= watermark) return false
@@ -155,7 +156,10 @@ class PaneBuffer implements Processor, UpdateBuffer {
     return true
   }
 
-  /** Such a record must fail in its own step, where the error policy applies to it alone. */
+  /**
+   * Whether the repartition topic might reject the record. Such a record is sent alone, so that the
+   * error policy can skip it without losing the other records of its pane.
+   */
   #mayBeRejected(key: Binary, timestamp: number): boolean {
     const { collector } = this.#context.task.options
     const record = { topic: this.#topic, key, value: null, timestamp, headers: noHeaders }

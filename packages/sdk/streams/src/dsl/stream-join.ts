@@ -1,4 +1,12 @@
-/** The windowed join of two streams. */
+/**
+ * The windowed join of two streams. Each side stores its records, and scans the other side's store
+ * for the same key within the window. An *outer* side also keeps its records that have no match
+ * yet, and *releases* them, joined with null, when their window closes.
+ *
+ * A record can have any number of matches, so large work runs as a *job*, which a commit can
+ * interrupt (processor/pending-work.ts). Records that arrive meanwhile become jobs too. If they
+ * were stored at once, the suspended job would match them a second time.
+ */
 import { checkInteger, TopologyError } from '../errors.ts'
 import type { NodeContext } from '../processor/node-context.ts'
 import type { Jobs } from '../processor/pending-work.ts'
@@ -56,7 +64,10 @@ interface JoinDefinition {
   readonly unmatchedStore: string | undefined
 }
 
-/** A record that waits for its turn, or has matches left. Without one, the job only releases. */
+/**
+ * The cursor of a job: a record that waits for its turn, or has matches left to emit. A job without
+ * a record only releases unmatched records.
+ */
 interface Backlog<R = StreamRecord> {
   readonly record: R | undefined
   /** Whether the record has been stored. */
@@ -197,7 +208,10 @@ class JoinProcessor implements Processor {
     this.#emit(record, other.store.decode(match), Math.max(timestamp, match.timestamp))
   }
 
-  /** Returns the last candidate that was visited, if the step has no room for the others. */
+  /**
+   * Stores a record and emits its matches. If they are too many for one step, returns the point at
+   * which a job must continue the scan.
+   */
   #join(record: StreamRecord, now: number): Scan | undefined {
     const isLate = record.timestamp < now - this.#graceMs && this.#isLate(record, now)
     if (isLate && this.#hasWatermarks && this.#outerSides.length > 0) {
@@ -213,7 +227,8 @@ class JoinProcessor implements Processor {
     const { timestamp } = record
     const key = own.store.keys.encode(record.key)
     const id = own.store.append(key, timestamp, record.value, timestamp)
-    // No match of an inner join contradicts an earlier result, so even a late record gets its own.
+    // An inner join reports a late record, but still joins it. Unlike an outer join, it has emitted
+    // no result with null that a late match would contradict.
     if (isLate) lateRecords.add(this.#context.name, timestamp, 'partnersExpired')
     else if (id === undefined) lateRecords.add(this.#context.name, timestamp)
     let isUnmatched = own.isOuter
@@ -376,7 +391,7 @@ export function joinStreams<K, L, R>(
     order: 'events',
     parents: [a.input.node, b.input.node],
     delayMs: holdsUnmatched ? outerReachMs + graceMs + 1 : 0,
-    // Kafka's retention is 1 ms too short if one bound is 0.
+    // With the retention of Kafka Streams, a match would expire 1 ms too soon if one bound is 0.
     extraRetentionMs: 1,
   } as const
   const addSide = ({ side, input }: typeof a, other: SideDefinition) =>

@@ -1,4 +1,8 @@
-/** The joins of a stream with a table or a global table. */
+/**
+ * The joins of a stream with a table or a global table. Each stream record looks up one row, and
+ * the option `asOf` decides which (see `TableJoined`). With `eventTime`, it is the *version* of the
+ * row that was valid at the record's timestamp, which version-store.ts keeps.
+ */
 import { checkInteger, TopologyError } from '../errors.ts'
 import type { NodeContext } from '../processor/node-context.ts'
 import type { LookupTiming, ProcessorTiming } from '../topology/graph.ts'
@@ -22,7 +26,7 @@ interface Lookup<K, L> extends Partial<GlobalJoined<K, L, unknown>> {
   readonly versionStore?: JoinVersionStore
   readonly onBeforeFirstVersion?: Options<K>['onBeforeFirstVersion']
   readonly timing?: Partial<ProcessorTiming>
-  /** Whether only a merge of the topics keeps a record from getting a later row. */
+  /** Whether the join is right only if both topics are sorted by time. It warns if they are not. */
   readonly reliesOnOrder?: boolean
 }
 
@@ -119,12 +123,14 @@ export function joinStreamTable<K, L, R>(
   const keyed = { ...stream, keySerde: stream.keySerde ?? table.keySerde }
   const moved = { ...options, keepNullKeys: type === 'left' }
   const partitioned = partitionedByKey(keyed, name, moved)
-  // The default serde need not suit values that the application never asked to serialize.
+  // Aligning may repartition the stream. It is skipped without a known value serde, because the
+  // default one may not suit values that the application never asked to serialize.
   const hasSerde = (options.valueSerde ?? stream.valueSerde) !== undefined
   const input = hasSerde ? alignedWith(partitioned, table, name, moved) : partitioned
   graph.topology.copartition([input.node, table.node])
   const current = table.view()
-  // One record can then change the table and be joined, and the order of the log decides.
+  // If the stream and the table read the same topic, one record both updates the table and is
+  // joined. By default, the order of the log then decides which row it gets, and not event time.
   const isOwnTable = graph.topology.sharesTopic(input.node, table.node)
   const needsVersions = (options.historyRetentionMs ?? options.graceMs) !== undefined
   const isVersioned = needsVersions || (current.asOf !== undefined && !isOwnTable)

@@ -1,3 +1,8 @@
+/**
+ * `KTable.suppress`: buffers the latest change of each key, and *releases* (emits) it when its
+ * window closes or its time limit has passed. Any number of keys can be due at once, so a release
+ * runs as a job that a commit can interrupt (processor/pending-work.ts).
+ */
 import { checkInteger, TopologyError } from '../errors.ts'
 import type { NodeContext } from '../processor/node-context.ts'
 import type { Step } from '../processor/step-runner.ts'
@@ -21,8 +26,8 @@ import type { Suppressed } from './options.ts'
 type Row = [newData: Binary | null, oldData: Binary | null, ...headers: Binary[]]
 
 /**
- * The latest change per key, in a store, so it may exceed memory. `r key` holds a `Row`, and
- * `t time key` orders the rows.
+ * The buffered changes. They are in a store, so they may exceed memory. Each has two entries: `r` +
+ * key holds the `Row`, and `t` + time + key orders the rows for release.
  */
 class SuppressionBuffer {
   /** Whether a downstream operator retracts old values, so that no release may be skipped. */
@@ -151,14 +156,14 @@ export function suppress(table: TableFlow, options: Suppressed): TableFlow {
       },
     })
     const startRelease = (position: Step['position']) => {
-      // A job that has not started covers all that is due.
+      // If a second job is already waiting, it will release all that is due when it starts.
       if (jobs.size < 2) jobs.add(null, { position, timestamp: time.now, run() {} })
     }
     time.holdResults(context.time, startRelease)
     return {
       init() {
         if (maxRecords < Infinity) buffer.measure()
-        // Older versions interrupted a release without saving a job.
+        // An older version of this library may have interrupted a release without saving a job.
         const [last] = task.options.committed ?? []
         const { partition } = task.options
         if (last !== undefined)
@@ -166,7 +171,8 @@ export function suppress(table: TableFlow, options: Suppressed): TableFlow {
       },
       process(record) {
         const now = time.observe(record.timestamp)
-        // A record from the future would hold back the later updates of its key.
+        // The time limit starts no later than the current event time. Otherwise, a record dated in
+        // the future would hold back all updates of its key until then.
         const since = Math.min(record.timestamp, context.time?.mergeTime ?? now)
         buffer.add(
           isFinal ? (record.key as Windowed<unknown>).window.end : Math.max(0, since),

@@ -1,3 +1,8 @@
+/**
+ * `KTable.groupBy` and its aggregates. When a row changes, its old value is subtracted from its old
+ * group, and its new value is added to its new group. Both travel through a repartition topic to
+ * the tasks of those groups.
+ */
 import type { NodeContext } from '../processor/node-context.ts'
 import { type Binary, pack, unpack } from '../state/binary.ts'
 import { binarySerde, type Codec } from '../state/codec.ts'
@@ -29,7 +34,8 @@ function regroup<K, V>(
     }
     return {
       process(record) {
-        // The groups that the row was in since that time would need other versions.
+        // An update that is out of order would change the past of every group that the row has been
+        // in since. Those groups are unknown here, so the update is reported (version-order.ts).
         checkOrder?.(record)
         const added = select(record.key, record.value.newValue)
         const removed = select(record.key, record.value.oldValue)
@@ -59,7 +65,8 @@ export function groupTable<K, V>(
       values: context.codec(valueSerde, `${name}-repartition`, 'value'),
     })
     const node = `${name}-select`
-    // The timestamps of a window never fall, and its aggregate reports the records instead.
+    // A windowed table needs no order check: the timestamps of a window's updates never fall, and
+    // the windowed aggregate itself reports records that are out of order.
     const isWindowed = table.closeDelayMs !== undefined
     const check = isWindowed ? undefined : orderCheck(graph, node, graph.serdes(table).keySerde)
     graph.add(node, [table.node], regroup(selector, codecs, check))
@@ -79,7 +86,8 @@ export function groupTable<K, V>(
       const { values } = codecs(context)
       return {
         process(record) {
-          // The table has stored the update, and will retract its new value.
+          // The upstream table has stored this update, and will later subtract its value. Skipping
+          // a failure here would make the aggregate subtract a value that it never added.
           context.task.runner.forbidSkipping()
           const [added, removed] = unpack<[Binary | null, Binary | null]>(record.value)
           const id = writer.store.idOf(record.key)

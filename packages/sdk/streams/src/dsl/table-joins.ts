@@ -56,7 +56,8 @@ export function joinTables<K, L, R>(
     if (isOuter) own.requestOldValues(true)
     const operator: Operator<unknown, Change> = (context) => {
       const lookup = other.open(context)
-      // Like an aggregate, the join then has a version for each record, at the time of that record.
+      // If another join looks up the result by event time, every input record must emit an update
+      // with its own timestamp, even an update that changes nothing (version-order.ts).
       const { emitsVersions } = context
       return {
         process(record) {

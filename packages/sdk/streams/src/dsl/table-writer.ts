@@ -1,3 +1,11 @@
+/**
+ * Writes the rows of a table to its store, and emits the changes. With caching, only the last
+ * update of each key is emitted, at the next commit. Until then, downstream event time stays at the
+ * oldest cached update, so that this update cannot become late.
+ *
+ * A downstream operator *retracts* if it undoes the old value of each change, as the aggregate of a
+ * table does by subtracting it. version-order.ts explains *versions*.
+ */
 import type { NodeContext } from '../processor/node-context.ts'
 import { checkSynchronous, type Step } from '../processor/step-runner.ts'
 import type { UpdateBuffer } from '../processor/task-scope.ts'
@@ -34,7 +42,6 @@ interface PendingUpdate {
   readonly time: number
 }
 
-/** Writes the rows of a table to its store, and emits the changes. */
 export class TableWriter implements UpdateBuffer {
   readonly context: NodeContext
   readonly store: TypedStore
@@ -54,7 +61,8 @@ export class TableWriter implements UpdateBuffer {
     this.#observers = emission.observers.map((open) => open(context))
     this.#emitsVersions = context.emitsVersions
     const { options, runner } = context.task
-    // A cached update that fails downstream stays in the store, and would be retracted later.
+    // A cached update is emitted after its write to the store can no longer be rolled back. If it
+    // failed and were skipped, the next update would retract a value that was never applied.
     const mustRollBack = emission.isRetracted && runner.maySkip
     const mayCache = options.caching !== false && !mustRollBack && !context.emitsEagerly
     this.#isCaching = emission.mode === 'onCommit' && mayCache
@@ -68,8 +76,9 @@ export class TableWriter implements UpdateBuffer {
   }
 
   /**
-   * The timestamp of an aggregate after `cause`: the latest that it combines. A version has that of
-   * its cause instead, which tells a version store since when its earlier versions lack a record.
+   * The timestamp of an aggregate after the record `cause`: normally the latest of its records. A
+   * version has the timestamp of `cause` instead. If that record is out of order, the version store
+   * thereby learns from which time on its stored versions lack the record.
    */
   aggregateTime(cause: StreamRecord, previous = 0, window?: Window): number {
     if (this.#emitsVersions && window === undefined) return cause.timestamp
@@ -102,7 +111,8 @@ export class TableWriter implements UpdateBuffer {
     }
     const previous = this.#pending.get(id)
     const newData = isStored ? store.raw.entry(id).data : encodeNullable(store.values, value)
-    // Deleting an absent row writes nothing, so the cache's budget would not bound its update.
+    // The deletion of an absent row is not buffered. It takes no space in the store's cache, so
+    // nothing would limit the number of such pending updates.
     if (previous === undefined && oldData === null && newData === null) return
     const time = context.time?.time ?? Infinity
     if (time < this.#heldTime) this.#heldTime = time

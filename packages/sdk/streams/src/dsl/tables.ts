@@ -1,4 +1,9 @@
-/** Creates tables, and derives tables from a single other one. */
+/**
+ * Creates tables, and derives tables from a single other one. A table gets a store only on demand:
+ * when the application names one, or a later operator asks for lookups (`view`) or for the old
+ * value of each change (`requestOldValues`). A filtered or mapped table passes such requests to its
+ * parent, and applies its function again to what the parent returns.
+ */
 import { checkSynchronous } from '../processor/step-runner.ts'
 import { type StoreDefinition, stores } from '../state/store-definition.ts'
 import type { ProcessorContext, StreamRecord } from '../topology/processor-api.ts'
@@ -195,7 +200,10 @@ function mapRows<K, V>(
   let isRetracted = false
   const map = (key: unknown, value: unknown) =>
     value === null ? null : (checkSynchronous(mapper(value as V, key as K)) ?? null)
-  /** Undefined if the row fails. It then failed as a new value too, and was skipped. */
+  /**
+   * Maps the old value of a change. If the mapper throws, it also threw when that value was new,
+   * and the record was skipped. The result is then undefined, so that this update does not fail.
+   */
   const mapOld = (key: unknown, value: unknown) => {
     try {
       return map(key, value)
@@ -209,7 +217,8 @@ function mapRows<K, V>(
       const newValue = map(record.key, record.value.newValue)
       const oldValue = sendsOldValues ? mapOld(record.key, record.value.oldValue) : null
       const isUnchanged = isFilter && sendsOldValues && newValue === null && oldValue === null
-      // In a version store, the tombstone also ends a version that has yet to arrive.
+      // A join by event time needs even a redundant tombstone: a row with an earlier timestamp may
+      // still arrive, and must end at this time.
       if (isUnchanged && !context.emitsVersions) return
       context.emit(derive(record, record.key, { newValue, oldValue: oldValue ?? null }))
     },

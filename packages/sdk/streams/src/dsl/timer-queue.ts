@@ -5,16 +5,16 @@ import type { TypedStore } from '../state/typed-store.ts'
 
 /** The value of a timer without data. */
 const noData = '1'
-/** Has the last ID of `append`, and sorts after every timer. */
+/** The key of the counter with which `append` numbers its timers. It sorts after every timer. */
 const sequenceId = keyValueId('\xff')
 
 const entryIdOf = (time: number, id: Binary) => keyValueId(int64(time) + id)
 
 /** The timers of an operator, in a store whose keys are a time and an ID. */
 export class TimerQueue {
-  /** No timer is earlier. It spares most records a scan. */
+  /** A lower bound on the time of the first timer, so that most records need no scan. */
   earliest = -Infinity
-  /** No timer sorts before this. A scan from the start would pass all that were just deleted. */
+  /** Where scans start. From the start of the store, they would revisit the deleted timers. */
   #scanFrom = keyValueId('')
   readonly #store: TypedStore<Binary, Binary>
   readonly #context: NodeContext
@@ -49,7 +49,10 @@ export class TimerQueue {
     this.#store.delete(entryIdOf(time, id), this.#context.task.runner.current?.timestamp ?? time)
   }
 
-  /** The first timer, if it is before `time`. It is at `earliest`. Call this between steps. */
+  /**
+   * Returns the first timer if it is before `time`, and leaves that timer's time in `earliest`.
+   * Call it between steps, because a rollback would not restore the cached bounds.
+   */
   firstBefore(time: number): { id: Binary; data: Binary | undefined } | undefined {
     if (this.earliest >= time) return undefined
     const [entry] = this.#store.raw.scan(this.#scanFrom, sequenceId)

@@ -1,6 +1,11 @@
 /**
- * Finds the updates that a computed table cannot place among its versions
- * (docs/internals/WATERMARKS.md).
+ * Reports the updates that make the past of a computed table wrong (docs/internals/WATERMARKS.md).
+ *
+ * A join by event time looks up the *version* of a row that was valid at a given timestamp. The
+ * nodes that compute such a table *emit versions*: every update, dated at the record that caused
+ * it. Some cannot do that for input that is out of order. If a user moves from city A to B at time
+ * 20, and a move to C at time 10 arrives afterward, the counts per city between 10 and 20 have
+ * already been emitted. Such a record is processed, but reported as late with `versionSkipped`.
  */
 import type { Serde } from '@naru/client'
 import type { NodeContext } from '../processor/node-context.ts'
@@ -14,7 +19,10 @@ import type { GraphBuilder } from './graph-builder.ts'
 /** The time of the latest update of the key with the entry `id`, or -1. */
 export const latestTimeOf = (store: TypedStore, id: Binary) => store.get(id)?.timestamp ?? -1
 
-/** Notes an update of a key. One from a fast clock would make all that follow out of order. */
+/**
+ * Stores the time of a key's latest update. A timestamp ahead of the wall clock is ignored, because
+ * all following updates would seem out of order.
+ */
 export function advance(context: NodeContext, store: TypedStore, id: Binary, timestamp: number) {
   if (timestamp > latestTimeOf(store, id) && !context.task.futureLimit.isEarly(timestamp))
     store.put(id, '', timestamp)

@@ -1,3 +1,10 @@
+/**
+ * A *channel* is the sequence of records that one upstream task writes to one partition of a
+ * repartition topic. Each record is *stamped* with that task's event time and with a *merge time*,
+ * by which the reading task interleaves its channels. A *progress record* has a stamp but no data,
+ * and also tells how much input the upstream task has processed (its *position*). progress.ts
+ * defines the stamp, and repartition-input.ts merges the channels.
+ */
 import { IdleDetector, type Idleness } from './idleness.ts'
 import type { Head, InputState } from './input.ts'
 import type { BatchInfo, InputQueue } from './input-queue.ts'
@@ -8,7 +15,7 @@ import type { Step } from './step-runner.ts'
 /** A record without a stamp was written with watermarks disabled. */
 export type ChannelRecord = InputRecord & Partial<StampedRecord>
 
-/** The records of one upstream task in one partition of a repartition topic. */
+/** Buffers the records of one channel, and tracks how far its upstream task has come. */
 export class Channel {
   readonly queue: InputQueue<ChannelRecord>
   readonly idleDetector: IdleDetector
@@ -53,7 +60,8 @@ export class Channel {
     for (let record = queue.first; record !== undefined; record = queue.first) {
       this.time = Math.max(this.time, record.time ?? -1)
       if (record.position === undefined) break
-      // A task whose time only follows that of others has had no input, and stays idle.
+      // Only new input restarts the idle timeout. If the position is unchanged, the upstream task
+      // has merely taken over the time of other partitions, and is still idle.
       if (record.position !== this.position && this.frontier > this.#mergeTime)
         this.idleDetector.reset()
       this.position = record.position
@@ -66,7 +74,8 @@ export class Channel {
   take(): Step {
     const { timestamp } = this.queue.first as ChannelRecord
     const { frontier } = this
-    // Records from the future leave the time behind, so the others must be able to pass.
+    // A record dated in the future does not advance the merge time. If it restarted the idle
+    // timeout, a channel with only such records would block the other channels forever.
     if (frontier > this.#mergeTime || timestamp <= frontier) this.idleDetector.reset()
     this.#mergeTime = frontier
     return this.queue.take()

@@ -1,4 +1,11 @@
-/** Keeps the records of a wrong clock from advancing event time (docs/internals/WATERMARKS.md). */
+/**
+ * Keeps a producer with a fast clock from advancing event time, which would close windows too soon
+ * and make the records of all other producers late.
+ *
+ * A record is *early* if its timestamp is more than `clockSkewMs` ahead of the wall clock. Such a
+ * record is processed, but does not advance time. A record that is more than `maxMs` ahead
+ * *exceeds* the limit, and the task may fail it. See docs/internals/WATERMARKS.md.
+ */
 import type { Clock } from '@naru/base'
 
 /** How far the clocks of two healthy machines may differ. */
@@ -9,7 +16,7 @@ export class FutureLimit {
   /** Infinite if event time is unrelated to the clock. */
   readonly maxMs: number
   readonly #clock: Pick<Clock, 'now'>
-  /** The last reading of the clock, which spares most records another. */
+  /** The last reading of the clock. Only a later timestamp requires a new reading. */
   #now = -Infinity
 
   constructor(clock: Pick<Clock, 'now'>, maxMs = Infinity) {
@@ -49,12 +56,13 @@ export class FutureLimit {
 }
 
 /**
- * Decides how far each record of a sequence advances time. An early record does not, unless the
- * clock reaches it while only early ones follow. Time thus still passes if every clock is fast.
+ * Decides how far each record of a sequence advances event time. An early record normally does not.
+ * But if all producers have fast clocks, time would then never pass. So the gate remembers an early
+ * timestamp, and advances to it once the clock has reached it, unless a normal record came between.
  */
 export class TimeGate {
   readonly #limit: FutureLimit
-  /** The timestamp of an early record that no other kind has followed. */
+  /** The remembered early timestamp, or infinity. */
   #pending = Infinity
 
   constructor(limit: FutureLimit) {
@@ -62,8 +70,8 @@ export class TimeGate {
   }
 
   /**
-   * Returns the time that the record proves to have passed, or -1.
-   * @param writtenAt Set for a record that was early at that moment.
+   * Returns the event time that a record with this timestamp advances to, or -1 for none.
+   * @param writtenAt When the record was written, if its timestamp was early at that moment.
    */
   admit(timestamp: number, writtenAt?: number): number {
     const pending = this.#pending

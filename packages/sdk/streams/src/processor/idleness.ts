@@ -1,7 +1,11 @@
 /**
- * Tells an input that has nothing to deliver from one that is merely behind. An empty buffer does
- * not show that: the records may be in the log, in an open transaction, or in an upstream task that
- * has crashed. Only a lookup of end offsets does, which the task requests from its caller.
+ * Decides whether an empty input of a task is *idle*, so that the task may go on with its other
+ * inputs, or has a *backlog* that the task must wait for. An empty buffer does not show which: the
+ * records may be in the log, in an open transaction, or in an upstream task that has crashed.
+ *
+ * The task therefore asks its caller for a *lookup* of the end offsets, and compares them with the
+ * input's *position*. For a partition, that is its next offset. For a channel (progress.ts), it is
+ * the sum of the offsets processed upstream. The *head* is the record that waits for the decision.
  */
 import type { Clock } from '@naru/base'
 import type { Head, InputState } from './input.ts'
@@ -95,7 +99,8 @@ export class IdleDetector {
   isLoaded(head: Head, position: bigint, marginMs = 0): boolean {
     const covers = (lookup: Lookup) =>
       precedes(head, lookup, marginMs) && head.mergeTime < (lookup.sortingTime ?? Infinity)
-    // A goal is kept until it is reached. A busy task would never reach one that keeps moving.
+    // The goal is replaced only if its lookups are too old for this record. If it followed each new
+    // lookup, a busy input would never reach it.
     if (!this.#goal?.lookups.every(covers)) {
       const isRecent = (lookup: Lookup) =>
         covers(lookup) ||

@@ -1,3 +1,12 @@
+/**
+ * Buffers the fetched records of one input of a task, and turns each into a *step*, the atomic unit
+ * of work of step-runner.ts.
+ *
+ * This is also where a record gets its two times. Its `timestamp` is what operators see, and may
+ * come from the application's timestamp extractor. Its `time` is how far it advances event time.
+ * The two are equal, unless the timestamp cannot be trusted, as when it is ahead of the wall clock
+ * (future-limit.ts). A `time` of -1 advances nothing.
+ */
 import type { RecordPosition } from '../errors.ts'
 import type { Journal } from '../state/codec.ts'
 import { bindSchemaHeaders } from '../state/schema-headers.ts'
@@ -24,7 +33,7 @@ export class InputStep implements Step {
   time = -1
   readonly #queue: InputQueue
   readonly #input: InputRecord
-  /** For the first source. */
+  /** The record as `peek` has deserialized it for the first source node. Used only once. */
   #decoded: Decoded | undefined
 
   constructor(queue: InputQueue, input: InputRecord, decoded: Decoded) {
@@ -64,13 +73,13 @@ interface QueueOptions {
   readonly sources: readonly Source[]
   readonly journal: Journal
   readonly placement: KeyPlacement | undefined
-  /** Only for a repartition topic. */
+  /** Reads the header that names the original input record. Set only for a repartition topic. */
   readonly origins: Origins | undefined
   readonly wake: () => void
   readonly limit: FutureLimit
   /** Whether a record beyond the limit fails. */
   readonly rejectsFuture: boolean
-  /** Whether the records become versions of a table, so that the time of a deletion matters. */
+  /** Whether the records fill a table that a join looks up by time (dsl/version-store.ts). */
   readonly isVersioned: boolean
 }
 
@@ -102,7 +111,10 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
   /** The first record, once its serdes have resolved. */
   #awaited: Decoded | undefined
   #isDecoding = false
-  /** Timestamps that never change are not those of a clock, and would stop time for good. */
+  /**
+   * The Kafka timestamp of the first record. While all records have this same timestamp, it cannot
+   * be from a clock, and treating it as one would make every later event time look early.
+   */
   #firstWrittenAt: number | undefined
   /** The offset of the last record that was taken. */
   readonly #taken = { offset: 0n, isPutBack: false }
@@ -185,7 +197,10 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
     )
   }
 
-  /** A record that cannot be read has no timestamp, and is left to the error policy. */
+  /**
+   * Checks that the key is in the right partition. A record that is going to fail has the timestamp
+   * -1, and is left to the error policy.
+   */
   #checkPlacement({ timestamp }: Step): void {
     const { placement } = this
     if (placement === undefined || timestamp < 0) return
@@ -212,8 +227,9 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
     const isExtracted = this.sources[0]?.node.timestampExtractor !== undefined
     const isDeletion = isVersioned && isExtracted && input.value === null
     if (isDeletion && timestamp === writtenAt && timestamp > partitionTime) return -1
-    // In a replay, only the record's own timestamp shows that an extracted one was in the future.
-    // It says nothing if the partition's time is ahead of it too.
+    // In a replay, the wall clock has long passed an extracted timestamp that was in the future
+    // when it was written, so it is compared with the record's Kafka timestamp instead. That
+    // comparison is skipped if the whole partition's event time runs ahead of its Kafka timestamps.
     this.#firstWrittenAt ??= writtenAt
     const isTicking = writtenAt !== this.#firstWrittenAt
     const latest = writtenAt + (isTicking ? limit.toleranceMs : limit.maxMs)
@@ -272,9 +288,13 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
   }
 
   /**
-   * For a tombstone, an extractor usually falls back to the record's timestamp, which is on another
-   * scale: days later, in a CDC snapshot. A second call tells that from a time in the key.
-   * A version keeps it, and advances no time: the partition's would delete the row retroactively.
+   * Calls the timestamp extractor. A tombstone has no value to read a time from, so an extractor
+   * usually returns the Kafka timestamp. In a CDC snapshot, that can be days after the event times,
+   * and would close every window. The extractor is then called again with the partition's time as
+   * the timestamp, which changes the result unless it really came from the key.
+   *
+   * In a versioned table, that earlier time would delete the row retroactively. There the tombstone
+   * keeps its timestamp, and `#timeOf` keeps it from advancing event time.
    */
   #extract(extractor: NonNullable<SourceNode['timestampExtractor']>, record: StreamRecord): number {
     const { partitionTime } = this

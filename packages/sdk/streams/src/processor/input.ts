@@ -1,4 +1,9 @@
-/** The contract between the input partitions of a task and the merge that chooses among them. */
+/**
+ * The contract between the input partitions of a task and the *merge* (input-merge.ts), which
+ * always takes the earliest of their next records. `SourceInput` implements it for the
+ * application's input topics, and `RepartitionInput` for repartition topics. progress.ts explains
+ * merge times, positions and progress records.
+ */
 import type { InputQueue } from './input-queue.ts'
 import type { FetchProgress, InputRecord } from './ports.ts'
 import type { Step } from './step-runner.ts'
@@ -10,11 +15,17 @@ export const maxBufferedRecords = 1000
 export interface Head {
   /** The record's place in the merge. */
   readonly mergeTime: number
-  /** After `mergeTime` if the record is ahead of the clock. -1 if it is going to fail. */
+  /**
+   * The record's own timestamp, which exceeds `mergeTime` if it is ahead of the wall clock. It is
+   * -1 for a record that is going to fail, such as one that cannot be deserialized.
+   */
   readonly timestamp: number
   /** The queue that has it as its first record. */
   readonly queue: InputQueue
-  /** A moment after its fetch, if what other inputs receive until then must precede it too. */
+  /**
+   * A time on the monotonic clock. If set, the record waits for all that other inputs have received
+   * until then, and not only until it was fetched. See table-gate.ts.
+   */
   readonly dueAt?: number
 }
 
@@ -37,7 +48,7 @@ export interface Input {
    * it than its source's lag, unless that record was out of order in the source itself.
    */
   time: number
-  /** The highest `mergeTime` of the records that were taken. Unlike `time`, it promises nothing. */
+  /** The highest `mergeTime` of the records that were taken. Earlier records may still follow. */
   readonly mergeTime: number
   /** The highest timestamp of the records that were taken, except those ahead of the clock. */
   readonly partitionTime: number

@@ -1,4 +1,12 @@
-/** Detects producers that put one key into different partitions. */
+/**
+ * Detects producers that put one key into different partitions. Each task sees only one partition,
+ * so a join would then silently miss matches, and an aggregate would count the key in two places.
+ *
+ * Kafka's clients have three different default partitioners, and a record does not say which one
+ * placed it. A task therefore keeps the *candidates*: a bit set of the partitioners that would have
+ * put every key so far into its partition. The task stops when no candidate is left. It stores the
+ * set in the metadata of its committed offsets.
+ */
 import { crc32 } from 'node:zlib'
 import { partitionForKey } from '@naru/client'
 import { MisplacedKeyError, ProcessingError, type RecordPosition } from '../errors.ts'
@@ -12,7 +20,7 @@ function fnv1a(key: Buffer): number {
   return hash
 }
 
-/** The default partitioners of Kafka's clients. Their positions are stored in offset metadata. */
+/** The default partitioners of Kafka's clients. Keep the order: stored bit sets depend on it. */
 const partitioners = [
   { name: 'murmur2 (Java)', partitionOf: partitionForKey },
   { name: 'CRC32 (librdkafka)', partitionOf: (key: Buffer, count: number) => crc32(key) % count },
@@ -30,7 +38,7 @@ const candidatesIn = (metadata: string) =>
 
 /** The partitioners among `candidates` that put `key` into `partition`. */
 function narrowed(candidates: number, key: Buffer, partition: number, count: number): number {
-  // An empty key is random in librdkafka.
+  // librdkafka sends an empty key to a random partition, so such a key proves nothing.
   if (key.length === 0) return candidates
   let remaining = 0
   for (let index = 0; index < partitioners.length; index++) {
@@ -57,7 +65,7 @@ export function fittingPartitioners(
   )
 }
 
-/** The same by the offsets of a topic, or undefined if no task has committed any. */
+/** The candidates that all tasks have committed for a topic, or undefined if none has committed. */
 export function committedPartitioners(
   offsets: readonly { readonly metadata: string | null }[],
 ): number | undefined {
@@ -83,7 +91,10 @@ export const placedCountOf = (metadata: string) =>
 export class KeyPlacement {
   readonly #topics: readonly string[]
   readonly #partitionCount: number
-  /** Whether there are more tasks, so that their changelogs do not show the partition count. */
+  /**
+   * Whether the topics have fewer partitions than there are tasks. Their partition count is then
+   * committed too, because it cannot be inferred from that of the changelogs.
+   */
   readonly #isNarrow: boolean
   /** A bit for each partitioner that agrees with all keys so far. */
   #candidates: number
@@ -113,7 +124,8 @@ export class KeyPlacement {
     }
     for (const topic of subtopology.upsertTopics)
       checks.set(topic, new TablePlacement([topic], partitionCountOf?.(topic) ?? 1, false, tasks))
-    // On its own, a task could take a misplaced key for one of another partitioner.
+    // A misplaced key can fit another partitioner by chance. A task without committed candidates
+    // therefore starts with the ones that fit all partitions of the topic.
     for (const [topic, check] of checks) {
       if (committed.some((it) => it.topic === topic && it.metadata !== '')) continue
       check.#candidates &= options.partitioners?.get(topic) ?? allPartitioners
@@ -138,7 +150,8 @@ export class KeyPlacement {
   }
 
   restore(metadata: string): void {
-    // Nothing is left if the topology now repartitions a side. The next key then fails.
+    // If the topology now repartitions one side of a join, only murmur2 is allowed. That may leave
+    // no candidate, in which case the next key fails.
     this.#candidates &= candidatesIn(metadata)
   }
 
@@ -155,8 +168,9 @@ export class KeyPlacement {
 }
 
 /**
- * A table that is neither joined nor aggregated by key. Earlier versions did not check its keys,
- * and a task that they started may have a custom partitioner that it never had to declare.
+ * The check for a table that is neither joined nor aggregated by key. Earlier releases did not
+ * check such keys, so an application may use a custom partitioner without declaring it. The check
+ * stays off for a task that has committed offsets without it.
  */
 class TablePlacement extends KeyPlacement {
   #isChecked = true

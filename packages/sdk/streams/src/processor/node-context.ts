@@ -1,3 +1,9 @@
+/**
+ * What an operator can do within its task: forward records, use stores, schedule callbacks and read
+ * the time. User processors see only the public `ProcessorContext`. The other members are for the
+ * DSL's operators, and lead to event time (node-time.ts), atomic steps (step-runner.ts) and work
+ * that spans several commits (pending-work.ts).
+ */
 import { assert } from '@naru/base'
 import type { Serde } from '@naru/client'
 import { checkInteger, type RecordPosition, TopologyError } from '../errors.ts'
@@ -15,7 +21,7 @@ import type { TaskScope } from './task-scope.ts'
 
 export type Receiver = (record: StreamRecord) => void
 
-/** A node's view of its task. What it adds to `ProcessorContext` is for the DSL's operators. */
+/** The context of one node of the topology in one task. */
 export class NodeContext implements ProcessorContext {
   readonly task: TaskScope
   /** Undefined if no watermark reaches the node. */
@@ -44,7 +50,8 @@ export class NodeContext implements ProcessorContext {
 
   get streamTime(): number {
     let time = this.task.streamTime
-    // The input of a table can run ahead of its task.
+    // A table that is loaded ahead of the streams does not advance the task's stream time, so the
+    // nodes of that table use the time of their own inputs.
     for (const input of this.time?.inputs ?? []) time = Math.max(time, input.partitionTime)
     return time
   }
@@ -71,7 +78,7 @@ export class NodeContext implements ProcessorContext {
     return this.emitsVersions || time?.nodes.get(this.name)?.emitsEagerly === true
   }
 
-  /** Whether the updates of a table here become versions in the version store of a join. */
+  /** Whether a join looks up this node's output by event time (dsl/version-order.ts). */
   get emitsVersions(): boolean {
     return this.task.options.subtopology.versionedNodes.has(this.name)
   }

@@ -1,4 +1,12 @@
-/** Event time inside a task (docs/internals/WATERMARKS.md). */
+/**
+ * Computes the event time of each node inside a task (docs/internals/WATERMARKS.md).
+ *
+ * A node has the time of its slowest input partition. But an operator before it, such as a cache,
+ * may still have older records to pass on, and these must not find their windows closed. Such an
+ * operator sets a *bound*, which the time of later nodes cannot pass. So does an unfinished *job*
+ * (pending-work.ts). Other operators *delay* records by design, as an outer join does until its
+ * window closes. The *watermark* of a node is its time minus the sum of those delays.
+ */
 import type { RecordPosition } from '../errors.ts'
 import type { Journal } from '../state/codec.ts'
 import type { StateStore } from '../state/state-store.ts'
@@ -22,7 +30,7 @@ export class NodeTime {
   readonly #bounds: readonly TimeBound[]
   /** The bounds that apply to the node's children. */
   readonly #outputBounds: TimeBound[]
-  /** The bounds of jobs, here and upstream. No input bypasses them, because none is taken. */
+  /** The bounds of the unfinished jobs of this node and of the nodes upstream. */
   readonly #jobBounds: TimeBound[]
 
   constructor(inputs: readonly Input[], parents: readonly NodeTime[], delayMs: number) {
@@ -37,14 +45,17 @@ export class NodeTime {
     return this.timeWithout(undefined)
   }
 
-  /** The time at which a record arrives that queues up behind the jobs of `own`. */
+  /** The node's time without the job bound `own`. A new job in that queue starts at this time. */
   timeWithout(own: TimeBound | undefined): number {
     let time = this.inputs.length === 0 ? -1 : Infinity
     for (const input of this.inputs) time = Math.min(time, input.time)
     return this.#bounded(time, own)
   }
 
-  /** The place of the node's records in the next merge. Ahead of `time` while an input is idle. */
+  /**
+   * The time by which a downstream task orders this node's records among its other inputs. It
+   * follows the fastest input, so it is ahead of `time` while another input is idle.
+   */
   get mergeTime(): number {
     let time = this.time
     for (const input of this.inputs) time = Math.max(time, input.mergeTime)
@@ -57,7 +68,8 @@ export class NodeTime {
   }
 
   addBound(bound: TimeBound): void {
-    // If the node's topics lack this partition, it gets no time, and would hold that of a merge.
+    // A node has no inputs if its topics have too few partitions for this task. Its time then never
+    // advances, so its bound would stop any node that merges it with another stream.
     if (this.inputs.length > 0) this.#outputBounds.push(bound)
   }
 
@@ -124,7 +136,10 @@ export class OperatorTime {
     this.#watermark.advance(timestamp - (this.#node?.delayMs ?? 0))
   }
 
-  /** Keeps a store from expiring entries by its latest one, while windows before it are open. */
+  /**
+   * Measures the retention of a store from the operator's time. By default it is measured from the
+   * store's latest entry, which could expire earlier windows that are still open.
+   */
   retain(store: StateStore): void {
     const node = this.#node
     if (node !== undefined || this.#limit.maxMs < Infinity)

@@ -1,13 +1,24 @@
-/** Work of any size, which is committed in slices (docs/internals/SLICES.md). */
+/**
+ * Spreads large work over several commits (docs/internals/SLICES.md).
+ *
+ * One record can close a window of a million keys. In a single transaction, that would time out and
+ * be repeated forever. An operator therefore runs such work as a *job*: a sequence of atomic steps
+ * with a *cursor* that says how far it has come. A commit can suspend the job and save the cursor
+ * in the operator's store. The part of a job between two commits is a *slice*. The task takes no
+ * new input until all jobs have finished.
+ */
 import { type RecordPosition, TopologyError } from '../errors.ts'
 import type { StateStore } from '../state/state-store.ts'
 import type { NodeTime } from './node-time.ts'
 import type { RecordCollector } from './ports.ts'
 import type { Step, StepRunner } from './step-runner.ts'
 
-/** Keeps a small cache, or cursors that cannot be saved, from costing an attempt per step. */
+/**
+ * Jobs run at least this many steps before a full cache suspends them, and after a failed attempt
+ * to save their cursors. Otherwise, every single step could cost a commit or another attempt.
+ */
 const minStepsPerSlice = 1000
-/** With more, the jobs run on, because their queues would otherwise grow without bound. */
+/** With more jobs than this, a commit does not suspend them, so that the queues stay bounded. */
 const maxSuspendedJobs = 1000
 
 /** A kind of job. `C` is its cursor, and `S` the cursor's form in JSON. */
@@ -78,8 +89,9 @@ export class PendingWork {
   /** Whether the stores have the current cursors. */
   isSaved = false
   /**
-   * Whether the last commit left jobs. Input waits for one that leaves none, because retention and
-   * downstream applications do.
+   * Whether the last commit left unfinished jobs. The task then takes no input until a commit
+   * leaves none. Store retention and downstream applications advance only at such a commit, which
+   * might never happen under a steady load of large jobs.
    */
   isInterrupted = false
   /** Upstream first. */
@@ -95,7 +107,7 @@ export class PendingWork {
     this.#stages = asyncStages
   }
 
-  /** @param store Keeps the cursors, which so have the durability of the state they refer to. */
+  /** @param store Keeps the cursors, so that they are as durable as the state they refer to. */
   register<C, S>(store: StateStore, node: NodeTime | undefined, work: Resumable<C, S>): Jobs<C> {
     const queue = this.#queueOf(store)
     const { jobs, bound } = queue

@@ -1,3 +1,11 @@
+/**
+ * The types through which a task, which performs no I/O, exchanges records, offsets and options
+ * with the runtime or the test driver.
+ *
+ * An *upstream application* is another Streams application that writes an input topic of this one.
+ * The topic can look idle while that application is merely behind, so a `Lookup` of end offsets
+ * also carries its progress. See idleness.ts and writer-inputs.ts.
+ */
 import type { Clock, Logger, TimeSlicer } from '@naru/base'
 import type { Tracing } from '@naru/client/internal'
 import type { RecordHeader } from '@naru/records'
@@ -58,7 +66,7 @@ export interface WriterInput {
   readonly advancedAt: number
 }
 
-/** The moment as of which the end offsets of a topic are complete. */
+/** Describes one lookup of end offsets: when it began, and how far upstream applications were. */
 export interface Lookup {
   /** On the monotonic clock. Every record that was written earlier is below the offsets. */
   readonly requestedAt: number
@@ -66,7 +74,7 @@ export interface Lookup {
   readonly wallClockTime: number
   /** The event time up to which upstream applications have released the results that they delay. */
   readonly heldTime?: number
-  /** The earliest record that they have read but are still sorting, which is a backlog too. */
+  /** The earliest timestamp that upstream applications have read, but still buffer for sorting. */
   readonly sortingTime?: number
   /** The slowest stream that an upstream application combines with another. */
   readonly slowestSource?: { readonly topic: string; readonly time: number } | undefined
@@ -75,7 +83,7 @@ export interface Lookup {
   readonly versionsSince?: number
   /** Whether a later lookup is waiting for upstream applications. */
   readonly isPending?: boolean
-  /** The end of any source partition at that moment, if the lookup took long. */
+  /** The end offset of a source partition at `requestedAt`. Set for a lookup that had to wait. */
   startOf?(topic: string, partition: number): bigint
 }
 

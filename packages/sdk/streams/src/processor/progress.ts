@@ -1,7 +1,12 @@
 /**
- * How event time travels through a repartition topic. Each record has a header with its channel,
- * which identifies the upstream task, and with the time of that task. A progress record has only
- * the header, and goes to every partition.
+ * Carries event time through a repartition topic. The topic interleaves tasks of different speeds,
+ * so if its reader went by timestamps alone, the fastest task would make the others' records late.
+ *
+ * The output of one sink of one task is a *channel*. Each record has a header, its *stamp*, with
+ * the channel and two times. The *time* is that of the writer's slowest input, and closes windows.
+ * The *merge time* is that of its fastest input, and orders the record among other channels. At a
+ * commit, the writer also sends a *progress record*, which has only the header, to every partition.
+ * A reader that gets no data from this channel can thus still advance.
  */
 import type { RecordHeader } from '@naru/records'
 import { closure } from '../topology/graph.ts'
@@ -10,8 +15,9 @@ import type { InputRecord, OutputRecord } from './ports.ts'
 
 const headerKey = 'naru.time'
 /**
- * The header's value has four fields, and ends where the rest have their defaults: the channel, the
- * merge time (the timestamp), the position (none) and the time (the merge time).
+ * The offset at which each field of the header ends. Trailing fields are omitted if they have their
+ * defaults: `mergeTime` defaults to the record's timestamp, `position` to none, and `time` to
+ * `mergeTime`.
  */
 const sizes = { channel: 4, mergeTime: 12, position: 20, time: 28 }
 const noPosition = -1n

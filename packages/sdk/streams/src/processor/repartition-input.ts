@@ -1,3 +1,12 @@
+/**
+ * Reads one partition of a repartition topic in the order of event time.
+ *
+ * The partition interleaves one *channel* for each upstream task, which a header, the *stamp*,
+ * identifies (progress.ts). Records are sorted into a buffer per channel, and the earliest goes
+ * first. A channel that is far ahead stops buffering, and the consumer later seeks back for it.
+ * Records are thus taken out of offset order. The task commits the lowest offset of any channel,
+ * and stores in the metadata each channel's *lead*: how far it is beyond that offset.
+ */
 import { max, min } from '@naru/base'
 import { Channel, type ChannelRecord } from './channel.ts'
 import type { FutureLimit } from './future-limit.ts'
@@ -15,7 +24,7 @@ export interface RepartitionOptions {
   readonly topic: string
   /** Zero if the topic carries no watermarks. */
   readonly channelCount: number
-  /** The channels whose lowest time is that of the partition. Empty if its records set that. */
+  /** The channels whose lowest time is the partition's time. If empty, taken records advance it. */
   readonly timedChannels: readonly number[]
   /** How much of the log the buffered records of one channel may span. */
   readonly windowBytes: number
@@ -24,10 +33,6 @@ export interface RepartitionOptions {
   createQueue(): InputQueue<ChannelRecord>
 }
 
-/**
- * A partition of a repartition topic, which interleaves the channels of all upstream tasks. They
- * are merged by time. A channel that is too far ahead stays in the log, and is read again later.
- */
 export class RepartitionInput implements Input {
   readonly topic: string
   time = -1
@@ -42,7 +47,7 @@ export class RepartitionInput implements Input {
   /** The consumer's progress. */
   #progress: FetchProgress | undefined
   #bytesRead = 0
-  /** After a seek, reading continues for a whole window, so that seeks are rare. */
+  /** After a seek, at least `windowBytes` are read before the next, so that seeks are rare. */
   #readUntilBytes = 0
   /** The channel of the next record. */
   #next: Channel | undefined
@@ -82,7 +87,8 @@ export class RepartitionInput implements Input {
     const leads = channelLeadsOf(metadata)
     this.#addChannels(leads.length - 1)
     for (const [index, channel] of this.#channels.entries()) {
-      // The records of a channel that was unknown went to the plain one.
+      // A channel without a stored lead is new. Its records have gone to `#plain` so far, so it
+      // continues at the offset of that channel.
       channel.cursor = offset + (leads[index] ?? (leads[0] as bigint))
       channel.queue.partitionTime = partitionTime
     }
@@ -235,7 +241,8 @@ export class RepartitionInput implements Input {
     const shares = this.#channels.map((): ChannelRecord[] => [])
     for (const record of records) {
       let stamped = readStamp(record)
-      // A version without the limit has passed on the time of a record from the future.
+      // An older release, without `maxFutureMs`, may have stamped a time far in the future. That
+      // time is ignored, because it would make all further records late.
       if (stamped !== undefined && this.#options.limit.isExceededBy(stamped.mergeTime))
         stamped = { ...stamped, time: -1, mergeTime: -1 }
       this.#bytesRead +=

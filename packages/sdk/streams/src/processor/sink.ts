@@ -1,3 +1,11 @@
+/**
+ * Serializes the records that reach a sink node, and chooses their partitions.
+ *
+ * An *ordered* sink keeps each output partition in the order of event time, which requires that
+ * only one task writes it. A sink that is ordered *in place* assumes that its keys already hash to
+ * partitions of its own task. If one does not, it throws `ScatteredOutputError`, and the
+ * application adds a repartition topic before the sink (topology/reroutes.ts).
+ */
 import { partitionForKey } from '@naru/client'
 import { ScatteredOutputError } from '../errors.ts'
 import { withoutStaleHeaders } from '../state/schema-headers.ts'
@@ -46,7 +54,11 @@ export function sinkOf(
     return windowBytes === undefined ? undefined : (count) => partitionForKey(hashed, count)
   }
 
-  /** The counts are checked too, so that no task gets ahead before another meets such a key. */
+  /**
+   * Throws unless the record's partition belongs to this task. A partition count that does not fit
+   * the number of tasks fails even a key that happens to belong here. Otherwise, this task could
+   * write ahead until another one meets a misplaced key, and the output would be out of order.
+   */
   function checkedPartitionOf(key: Buffer | null | undefined, count: number): number {
     const partition = key ? partitionForKey(key, count) : (keyless?.(count) as number)
     if (partition % tasks === own && (key ? count % tasks === 0 : count >= tasks)) return partition

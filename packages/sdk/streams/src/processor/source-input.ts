@@ -5,7 +5,11 @@ import { PartitionClock } from './partition-clock.ts'
 import type { FetchProgress, InputRecord, TaskOptions } from './ports.ts'
 import type { Step } from './step-runner.ts'
 
-/** A partition of a topic that other applications write. */
+/**
+ * A partition of one of the application's input topics, as the merge of a task's inputs sees it.
+ * input.ts documents the members. The queue buffers the records, the clock derives the partition's
+ * event time, and the idle detector decides whether other inputs must wait while it is empty.
+ */
 export class SourceInput implements Input {
   time = -1
   readonly #queue: InputQueue
@@ -37,6 +41,7 @@ export class SourceInput implements Input {
     return this.#queue.partitionTime
   }
 
+  /** Whether the clock is checking that it may take over a later time (partition-clock.ts). */
   get isInRound(): boolean {
     return this.#clock?.isInRound ?? false
   }
@@ -88,7 +93,8 @@ export class SourceInput implements Input {
     if (step === undefined) return null
     const { time, timestamp } = step
     if (timestamp < 0) return { mergeTime: -1, timestamp, queue }
-    // A record from the future keeps its place in the partition.
+    // A record that is ahead of the wall clock is merged at the partition's time. At its own
+    // timestamp, it would block the records behind it while other inputs overtake them.
     return { mergeTime: time < 0 ? Math.max(0, queue.partitionTime) : time, timestamp, queue }
   }
 
@@ -107,7 +113,8 @@ export class SourceInput implements Input {
   take(): Step {
     const { fetchedAt } = this.#queue.batch
     const step = this.#queue.take()
-    // A partition whose records do not advance time must become idle, or it would stop the others.
+    // Only a record that advances time restarts the idle timeout. Otherwise, a partition that has
+    // only unreadable or future records would block the other inputs forever.
     if (step.time >= 0) {
       this.#idleDetector.reset()
       this.#clock?.onTimedRecord(fetchedAt)

@@ -226,7 +226,10 @@ export class StepRunner implements Journal {
     )
   }
 
-  /** A broker's rejection would come too late to roll back only this step, so it is anticipated. */
+  /**
+   * Sends the output of a step, after checking it against the limits of its topics. The broker's
+   * own rejection would arrive after later steps, when this one can no longer be rolled back.
+   */
   #finish(step: Step, staged: readonly OutputRecord[]): void {
     const output = this.tracing.isEnabled
       ? staged.map((record) => this.tracing.propagate(step, record))
@@ -289,7 +292,10 @@ export function continuationOf(step: Step, run: () => void): Step {
   }
 }
 
-/** Advances `iterator` within the steps, because it may be a user's code, and throw. */
+/**
+ * Yields a step for each item. The iterator may be user code that throws, so it advances inside the
+ * step, where the error policy applies.
+ */
 function* continuations<T>(step: Step, iterator: Iterator<T>, run: (item: T) => void) {
   for (let hasMore = true; hasMore; ) {
     let next: IteratorResult<T> | undefined

@@ -1,3 +1,9 @@
+/**
+ * The processing loop of one task. All work runs in *steps*, each of which takes effect entirely or
+ * not at all (step-runner.ts). A step handles an input record, a punctuation, a part of a *job*,
+ * which is work too large for one commit (pending-work.ts), or a *tick*, which lets an operator
+ * close windows when event time has advanced without a record for it (node-time.ts).
+ */
 import { assert } from '@naru/base'
 import type { StateStore } from '../state/state-store.ts'
 import { formerInputsOf } from '../topology/plan.ts'
@@ -153,8 +159,8 @@ export class StreamTask {
   }
 
   /**
-   * Makes the next commit tell the downstream tasks how far this one is. Call it after every
-   * rebalance, because a task that has started does not know.
+   * Makes the next commit send this task's progress to the downstream tasks, even if it is
+   * unchanged. Call it after every rebalance: a task that has just started has not stored it.
    */
   repeatProgress(): void {
     for (const writer of this.#graph.progressWriters) writer.repeat()
@@ -374,7 +380,8 @@ export class StreamTask {
     const { streamTime, wallClock } = scope.punctuations
     const punctuation = streamTime.takeDue(scope.streamTime) ?? wallClock.takeDue(now)
     if (punctuation !== undefined) return punctuation
-    // A join waits only until the input of its table has been taken.
+    // A stream record waits only until the table's input has been taken. Rows that time releases,
+    // such as final window results, must therefore reach the table before the next record.
     const tick = this.#graph.hasTimedTable ? this.#nextTick() : undefined
     if (tick !== undefined) return tick
     const step = this.#graph.merge.next()
@@ -422,7 +429,8 @@ function constantFieldsOf({ subtopology, committed = [] }: TaskOptions): string 
   const { nodes, hasOrderedOutput, time } = subtopology
   const since = Math.max(-1, ...committed.map(({ metadata }) => versionsSinceOf(metadata)))
   const versions = hasOrderedOutput && time ? encodeVersionsSince(since) : ''
-  // The task that has read the input before it was regrouped may have yet to load its watermarks.
+  // This task copies an input that has gained partitions (topology/reroutes.ts). The input's
+  // offsets still have the watermarks of its former reader, which may not have loaded them yet.
   const isRegrouping = nodes.some((node) => node.kind === 'source' && node.isRegrouping)
   return versions + (isRegrouping ? watermarksIn(committed[0]?.metadata ?? '') : '')
 }

@@ -11,12 +11,19 @@ import { checkSynchronous } from './step-runner.ts'
 import type { TaskScope } from './task-scope.ts'
 import { Watermark } from './watermarks.ts'
 
-/** The nodes of a sub-topology, instantiated for one task and connected to its inputs. */
+/**
+ * The nodes of a sub-topology, instantiated for one task. Connects each node to its children and to
+ * the input partitions that determine its event time (node-time.ts). A sink of a repartition topic
+ * may also get a writer that passes this time on to downstream tasks (progress.ts).
+ */
 export class TaskGraph {
   readonly merge: InputMerge
   readonly processors: Processor[] = []
   readonly progressWriters: ProgressWriter[] = []
-  /** Whether time releases the updates of a table that runs ahead of the streams. */
+  /**
+   * Whether a table that is loaded ahead of the streams (a *detached* one) is computed by an
+   * operator that depends on event time, such as a window.
+   */
   readonly hasTimedTable: boolean
   readonly #scope: TaskScope
   readonly #contexts: ReadonlyMap<string, NodeContext>
@@ -42,7 +49,10 @@ export class TaskGraph {
     }
   }
 
-  /** The lowest time of the output sinks whose records an operator delays. -1 during a job. */
+  /**
+   * The event time up to which delayed results, such as those of final windows, have been written.
+   * Applications that read the output do not advance beyond it. -1 while a job is unfinished.
+   */
   get heldTime(): number {
     if (this.#scope.pendingWork.size > 0) return -1
     const times = this.#scope.options.subtopology.nodes
@@ -79,7 +89,8 @@ export class TaskGraph {
     const highest = new Watermark(runner)
     const gate = new TimeGate(futureLimit)
     const followsInputs = options.subtopology.time?.nodes.get(name)?.followsInputs
-    // Only a commit, which has no record, finds no earlier one still on its way to the sink.
+    // A sink without a watermark reports the time of its own output. Only at a commit (timestamp
+    // -1) may it report that of its inputs, because no earlier record is then on its way to it.
     const timeOf = (timestamp: number) => {
       if (timestamp >= 0) return gate.admit(timestamp)
       const isSettled = followsInputs && pendingWork.size === 0

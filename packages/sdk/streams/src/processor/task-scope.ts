@@ -60,8 +60,9 @@ export class TaskScope {
   }
 
   /**
-   * Sets a stored time back to the clock if it exceeds the limit, as after a record that a version
-   * without one has taken. Every further record would otherwise be late.
+   * Sets a restored event time back to the wall clock if it is more than `maxFutureMs` ahead. An
+   * older release without that limit may have stored such a time, which would make every further
+   * record late.
    */
   readonly correctTime = (time: number): number => {
     if (!this.futureLimit.isExceededBy(time)) return time

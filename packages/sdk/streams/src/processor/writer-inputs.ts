@@ -1,3 +1,12 @@
+/**
+ * Derives the progress of the *writers*, the upstream applications that produce an input topic of
+ * this application, the *reader*.
+ *
+ * A writer can still produce old records if one of its own inputs is behind, or if it delays or
+ * sorts records. The topic does not show that, and the reader would close its windows too soon.
+ * Writers therefore commit their event times in the metadata of their offsets (watermarks.ts). This
+ * file turns that metadata into the limits that `Lookup` describes.
+ */
 import type { Lookup, UpstreamApplication, WriterInput } from './ports.ts'
 import { heldTimeOf, partitionTimeOf, sortingTimeOf } from './watermarks.ts'
 

@@ -14,8 +14,10 @@ export interface Writer {
 }
 
 /**
- * Keeps the upstream tasks of an instance level in event time while they have a backlog. Results do
- * not depend on it, but a channel that is far ahead has to be read twice.
+ * Pauses the tasks of an instance that are ahead, in event time, of another task that has a backlog
+ * and writes to the same repartition topics. This is only an optimization. The reader of such a
+ * topic merges the tasks' records by time, and if one task is too far ahead to buffer, must fetch
+ * its records a second time (processor/repartition-input.ts).
  */
 export class Alignment {
   /** How soon `update` is due, even if no records arrive. */

@@ -1,4 +1,10 @@
-/** Decides which reroutes an application needs (docs/internals/PARTITION-GROWTH.md). */
+/**
+ * Decides which *reroutes* an application needs: repartition topics that it adds to its declared
+ * topology. It *regroups* an input that has more partitions than its state was built for, and
+ * *gathers* the output of an ordered sink whose records have *scattered* to the partitions of other
+ * tasks. The existence of the topic is the only record of such a decision. See topology/reroutes.ts
+ * and docs/internals/PARTITION-GROWTH.md.
+ */
 import { MisplacedKeyError, TopologyError } from '../errors.ts'
 import { isCheckedTable, isPlacedByMurmur2, placedCountOf } from '../processor/key-placement.ts'
 import { closure, storesOf, topicsOf } from '../topology/graph.ts'
@@ -78,7 +84,8 @@ function checkRegroupable(
     ? metadata.every(isCheckedTable)
     : subtopology.keyedGroups.flat().includes(input)
   const isHashed = isChecked && metadata.every(isPlacedByMurmur2)
-  // An input can share its tasks with the state of another, as in a merge.
+  // The partitioner matters only if the input's own records reach a store. An input can also just
+  // share its tasks with the state of another, as in a merge.
   const reachesState = closure(sources, ({ name }) =>
     subtopology.nodes.filter(({ parents }) => parents.some((it) => it === name)),
   )
@@ -94,7 +101,7 @@ function checkRegroupable(
   ].find(Boolean)
   if (!obstacle) return
   const problem = `${input} has ${counts.get(input)} partitions, but its state has ${count}, and ${obstacle}`
-  // A reset alone would find the records of a key in two partitions.
+  // A reset alone would not help, because the records of a key are still in two partitions.
   throw new TopologyError(
     `${problem}. Set hasMixedPartitioners on its source, and then run \`naru streams reset ${subtopology.applicationId}\``,
     { cause: new MisplacedKeyError(problem) },

@@ -1,4 +1,9 @@
-/** Validates a topology against the cluster, and creates its internal topics. */
+/**
+ * Validates a topology against the cluster, creates its internal topics, and lists its tasks. The
+ * result, a *deployment*, is valid only while the topics stay as they were. Its plan may have
+ * *reroutes*: repartition topics that were added because a partitioning has changed
+ * (topology/reroutes.ts).
+ */
 import type { Client, TopicPartition, TopicView } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { TopologyError } from '../errors.ts'
@@ -28,7 +33,7 @@ export interface TaskSpec extends AssignableTask {
 
 /** A topology bound to the topics of a cluster. */
 export interface Deployment {
-  /** With its reroutes. */
+  /** The plan that runs: `declaredPlan` with its reroutes. */
   readonly plan: TopologyPlan
   readonly declaredPlan: TopologyPlan
   /** The outputs that have one task for each partition. */
@@ -120,7 +125,8 @@ async function withReroutes(
   scatteredSinks: ReadonlySet<string>,
 ): Promise<TopologyPlan> {
   const changelogs = changelogsOf(plan)
-  // Before the topics: an instance creates a reroute before it commits the offsets that hide why.
+  // The offsets must be read before the topics. Another instance may add a reroute, and then commit
+  // offsets that no longer show the need for it. In the opposite order, both could be missed.
   const offsets =
     changelogs.length > 0 ? await admin.groups.offsets(applicationId, { requireStable: false }) : []
   const names = [...changelogs, ...rerouteTopicsOf(plan)].filter(isTopicName)
@@ -152,8 +158,9 @@ export async function checkUnchanged(client: Client, topics: Iterable<TopicView>
 }
 
 /**
- * The inputs of the tasks that keep state or follow event time, and the ordered outputs. With an
- * unknown partition, time would pass its records, and keys would leave their state.
+ * The topics that are checked for new partitions before each commit: the ordered outputs, and the
+ * inputs of tasks that keep state or follow event time. If a new input partition went unnoticed,
+ * windows would close without its records, and keys would move away from their state.
  */
 export function guardedTopicsOf({ plan, topics, gatheredOutputs }: Deployment): TopicView[] {
   return plan.subtopologies

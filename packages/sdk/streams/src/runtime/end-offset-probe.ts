@@ -1,3 +1,11 @@
+/**
+ * Looks up the end offsets of the input topics, by which tasks tell an idle input from one that has
+ * unread records (processor/idleness.ts).
+ *
+ * If an *upstream* application writes a topic, the topic's end proves nothing while that
+ * application has a backlog of its own. Such a topic gets a separate `Lookup`, which completes in
+ * the background once the application has caught up (upstream.ts).
+ */
 import { sleep } from '@naru/base'
 import { type Client, NaruError } from '@naru/client'
 import type { EndOffsets, Lookup } from '../processor/ports.ts'
@@ -20,7 +28,6 @@ interface ProbeOptions {
   readonly fail: (error: unknown) => void
 }
 
-/** Looks up the ends of the input topics, by which tasks tell an idle source from a backlog. */
 export class EndOffsetProbe {
   isBusy = false
   /** Whether a lookup that waited for upstream applications has ended since the last request. */

@@ -1,4 +1,8 @@
-/** What another application needs in order to continue where a paused one is. */
+/**
+ * Lets one application take over the input offsets of another that has been paused. That is safe
+ * only if the paused one can commit nothing more (`fence`), and has no unprocessed records in its
+ * repartition topics (`findUndrained`), since its input offsets have already passed those records.
+ */
 import type { Client, CommittedOffset, TopicPartition } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { readStamp } from '../processor/progress.ts'
@@ -40,7 +44,11 @@ export async function findUndrained(
   return undefined
 }
 
-/** The lag would not tell, because paused tasks still write progress records and markers. */
+/**
+ * Reads the partition from the committed offset on. A positive lag proves nothing, because paused
+ * tasks still write transaction markers and progress records, and because records beyond the offset
+ * may have been processed already (see the *leads* in processor/repartition-input.ts).
+ */
 async function hasUnprocessed(
   client: Client,
   source: TopicPartition,

@@ -1,11 +1,16 @@
 /**
- * Brokers delete a group's offsets with their topic, so a recreated input looks like a new one. The
- * manifest therefore has the ID of each input topic, and the partition count that it first had.
+ * Detects input topics that were recreated or have gained partitions. Brokers delete a group's
+ * offsets with their topic, so a recreated input looks like a new one. The application's manifest
+ * topic (manifest.ts) therefore has the ID of each input, and the partition count that it first
+ * had.
  */
 import type { Client, TopicView } from '@naru/client'
 import { readInputIds, updateInputIds } from './manifest.ts'
 
-/** A recreated input counts as such while it has partitions without an offset. */
+/**
+ * The manifest keeps the old ID of a recreated input until every partition has a committed offset.
+ * Otherwise, a restart before then would hide the loss of the old records from some tasks.
+ */
 export async function findInputChanges(
   client: Client,
   applicationId: string,

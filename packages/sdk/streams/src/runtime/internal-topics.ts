@@ -1,3 +1,9 @@
+/**
+ * Creates an application's changelog and repartition topics, and checks that the existing ones
+ * still fit its topology. The *manifest* is a topic that records which internal topics the
+ * application has, and what each contains (manifest.ts). State is *orphaned* if the topology no
+ * longer uses its topic, as after a store was renamed.
+ */
 import { type Client, NaruError, type TopicView } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { TopologyError } from '../errors.ts'
@@ -68,7 +74,8 @@ export async function ensureInternalTopics(
 function contentOf({ subtopologies }: TopologyPlan, topic: string): string {
   const store = subtopologies.flatMap(({ stores }) => stores).find((entry) => entry.topic === topic)
   if (store === undefined) return repartitionContent
-  // The key of an aggregate has only its window's start. Join buffers are keyed by record time.
+  // An aggregate's keys have only the start of their window, so another size would misread them.
+  // The size of a join's window may change, because its stores are keyed by record time.
   const isSized = store.kind === 'window' && !store.retainDuplicates
   return isSized ? `windows of ${store.windowSizeMs} ms` : `a ${store.kind} store`
 }
@@ -114,7 +121,7 @@ async function checkNotTrimmed(
   if (config['cleanup.policy'] !== 'compact') return
   const starts = await client.offsets(name, 'earliest')
   if (starts.values().every((start) => start === 0n)) return
-  // Compaction can raise the start offset too.
+  // Compaction can raise the start offset too, so only the policy `delete` indicates a loss.
   const actual = await client.admin
     .describeTopicConfigs(name)
     .catch(ignoring(kafkaErrors.TOPIC_AUTHORIZATION_FAILED))
@@ -144,7 +151,7 @@ async function checkOrphans(
   logger.warn('streams-orphaned-state', { topics })
 }
 
-/** A topic that was created by hand may expire live records. */
+/** Turns off retention in an existing topic. One that was created by hand may expire state. */
 async function ensureRetention(
   { admin }: Client,
   { logger }: StreamsConfig,

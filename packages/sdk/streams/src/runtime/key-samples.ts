@@ -1,4 +1,9 @@
-/** Reads the first keys of the inputs that tasks check (docs/internals/PARTITION-GROWTH.md). */
+/**
+ * Finds out which partitioner has written each input topic, before the tasks start. Tasks check
+ * that every key is in the right partition (processor/key-placement.ts). But each sees only its own
+ * partition, where a misplaced key can fit another partitioner by chance. A new application
+ * therefore samples the first keys of all partitions. The result is a bit set of partitioners.
+ */
 import { copyBytes } from '@naru/base'
 import type { Client, CommittedOffset, TopicView } from '@naru/client'
 import {

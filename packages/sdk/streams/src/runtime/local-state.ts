@@ -48,8 +48,9 @@ const defaultDeleteRetentionMs = 86_400_000
 const keyspaceOf = ({ name }: PlannedStore, partition: number | 'global') => `${name}/${partition}`
 
 /**
- * The stores of an instance. A replica either follows its topic, as standby, restoring and global
- * stores do, or is written by a running task.
+ * The open stores of an instance. A *replica* is the local copy of one store partition. It either
+ * *follows* its topic by consuming it, as standby, restoring and global stores do, or is written by
+ * a running task.
  */
 export class LocalState {
   readonly cache: StateCache
@@ -207,14 +208,18 @@ export class LocalState {
     const canResume = (bytes: ByteStore, idleMs: number) =>
       checkpointedOffsets(bytes).every((offset, index) => {
         const end = ends[index] ?? 0n
-        // Compaction may have removed tombstones, but not the last record or commit marker.
+        // After `delete.retention.ms`, compaction may have removed tombstones that this copy has
+        // not seen, and deleted keys would stay. Only the last record or marker is sure to remain.
         if (idleMs > deleteRetentionMs && offset < end - 1n) return false
         return offset >= (starts[index] ?? 0n) && offset <= end
       })
     return this.#options.directory.acquire(keyspace, this.#originOf(definition), canResume)
   }
 
-  /** Includes the history: a restored topic has other records at the checkpointed offsets. */
+  /**
+   * Identifies what local data was built from. Data of another origin is discarded. The *history*
+   * rises with each restore of the cluster, after which the same offsets can hold other records.
+   */
   #originOf(definition: PlannedStore): string {
     const { topics, incarnation } = this.#options.deployment
     const { topicId = incarnation, partitions = [] } = topics.get(definition.topic) ?? {}

@@ -1,6 +1,11 @@
 /**
- * Ties the committed offsets of an application to its input, changelogs and output. Their metadata
- * holds marks, which are compared with the logs after the cluster has been restored.
+ * Stops an application whose committed offsets no longer fit its topics after a cluster restore,
+ * which would otherwise lose or repeat results (docs/internals/RESTORED-POSITIONS.md).
+ *
+ * A restore starts a new *history*, and can take each partition back to a different point. Each
+ * task therefore stores *marks* in the metadata of its offsets: how far it had read or written a
+ * partition, and in which history. A *baseline* marks the end of an output that it has not written
+ * yet. A task whose marks do not fit in the metadata is *unmarked*, and stops after any restore.
  */
 import {
   type CommittedOffset,
@@ -26,7 +31,7 @@ import type { TaskConsumer } from './task-consumer.ts'
 
 const minMarkBytes = '0=0,'.length
 
-/** In place of the marks of a task that has too many: the history in which that happened. */
+/** The field that an unmarked task commits in place of its marks. It has only the history. */
 const unmarkedField = (history: number) => ` unmarked=${history}`
 const unmarkedIn = ({ metadata }: CommittedOffset) => / unmarked=(\d+)/.exec(metadata)?.[1]
 
@@ -120,8 +125,8 @@ export class PositionMarks {
   }
 
   /**
-   * Returns the error with which to end the session. If a broker has rejected the size of the
-   * marks, it is recoverable: the next session omits those that are more than half as large.
+   * Returns the error with which to end the session. If a broker has rejected the offset metadata
+   * as too large, the error is recoverable: the next session limits the metadata to half that size.
    */
   diagnose(error: unknown): unknown {
     const cause = error instanceof TransactionError ? error.cause : error
@@ -145,13 +150,17 @@ export class PositionMarks {
     return (await Promise.all(tasks.map((task) => this.#offsetsOf(task)))).flat()
   }
 
-  /** The marks that the task has given up may have been those of any output of the application. */
+  /**
+   * Tries to give an unmarked task marks again. Its dropped marks may have been for any output of
+   * the application, so it needs baselines for all of them.
+   */
   async #loadUnmarked(): Promise<TaskMarks> {
     const outputs = this.#outputTopics && (await this.#partitionsOf([...this.#outputTopics]))
     const maxMarks = this.#deployment.limits.maxOffsetMetadataBytes / minMarkBytes
     if (outputs === undefined || outputs.length > maxMarks)
       return { outputs: undefined, needsCommit: false }
-    // The task's last records may follow the open transaction of another.
+    // The baselines are high watermarks, because the task's last records may be beyond the last
+    // stable offset, behind another task's open transaction.
     const baselines = await this.#guard.renew([], outputs, 'read_uncommitted')
     return { outputs: byPartition(baselines), needsCommit: true }
   }
@@ -191,7 +200,7 @@ export class PositionMarks {
     return undefined
   }
 
-  /** Such a task would apply its input to its state again. */
+  /** Finds a task with a restored changelog but no offsets, which would apply its input twice. */
   async #findStateWithoutOffsets(
     committed: readonly CommittedOffset[],
   ): Promise<string | undefined> {
@@ -226,7 +235,9 @@ export class PositionMarks {
     })
   }
 
-  /** The tasks of a sub-topology divide the baselines of its outputs. */
+  /**
+   * The output partitions for which this task stores baselines. Its sibling tasks have the rest.
+   */
   async #shareOfOutputs({ subtopology, partition }: TaskSpec): Promise<TopicPartition[]> {
     const taskCount = this.#deployment.tasks.filter((it) => it.subtopology === subtopology).length
     const outputs = await this.#partitionsOf(this.#outputsOf(subtopology))

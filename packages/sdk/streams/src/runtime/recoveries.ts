@@ -1,4 +1,4 @@
-/** An outage or a rebalance explains fewer. */
+/** Fewer recoveries in a row are not a stall, because an outage or a rebalance can cause them. */
 const minStalledRecoveries = 3
 
 /** An instance keeps recovering, and repeats the same work each time. */
@@ -18,8 +18,12 @@ export interface SessionProgress {
 }
 
 /**
- * Counts recoveries without progress. A commit alone is none: every session commits its marks, and
- * perhaps the records of other tasks, before it reaches the work that fails.
+ * Detects an instance that keeps failing at the same work. In a *recovery*, an instance discards
+ * its uncommitted work after an error, and starts a new *session* from its last commit.
+ *
+ * The count of recoveries is reset once the tasks that lost work have committed some. Just any
+ * commit would not do: a session may commit metadata, or the records of other tasks, before it
+ * reaches the work that fails.
  */
 export class Recoveries {
   #current: Stall | undefined
@@ -40,7 +44,10 @@ export class Recoveries {
     this.#discardedTasks = discardedTasks
   }
 
-  /** A task that has moved, or is idle, never advances here. The time without a failure decides. */
+  /**
+   * A task that has moved to another instance, or has no input, never advances here. Running for a
+   * whole transaction timeout without a failure therefore counts as progress too.
+   */
   onCommit({ advancedTasks, runningMs }: SessionProgress): void {
     const hasAdvanced = advancedTasks.size > 0 && this.#discardedTasks.isSubsetOf(advancedTasks)
     if (hasAdvanced || runningMs >= this.#transactionTimeoutMs) this.#current = undefined

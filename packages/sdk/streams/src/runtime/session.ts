@@ -18,10 +18,10 @@ import { openConsumer, type TaskConsumer } from './task-consumer.ts'
 import { TaskSet } from './task-set.ts'
 import { applicationProbeOf, Upstream } from './upstream.ts'
 
-/** Small polls let records die in the young generation. */
+/** With small polls, records are freed by V8's cheap young-generation garbage collection. */
 const pollLimits = { maxRecords: 1000, maxBytes: 1 << 20 }
 const minProbeIntervalMs = 1000
-/** Another application may start from the offsets of a paused one. */
+/** A paused instance commits soon, because another application may take over its offsets. */
 const pausedCommitDelayMs = 100
 const sourceTimeIntervalMs = 1000
 const leaveTimeoutMs = 5000
@@ -131,7 +131,8 @@ export class Session {
     stop.addEventListener('abort', this.wake, { signal: this.#ended.signal })
     try {
       await this.#producer.initialize()
-      // Before joining, so that an instance that keeps failing here does not prevent a reset.
+      // These checks precede the join. A reset needs an empty group, so an instance that kept
+      // joining and failing would prevent it.
       await this.#marks.check(this.#consumer)
       await checkOffsetsNotLost(this.#client, this.#consumer, this.deployment, config)
       await this.tasks.openGlobalStores()
@@ -145,7 +146,8 @@ export class Session {
       }
       await this.#commit()
     } catch (error) {
-      // A key seems misplaced if its producer already knows of more partitions.
+      // A key also looks misplaced if its topic has just gained partitions. `checkUnchanged` then
+      // throws a recoverable error instead.
       if (error instanceof ProcessingError && error.cause instanceof MisplacedKeyError)
         await checkUnchanged(this.#client, guardedTopicsOf(this.deployment))
       if (this.tasks.hasStoppedAtRecord) {
@@ -175,11 +177,13 @@ export class Session {
     if (isRebalancing) onState('rebalancing')
     else onState(tasks.isRestoring ? 'restoring' : 'running')
     if (!isRebalancing && !tasks.isRestoring) this.#runningSince ??= clock.monotonic()
-    // A transaction could time out in a rebalance, and its output would be invisible until the end.
+    // No commit is possible during a rebalance, so processing waits. A transaction that began now
+    // could time out, and its output would stay invisible anyway.
     if (isRebalancing && (this.#producer.isTransactional || tasks.isCommitRequested)) {
       return sleep(clock, config.sessionTimeoutMs, this.#wakeUp.signal)
     }
-    // A restore that loses the commit of a first write must not lose its baseline with it.
+    // The ends of the outputs are committed before the first write (position-marks.ts). Otherwise,
+    // a cluster restore that keeps this write but loses its commit would go unnoticed.
     if (this.#producer.isTransactional && tasks.hasUncommittedMarks) await this.#commit()
     let hasWork = await tasks.process(isPaused)
     if ((tasks.needsEndOffsets || this.#probe.hasNews) && !this.#probe.isBusy)
@@ -216,7 +220,10 @@ export class Session {
     this.wake()
   }
 
-  /** A silent partition takes the time of its source, whose other partitions may be elsewhere. */
+  /**
+   * Polls the event times that other instances have committed. A partition without new records
+   * takes the time of its topic's other partitions, whose tasks may run elsewhere.
+   */
   async #followOtherInstances(): Promise<void> {
     const { applicationId, clock, logger } = this.#options.config
     const { signal } = this.#ended

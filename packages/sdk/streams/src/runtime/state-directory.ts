@@ -102,7 +102,8 @@ export class StateDirectory implements AsyncDisposable {
     const catalog = JSON.parse(database.getSync(catalogKey)?.toString() ?? '{}')
     this.#location = hash('sha256', `${hostname()}:${database.location}`)
     const isOriginal = catalog.location === this.#location
-    // Instances that start from copies of one directory would otherwise fence each other forever.
+    // A copied directory gets a new ID. The ID is part of the transactional ID, so two instances
+    // with the same one would fence each other forever.
     this.processId = isOriginal ? catalog.processId : randomId(random)
     this.#database = database
     this.#clock = clock

@@ -92,8 +92,9 @@ export class StreamsProducer implements RecordCollector {
   }
 
   /**
-   * Returns the error with which to end the session. A broker's rejection of a record is
-   * recoverable once the limits explain it: the replay then applies the error policy to its input.
+   * Returns the error with which to end the session. If a broker has rejected a record because of a
+   * topic's limit, the limit is learned (topic-limits.ts) and the error becomes recoverable. The
+   * next session then fails that record before sending it, so that the error policy can skip it.
    */
   async diagnose(error: unknown): Promise<unknown> {
     const rejection = asRejection(error)

@@ -1,4 +1,9 @@
-/** What the output topics accept, so that a record can fail before a broker rejects its batch. */
+/**
+ * Predicts whether a topic would reject a record for its size, its timestamp or a missing key. A
+ * broker's rejection fails the whole commit. A predicted one fails only the input record that
+ * caused it, which the error policy can skip. The limits come from the topic's configs or, if those
+ * cannot be read, are inferred from rejections.
+ */
 import type { Clock } from '@naru/base'
 import { type Client, NaruError } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
@@ -64,7 +69,7 @@ export function sizeOf({ key, value, headers }: ProposedRecord): number {
   return bytes
 }
 
-/** Outlives sessions, so that the replay after a rejection knows what the broker rejected. */
+/** Survives an instance's recoveries, so that a replay knows what the broker has rejected. */
 export class TopicLimits {
   /** The default of `offset.metadata.max.bytes`, until a broker has rejected less. */
   maxOffsetMetadataBytes = 4096
@@ -144,7 +149,8 @@ export class TopicLimits {
     await this.load(client, [topic])
     const limits = this.#topics.get(topic) ?? unknown
     if (limits.isInferred) this.#topics.set(topic, { ...limits, ...this.#infer(cause, records) })
-    // A timestamp can become too old between its check and its write.
+    // A replay helps only if the limits have changed, or for a timestamp, which can become too old
+    // between its check and its write.
     const isNews = cause === 'timestamp' || snapshot() !== before
     return isNews && records.some((record) => this.rejectionOf(record) !== undefined)
   }

@@ -1,4 +1,9 @@
-/** Follows the applications that write the inputs of this one (docs/internals/WATERMARKS.md). */
+/**
+ * Waits for the *upstream* applications, which write the input topics of this one. Such a topic
+ * looks idle while its writer is merely behind, and a task that went on would close windows before
+ * their records arrive. This file compares the committed offsets of those applications with the
+ * ends of the topics that they read. See docs/internals/WATERMARKS.md.
+ */
 import { sleep } from '@naru/base'
 import { type Client, type CommittedOffset, formatPartition } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
@@ -42,13 +47,13 @@ export function applicationProbeOf(client: Client): ApplicationProbe {
 
 /** The applications whose output reaches one topic. */
 export class Upstream {
-  /** The `versionsSince` of a `Lookup`, as of the last `drain`. */
+  /** The event time since which the applications have written every update of their tables. */
   versionsSince = -1
   readonly #inputs: WriterInputs
   readonly #probe: ApplicationProbe
   readonly #applications: () => readonly UpstreamApplication[]
   readonly #config: Pick<StreamsConfig, 'clock' | 'logger'>
-  /** A manifest is read again when its application commits offsets of other topics. */
+  /** The repartition topics of each application, cached until it commits for other topics. */
   readonly #manifests = new Map<string, { signature: string; topics: readonly string[] }>()
 
   constructor(

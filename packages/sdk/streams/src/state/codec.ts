@@ -1,3 +1,8 @@
+/**
+ * Lets stores call serdes synchronously. A serde may return a promise, as when it first fetches a
+ * schema. The current unit of work is then rolled back, and repeated once the promise has resolved
+ * (processor/step-runner.ts). `Binary` is bytes as a string, which binary.ts explains.
+ */
 import { type Serde, type SerdeContext, serdes } from '@naru/client'
 import { type Binary, int64, readInt64, toBinary, toBuffer } from './binary.ts'
 

@@ -13,7 +13,10 @@
 import { type Binary, int64, readInt32, readInt64, sized } from './binary.ts'
 
 export const checkpointKey = 'm'
-/** The changelog key of `pendingWork`. As a window or session key it has expired, at time -1. */
+/**
+ * The reserved changelog key under which a store logs its operator's unfinished work
+ * (processor/pending-work.ts). Read as a window or session key, it has the expired time -1.
+ */
 export const pendingWorkKey = `\xff\xff\xff\xffnaru.pending.work${'\xff'.repeat(16)}`
 export const keyValueEnd = 'e'
 const segmentPrefixBytes = 9

@@ -35,7 +35,9 @@ import { type StateCache, WriteBehindCache } from './state-cache.ts'
 import type { PlannedStore } from './store-definition.ts'
 
 const minSegmentMs = 60_000
-/** Tells a replica the `retentionTime` of the task, if that is before the latest entry. */
+/**
+ * A changelog header with the task's `retentionTime`, so that a standby expires no more than it.
+ */
 const heldTimeHeader = 'naru.retention.time'
 const noHeaders = Object.freeze([])
 
@@ -94,6 +96,10 @@ interface Segment {
 /**
  * One partition of a store, as bytes. It is independent of a task, so it also serves as a standby
  * or global store. The disk changes only in `checkpoint`, and so never holds uncommitted state.
+ *
+ * An entry's *ID* is its key on disk (key-layout.ts). Besides entries, the store keeps
+ * `pendingWork`: the positions of its operator's unfinished *jobs*, which span several commits
+ * (processor/pending-work.ts).
  */
 export class StateStore {
   readonly definition: PlannedStore
@@ -238,7 +244,7 @@ export class StateStore {
     const state = this.#state
     const { pendingWork } = this
     const previousWork = state.pendingWork ?? ''
-    // A job may have yet to read entries that have expired since the last commit.
+    // Retention does not advance during a job, which may still need entries that would expire.
     const time = pendingWork === '' ? this.time : Math.min(this.time, this.#loggedTime)
     const isChanged = pendingWork !== previousWork
     this.#loggedTime = time
@@ -251,7 +257,8 @@ export class StateStore {
       const value = work === '' ? null : Buffer.from(work)
       return { key: toBuffer(pendingWorkKey), value, timestamp: now, headers }
     }
-    // Without a transaction, a crash can keep some of the entries. Those need both sets of jobs.
+    // Without a transaction, a crash can keep only some of the following entries, so both the old
+    // and the new jobs may be needed. Both are logged first, and the new ones alone at the end.
     if (isChanged && pendingWork !== '') yield workRecordOf(previousWork + pendingWork)
     for (const entry of this.#cache.dirty) {
       if (!(entry instanceof Entry && entry.needsLogging)) continue

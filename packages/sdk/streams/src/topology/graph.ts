@@ -1,3 +1,7 @@
+/**
+ * The nodes and topics of a topology as the application has declared them. plan.ts turns this graph
+ * into what tasks run. dsl/options.ts documents the internal options of sources and sinks.
+ */
 import type { Deserializer, Serializer } from '@naru/client'
 import { TopologyError } from '../errors.ts'
 import type { StoreDefinition } from '../state/store-definition.ts'
@@ -70,9 +74,9 @@ export interface SourceNode extends SourceOptions {
   readonly kind: 'source'
   readonly name: string
   readonly parents: readonly []
-  /** The input topic that it read, until that gained partitions. */
+  /** The input topic that this source read before that topic gained partitions (reroutes.ts). */
   readonly regroupedFrom?: string
-  /** Whether it has taken that topic over. */
+  /** Whether this source was added to copy such a topic into a repartition topic. */
   readonly isRegrouping?: boolean
 }
 
@@ -135,7 +139,7 @@ export interface Graph {
   readonly groupedTopics: Set<string>
   /** The topics that are read as tables. */
   readonly upsertTopics: Set<string>
-  /** The repartition topics whose records return to the task that asked, whatever their key. */
+  /** The topics of foreign-key joins whose records go to the requesting task, and not by key. */
   readonly responseTopics: Set<string>
 }
 

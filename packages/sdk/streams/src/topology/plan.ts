@@ -1,3 +1,9 @@
+/**
+ * Turns a declared topology into what an application runs. `planOf` splits the graph into
+ * sub-topologies and names their internal topics. `resolvePartitions` then derives the number of
+ * tasks and partitions from the topics in the cluster. reroutes.ts explains *regrouping* and
+ * *gathering*, the two ways in which a plan changes when a topic gains partitions.
+ */
 import { TopologyError } from '../errors.ts'
 import type { PlannedStore, StoreDefinition } from '../state/store-definition.ts'
 import {
@@ -52,7 +58,7 @@ export interface Subtopology {
   readonly versionedNodes: ReadonlySet<string>
   /** Undefined if watermarks are disabled, or no operator here or downstream needs them. */
   readonly time: TimePlan | undefined
-  /** Whether an input record fails if it is too far in the future. State would keep its time. */
+  /** Whether a record too far in the future fails, so that its time cannot enter the state. */
   readonly rejectsFuture: boolean
 }
 
@@ -97,7 +103,10 @@ function changelogConfigOf({ logging = true, retentionMs }: StoreDefinition) {
 
 const distinct = <T>(items: readonly T[]) => [...new Set(items)]
 
-/** Producers of windowed keys differ in whether they hash the window. */
+/**
+ * Whether the partition of each key can be predicted, and so checked. That excludes windowed keys,
+ * because some producers hash the window too, and others do not.
+ */
 function hasDefaultPartitioner({ nodes }: Graph, topic: string): boolean {
   return !nodes.values().some((node) => {
     if (node.kind === 'sink') return node.topic === topic && node.partitioner !== undefined
@@ -259,7 +268,8 @@ export function resolvePartitions(
     const existing = [...group, ...group.flatMap((member) => outputs.get(member) ?? [])]
       .map((member) => partitionCounts.get(member))
       .find(Boolean)
-    // Gathering has no state, and each partition of the output needs a task of its own.
+    // The tasks that copy to an ordered output have no state, so their topic can grow with that
+    // output, each of whose partitions needs a task of its own.
     if (isGatheredTopic(topic) && outputs.has(topic))
       return Math.max(existing ?? 1, partitionCounts.get(outputs.get(topic) as string) ?? 1)
     const upstream = plan.subtopologies

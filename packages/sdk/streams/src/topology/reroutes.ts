@@ -1,6 +1,11 @@
 /**
- * Repartition topics that an application adds while it runs, when partitioning has changed under it
- * (docs/internals/PARTITION-GROWTH.md). New nodes come last, so that tasks keep their IDs.
+ * Adds *reroutes* to a topology: repartition topics that become necessary while the application
+ * runs (docs/internals/PARTITION-GROWTH.md). New nodes come last, so that tasks keep their IDs.
+ *
+ * - *Regrouping*: an input has gained partitions, so its keys no longer reach the tasks that have
+ *   their state. The input is copied to a topic with the old partition count.
+ * - *Gathering*: several tasks would write one partition of an output that must stay in the order
+ *   of event time. Their records first go to one task per partition, which merges them.
  */
 import { type Deserializer, type Serializer, serdes } from '@naru/client'
 import type { WindowedSerde } from '../windowed.ts'
@@ -26,7 +31,10 @@ export function isOrderedInPlace(sink: SinkNode, nodes: Iterable<TopologyNode>):
   )
 }
 
-/** A registry derives the subject from the topic, which must not be the repartition topic. */
+/**
+ * Makes a serde always see `topic`. A schema registry derives the subject from the topic's name,
+ * which must not change when the records pass through a repartition topic.
+ */
 export const serializerFor = (topic: string, serde: Serializer<unknown>) =>
   ({
     windowBytes: (serde as Partial<WindowedSerde<unknown>>).windowBytes,
@@ -79,7 +87,7 @@ function gathered(sink: SinkNode): TopologyNode[] {
   ]
 }
 
-/** A key or value that is copied as it is, but whose content has the event time. */
+/** The bytes of a key or value to copy, and their decoded form for the timestamp extractor. */
 interface Copied {
   readonly data: Buffer
   readonly content: unknown

@@ -1,4 +1,11 @@
-/** Decides what may advance the time of each input topic (docs/internals/WATERMARKS.md). */
+/**
+ * Decides what may advance the event time of each input topic (docs/internals/WATERMARKS.md).
+ *
+ * Normally each record does. A *silent* partition, which receives no records, takes the time of
+ * related partitions instead, or it would keep windows open forever. In an *unordered* topic,
+ * writers of different speeds interleave, so a record does not show that all earlier ones have
+ * arrived. processor/partition-clock.ts applies these decisions.
+ */
 import { type SourceNode, type TopologyNode, topicsOf } from './graph.ts'
 
 export interface SourceTiming {
@@ -10,7 +17,7 @@ export interface SourceTiming {
   readonly followedTopics: readonly string[]
   /** The topics of the other sources that wait for this one while it is silent. */
   readonly heldTopics: readonly string[]
-  /** Whether a record shows that time has passed. `byWriters` leaves that to `upstream`. */
+  /** With `byWriters`, the application's `upstream` option says whether the topic is ordered. */
   readonly order: 'ordered' | 'unordered' | 'byWriters'
   /** Whether its time reaches an operator for which a record can be late. */
   readonly feedsDeadline: boolean
@@ -37,7 +44,8 @@ export function planSources(
     const fed = [...sourcesOf].filter(([, sources]) => sources.some((it) => own.includes(it)))
     const isTable = own.every(({ hasPriority }) => hasPriority)
     const followed = isTable ? fed.flatMap(([, sources]) => sources) : own
-    // Each task of a writer releases its delayed results when its own time gets there.
+    // A topic with delayed results is unordered too, because each task of its writer releases them
+    // when its own event time gets there.
     const isUnordered = own.some((source) => source.isUnordered || source.delayMs)
     const feedsDeadline = fed.some(([node]) => hasDeadline(node))
     const order = isUnordered ? 'unordered' : 'byWriters'
