@@ -1,4 +1,11 @@
-/** The connections and cached metadata that all `Cluster` views of one client share. */
+/**
+ * The connections and cached metadata of one client. Several `Cluster` objects, its *views*, share
+ * them, each with its own abort signal or deadline.
+ *
+ * A request that any broker can serve is *hedged*: sent to a further broker if the first is slow.
+ * While a request to one particular broker is overdue, the client gets a *second opinion*: it asks
+ * the other brokers whether that one has been replaced (failover-watch.ts).
+ */
 import type { Address } from '@naru/base'
 import { kafkaErrors, zeroTopicId } from '@naru/model'
 import { type Api, apis, type ResponseOf } from '@naru/protocol'
@@ -167,7 +174,10 @@ export class ClusterState {
     return [...this.addresses].findLast(([, entry]) => isSameAddress(entry, address))?.[0]
   }
 
-  /** A bootstrap address that no broker advertises may be another name of the same host. */
+  /**
+   * Makes requests try a replaced broker's address last, and also the bootstrap addresses that no
+   * broker advertises, since each may be another name of the same host.
+   */
   #suspect(address: Address): void {
     const aliases = this.#options.bootstrap.filter((entry) => this.#nodeIdAt(entry) === undefined)
     for (const suspect of [address, ...aliases]) this.#selector.suspect(suspect)
@@ -176,7 +186,8 @@ export class ClusterState {
   #secondOpinion(suspectId: number, round: number): SecondOpinion | undefined {
     const addresses = [...this.addresses].flatMap(([id, entry]) => (id === suspectId ? [] : entry))
     if (addresses.length === 0) return undefined
-    // Alternates, because a broker that is cut off from the controller reports no change.
+    // The brokers are asked in alternating order, because one that is cut off from the controller
+    // would never report the change.
     if (round % 2 === 1) addresses.reverse()
     const options = { addresses, connections: this.#probes, delayMs: secondOpinionHedgeDelayMs }
     const send: Send = (api, request) =>

@@ -84,7 +84,8 @@ export class FailoverWatch {
       const { address, route } = request
       const owners = route === undefined ? [] : this.#ownersOf(route, coordinators)
       const lost = owners.find(({ ownerId }) => ownerId !== nodeId)
-      // Leader epochs order the cached leaders, whereas the list of brokers may be stale.
+      // The list of live brokers decides only if the owners of the route are unknown. That list may
+      // be stale, whereas leader epochs keep the cached leaders from going back in time.
       if (lost === undefined && (owners.length > 0 || !isBrokerGone)) continue
       const change = lost === undefined ? 'has been fenced' : `is no longer the ${lost.role}`
       const message = `${formatAddress(address)} did not respond, and broker ${nodeId} ${change}`

@@ -64,11 +64,13 @@ export async function createTopic(
     throw invalidValue('maxReplicas', 'unset with replicas or assignments', maxReplicas)
   const deadlineMs = cluster.clock.monotonic() + cluster.retryTimeoutMs
   let replicas = maxReplicas ?? options.replicas ?? -1
-  // Only rejections are retried: after a lost response, the topic may or may not be this call's.
+  // Only rejections are retried. After a lost response, a retry that finds the topic could not tell
+  // whether this call or another had created it.
   for (let retries = 0; ; ) {
     let created = await send(cluster, name, { ...options, replicas })
     if (maxReplicas !== undefined && created?.errorCode === INVALID_REPLICATION_FACTOR.code) {
-      // Only the default replication factor tells a small cluster from one whose brokers are late.
+      // The cluster may be small, or its brokers may still be starting. If it cannot even satisfy
+      // its own default replication factor, the latter is assumed, and `replicas` is not lowered.
       const byDefault = await send(cluster, name, { validateOnly: true })
       if (lacksBrokers(byDefault?.errorCode)) created = byDefault
       else if (await exceedsCluster(cluster, replicas, byDefault?.replicationFactor)) {
@@ -90,8 +92,9 @@ export async function createTopic(
 }
 
 /**
- * The list of brokers alone cannot tell, because it omits those that have not registered. Nor can
- * the error, which cordoned brokers cause too.
+ * Whether the cluster is too small for `replicas`. INVALID_REPLICATION_FACTOR does not prove that,
+ * because cordoned brokers cause it too. The list of brokers omits those that have not registered
+ * yet, so the cluster is taken to be at least as large as its default replication factor.
  */
 async function exceedsCluster(cluster: Cluster, replicas: number, defaultReplicas = 1) {
   const { brokers } = await new ClusterAdmin(cluster).describe()

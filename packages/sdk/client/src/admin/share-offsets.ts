@@ -54,7 +54,10 @@ export function startOffsetsIn(
   )
 }
 
-/** The stored state of a group without members does not follow retention, so it is clamped. */
+/**
+ * The lag of a share group in one partition. While a group has no members, its stored start offset
+ * and lag still include records that retention has deleted, so both are clamped to the log.
+ */
 export function shareLagOf(
   startOffset: bigint | undefined,
   { lag, deleted }: ShareCounts,
@@ -63,7 +66,8 @@ export function shareLagOf(
   if (startOffset === undefined) return { end, lag: undefined }
   const committed = max(startOffset, start)
   const retained = max(0n, end - committed)
-  // Which records are unfinished is not known, but the one at the start offset is.
+  // A lower bound on the unfinished records that were deleted: the lag that does not fit in the
+  // log, and at least the record at the start offset, which is always unfinished.
   const uncounted = startOffset < start ? max(1n, (lag ?? 0n) - retained) : 0n
   const total = (deleted ?? 0n) + uncounted
   return { committed, end, lag: lag && min(lag, retained), ...(total > 0n && { deleted: total }) }

@@ -1,6 +1,10 @@
 /**
  * Fetches the partitions of an assignment into a buffer. Brokers and partitions progress
  * independently, so that one that is idle or failing does not block the others.
+ *
+ * A *cursor* is the position up to which a partition's records were delivered, and its `FetchState`
+ * is ahead of that by the buffered records. A *channel* carries the requests to one broker, one at
+ * a time. A partition is *saturated* while too many of its records wait for the application.
  */
 
 import { backoffMs } from '@naru/base'
@@ -20,8 +24,8 @@ export interface FetcherOptions extends FetchOptions {
   /** The fetch wait doubles after each empty response, up to this limit. */
   readonly maxIdleWaitMs?: number | undefined
   /**
-   * Selects the errors that are reported and retried when they have lasted for the client's
-   * `retryTimeoutMs`. By default, they are failures.
+   * Selects the errors that do not end the read: after the client's `retryTimeoutMs`, they are
+   * reported and retried again. By default, every error that lasts so long is thrown.
    */
   readonly outlives?: ((error: unknown) => boolean) | undefined
   /** Names the group in reports. */
@@ -213,7 +217,8 @@ export class Fetcher {
     if (hasNewPartition) channel.session.reset()
     const maxWaitMs = hasNewPartition ? 0 : this.#maxWaitMs(channel)
     const targets = states.map(({ target }) => target)
-    // The other partitions are read from a follower.
+    // The request is given up early if the broker stops leading a partition of its route. The route
+    // therefore omits the partitions for which this broker is only a follower.
     const partitions = targets.filter((_, index) => states[index]?.leader === channel.nodeId)
     const route = { type: 'leader', partitions } as const
     const response = await this.#budget.fetch(

@@ -1,4 +1,8 @@
-/** Reads a topic for a remote client, which keeps the position as a cursor. */
+/**
+ * Reads a topic on behalf of a remote client that has no consumer group. That client keeps its
+ * position itself, as a *cursor*: a string with the offset of each partition (topic-cursor.ts),
+ * with which it can resume at any broker.
+ */
 import { sleep } from '@naru/base'
 import { kafkaErrors, validateTopicName } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
@@ -81,7 +85,8 @@ export class TopicReader implements Disposable {
     let positions = resumed
       ? continueAt(resumed, partitions)
       : await startAt(call, partitions, options)
-    // Otherwise the fetches validate the positions, so that an offline partition delays no other.
+    // An open-ended read that resumes skips this lookup, in which one offline partition would delay
+    // all others. Its fetches validate the positions instead.
     if (resumed === undefined || untilEnd)
       positions = anchor(positions, await logEnds(call, topic.name, partitions))
     const stopOffsets = untilEnd ? await resolvePosition(call, target, 'latest') : undefined

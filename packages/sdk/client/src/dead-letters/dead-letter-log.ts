@@ -1,8 +1,10 @@
 /**
- * A group's dead-letter topic, and how far it has been redriven. A checkpoint is the next offset of
- * one partition, in a compacted topic. Committed group offsets would not do: they expire, possibly
- * before the letters. A letter that is redriven alone gets a mark in the same topic, which is
- * deleted when the checkpoint passes it.
+ * Reads a queue's dead-letter topic, and tracks which *letters* (failed jobs) have been *redriven*,
+ * that is, sent to their original topic again.
+ *
+ * That progress is in the compacted topic `TOPIC.redriven`, because committed group offsets could
+ * expire before the letters. A *checkpoint* is the next offset to redrive in one partition. A
+ * letter that is redriven on its own gets a *mark*, which is deleted when the checkpoint passes it.
  */
 import type { StoredRecord } from '@naru/records'
 import { NaruError } from '../errors.ts'

@@ -1,6 +1,7 @@
 /**
- * Sends a group's dead letters back to their source partitions. Each transaction also writes a
- * checkpoint or a mark, so each letter is committed once.
+ * Sends a queue's failed jobs from its dead-letter topic back to their source partitions. Each
+ * transaction also stores the progress, so that no job is committed twice: a *checkpoint* covers
+ * all letters before an offset, and a *mark* a single letter (dead-letter-log.ts).
  */
 import { kafkaErrors } from '@naru/model'
 import { NaruError } from '../errors.ts'
@@ -104,8 +105,9 @@ export class Redrive {
   }
 
   /**
-   * Reads on after the job's letter, because a failover may have written a second one, which a full
-   * redrive would send. A letter with the same name and other content is from a recreated topic.
+   * Redrives one job. A failover may have written its letter twice, so all its letters are marked,
+   * or a later redrive would send the duplicate. A letter with the same job name but other content
+   * is a different job, from a recreated topic, and is sent too.
    */
   async #redriveJob(job: string, ranges: readonly LetterRange[]): Promise<boolean> {
     const { topic, groupId } = this.#log
@@ -162,7 +164,8 @@ export class Redrive {
     this.#pending = emptyPending()
     if (!this.#options.dryRun) {
       await this.#producer.transaction(async (transaction) => {
-        // Kafka's share groups read aborted records by default, so the likelier denial comes first.
+        // The progress goes first, because that write is more likely to be denied. Kafka's share
+        // groups read aborted records by default, so jobs sent before the denial would still run.
         await transaction.sendAll(progress)
         await transaction.sendAll(records)
       })

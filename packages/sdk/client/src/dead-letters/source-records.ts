@@ -1,4 +1,7 @@
-/** Finds the records that dead letters stand for. */
+/**
+ * Finds the record to send again for a dead letter. A letter names the position of the failed
+ * record, and may have a copy of it, which is used if the original has been deleted.
+ */
 import type { StoredRecord } from '@naru/records'
 import type { FetchFrom } from '../consumer/single-fetch.ts'
 import { NaruError } from '../errors.ts'

@@ -72,8 +72,9 @@ export class CoordinatorClient {
   }
 
   /**
-   * Retries `attempt`, one call at a time, so that an old commit never replaces a new one. A call
-   * fails with the one before it if that has failed for all of its time.
+   * Retries `attempt`, one call at a time, so that an old commit never replaces a new one. If a
+   * call has spent its whole timeout waiting behind one that then timed out, it fails with the same
+   * error, without an attempt of its own.
    */
   inOrder(attempt: () => Promise<void>): Promise<void> {
     const deadlineMs = this.#newDeadline()

@@ -27,7 +27,11 @@ export interface Reservation {
   deliver(nextOffset: bigint): GroupBatch['processed']
 }
 
-/** One subscription of a group consumer, from joining the group to leaving it. */
+/**
+ * One subscription of a group consumer, from joining the group to leaving it. It connects the
+ * `member`, which runs the group protocol, the `reader`, which fetches records, and `owned`, which
+ * tracks each *delivery* of records until it is processed, so that no commit passes it.
+ */
 export class GroupSession<K, V> {
   readonly owned: OwnedPartitions
   readonly reader: Reader<K, V>

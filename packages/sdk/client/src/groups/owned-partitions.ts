@@ -1,4 +1,12 @@
-/** Tracks the in-flight records and the committed offset of each partition of a group member. */
+/**
+ * Decides which offsets a group member may commit, and when it may give up a partition.
+ *
+ * A partition's *cursor* is the position of the next record to deliver. Records behind it that the
+ * application has not finished are *deliveries*, and the committed offset must not pass the oldest
+ * one. A *revocation* waits for the running deliveries, and then commits. A *loss* does neither,
+ * because another member may already own the partition. The member is *stalled* if a delivery takes
+ * longer than `max.poll.interval.ms`.
+ */
 
 import { sleep } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
@@ -308,7 +316,11 @@ export class OwnedPartitions {
     return undefined
   }
 
-  /** The client of a hosted member may take turns among its partitions, so any progress counts. */
+  /**
+   * Whether progress on this delivery restarts the timeout of the batches. Normally only the oldest
+   * counts. In a member that a broker runs for a gRPC client (`host`), any batch does, because that
+   * client may take turns among its partitions.
+   */
   #isTimed(delivery: Delivery): boolean {
     return this.#options.host ? this.#batches.has(delivery) : delivery === this.#oldestBatch
   }
@@ -371,7 +383,7 @@ export class OwnedPartitions {
     }
   }
 
-  /** Only reports the errors that a later commit or a rebalance makes up for. */
+  /** An error that a later commit or a rebalance makes up for is reported, and any other thrown. */
   async #autoCommit(partitions: readonly TopicPartition[]): Promise<void> {
     try {
       await this.commit(partitions)

@@ -1,4 +1,11 @@
-/** Compares the marks of one partition with what a restore has left of it. */
+/**
+ * Checks whether a service can continue in a partition after the cluster was restored.
+ *
+ * A *mark* says how far the service had read or written the partition, and each restore starts a
+ * new *history* (history-guard.ts). The service would lose records if the restored log ends before
+ * a mark, or lacks the commit of a marked write. It would repeat records if the *tail*, the
+ * restored part beyond its marks, has writes of its own. A *marker* is Kafka's transaction marker.
+ */
 import { assert, max } from '@naru/base'
 import { firstLeaderEpochOf, historyOf, kafkaErrors } from '@naru/model'
 import {
@@ -14,11 +21,11 @@ import { batchesFrom, type Logs, type StoredBatch } from './logs.ts'
 import type { Mark } from './marks.ts'
 
 /**
- * Which records of a partition the service may have written, and must not write again:
- * - `none`: it delivers at least once, so only a loss matters.
- * - `transactions`: those of any transaction, and those without a producer id, which the backup of
- *   a compacted topic has dropped.
- * - A function: those whose key it accepts, in a topic that several services share.
+ * Which records of a partition may be the service's own, which it must not write again:
+ * - `none`: the service delivers at least once, so only a loss matters.
+ * - `transactions`: all transactional records, and all without a producer id, because the backup of
+ *   a compacted topic drops producer ids.
+ * - A function: the records whose key it accepts, in a topic that several services share.
  */
 export type OwnRecords = 'none' | 'transactions' | ((key: Buffer | null) => boolean)
 
@@ -30,7 +37,10 @@ export interface RestoredPartition extends TopicPartition {
   readonly ownRecords: OwnRecords
 }
 
-/** The transaction of a mark. It has no producer id if it is plain, or has left the log. */
+/**
+ * The transaction of the last record before a mark. The producer id is absent if that record is not
+ * transactional, or is no longer in the log.
+ */
 interface MarkedTransaction {
   readonly producerId?: bigint
   readonly markerOffset?: bigint
@@ -47,7 +57,7 @@ export async function compare(logs: Logs, log: RestoredPartition): Promise<strin
   const name = formatPartition(log)
   const starts = await logs.offsets({ topic, partitions: [partition] }, 'earliest')
   const start = starts.get(partition) as bigint
-  /** A log that knows no earlier epoch has only records of later histories. */
+  /** Where a history ends in the log. If the log has no epoch that old, that is its start. */
   const endOfHistory = async (history: number) =>
     max(start, await logs.endOfEpoch(log, firstLeaderEpochOf(history + 1) - 1))
 
@@ -98,7 +108,8 @@ async function transactionOf(logs: Logs, mark: Mark): Promise<MarkedTransaction>
       marked = header
     } else if (producerId === marked.producerId) {
       if (isCommit(batch)) return { producerId, markerOffset: baseOffset }
-      // Records of the same epoch belong to the transaction, as those that store its marks do.
+      // An abort marker or a new producer epoch means that the transaction did not commit. Further
+      // records of the same epoch are still part of it, such as those that store the marks.
       if (isControl(header.attributes) || header.producerEpoch !== marked.producerEpoch)
         return { isLost: true }
     }
@@ -132,7 +143,8 @@ async function firstUnmarked(
       if (!isCommit(batch)) continue
       if (first !== undefined) return first
       if (!isInTail || log.ownRecords !== 'transactions' || marked.has(producerId)) continue
-      // A marker outlives the records of its transaction, whose producer is then unknown.
+      // If a marked record is no longer in the log, its producer is unknown, but its commit marker
+      // may remain. One marker of an unknown producer is therefore accepted.
       if (!marked.delete(undefined)) return baseOffset
     } else if (isInTail && isOwn(batch, log.ownRecords)) {
       if (!isTransactional(attributes)) return baseOffset

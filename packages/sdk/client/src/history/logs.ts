@@ -1,4 +1,7 @@
-/** What a comparison of marks reads from a cluster. */
+/**
+ * The reads with which history-guard.ts and compare.ts check, after a cluster was restored, whether
+ * the stored positions of a service still fit the logs.
+ */
 import { apis } from '@naru/protocol'
 import { type BatchHeader, batchesOf, readBatchHeader } from '@naru/records'
 import type { Cluster } from '../cluster.ts'

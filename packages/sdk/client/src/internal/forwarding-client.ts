@@ -19,7 +19,10 @@ export interface ForwardingOptions extends ConnectOptions {
   readonly appendLocal?: LocalAppend | undefined
 }
 
-/** A client inside a broker that acts on behalf of one caller. Connects lazily. */
+/**
+ * The client with which a broker serves a gRPC caller through the Kafka protocol. It *forwards* the
+ * caller's identity, so that the caller's ACLs apply. Connects lazily.
+ */
 export class ForwardingClient extends Client {
   readonly #cluster: Cluster
 
@@ -28,7 +31,7 @@ export class ForwardingClient extends Client {
     { forwardedFor, appendLocal, security, ...options }: ForwardingOptions,
   ) {
     const cluster = new Cluster({
-      // A broker stores records as its caller sent them.
+      // Tracing would add headers, but records must be stored as the caller sent them.
       ...resolveOptions([broker], { ...options, tracing: false }),
       forwardedFor,
       appendLocal,

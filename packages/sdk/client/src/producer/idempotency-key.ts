@@ -1,3 +1,10 @@
+/**
+ * Deduplicates writes by a key that the caller chooses, even if another process makes the retry.
+ *
+ * This reuses the fields of an idempotent producer. The producer id is a hash of the key, and the
+ * sequence number is a checksum of the payload. A retry therefore looks to the leader like a
+ * duplicate batch, and another payload under the same key like a sequence out of order.
+ */
 import { createHash } from 'node:crypto'
 import { isError, kafkaErrors } from '@naru/model'
 import { type CompressionType, identityOfKey, type Record } from '@naru/records'
@@ -24,10 +31,7 @@ export interface KeyedBatch {
   readonly acks?: Acks
 }
 
-/**
- * A producer whose id is derived from a key, and which writes one batch per partition. The leader
- * recognizes a retry from any process. Use it only with Naru, which expires such ids after minutes.
- */
+/** Writes one batch per partition. Use it only with Naru, which expires such ids after minutes. */
 export class IdempotencyKey {
   readonly identity: ReturnType<typeof identityOfKey>
 

@@ -1,4 +1,7 @@
-/** Defers decoding, for a process that must bound the memory and time of many consumers. */
+/**
+ * Records that a share fetch has acquired (locked for this member), but that are not decoded yet. A
+ * process with many consumers can thus decide when to spend the memory and time for each batch.
+ */
 import { kafkaErrors } from '@naru/model'
 import { batchesOf, lastOffsetAt } from '@naru/records'
 import { retainedBytes } from '../consumer/read-budget.ts'
@@ -56,12 +59,12 @@ export class AcquiredBatch {
     return result
   }
 
-  /** The credit that the batch has used. An offset may turn out to have no record. */
+  /** The number of acquired offsets. Some may turn out to have no record, as after compaction. */
   get count(): number {
     return this.#locks.size
   }
 
-  /** Fails the attempts of a batch that cannot be decoded. */
+  /** Releases the records of a batch that cannot be decoded, which counts as a failed attempt. */
   release(error: string): void {
     const { locks, onChange } = this.#session
     for (const lock of this.#locks.values())

@@ -1,6 +1,7 @@
 /**
- * Divides a consumer's credit among its brokers. A fetch acquires what it returns and cannot be
- * canceled, so it ties up its credit until it ends, and delays the acknowledgements of its session.
+ * Divides a share consumer's *credit*, the number of records that its caller can still take, among
+ * its brokers. A fetch locks the records that it returns and cannot be canceled, so it ties up its
+ * credit until it ends. Acknowledgements for the same broker also queue behind it.
  *
  * Naru's brokers report when they have records, so credit goes only there, in fetches that never
  * wait. Apache Kafka reveals records only by delivering them, so its brokers are polled in turn.
@@ -60,11 +61,11 @@ export function planFetches<S extends FetchSource>(
   let left = credit
   for (const source of ready.sort((a, b) => turnOf(a) - turnOf(b))) {
     if (left === 0) break
-    // One record reveals that a polled broker has a backlog.
+    // A broker that may have no records gets a credit of only 1, which is enough to find out.
     const isProbe = !source.hasBacklog && !source.canWait && !isOnly
     const share = isProbe ? 1 : Math.ceil(capacity / (backlogs || sources.length))
     const maxRecords = Math.min(left, share)
-    // The response also confirms the acknowledgements that the request carries.
+    // A fetch with acknowledgements must not wait, because its response confirms them.
     const isUrgent = backlogs > 0 || source.hasAcknowledgements
     const waitMs = isUrgent ? 0 : Math.min(idleWaitMs, holdingWaitMs(source, nowMs))
     plan.push({ source, maxRecords, maxWaitMs: Math.floor(waitMs) })
@@ -73,12 +74,18 @@ export function planFetches<S extends FetchSource>(
   return plan
 }
 
-/** A fetch with acknowledgements goes first for a while, because they share one write. */
+/**
+ * The broker that was fetched from longest ago goes first. One with due acknowledgements gets a
+ * head start, because it can store them and the new locks in one write.
+ */
 function turnOf({ fetchedAtMs, hasBacklog, hasAcknowledgements }: FetchSource): number {
   return fetchedAtMs - (hasBacklog && hasAcknowledgements ? probeIntervalMs : 0)
 }
 
-/** Delays the acknowledgement of a record by about a quarter of its processing time at most. */
+/**
+ * How long a fetch may wait while records of the same broker are being processed. Their
+ * acknowledgements would queue behind it, so it waits a quarter of their processing time so far.
+ */
 function holdingWaitMs({ heldCount, acquiredAtMs }: FetchSource, nowMs: number): number {
   if (heldCount === 0) return Number.POSITIVE_INFINITY
   return Math.min(Math.max(minWaitMs, (nowMs - acquiredAtMs) / 4), maxHoldingWaitMs)

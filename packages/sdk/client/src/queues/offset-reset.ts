@@ -20,7 +20,8 @@ export async function initOffsetReset(cluster: Cluster, groupId: string, value: 
     connection.versionOf(apis.shareFetch)
     const [config] = await describeGroupConfigs(connection, groupId, [name])
     const isDefault = config?.configSource !== configSources.dynamicGroup
-    // The default of a new group is `latest` only until its first worker makes it a queue.
+    // A default of `latest` must be set explicitly: when the first worker joins a new group, the
+    // group gets the defaults of a queue, which starts at `earliest`.
     return isDefault && (config?.value !== value || value === 'latest') ? undefined : config?.value
   }
   /** The values of the brokers, each undefined if it is a default that has to change. */

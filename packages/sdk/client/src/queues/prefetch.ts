@@ -1,6 +1,6 @@
 /**
- * How much handler time a worker fetches ahead. That hides the round trip of a fetch, which waits
- * for a replicated write, and is too short for a job to be missed by an idle worker.
+ * A worker fetches ahead as many jobs as it can finish in this time. That hides the round trip of a
+ * fetch, which waits for a replicated write, but does not keep jobs from idle workers for long.
  */
 const horizonMs = 40
 /** Half of a partition's default locks, so that one worker leaves records for others. */
@@ -21,7 +21,10 @@ export class Prefetch {
     this.#concurrency = concurrency
   }
 
-  /** At most one for each job that was measured, so that a few quick ones fetch no backlog. */
+  /**
+   * The number of records to prefetch. It never exceeds the number of measured jobs, so that a few
+   * quick ones do not make the worker take a large backlog.
+   */
   get count(): number {
     if (this.#samples === 0) return 0
     const finishing = Math.floor((this.#concurrency * horizonMs) / Math.max(this.#meanMs, 1e-3))
@@ -32,7 +35,7 @@ export class Prefetch {
     this.#meanMs += (durationMs - this.#meanMs) * Math.max(smoothing, 1 / ++this.#samples)
   }
 
-  /** The running jobs are slower than the finished ones, which therefore predict nothing. */
+  /** Forgets the measurements, for when the running jobs turn out slower than the finished ones. */
   reset(): void {
     this.#samples = 0
   }

@@ -1,3 +1,8 @@
+/**
+ * The client's copy of an acquisition lock (KIP-932), with which a broker reserves a delivered
+ * record for one member of a share group. The member renews the lock until it acknowledges the
+ * record with an *outcome*. record-locks.ts schedules both.
+ */
 import { kafkaErrors } from '@naru/model'
 import { NaruError } from '../errors.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
@@ -52,7 +57,10 @@ export class RecordLock {
   requestedAtMs = 0
   renewAtMs = Number.POSITIVE_INFINITY
   expiresAtMs = Number.POSITIVE_INFINITY
-  /** Whether its acknowledgement must not share a request with others of its partition. */
+  /**
+   * Set when a request has failed because one of its locks was lost, and it is unknown which. This
+   * lock's acknowledgement is then sent alone.
+   */
   isSuspect = false
   /** Whether its outcome was sent in a request that may or may not have taken effect. */
   isInDoubt = false

@@ -1,4 +1,12 @@
-/** The acquisition locks of a member, and the acknowledgements that are due for them. */
+/**
+ * Tracks the acquisition locks of a share group member (KIP-932), and decides which
+ * acknowledgements and renewals are *due*, that is, ready to send. It performs no I/O.
+ *
+ * A broker applies the acknowledgements of one partition all or none. If it rejects them because a
+ * lock was lost, each lock becomes *suspect*, and is sent again alone. If the response is lost, the
+ * outcomes are *in doubt*: a later rejection may only mean that the first attempt succeeded. A
+ * *stall* is a period in which the event loop was blocked, so that no lock could be renewed.
+ */
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { brokerError, hasKafkaError, NaruError } from '../errors.ts'
 import type { OffsetRange } from './acquired-records.ts'
@@ -29,7 +37,7 @@ const leaderErrors = [
   kafkaErrors.UNKNOWN_TOPIC_ID,
   kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION,
 ]
-/** With these, Naru has applied nothing, and the next leader or a later request may. */
+/** After these errors, a Naru broker has applied no acknowledgement, and a retry may succeed. */
 const unloadedErrors = [kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS, kafkaErrors.KAFKA_STORAGE_ERROR]
 
 export function isLeaderError(error: KafkaError): boolean {
@@ -71,8 +79,9 @@ export class RecordLocks {
   }
 
   /**
-   * Whether a fetch from `partitions` may carry all due acknowledgements. That excludes renewals
-   * (KIP-1222), and late ones: if one of those failed, the fetch would acquire the others again.
+   * Whether a fetch from `partitions` may carry all due acknowledgements. It cannot carry renewals
+   * (KIP-1222). Nor may it carry the acknowledgement of an expired lock: that could fail those of
+   * its whole partition, whose records the same fetch would then acquire again.
    */
   canPiggyback(nodeId: number, partitions: ReadonlyMap<string, unknown>, nowMs: number): boolean {
     const isTimely = (lock: RecordLock) => lock.outcome !== undefined && lock.expiresAtMs > nowMs
@@ -175,7 +184,7 @@ export class RecordLocks {
     for (const lock of this.#all()) {
       const { due, retryAtMs } = lock.partition
       if (retryAtMs > nowMs) this.#checkAt(retryAtMs)
-      // The response decides on an acknowledgement that is in flight.
+      // A lock whose acknowledgement is in flight does not expire here. The response decides.
       if (lock.outcome !== undefined && !due.has(lock)) continue
       const lostAtMs = Math.max(lock.expiresAtMs, this.#graceUntilMs)
       if (lostAtMs <= nowMs) {
@@ -193,7 +202,8 @@ export class RecordLocks {
     for (const { source, due } of this.#dueAt(nodeId, nowMs)) {
       const all = [...due]
       const suspect = all.find(({ isSuspect }) => isSuspect)
-      // The outcomes in doubt were applied all or none, so one error settles them all.
+      // Outcomes in doubt are sent without any others. They were applied all or none, so one error
+      // holds for all of them.
       const doubtful = all.filter(({ isInDoubt }) => isInDoubt)
       const locks = suspect ? [suspect] : (doubtful.length > 0 ? doubtful : all).sort(byOffset)
       for (const lock of locks) due.delete(lock)
@@ -278,7 +288,7 @@ export class RecordLocks {
     }
   }
 
-  /** Only a renewal shows whether the leader still has a lock. */
+  /** Renews all locks that are in use, which is the only way to learn if the leader has them. */
   #reclaim(partition: PartitionLocks, retryAtMs: number): void {
     partition.retryAtMs = retryAtMs
     this.#checkAt(retryAtMs)

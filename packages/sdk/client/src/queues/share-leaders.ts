@@ -1,7 +1,10 @@
 /**
- * Finds the leaders of a share group member's partitions, through outages of any length. These are
- * all partitions of its topics. Brokers give a partition to few members, so its jobs would
- * wait behind a busy or a draining worker while others are idle, but they let any member fetch it.
+ * Decides which partitions a share group member fetches, and finds their leaders, through outages
+ * of any length.
+ *
+ * The coordinator assigns each partition to only a few members, so its jobs could wait behind a
+ * busy worker while others are idle. But brokers let any member fetch any partition. The member
+ * therefore *widens* its assignment to all partitions of its topics.
  */
 import { sleep } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
@@ -22,7 +25,10 @@ interface Listener {
   onError(error: unknown, failingForMs: number): void
 }
 
-/** Beyond this, 200 members that each read all topics would exceed what Naru's brokers assign. */
+/**
+ * A member with more topics widens only the topics in its assignment. Otherwise, 200 members that
+ * each read all topics would exceed what Naru's brokers assign.
+ */
 const maxTopics = 50
 /** The pause between lookups is a fifth of the outage so far, within these bounds. */
 const minPauseMs = 20

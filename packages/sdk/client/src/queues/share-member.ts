@@ -26,7 +26,10 @@ const joinEpoch = 0
 const leaveEpoch = -1
 const { FENCED_MEMBER_EPOCH, UNKNOWN_MEMBER_ID, GROUP_ID_NOT_FOUND } = kafkaErrors
 const removalCodes = [FENCED_MEMBER_EPOCH.code, UNKNOWN_MEMBER_ID.code, GROUP_ID_NOT_FOUND.code]
-/** Kafka assigns a topic only in a heartbeat that follows the creation of the group's state. */
+/**
+ * The first heartbeats are frequent, because Kafka assigns a topic only in a heartbeat that follows
+ * the creation of the group's state for it.
+ */
 const firstIntervalMs = 50
 
 export class ShareMember {

@@ -1,4 +1,11 @@
-/** A member's share session with one leader, which responds to its requests in order. */
+/**
+ * A member's share session (KIP-932) with one broker. It sends fetches and acknowledgements, to
+ * which the broker responds in order, and passes the results to the member's locks.
+ *
+ * *Credit* is the number of records that the consumer may still fetch (fetch-plan.ts). A *wait* is
+ * a long poll for zero records, to which a Naru broker responds once it has some, so that an idle
+ * broker ties up no credit. Apache Kafka has no such request, and is *polled* with real fetches.
+ */
 import { backoffMs } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { apis, type ResponseOf } from '@naru/protocol'
@@ -237,8 +244,9 @@ export class ShareSession implements FetchSource {
   }
 
   /**
-   * Kafka starts a fetch at the partition whose index is the session epoch modulo their number. If
-   * each fetch were followed by one acknowledgement, a backlog would starve every other partition.
+   * Whether to use up a session epoch with an empty request. Kafka starts a fetch at the partition
+   * whose index is the epoch modulo their number. If fetches and acknowledgements strictly
+   * alternated, a backlog could starve every second partition. Random skips break that pattern.
    */
   #skipsEpoch(): boolean {
     const isStriding = this.#epoch > this.#fetchEpoch + 1 && this.partitions.size > 1
@@ -351,7 +359,7 @@ export class ShareSession implements FetchSource {
       if (isLeaderError(kafka)) this.#interrupt(key, kafka, error)
       errors.push(error)
     }
-    // A partition that cannot be read has records, but no fetch will acquire them.
+    // `hasBacklog` alone is no progress after a fetch: an unreadable partition has records too.
     const isProgressing = hasAcquired || (maxRecords === 0 && this.hasBacklog)
     if (errors.length > 0) this.#backOff(errors, { isProgressing })
     // A wait reads nothing, so it does not show that reads have recovered.
