@@ -1,3 +1,10 @@
+/**
+ * The API of sink connectors. A simple sink needs only `start` and `put`.
+ *
+ * Several other members are for a sink that keeps a *copy* of a source database's tables. Such a
+ * sink can *set aside* a table that fails while the others go on, and may need a *reload*, in which
+ * the source sends all rows of that table again. See table-status.ts.
+ */
 import type { TopicPartition } from '@naru/model'
 import type { ConfigKeys, ConfigOf } from './config.ts'
 import type { ConnectorBase, TaskContext } from './connector.ts'
@@ -32,8 +39,9 @@ export interface SinkTask {
   /** Partitions were revoked or lost. Discard what is buffered for them. */
   close?(partitions: readonly TopicPartition[]): Promise<void>
   /**
-   * For a task that copies tables, deletions and truncations included, so that a reload replaces
-   * all earlier records. Returns undefined for a record without a table version.
+   * Returns the version of the source table in a record, or undefined if the record has none. The
+   * worker uses it to skip ahead to a reload. Define it only if the task also applies deletions and
+   * truncations, so that a reload makes all earlier records unnecessary.
    */
   readonly revisionOf?: ((record: SinkRecord) => TableRevision | undefined) | undefined
 }

@@ -1,3 +1,12 @@
+/**
+ * The types with which connectors keep a *copy*: a table in a sink that stays equal to a table of a
+ * source database (docs/internals/TABLE-STATES.md).
+ *
+ * A problem in one table must not stop the others, so a task *sets that table aside* and goes on.
+ * If the records in the topic cannot bring the copy up to date, the source *reloads* the table,
+ * that is, sends all its rows again. A table's *version* rises with each change that concerns all
+ * rows, such as a truncation, a reload or a new column.
+ */
 import type { ConnectError } from './errors.ts'
 import type { SinkRecord } from './record.ts'
 
@@ -31,8 +40,8 @@ export interface TableRevision {
   readonly table: string
   readonly version: number
   /**
-   * The last version from which the records alone make a copy equal the table, or 0. A truncation
-   * is one, and so is a reload that ends by deleting the rows that it has not sent.
+   * The latest version at which a copy can start without any earlier record, or 0. That is the
+   * version of a truncation, or of a reload after which sinks delete the rows that it has not sent.
    */
   readonly baseline: number
 }

@@ -1,4 +1,9 @@
-/** What a source and a sink implement so that the worker can compare a table with its copy. */
+/**
+ * What a source and a sink implement for `naru connect verify`, which compares a source table with
+ * its copy. The source yields each row as a record. The sink tells which row that record must
+ * result in (`rowOf`), and which rows it really has (`scan`). To repair a difference, the worker
+ * asks the source to *resend* rows.
+ */
 
 import type { SourceOffset } from './offsets.ts'
 import type { ConnectRecord, SinkRecord } from './record.ts'
