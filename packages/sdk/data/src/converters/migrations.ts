@@ -65,7 +65,8 @@ async function withStableNumbers(
   if (latest?.schemaType !== 'PROTOBUF') return schema
   const { renumber } = await import('@naru/schemas/protobuf')
   const { schema: text, retyped } = renumber(schema.schema, latest.schema)
-  // With its new number, a retyped field would pass any check.
+  // A field whose type has changed gets a new number, so the registry would find the schema
+  // compatible. A compatibility level that an operator has set must therefore be enforced here.
   const rule = retyped.length > 0 ? await ruleOfOperator(registry, subject) : undefined
   if (rule !== undefined) throw rejection(subject, rule, `The type of ${retyped[0]} has changed`)
   return { ...schema, schema: text }
@@ -83,7 +84,7 @@ async function startGroup(
     ? await ruleOfOperator(registry, subject)
     : 'it holds another kind of record'
   if (obstacle !== undefined) throw rejection(subject, obstacle, conflict)
-  // Tasks that race, or repeat this after a crash, choose the same group.
+  // The group is named after the schema, so tasks that race, or retry after a crash, agree on it.
   const group = hash('sha256', schema.schema).slice(0, 16)
   const properties = { ...latest.metadata?.properties, [groupProperty]: group }
   const metadata = { ...latest.metadata, properties }
@@ -99,7 +100,10 @@ async function startGroup(
   }
 }
 
-/** Another format or record name comes from the connector's config, and not from its table. */
+/**
+ * Whether the format and the record name are unchanged. A change of either comes from the
+ * connector's config, and not from a migration of the table, so it must not start a group.
+ */
 async function isSameRecord(
   registry: SchemaRegistryClient,
   schema: Schema,

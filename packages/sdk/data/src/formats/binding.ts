@@ -1,4 +1,9 @@
-/** Combinators that compile the conversion between a format's values and the data model's. */
+/**
+ * Avro, Protobuf and JSON Schema each have types that Kafka Connect's data model lacks, such as
+ * unions and enums. A *binding* maps one type of such a format to a Connect schema (`DataSchema`),
+ * with the functions that convert its values in both directions. The functions here build the
+ * bindings of arrays, maps, structs and unions from those of their parts.
+ */
 import { parseJson, stringifyJson, type Value } from '@naru/serdes'
 import { getOwn, mismatch, setOwn, toArray, toStruct, toText } from '@naru/serdes/internal'
 import type { DataSchema, SchemaAttributes } from '../schema.ts'

@@ -1,4 +1,7 @@
-/** What the versions of a schema say about each other. They must have been read as `lossless`. */
+/**
+ * Follows a field through the versions of a schema, in which it may have been renamed. The schemas
+ * must have been converted with the option `lossless`, which keeps Avro's aliases.
+ */
 import type { DataSchema, Field, StructSchema } from '../schema.ts'
 import { avroNames, jsonSchemaNames, losslessNames, protobufNames } from './names.ts'
 
@@ -26,8 +29,9 @@ export const membersOf = ({ fields }: StructSchema): readonly Field[] => [
 const tagOf = ({ schema }: Field) => schema.parameters?.[protobufNames.tag]
 
 /**
- * The field of `other` that continues `field` of `own`: by its name, by an Avro alias on either
- * side, or by its Protobuf number. The name goes first, because converters number by position.
+ * Finds the field of `other` that corresponds to `field` of `own`: by its name, by an Avro alias on
+ * either side, or by its Protobuf number. The name goes first, because converters number fields by
+ * position, so dropping a field gives its number to the next one.
  */
 function counterpartOf(field: Field, own: StructSchema, other: StructSchema): Field | undefined {
   const members = membersOf(other)

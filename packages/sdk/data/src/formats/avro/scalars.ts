@@ -1,3 +1,7 @@
+/**
+ * Maps Avro's scalar types to Kafka Connect's, with the conversions of their values. What Avro
+ * cannot express, such as an `int8`, is in the `connect.*` properties that converters add.
+ */
 import { type AvroType, printJson } from '@naru/schemas/avro'
 import { parseJson, type Value } from '@naru/serdes'
 import { memoize } from '@naru/serdes/internal'
@@ -27,7 +31,7 @@ export const attributesOf = memoize((type: Annotated): SchemaAttributes => {
   })
 })
 
-/** Undefined if a field has the parameters of its type. */
+/** The Connect parameters that a field has in place of those of its record type, if any. */
 export function ownParametersOf(
   field: Pick<Annotated, 'properties'>,
 ): SchemaAttributes['parameters'] {
@@ -71,7 +75,8 @@ export const bindScalar = memoize((type: Annotated): Binding => {
   if (shared !== undefined) return { schema }
   // Other logical types, such as timestamp-micros, keep their underlying type.
   if (logical !== undefined) {
-    // A `subMillis` time is written as it is.
+    // The value is normally an integer. A Temporal object, as from a schema with `subMillis`, is
+    // already what the Avro codec expects.
     const write = (value: Value) =>
       temporalNanosOf(value) === undefined ? (logical.decode(value) as Value) : value
     return bind(schema, logical.encode as (value: Value) => Value, write)

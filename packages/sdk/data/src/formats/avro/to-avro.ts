@@ -1,3 +1,4 @@
+/** Generates the Avro schema for a Kafka Connect schema, as Confluent's converter does. */
 import { type Decimal, SchemaError, stringifyJson, type Value } from '@naru/serdes'
 import type { DataSchema, Field, MapSchema, StructSchema } from '../../schema.ts'
 import { defaultOf, defined, physicalOf, schemasEqual } from '../../schemas.ts'
@@ -61,7 +62,7 @@ class AvroGenerator {
   #required(schema: DataSchema): unknown {
     const content = this.#content(schema)
     if (typeof content === 'string') return content
-    // Connect's name for the type would announce milliseconds.
+    // A time in microseconds must not get Connect's logical name, which implies milliseconds.
     const { name, version, doc, parameters } = isSubMillis(schema) ? schema : physicalOf(schema)
     const annotations = (this.#options.connectMetaData ?? true) && {
       'connect.doc': doc,
@@ -121,7 +122,10 @@ class AvroGenerator {
     }))
   }
 
-  /** Two fields of one record type can differ in their parameters, such as the initial value. */
+  /**
+   * Avro defines a named record only once, but two fields of that type can have different Connect
+   * parameters. A later field then carries its own parameters in a property.
+   */
   #field({ name, schema }: Field): object {
     const first = schema.type === 'struct' ? this.#defined.get(schema.name ?? '') : undefined
     const shared = first ? { ...schema, parameters: first.parameters } : schema

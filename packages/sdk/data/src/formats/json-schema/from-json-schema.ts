@@ -1,3 +1,7 @@
+/**
+ * Derives the *binding* of a JSON Schema: the equivalent Kafka Connect schema, and the conversions
+ * of values to and from it (../binding.ts). A part without a definite type becomes JSON text.
+ */
 import type { JsonSchema } from '@naru/schemas'
 import { SerializationError, type Value } from '@naru/serdes'
 import { getOwn, isStruct, mismatch, setOwn, toStruct } from '@naru/serdes/internal'

@@ -1,6 +1,7 @@
 /**
- * What Confluent's converter omits from a Protobuf field, although a value cannot be understood
- * without it. It goes into the parameters of `confluent.field_meta`, which do not change the bytes.
+ * Reads the attributes of a Kafka Connect field that Protobuf cannot express: its default, and its
+ * *semantic type*, such as `io.debezium.time.MicroTimestamp`. Confluent's converter drops them.
+ * to-protobuf.ts keeps them in the option `confluent.field_meta`, which does not change the bytes.
  */
 import { fieldParameter, type MessageField } from '@naru/schemas/protobuf'
 import { parseJson } from '@naru/serdes'
@@ -15,7 +16,7 @@ export function withSemanticType(binding: Binding, field: MessageField): Binding
   return withCopied(named, field, losslessNames.logicalType)
 }
 
-/** Restores the default of a field, and what its earlier rows have instead. */
+/** Restores the default of a field, and its value in the rows that predate its column. */
 export function withDefault(binding: Binding, field: MessageField): Binding {
   const text = fieldParameter(field, protobufNames.default)
   const restored = annotated(binding, { default: text ? parse(binding.schema, text) : undefined })
@@ -31,7 +32,7 @@ function parse(schema: DataSchema, text: string) {
   try {
     return jsonReader(schema)(parseJson(text)) ?? undefined
   } catch {
-    // As with Avro, reading the data does not need a default.
+    // An invalid default is ignored, because the data can be read without it.
     return undefined
   }
 }

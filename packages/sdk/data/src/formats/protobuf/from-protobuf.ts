@@ -1,3 +1,7 @@
+/**
+ * Derives the *binding* of a Protobuf message: the equivalent Kafka Connect schema, and the
+ * conversions to and from the values of the *codec* in `@naru/serdes` (../binding.ts).
+ */
 import {
   entryOf,
   isMessageType,
