@@ -7,13 +7,16 @@ import { contextOf } from './registry/contexts.ts'
 import { type SchemaIdHeader, schemaIdHeaderOf } from './schema-id-header.ts'
 import { subjectName } from './subject-name.ts'
 
-/** Each context has its own ids. The `subject` selects one; the default is the client's own. */
+/**
+ * Identifies a schema in the registry. An id is unique only within a *context*, a namespace of the
+ * registry. `subject` selects the context, which by default is the client's own.
+ */
 export type SchemaLocator =
   | { readonly guid: string }
   | { readonly id: number; readonly subject?: string | undefined }
 
 export type WriterSchema = SchemaLocator & {
-  /** The argument of `withPrefix`. */
+  /** Set if a record header names the schema. The data then lacks the prefix with the id. */
   readonly header: SchemaIdHeader | undefined
 }
 

@@ -30,7 +30,10 @@ const fieldsOf = memoize(
     ),
 )
 
-/** Converts a datum to a value or Avro JSON, resolving the writer's type with the reader's. */
+/**
+ * Converts a *datum*, the raw form in which wire.ts decodes Avro, to an application's value or to
+ * Avro JSON. Applies Avro's schema resolution if the reader's schema differs from the writer's.
+ */
 export class DatumReader {
   readonly #isJson: boolean
   readonly #decimals: DecimalStyle
@@ -92,7 +95,8 @@ export class DatumReader {
     const source =
       written.get(field.name) ??
       [...field.aliases].map((name) => written.get(name)).find(Boolean) ??
-      // A reader from before a rename would otherwise take the default for every later record.
+      // The writer's aliases count too. Otherwise, a reader with the schema from before a rename
+      // would silently get the field's default for every newer record.
       written
         .values()
         .find(({ name, aliases }) => !reader.fields.has(name) && aliases.includes(field.name))
@@ -132,7 +136,8 @@ function unreadable(writer: AvroType, readers: readonly AvroType[]): TypeError {
 function scalarJson(type: AvroType, datum: unknown): unknown {
   if (Buffer.isBuffer(datum)) {
     const text = datum.toString('latin1')
-    // A leading zero byte keeps the value, and keeps it from being taken for an amount in quotes.
+    // The bytes of a decimal may happen to spell a number, which to-datum.ts rejects as ambiguous.
+    // A leading zero byte avoids that, and does not change the value.
     return type.kind === 'bytes' && readsAsText(type, text) ? `\0${text}` : text
   }
   return typeof datum === 'number' && !Number.isFinite(datum) ? String(datum) : datum
@@ -155,7 +160,7 @@ function promote({ kind }: AvroType, datum: unknown): unknown {
   if (kind === 'string') return toBytes(datum).toString()
   if (kind === 'bytes') return Buffer.from(datum as string)
   const promoted = kind === 'float' ? Math.fround(Number(datum)) : Number(datum)
-  // The specification promotes an int or a long even if that rounds it.
+  // The specification promotes an int or a long even if that rounds it. Here, rounding is an error.
   if (kind === 'double' && typeof datum === 'number') return promoted
   if (BigInt(promoted) === BigInt(datum as number)) return promoted
   throw mismatch(`a number that is exact as a ${kind}`, datum)

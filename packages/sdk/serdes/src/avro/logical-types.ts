@@ -102,8 +102,9 @@ const amountSyntax = /^ *[+-]?(\d[\d.,]*|\.\d+)(e[+-]?\d+)? *$/i
 const base64Syntax = /^([A-Za-z\d+/]{4})*[A-Za-z\d+/]{2}([A-Za-z\d+/][A-Za-z\d+/=]|==)$/
 
 /**
- * Whether the bytes of a decimal or a duration, which Avro JSON has as a string, also read as the
- * text or the base64 of a value. The sender's intent is then unknown: `"12"` is the bytes of 12594.
+ * Whether a string in Avro JSON is ambiguous. That encoding has the bytes of a decimal or a
+ * duration as a string, so `"12"` means the bytes 0x31 0x32, which are the unscaled value 12594.
+ * But the sender may well have meant the number 12, or base64.
  */
 export function readsAsText(type: AvroType, text: string): boolean {
   const tag = logicalTypeOf(type)?.tag

@@ -1,4 +1,8 @@
-/** Validates input and converts it to a datum. */
+/**
+ * Validates input against an Avro schema, and converts it to a *datum*, the raw form that wire.ts
+ * encodes. The *dialect* says what the input is: an application's value, parsed Avro JSON, or a
+ * field's default. They differ in how they represent unions, bytes and logical types.
+ */
 import {
   type AvroField,
   type AvroRecord,
@@ -170,7 +174,8 @@ function fromJson(type: AvroType, json: unknown): unknown {
     return bytes
   try {
     logicalType.encode(logicalType.decode(bytes))
-    // `toJson` adds this zero. Dropping it restores the bytes, by which keys are compared.
+    // `toJson` puts a zero before bytes that would look like a number. Removing it restores the
+    // original bytes, which matters because Kafka compares keys as bytes.
     const isEscaped =
       type.kind === 'bytes' &&
       bytes.length > 1 &&
@@ -178,7 +183,7 @@ function fromJson(type: AvroType, json: unknown): unknown {
       readsAsText(type, json.slice(1))
     if (!readsAsText(type, json)) return isEscaped ? bytes.subarray(1) : bytes
   } catch {
-    // The message would show the amount that the text is mistaken for.
+    // This error would quote the number that the bytes encode, which the sender never wrote.
   }
   const expectation =
     logicalType.tag === 'Decimal'

@@ -1,3 +1,9 @@
+/**
+ * Converts between JSON and the wire format with schemas that cannot be trusted. A hostile schema
+ * or record could block the event loop, but isolating every conversion would be slow. Work is
+ * therefore first tried *inline*, on the event loop within tight limits. If it exceeds one, it is
+ * repeated in the *sandbox*, a separate process that runs codec-tasks.ts.
+ */
 import { type Clock, TimeSlicer } from '@naru/base'
 import { NaruError } from '@naru/client'
 import {
@@ -29,13 +35,12 @@ const inlineLimits: CodecLimits = {
   validateTimeoutMs: 25,
   maxValues: 100_000,
 }
-/** The timeout does not cover what a codec derives from its schema on first use. */
+/** A longer schema is never inline, because no timeout covers what a codec derives on first use. */
 const maxInlineSchemaLength = 64 << 10
 const maxInlineRecordLength = 1 << 20
-/** A parsed schema can be far larger than its text, but takes time in proportion. */
+/** A parsed schema can be far larger than its text. Its compile time estimates that memory. */
 const weightPerCompileMs = 2048
 
-/** Compiles and converts on the event loop within tight limits, and otherwise in the sandbox. */
 export class CodecCompiler implements Disposable {
   readonly #clock: Clock
   readonly #compilations: Pacer

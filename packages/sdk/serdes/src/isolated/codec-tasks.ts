@@ -1,4 +1,7 @@
-/** The conversions that run in the sandbox. Each has its schema, so a restart loses nothing. */
+/**
+ * The conversions that codec-compiler.ts runs in its sandbox, a separate process, when they are too
+ * costly for the event loop. Each call carries its schema, so the process can restart at any time.
+ */
 import { systemClock } from '@naru/platform'
 import type { SchemaSource } from '@naru/schemas'
 import { type CompiledSchema, compileSchema } from '../compile.ts'
@@ -17,7 +20,7 @@ export interface RegisteredSource {
 }
 
 interface KeyedSource extends RegisteredSource {
-  /** Identifies the compiled schema. An id does so only within one context of one registry. */
+  /** The cache key. The schema id would not do: it is unique only within one registry context. */
   readonly key: number
 }
 

@@ -3,7 +3,10 @@ import { memoize } from '../memoize.ts'
 import { itemSchemasOf } from './applicators.ts'
 import { type LogicalType, logicalTypeOf } from './logical-types.ts'
 
-/** Where a schema has logical types. */
+/**
+ * Tells which parts of a JSON value have a logical type, such as a date or a decimal, and so must
+ * be converted. A shape mirrors the value: it leads to the shapes of its items and properties.
+ */
 export interface Shape {
   readonly logicalType: LogicalType | undefined
   item(index: number): Shape | undefined

@@ -1,4 +1,7 @@
-/** A reader whose field has fewer bits than the writer's would silently keep only those. */
+/**
+ * Detects integers that a reader's schema would truncate. Protobuf lets a reader declare `int32`
+ * for a field that was written as `int64`, and then silently keeps only the low bits.
+ */
 import { isMessageType } from '@naru/schemas/protobuf'
 import { mismatch } from '../errors.ts'
 import type { Message } from './message.ts'
