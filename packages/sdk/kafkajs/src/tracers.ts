@@ -22,8 +22,8 @@ const tracedMethods = { producer: 'send', consumer: 'run' } as const
 
 /**
  * Creates a client where tracers can see it, and turns off its own spans if one has taken over.
- * `isPatched` is whether the method of `Kafka` was replaced. That alone may be due to a subclass,
- * and a replaced method of the client alone to a mock.
+ * That is assumed only if both the method of `Kafka` (`isPatched`) and the client's own method were
+ * replaced. The first alone may be due to a subclass, and the second alone to a mock.
  */
 export function createTraceable<T extends object>(
   kind: keyof typeof factories,

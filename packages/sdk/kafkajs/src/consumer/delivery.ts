@@ -35,7 +35,11 @@ export interface DeliveryContext {
 /** Handlers that never wait for I/O would otherwise keep heartbeats from being sent. */
 const maxTurnMs = 100
 
-/** Passes one batch to the application's handler. */
+/**
+ * Passes one batch to the application's `eachMessage` or `eachBatch` handler. As in kafkajs, a
+ * message is *resolved* once it counts as processed, so that its offset may be committed. The batch
+ * becomes *stale* after a seek or the loss of its partition, and then resolves nothing more.
+ */
 export class Delivery {
   readonly #context: DeliveryContext
   readonly #state: PartitionState

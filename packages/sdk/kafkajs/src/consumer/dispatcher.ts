@@ -1,6 +1,8 @@
 /**
- * Consumes the partitions of one generation. One loop polls and moves the reader, so a batch that
- * was fetched before a seek or rewind is never queued after it.
+ * Runs the application's handlers for one *generation* of the group, from an assignment to the next
+ * rebalance. The *reader* fetches ahead of the handlers, so it must be *rewound* if a handler
+ * leaves messages unprocessed. A single loop both polls and moves the reader, so a batch that was
+ * fetched before a seek or rewind is never queued after it.
  */
 import { unlessAborted } from '@naru/async'
 import { sleep } from '@naru/base'
@@ -244,7 +246,8 @@ export class Dispatcher implements DeliveryContext {
       offset: (batch.records[0] as BatchRecord).offset,
       timeMs: systemClock.monotonic(),
     }
-    // After a reset `next` is out of range, and a rewind to it would skip this batch.
+    // If the reader has reset an offset that was out of range, `next` still has that offset. A
+    // rewind to it would cause another reset, which could skip this batch.
     if (state.next !== start.offset) this.progress.resolve(state, start.offset)
     emitter.emit('START_BATCH_PROCESS', () => summaryOf(batch, endOffset))
     try {

@@ -1,4 +1,7 @@
-/** How far each assigned partition is processed, and the commits of those offsets. */
+/**
+ * Tracks how far each assigned partition is processed, and commits those offsets. As in kafkajs, a
+ * message is *resolved* once it counts as processed.
+ */
 import { SerialQueue } from '@naru/async'
 import {
   type ConsumedBatch,
@@ -90,7 +93,10 @@ export class Progress {
     return this.#commits.run(() => this.#commit(this.#dirty()))
   }
 
-  /** Commits start offsets too, or the next owner would skip what was written since. */
+  /**
+   * Also commits the position of a partition that started at the end of its log without a committed
+   * offset. Its next owner would otherwise start at the new end, and skip the messages between.
+   */
   commitFinal(): Promise<void> {
     for (const state of this.partitions) state.isDirty ||= state.startedAtEnd
     return this.commitResolved()
