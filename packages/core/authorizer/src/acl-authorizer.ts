@@ -55,10 +55,11 @@ export class AclAuthorizer {
   /** Whether the operation is allowed on at least one resource of the type, existing or not. */
   authorizeAny(request: Omit<AccessRequest, 'resourceName'>): boolean {
     const isAllowed = (resourceName: string) => this.authorize({ ...request, resourceName })
-    // Only the wildcard covers the empty name.
+    // The empty name stands for any resource that only the wildcard covers.
     if (isAllowed('')) return true
     const index = this.#index.ofType(request.resourceType)
-    // A pattern may have an ACL for each of thousands of hosts, and a decision visits all of them.
+    // Each name is checked once. A pattern with ACLs for thousands of hosts yields its name that
+    // often, and every check visits all of those ACLs.
     const denied = new Set<string>()
     for (const name of index.sampleNames(aclPrincipalsOf(request), request.operation)) {
       if (!denied.has(name) && isAllowed(name)) return true

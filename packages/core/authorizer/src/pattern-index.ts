@@ -59,7 +59,7 @@ export class PatternIndex {
       if (!allowsOperation(allowed, operation)) continue
       for (const principal of principals) {
         for (const { patternType, resourceName } of byPrincipal.get(principal) ?? []) {
-          // The suffix avoids a literal pattern with the name of the prefix.
+          // The suffix keeps a literal ACL on the prefix itself from deciding for all its names.
           yield patternType === 'PREFIXED' ? `${resourceName}\0` : resourceName
         }
       }
