@@ -1,4 +1,7 @@
-/** Describes a group by its records, so that it can be listed and expired while it is on disk. */
+/**
+ * A coordinator moves groups without members from memory to disk. This file derives the summary
+ * that is stored with such a group, by which it is listed and found due for expiry without a load.
+ */
 import { assert } from '@naru/base'
 import { zeroTopicId } from '@naru/model'
 import { retentionStartMs } from './group.ts'
@@ -10,9 +13,9 @@ import type { GroupSettings } from './settings.ts'
 export type IdleGroupSummary = Pick<GroupSummary, 'kind' | 'protocolType'>
 
 /**
- * `records` are the compacted records of one group, of which there is at least one. `idleSinceMs`
- * is undefined while the group has members, or offsets that await their topic id. Otherwise nothing
- * expires before `offsets.retention.minutes` after it.
+ * `records` are the compacted records of one group, of which there is at least one. Nothing expires
+ * until `offsets.retention.minutes` after `idleSinceMs`. That is undefined if the group must stay
+ * in memory: it has members, or old offsets that have yet to be rewritten with a topic id.
  */
 export function summarizeGroup(
   records: readonly GroupRecord[],

@@ -34,7 +34,7 @@ interface OffsetOperationsOptions {
   readonly owners: GroupOwners
   readonly topics: GroupTopics
   readonly isTopicDeleted: (topicId: TopicId) => boolean
-  /** When the cluster's current history began, in milliseconds since the epoch. */
+  /** When the cluster last went back in time, as by a restore, in epoch milliseconds. */
   readonly historyStartMs: () => number
 }
 
@@ -55,7 +55,8 @@ export class OffsetOperations {
     if (error !== undefined) return error
     const growth = commitGrowth(offsets.get(groupId), request)
     if (!owners.admit(request, growth, context.nowMs)) return kafkaErrors.COORDINATOR_NOT_AVAILABLE
-    // With a clock that lags, this commit would pass for one that a restore has outdated.
+    // Offsets that were committed before a restore may be moved back when they are fetched. A
+    // lagging clock must not make this commit look like one of them.
     const timestampMs = Math.max(context.timestampMs, this.#options.historyStartMs())
     const stamp = { timestampMs, settings: context.settings }
     const outcomes = request.offsets.map((offset) => {

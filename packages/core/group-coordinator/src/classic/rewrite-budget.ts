@@ -4,11 +4,12 @@ const bytesPerMs = (8 << 20) / 1_000
 const burstMs = 5_000
 
 /**
- * Limits how often a large group is stored again between rebalances. Each restart of a static
- * member rewrites the whole group, so a deployment would queue members times its size for the disk.
+ * Limits the rate at which a large classic group is stored again between rebalances. The group is
+ * one record, which each restart of a static member rewrites. A rolling restart of 1,000 members
+ * would otherwise queue 1,000 copies of that record for the disk.
  */
 export class RewriteBudget {
-  /** When the rewrites so far are paid for. */
+  /** The time at which the rewrites so far would be complete, at `bytesPerMs`. */
   #paidAtMs = Number.NEGATIVE_INFINITY
 
   /** Whether a record of this size may be written. If so, it is charged. */

@@ -14,7 +14,10 @@ export interface AssignorMember {
   readonly target: Partitions
 }
 
-/** The visits of subscribed topics that are left until the next pause. */
+/**
+ * The work that an assignor may still do before it must yield, so that a large group does not block
+ * the event loop. The unit is a *visit*: looking at one topic of one subscription.
+ */
 export class Budget {
   #visits = 0
 

@@ -7,7 +7,13 @@ import { noTopics, TopicLists } from './topic-lists.ts'
 
 type Subscriber = Pick<ConsumerMember, 'memberId' | 'subscription' | 'visibleMatches'>
 
-/** Totals over the subscriptions of a group, so that a request need not visit the other members. */
+/**
+ * Totals over the subscriptions of a group, so that a request need not visit the other members.
+ *
+ * A member subscribes by names or by a pattern. With ACLs, a pattern selects only the topics that
+ * the member may describe. These *visible matches* are treated like a list of names. Patterns
+ * without them are matched once for the whole group.
+ */
 export class GroupSubscriptions {
   /** The subscribed names and the visible matches of the members. */
   readonly lists: TopicLists
@@ -53,7 +59,7 @@ export class GroupSubscriptions {
     member.subscription = { ...subscription, topicNames }
     member.visibleMatches = matches && { ...matches, names: this.lists.acquire(matches.names) }
     this.#count(member, 1)
-    // Removing last keeps the lists that the member still has.
+    // The old lists are released last, so that an unchanged one is not dropped and built again.
     this.remove(previous)
   }
 

@@ -1,6 +1,7 @@
 /**
- * Computes a target assignment in steps, one for each heartbeat. The work grows with the distinct
- * subscriptions times their topics, but so many subscriptions have as many members that heartbeat.
+ * Computes a target assignment (KIP-848) in steps, so that a large group does not block the event
+ * loop. Each heartbeat runs one step. A group needs many steps only if it has many distinct
+ * subscriptions, and it then also has many members whose heartbeats drive the work.
  */
 import type { TopicId } from '@naru/model'
 import { type Assignor, type AssignorMember, Budget, type Steps } from './assignor.ts'
@@ -9,7 +10,7 @@ import type { GroupTopics } from './group-topics.ts'
 import { filter, noPartitions, type Partitions } from './partitions.ts'
 import { noTopics } from './topic-lists.ts'
 
-/** A few milliseconds of work, in which most groups are assigned. */
+/** The least `Budget` of a step: a few milliseconds of work, which is enough for most groups. */
 const minStepVisits = 20_000
 /** Lets a group with few subscriptions finish in one step, however many partitions it has. */
 const visitsPerPartition = 4

@@ -1,4 +1,8 @@
-/** The graph of members, subscriptions and partitions on which assignors work. */
+/**
+ * The graph of members, subscriptions and partitions on which assignors work. Members with the same
+ * subscription form a *cohort*, and a topic links to cohorts instead of members. The graph of 1,000
+ * identical members thus has one edge per topic.
+ */
 import type { TopicId } from '@naru/model'
 import type { AssignorMember, Budget, Steps } from './assignor.ts'
 
@@ -8,7 +12,7 @@ export class Topic {
   /** Indexed by partition number. */
   readonly partitions: Partition[] = []
   readonly #budget: Budget
-  /** The subscribers that had the least load at the last search, the first one last. */
+  /** The cohorts that tied for the least load at the last search, in reverse order. */
   #candidates: Cohort[] = []
   #leastLoad = 0
 
@@ -20,8 +24,8 @@ export class Topic {
   }
 
   /**
-   * The subscriber that has the least loaded member. The loads of recipients only rise, so one
-   * search serves until all that it found have received.
+   * The subscribed cohort that has the least loaded member. The loads of members that receive
+   * partitions only rise, so the result of a search is reused until each of its cohorts has grown.
    */
   leastLoadedSubscriber(): Cohort | undefined {
     for (let cohort = this.#candidates.at(-1); cohort; cohort = this.#candidates.at(-1)) {
@@ -55,14 +59,14 @@ export interface Member extends AssignorMember {
   load: number
 }
 
-/** The members that have the same subscription, of which only the least loaded one receives. */
+/** The members that have the same subscription. A partition always goes to the least loaded one. */
 export class Cohort {
   readonly topics: Topic[] = []
   readonly members: Member[] = []
   /** The members before this index have one partition more than the one at it. */
   #next = 0
 
-  /** Valid from `sortByLoad` on, while members give only if they have the most partitions. */
+  /** Valid after `sortByLoad`, as long as only the most loaded members lose partitions. */
   get leastLoaded(): Member {
     return this.members[this.#next] as Member
   }

@@ -1,4 +1,9 @@
-/** Computes the target assignment of a group when it is due. */
+/**
+ * Decides when to bump a group's epoch and to compute its next target assignment (KIP-848).
+ *
+ * With each epoch, a share group also stores its *initial topics*: the id that each topic name had
+ * when the group subscribed. A topic with another id was created later, and is read from its start.
+ */
 import { crc32c } from '@naru/base'
 import { type TopicId, zeroTopicId } from '@naru/model'
 import type { GroupContext } from '../context.ts'
@@ -88,7 +93,7 @@ function appendNextEpoch(group: ConsumerGroup, metadataHash: bigint, context: Gr
 
 function initialTopicIdsOf(group: ConsumerGroup, { topics }: GroupContext) {
   const previous = group.initialTopicIds
-  // A topic may be created while all members restart.
+  // An empty group keeps the ids, so that a topic created while all members restart counts as new.
   if (group.members.size === 0) return previous
   const names = group.subscriptions.topicNames(topics).values().take(maxInitialTopics)
   const idOf = (name: string) => previous?.get(name) ?? topics.get(name)?.topicId ?? zeroTopicId

@@ -19,7 +19,10 @@ interface Entry {
 export class TopicLists {
   readonly #onNamesChanged: () => void
   readonly #entries = new Map<TopicList, Entry>()
-  /** A list whose checksum is taken is not shared, so forged collisions cannot slow down a join. */
+  /**
+   * One list per checksum. A different list with the same checksum is simply not shared, so a
+   * client cannot slow down joins by forging collisions.
+   */
   readonly #byChecksum = new Map<number, TopicList>()
   readonly #names = new Tally<string>()
   readonly #size = { names: 0, characters: 0 }

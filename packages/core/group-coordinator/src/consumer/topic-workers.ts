@@ -1,13 +1,16 @@
 /**
- * Selects the members of a share group that work on each topic. Normally all subscribers do. In a
- * group with many members and many topics, that would make assignments, share sessions and fetches
- * grow with members times topics.
+ * Selects the members of a share group that read each topic: its *workers*, or its *team*. Normally
+ * these are all its subscribers. With many members and many topics, assignments, share sessions and
+ * fetches would then grow with members times topics, so the size of the teams is limited.
  */
 import type { TopicId } from '@naru/model'
 import type { Budget, Steps } from './assignor.ts'
 import type { Graph, Member, Topic } from './subscription-graph.ts'
 
-/** Divided evenly among the topics of a group. A topic may also have one worker per partition. */
+/**
+ * The places in all teams together, divided evenly among the topics. A topic with more partitions
+ * than places may still have one worker per partition.
+ */
 const maxWorkers = 10_000
 
 interface Team {
@@ -16,7 +19,7 @@ interface Team {
   readonly workers: Set<Member>
 }
 
-/** Every member that has a topic works on one. The `load` of a member becomes its topic count. */
+/** Puts every subscriber in at least one team. A member's `load` becomes its number of teams. */
 export function* selectWorkers({ topics, members, budget }: Graph): Steps<Iterable<Team>> {
   const limit = Math.ceil(maxWorkers / topics.size)
   const teams = new Map<TopicId, Team>()
@@ -80,7 +83,10 @@ function leastLoadedCandidates({ topic, workers }: Team, budget: Budget): Member
   return candidates
 }
 
-/** Replaces workers that exceed the quota. A member that would be idle joins a full team. */
+/**
+ * Brings `member` up to `quota` teams, in the place of workers that are in more than that. If it is
+ * still in no team, it joins the smallest one as an extra worker.
+ */
 function fillQuota(
   member: Member,
   quota: number,

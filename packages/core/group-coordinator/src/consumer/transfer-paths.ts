@@ -1,3 +1,8 @@
+/**
+ * Lets the uniform assignor balance members with different subscriptions. If A has too many
+ * partitions and C subscribes to none of their topics, A may give one to B, and B another one to C.
+ * See `subscription-graph.ts` for cohorts and loads.
+ */
 import type { Steps } from './assignor.ts'
 import type { Cohort, Graph, Member, Partition, Topic } from './subscription-graph.ts'
 
@@ -34,7 +39,8 @@ export class TransferPaths {
         budget.spend(cohort.topics.length)
         if (budget.isSpent) yield
       }
-      // The last hops are taken first, and moving a retained partition costs a revocation.
+      // Hops are taken from the end of their list. Partitions that are still with their previous
+      // owner go to the front, because moving one forces that member to revoke it.
       const partitions = topics
         .flatMap((topic) => topic.partitions)
         .sort((a, b) => Number(b.isRetained) - Number(a.isRetained))

@@ -2,7 +2,10 @@ import { anonymousPrincipal, principalShare, SharedLimit } from '@naru/base'
 import type { GroupSettings } from '../settings.ts'
 
 const measureIntervalMs = 1_000
-/** Larger growth may use only part of the quota, which leaves room for ordinary groups. */
+/**
+ * A request that adds more than this is admitted only up to `largeShare` of the limit, so that a
+ * few huge groups leave room for ordinary ones.
+ */
 const ordinaryBytes = 256 << 10
 const largeShare = 3 / 4
 
@@ -16,8 +19,8 @@ type QuotaSettings = Pick<GroupSettings, 'maxStateBytes' | 'sharePercent'>
 
 /**
  * Bounds the group state of a broker (`naru.group.state.max.bytes`), and each principal's share of
- * it. Admitted growth is added up between measurements, so that the many ways in which state
- * shrinks need no accounting.
+ * it. The state is measured periodically, and the growth of admitted requests is added in between.
+ * Freed memory shows at the next measurement, so the code that frees it needs no accounting.
  */
 export class StateQuota {
   readonly #settings: QuotaSettings
@@ -71,8 +74,9 @@ export class StateQuota {
 }
 
 /**
- * Groups also grow without admission, as when partitions are assigned to existing members. What a
- * principal gains that way beyond the largest possible share must not lock out the others.
+ * Charges each authenticated principal for its state, but at most its largest possible share.
+ * Groups also grow without a check, as when existing members are assigned new partitions. Such an
+ * excess of one principal must not use up the room of the others.
  */
 function toShares(holdings: Iterable<Holding>, settings: QuotaSettings): SharedLimit {
   const { maxStateBytes: capacity, sharePercent } = settings

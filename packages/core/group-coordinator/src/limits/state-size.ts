@@ -1,4 +1,8 @@
-/** Estimates the memory that a group holds, and how much a request would add. */
+/**
+ * Estimates the memory that a group holds, and how much a request would add. At the memory limit,
+ * `state-quota.ts` admits only requests that add nothing. The routine requests of existing members
+ * therefore count as 0, so that running groups keep working.
+ */
 import type { ClassicGroup, JoinRequest, MemberProtocol, SyncRequest } from '../classic/index.ts'
 import { type ConsumerHeartbeat, type GroupTopics, toTopicList } from '../consumer/index.ts'
 import type { Group } from '../group.ts'
@@ -48,7 +52,7 @@ export function heartbeatGrowth(
   topics: GroupTopics,
 ): number {
   const { memberEpoch, clientId, instanceId, rackId, topicPattern } = request
-  // Leaving frees memory, and a fenced member must learn that it is fenced.
+  // A leaving or unknown member adds nothing. The latter must get its own error, not the limit's.
   if (memberEpoch < 0 || (memberEpoch > 0 && !group?.members.has(request.memberId))) return 0
   const bytes =
     textBytes([clientId, instanceId, rackId, topicPattern]) +
@@ -140,7 +144,7 @@ function memberBytes(group: Group, memberId: string): number {
   )
 }
 
-/** Short metadata has a flat size, so that it can vary between commits at the limit. */
+/** Short metadata counts as 64 bytes, so that a slightly longer text does not count as growth. */
 function offsetBytes({ metadata }: { readonly metadata: string }): number {
   return entryBytes + Math.max(64, metadata.length)
 }

@@ -29,7 +29,7 @@ export class ShareGroups {
     return this.#groups.get(groupId)?.kind === 'share' && !isDeleting
   }
 
-  /** A reset of the offsets creates a group, but only a member raises its epoch. */
+  /** Whether the group has never had a member. An offset reset creates one at the first epoch. */
   isNew(groupId: string): boolean {
     const group = this.#groups.get(groupId)
     return group === undefined || (group.kind === 'share' && group.epoch === emptyGroupEpoch)
@@ -79,7 +79,7 @@ export class ShareGroups {
     context: GroupContext,
   ): Result<() => void> {
     const changes = this.#changes.get(groupId) ?? new Set()
-    // A deletion excludes other changes, which could leave state without a group.
+    // A deletion must not overlap with another change, which could write state for a deleted group.
     if (changes.size > 0 && (change === 'deleteGroup' || !this.has(groupId)))
       return COORDINATOR_LOAD_IN_PROGRESS
     const group =
@@ -87,7 +87,8 @@ export class ShareGroups {
     if (isError(group)) return group
     if (group.members.size > 0) return NON_EMPTY_GROUP
     if (change === 'deleteOffsets' && group.initialTopicIds !== undefined) {
-      // Without its offsets, the group must start where its reset policy says.
+      // Drop `initialTopicIds`. A topic that they show as new is read from its first record, but
+      // after a deletion of offsets the group must follow its reset policy.
       const value = { epoch: group.epoch, metadataHash: group.metadataHash }
       group.append({ type: 'consumerGroup', groupId, value }, context)
     }
