@@ -1,3 +1,8 @@
+/**
+ * The *image*: the cluster metadata in memory, as of one offset of the metadata log. The fields
+ * about remote logs belong to tiered storage (docs/internals/TIERED-STORAGE.md), and
+ * `restore/cluster-restore.ts` explains histories and restores.
+ */
 import type { Acl, ClientQuota, NodeId, TopicId } from '@naru/model'
 import type { StoredScramCredential } from './access/scram-credentials.ts'
 import type { PartitionImage } from './partition-image.ts'
@@ -9,7 +14,7 @@ type BrokerState = Omit<RecordOf<'brokerState'>, 'type' | 'nodeId' | 'brokerEpoc
 /** A registered broker: its registration and its state. */
 export type BrokerImage = Registration & BrokerState
 
-/** Why a broker, or one of its directories, is the last choice to lead or to be waited for. */
+/** Why a running broker, or one of its directories, should not lead. See `brokers/demotions.ts`. */
 export type Demotion = RecordOf<'demotions'>['demotions'][number]
 
 /** A dedicated controller. No node is both in `brokers` and in `controllers`. */
@@ -36,7 +41,7 @@ export interface DeletedTopic {
 /** A remote log whose objects may still be in the bucket (rule T9 of tiered storage). */
 export type DeletedRemoteLog = Omit<RecordOf<'removeRemoteLog'>, 'type'>
 
-/** A log start offset that the store has not taken yet (rule T4 of tiered storage). */
+/** A log start offset that could not be written to the object store yet (rule T4). */
 export type RemoteStartOffset = Omit<RecordOf<'remoteStartOffset'>, 'type'>
 
 export type RetentionLease = Omit<RecordOf<'retentionLease'>, 'type'>
@@ -51,12 +56,12 @@ export type ClusterRestore = Omit<RecordOf<'clusterRestore'>, 'type'>
 export interface MetadataImage {
   clusterId: string
   readonly brokers: Map<NodeId, BrokerImage>
-  /** Outlive a registration, because a restart does not cure a disk. */
+  /** Kept when a broker registers again, because a restart does not repair a disk. */
   readonly demotions: Map<NodeId, readonly Demotion[]>
   readonly controllers: Map<NodeId, ControllerImage>
   /** By broker, in the order of their last change. */
   readonly staticConfigs: Map<NodeId, StaticConfigs>
-  /** Outlive a registration, because the next one is checked against them. */
+  /** Counters that reveal a directory restored from an old copy. See `storage-stamps.ts`. */
   readonly storageStamps: Map<NodeId, RecordOf<'storageStamps'>['stamps']>
   readonly topics: Map<string, TopicImage>
   readonly topicsById: Map<TopicId, TopicImage>
@@ -66,7 +71,7 @@ export interface MetadataImage {
   readonly configs: Map<string, Map<string, string>>
   /** An index of the groups' configs. See `queuesOf`. */
   readonly queuesByTopic: Map<string, Set<string>>
-  /** Only brokers of the baseline use these. */
+  /** Only brokers of the previous version use these. See `topics/retention-leases.ts`. */
   readonly retentionLeases: Map<TopicId, RetentionLease>
   readonly topicExpansions: Map<TopicId, TopicExpansions>
   /**
@@ -84,9 +89,9 @@ export interface MetadataImage {
   readonly clientQuotas: Map<string, ClientQuota>
   /** Keyed by `scramCredentialKey`. */
   readonly scramCredentials: Map<string, StoredScramCredential>
-  /** The nodes that are owed a vote, each with the id of the lost directory that had it. */
+  /** The voters that are being moved to a new disk, each with the id of its lost directory. */
   readonly pendingVoters: Map<NodeId, string>
-  /** Undefined until the cluster goes back in time. */
+  /** The latest restore or quorum recovery, which took the cluster back in time, if any. */
   history: History | undefined
   /** The latest recovery from the loss of a majority, if any. */
   recovery: QuorumRecovery | undefined
@@ -100,7 +105,10 @@ export interface MetadataImage {
   readonly deletedRemoteLogs: Map<string, DeletedRemoteLog>
   /** Identifies the cluster's object store, once a broker has used one. */
   remoteStoreId: string | undefined
-  /** The highest stamp that was announced for a backup of the metadata. -1 if unknown. */
+  /**
+   * The highest stamp that a broker has announced for an upload, or -1 if unknown. A higher stamp
+   * in the object store shows that this metadata is an older copy.
+   */
   backupStamp: bigint
   /** The progress of the latest history that had to take the bucket over. */
   restore: ClusterRestore | undefined

@@ -46,10 +46,10 @@ export type PartitionState = Pick<
 >
 
 /**
- * A cause ends with the recovery, or once every eligible replica is in an ISR that a follower has
- * joined: a leader has then led, and each possible successor has copied its log. Replay applies
- * this rule too, because the log may hold records of controllers before the baseline,
- * which did not.
+ * The `electionCause` of a partition with the given ISR and ELR. The cause becomes `clean` when the
+ * recovery ends, or once the ISR has a follower and the ELR is empty: every replica that could be
+ * elected next has then copied the leader's log. Replay applies this rule too, because the metadata
+ * log may have records of older controllers, which did not.
  */
 export function remainingCause(
   { isRecovering, electionCause }: Pick<PartitionImage, 'isRecovering' | 'electionCause'>,

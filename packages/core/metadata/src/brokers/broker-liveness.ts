@@ -3,6 +3,10 @@
  * a false positive, so a closed stream fences a broker within tens of milliseconds. A broker that
  * merely stops sending heartbeats is fenced after the session timeout, which is longer for a broker
  * that is repeatedly late.
+ *
+ * A *stream* is a broker's connection to the controller, and an *incarnation* is one run of its
+ * process. Each heartbeat response renews the broker's *lease*: the time for which it may assume
+ * that it has not been fenced, and so still leads its partitions.
  */
 import type { NodeId } from '@naru/model'
 import type { Command } from '../commands/commands.ts'
@@ -155,7 +159,8 @@ export class BrokerLiveness {
       this.#outputs.push({ type: 'response', nodeId, response: stale })
       return
     }
-    // A silence that ended in fencing was an outage, and must not delay the next failover.
+    // The timeout adapts to late heartbeats. The gap of a fenced broker is not counted: that was an
+    // outage, and a longer timeout would only delay the next failover.
     if (this.#isMonitored(session))
       session.timeout.recordHeartbeat(nowMs - session.lastHeartbeatMs, nowMs)
     session.lastHeartbeatMs = nowMs
@@ -164,7 +169,8 @@ export class BrokerLiveness {
     if (this.#isMetadataStalled(session, heartbeat, nowMs)) this.#fence(session, 'metadata stalled')
     else this.#applyRequestedState(session, heartbeat)
     for (const peer of heartbeat.peersDown) this.#onPeerReport(peer, nowMs)
-    // A fencing moves the leaderships first, so the lease must not be renewed in the meantime.
+    // A fencing may move leaderships in several batches before it marks the broker as fenced. The
+    // broker's lease must not be renewed in the meantime.
     const isFenced = session.broker.isFenced || session.pending === 'fenceBroker'
     const shouldShutDown = heartbeat.wantShutdown && this.#shouldShutDown(session)
     const response = { brokerEpoch, isFenced, shouldShutDown, isStale: false, sequence }
@@ -188,7 +194,8 @@ export class BrokerLiveness {
     session.closedMs = undefined
     if (suspicion !== undefined)
       session.suspicion = { ...suspicion, sinceMs: closedMs ?? suspicion.sinceMs, isClosed: true }
-    // The failure can arrive late under load, and a new controller has no stream to watch instead.
+    // Under load, a probe can fail after its suspicion has expired. A new controller must still act
+    // on that, because it has no stream to the broker whose closing would reveal the failure.
     else if (session.stream === 'unknown') this.onStreamClosed(nodeId, incarnationId, nowMs)
   }
 
@@ -256,7 +263,7 @@ export class BrokerLiveness {
     return deadlineMs
   }
 
-  /** Whether the process is unresponsive, so a successor holding its lock may replace it. */
+  /** Whether the process is silent, so that a new one on the same directory may register. */
   isUnresponsive(nodeId: NodeId, nowMs: number): boolean {
     const session = this.#sessions.get(nodeId)
     if (session === undefined || session.stream === 'closed') return true

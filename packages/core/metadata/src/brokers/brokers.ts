@@ -92,7 +92,8 @@ export function decideUnfence(
   const elections = partitionChanges(image, { broker: unfenced, context }, (partition) => {
     const isCandidate = partition.isr.includes(nodeId) || partition.elr.includes(nodeId)
     const needsLeader = partition.leader === -1 || image.demotions.has(partition.leader)
-    // The controller that started the history may have failed before it had moved all partitions.
+    // After a restore, all partitions move to much higher leader epochs, in several batches. The
+    // controller that began this may have failed before the last one.
     const isInEarlierHistory = partition.leaderEpoch < (image.history?.firstLeaderEpoch ?? 0)
     return (needsLeader && isCandidate) || isInEarlierHistory ? {} : undefined
   })
@@ -101,8 +102,9 @@ export function decideUnfence(
 }
 
 /**
- * Adds or removes a demotion, and elects the least impaired ISR member wherever a demoted broker
- * leads. The ISRs do not change: their leaders remove the demoted replicas that they can spare.
+ * Adds or removes a demotion (see `demotions.ts`), and elects the least impaired ISR member
+ * wherever a demoted broker leads. The ISRs do not change here: each leader removes the demoted
+ * followers that it does not need for `min.insync.replicas`.
  */
 export function decideDemotion(
   image: MetadataImage,

@@ -52,8 +52,10 @@ export function cordonedDirectoriesRecord(
 }
 
 /**
- * `*` cannot be listed beside paths, so appending it replaces them, and subtracting it restores
- * them. Both can be repeated. Returns the plain change, and the records of what it replaces.
+ * Resolves a change of `cordoned.log.dirs`. The value `*` cordons the whole broker, and cannot be
+ * listed beside paths. Appending `*` therefore saves the current value in a hidden config, and
+ * subtracting `*` restores it. Both are safe to retry. Returns the change to apply, and the records
+ * that update the hidden config.
  */
 export function resolveCordonChange(
   image: MetadataImage,
@@ -72,7 +74,8 @@ export function resolveCordonChange(
   if (change.value !== '*' || change.operation !== 'subtract')
     return { change, records: remember(null) }
   const restored: string | null = current === '*' ? JSON.parse(replaced ?? 'null') : current
-  // If `*` itself is restored, a retry must not take it for the appended one.
+  // If the saved value is `*` too, it stays saved. Otherwise a retry of this request would remove a
+  // cordon that existed before the append.
   return { change: assign(restored), records: remember(restored === '*' ? replaced : null) }
 }
 

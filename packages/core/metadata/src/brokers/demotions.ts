@@ -1,4 +1,9 @@
-/** What the metadata says about demoted brokers and directories. See decision record 0013. */
+/**
+ * Looks up demotions. A *demotion* marks a running broker, or one of its log directories, as unable
+ * to serve well, for example because its disk is full or slow. Its replicas lead only if no fitter
+ * one can. An *impairment* is the severity of a demotion's reason, by which replicas are ranked.
+ * See docs/internals/decisions/0013-demote-brokers-that-cannot-serve.md.
+ */
 import {
   type BrokerDemotion,
   type Impairment,

@@ -1,6 +1,8 @@
 /**
- * Finds the brokers and disks that are sick, by comparing their health reports. Demoting one helps
- * only if others can take over, so a symptom that its peers share is no diagnosis.
+ * Finds the brokers and disks to *demote*, that is, to move leaderships away from. The input is the
+ * health reports in the brokers' heartbeats, in which a *probe* is a small test write to a disk. A
+ * demotion helps only if other brokers are better off, so every rule compares a broker with its
+ * peers, and a fault that all of them share demotes none.
  */
 import type { DemotionReason, NodeId } from '@naru/model'
 import type { BrokerImage, Demotion, MetadataImage } from '../image.ts'
@@ -32,7 +34,8 @@ export function diagnose(
     const peers = () => brokers.flatMap((other) => (other !== entry && logDisks.get(other)) || [])
     const current = demotions.get(nodeId) ?? []
     const found = entry.report.disks.flatMap((disk) => diagnoseDisk(disk, peers, current))
-    // One broken link cannot demote, but shows that the fault remains while other peers are down.
+    // A demotion takes two broken links, but one is enough to keep it. The second link may have
+    // left the reports only because that peer is down.
     const isStillCutOff =
       current.some(({ reason }) => reason === 'network') &&
       unreachablePeersOf(nodeId, brokers).length > 0
@@ -71,7 +74,8 @@ function diagnoseDisk(
     found.push(demotion('disk-full'))
   if (disk.stalledMs >= hungDiskMs && fasterThan(disk.stalledMs / slowdownFactor, peers()) > 0)
     found.push(demotion('disk-hung'))
-  // A disk near the limits would otherwise be reinstated and demoted in turns.
+  // A demoted disk must get twice as fast as the limits. Otherwise one that is close to them would
+  // be reinstated and demoted over and over.
   const isDemoted = current.some((other) => isSameDemotion(other, demotion('disk-slow')))
   const latencyMs = isDemoted ? 2 * disk.latencyMs : disk.latencyMs
   if (latencyMs >= slowDiskMs) {
@@ -107,7 +111,7 @@ function cutOffBrokers(brokers: readonly ReportingBroker[]): Set<NodeId> {
   }
   const countBroken = (nodeId: NodeId) =>
     broken.get(nodeId)?.filter((peer) => connected.has(peer) && !cutOff.has(peer)).length ?? 0
-  // A majority always remains.
+  // Only a minority of the brokers may be demoted for their network.
   while (2 * (cutOff.size + 1) < nodeIds.length) {
     const remaining = nodeIds.filter((nodeId) => !cutOff.has(nodeId))
     const worst = remaining.reduce((a, b) => (countBroken(b) > countBroken(a) ? b : a))

@@ -1,4 +1,8 @@
-/** A host holds at most one replica of each partition and one voter, and is in one rack. */
+/**
+ * The rules for brokers that share a machine. One *host* can run several broker processes
+ * (*shards*) to use its cores, and they all fail together. A host therefore holds at most one
+ * replica of each partition and one voter of the quorum, and is in one rack.
+ */
 import { type KafkaError, kafkaErrors, type NodeId } from '@naru/model'
 import type { BrokerImage, MetadataImage } from '../image.ts'
 
@@ -37,7 +41,7 @@ export function validateDistinctHosts(
   return undefined
 }
 
-/** Whether another broker on the host of `nodeId` is a voter, or is owed a vote. */
+/** Whether another broker on the host is a voter, or will be again after a disk replacement. */
 export function hostHasOtherVoter(
   image: MetadataImage,
   nodeId: NodeId,
@@ -65,7 +69,11 @@ export function validateLocation(
   return kafkaErrors.INVALID_REGISTRATION.withMessage(message)
 }
 
-/** A stopped host may move to another rack, although its shards register one at a time. */
+/**
+ * Requires the same rack of all brokers on a host. When a stopped host moves to another rack, its
+ * brokers register one at a time, so fenced ones that have yet to do so may still have the old
+ * rack.
+ */
 function validateSameRack(
   stored: BrokerImage | undefined,
   { hostId, rack }: Location,

@@ -1,4 +1,8 @@
-/** Replicas that lost data leave the ISR and ELR until they have been re-replicated. */
+/**
+ * Handles a broker's report that some of its replicas have lost data. Such a replica is
+ * *discarded*: it leaves the ISR and the eligible leader replicas (ELR), so that it is not elected
+ * until it has copied the leader again. The best remaining copy may be kept; see `canDiscard`.
+ */
 import { isError, type Result, type TopicId } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
@@ -55,7 +59,8 @@ export function decideLostReplicas(
     seen.add(before)
     const { nodeId } = broker
     const targetIsr = before.isr.filter((other) => other !== nodeId)
-    // A process that is starting has not acknowledged anything to a leader yet.
+    // `isWiped` starts a new leader epoch, in which the leader forgets what this replica has
+    // acknowledged. A process that is starting has not acknowledged anything yet.
     const isWiped = lost === 'everything' && !request.isStarting
     const unclean = { nodeId, lost: lost === 'end' ? lost : 'everything' } as const
     const change = { targetIsr, unclean, isWiped }
@@ -79,7 +84,8 @@ function canDiscard(
   const { nodeId } = broker
   const { isr, elr, replicas } = before
   if (isMissing && replicas.length > 1) return true
-  // Rule T6: only an unclean leader continues after the remote log instead of reusing its offsets.
+  // A tiered partition gives up even its only replica, which forces an unclean election. Only after
+  // one does a leader skip to the end of the remote log, and not reuse its offsets (rule T6).
   if (isMissing && image.remoteLogIds.has(before.topicId)) return true
   const others = isr.filter((other) => other !== nodeId)
   if (!isr.includes(nodeId)) return others.length > 0 || elr.some((other) => other !== nodeId)

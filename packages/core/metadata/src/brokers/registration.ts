@@ -1,4 +1,10 @@
-/** Registers brokers and determines whether their replicas survived the last shutdown intact. */
+/**
+ * Registers brokers, and decides whether their replicas survived the last shutdown intact.
+ *
+ * A replica is *eligible* if it is in the ISR or the ELR (KIP-966), and so can be elected without
+ * losing committed records. A restart may have cost it records, so the broker reports for each log
+ * directory how the previous process ended. Rule D19 is in docs/internals/REPLICATION.md.
+ */
 import { isDisaster, type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
@@ -138,9 +144,10 @@ function formatRange({ min, max }: SupportedFeature): string {
 }
 
 /**
- * The directories of a broker's first registration after a quorum recovery, as they count for its
- * eligibility. The survivor's logs are authoritative, however it stopped. The directory of another
- * broker is not outdated merely because it has an epoch from the lost majority.
+ * Adjusts the directories of a broker's first registration after the quorum was rebuilt from one
+ * *survivor*. The survivor's logs are authoritative, so they count as cleanly closed. Another
+ * broker may have a later broker epoch than the survivor knew of, which must not make it look
+ * unclean.
  */
 function directoriesAfterRecovery(
   { brokers, recovery }: MetadataImage,
@@ -175,7 +182,8 @@ function changeOnRestart(
   const directory = request.directories.find((entry) => entry.directoryId === directoryId)
   if (directory?.shutdownKind === 'restored') return changeOnRestore(partition, nodeId)
   if (isSoleReplicaIntact(partition, directory, stored)) return { targetIsr }
-  // The log may have later leader epochs than the metadata, which the election of D19 skips.
+  // The log may have leader epochs that the metadata has lost. Treating it as restored leads to an
+  // election that starts above them, so that none is used twice.
   if (partition.replicas.length === 1 && isAheadOfMetadata(directory, stored))
     return changeOnRestore(partition, nodeId)
   const shutdownKind = trustedShutdownKind(directory, stored)

@@ -1,3 +1,7 @@
+/**
+ * The controller commands that restore a cluster from its object store. A broker reads the store,
+ * and sends these steps in order. `../restore/cluster-restore.ts` explains histories and phases.
+ */
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import { array, bytes, int32, int64, string, struct, type Type, uuid } from '@naru/protocol'
 import type { DecideContext } from '../controller-settings.ts'
@@ -68,7 +72,7 @@ function step<Q extends { historyId: bigint }>(
     response: struct({}),
     isIdempotent: true,
     decide(image, fields, context) {
-      // The plan of an earlier history would restore what the store had then.
+      // The store may have changed since an earlier history made its plan, so that plan is void.
       if ((fields as Q).historyId !== historyIdOf(image)) {
         const message = 'The cluster has started another history. Run naru cluster restore again'
         return rejectCommand(kafkaErrors.NOT_CONTROLLER.withMessage(message))

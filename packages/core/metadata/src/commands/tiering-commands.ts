@@ -1,3 +1,9 @@
+/**
+ * The controller commands of tiered storage. A *remote log* is a topic's data in the object store,
+ * where each partition has a *manifest* that lists its objects. The metadata keeps what the store
+ * cannot be relied on for: which store is ours, which manifests must exist, and pending deletions.
+ * The rules are those of docs/internals/TIERED-STORAGE.md and CLUSTER-RESTORE.md.
+ */
 import { max } from '@naru/base'
 import { isError, kafkaErrors } from '@naru/model'
 import { array, boolean, int32, int64, string, struct, tagged, uuid } from '@naru/protocol'
@@ -10,8 +16,9 @@ import { defineCommand, rejectCommand } from './command-definition.ts'
 
 export const tieringCommands = {
   /**
-   * Binds the cluster to an object store, unless it has one. Responds with the one that it has.
-   * `backupStamp` announces a backup of the metadata (B2) or a shared object (S5), unless it is 0.
+   * Binds the cluster to an object store, unless it has one. Responds with the one that it has. A
+   * broker also sends this with a new `backupStamp` before it uploads an object with that stamp.
+   * Metadata that lacks the stamp of a stored object has gone back in time (rules B2 and S5).
    */
   bindRemoteStore: defineCommand({
     request: struct({ storeId: string, backupStamp: tagged(0, 0, int64, 0n) }),
@@ -30,7 +37,7 @@ export const tieringCommands = {
       }
     },
   }),
-  /** Rule T13: gives up a retained remote log, because it has expired or an operator erases it. */
+  /** Rule T13: allows a deleted topic's objects to be removed, on expiry or for an operator. */
   releaseRemoteLog: defineCommand({
     request: struct({ remoteLogId: string, isExpiry: boolean }),
     response: struct({}),
@@ -40,7 +47,7 @@ export const tieringCommands = {
       return isError(records) ? rejectCommand(records) : { records, response: {} }
     },
   }),
-  /** Rule T9: forgets a released remote log, whose prefix is empty. Ignores any other id. */
+  /** Rule T9: forgets a released remote log once its objects are gone. Ignores any other id. */
   confirmRemoteLogDeletion: defineCommand({
     request: struct({ remoteLogId: string }),
     response: struct({}),
@@ -88,7 +95,7 @@ export const tieringCommands = {
       return { records: isNew ? [record] : [], response: {} }
     },
   }),
-  /** Rule T4: records log start offsets that the store has not taken, or removes those it has. */
+  /** Rule T4: records log start offsets that the manifests lack, or removes those they have. */
   updateStartOffsets: defineCommand({
     request: struct({
       updates: array(
@@ -105,7 +112,7 @@ export const tieringCommands = {
     response: struct({}),
     isIdempotent: true,
     decide(image, { updates }) {
-      // The takeover must find the offsets that it has compared with the store.
+      // A restore compares these offsets with the store, so they must not change while it runs.
       const held = validateNotHeld(image, 'delete records')
       if (held !== undefined) return rejectCommand(held)
       return { records: decideStartOffsets(image, updates), response: {} }
@@ -117,7 +124,8 @@ function validateReplaceable(image: MetadataImage, previousStoreId: string): str
   if (image.remoteStoreId === undefined) return 'The cluster has not used a store yet'
   if (image.remoteStoreId !== previousStoreId)
     return `The cluster uses store ${image.remoteStoreId}, expected ${previousStoreId}`
-  // A held cluster has no other way out if its store is lost for good.
+  // A cluster on restored disks serves nothing until it has reached its store. If that store is
+  // lost for good, replacing it is the only way out, so this is allowed in the early phases.
   const { phase } = image.restore ?? {}
   const hasOwnState = !wasEmpty(image) && (phase === 'comparing' || phase === 'fencing')
   if (isRestoring(image) && !hasOwnState) return 'The cluster is being restored from its store'

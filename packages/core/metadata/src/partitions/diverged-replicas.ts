@@ -28,7 +28,8 @@ export function decideDivergedReplicas(
   for (const { topicId, partition, leaderEpoch } of request.replicas) {
     const before = image.topicsById.get(topicId)?.partitions[partition]
     if (before === undefined || !before.replicas.includes(broker.nodeId)) continue
-    // A report about an earlier leader is repeated if the current one lacks the records too.
+    // A report about an earlier leader can be ignored, because the follower reports again if the
+    // current leader lacks the records too.
     if (before.leaderEpoch !== leaderEpoch || before.leader === -1) continue
     const after: PartitionImage = {
       ...before,

@@ -111,7 +111,7 @@ function electUnclean(
   } as const
   // The elected log is now authoritative. Other replicas lose eligibility even if they are longer.
   const elected = { ...applyPartitionChange(before, change, context), elr: [], lastKnownElr: [] }
-  // A log can be newer than the metadata if both were restored, and its epochs must not be reused.
+  // After a restore, a log may have later leader epochs than the metadata. None may be reused.
   const unusedEpoch = Math.max(...usable.map(({ lastEpoch }) => lastEpoch + 1))
   const after = { ...elected, leaderEpoch: Math.max(elected.leaderEpoch, unusedEpoch) }
   const { topicId, partition, leader, leaderEpoch } = after
@@ -122,8 +122,9 @@ function electUnclean(
 }
 
 /**
- * Prefers the last known ELR, then the latest epoch, the longest log, and the order of the
- * replicas. A log that extends the preferred one wins, and a restored replica has no preference.
+ * Ranks the candidates by their last leader epoch, then by log length. A member of the last known
+ * ELR takes precedence, but yields to a longer log of the same epoch, which contains its own. That
+ * precedence does not apply if the member was restored from a copy, which may be of any age.
  */
 function bestCandidate(
   partition: PartitionImage,
@@ -143,9 +144,10 @@ function bestCandidate(
 }
 
 /**
- * Returns the partition in a new leader epoch, whose leader must first obtain its records from the
- * store (rules T6 and B4). A leader remains as the only eligible replica. Without one, the eligible
- * replicas remain so, and whichever replica is elected inherits the cause.
+ * Returns the partition in a new leader epoch with the election cause `store`, which makes its
+ * leader obtain the records from the object store before it serves (rules T6 and B4). A current
+ * leader becomes the only eligible replica. Without a leader, the eligible replicas stay eligible,
+ * and whichever is elected has that duty.
  */
 export function recoverFromStore(
   before: PartitionImage,

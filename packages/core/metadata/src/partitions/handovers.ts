@@ -1,4 +1,8 @@
-/** Finds the leader changes that wait for the new leader to catch up (rule D23). */
+/**
+ * Finds the *handovers* in a controller decision: the changes that replace a working leader. A
+ * member of the ISR may lack records that were acknowledged with `acks=1`, so the controller delays
+ * such a change until the *successor* has them. See rule D23 in docs/internals/REPLICATION.md.
+ */
 import { impairments, type NodeId, type TopicId } from '@naru/model'
 import { impairmentOf } from '../brokers/demotions.ts'
 import type { MetadataImage } from '../image.ts'
@@ -27,7 +31,10 @@ export type PrepareHandovers = (
   handovers: readonly Handover[],
 ) => Promise<readonly bigint[] | undefined>
 
-/** The leaders that `records` would replace, except stalled ones, which cannot replicate. */
+/**
+ * The leader changes in `records`. Omits leaders that are demoted for a hung disk or a broken
+ * network, because their successors could never catch up.
+ */
 export function handoversIn(image: MetadataImage, records: readonly MetadataRecord[]): Handover[] {
   const handovers: Handover[] = []
   const demotions = new Map(image.demotions)

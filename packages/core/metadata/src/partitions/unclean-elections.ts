@@ -40,8 +40,9 @@ export function allowsUnclean(
 }
 
 /**
- * Rule D19: whether the last eligible replica was restored. Electing the best of all replicas then
- * loses no record that still exists.
+ * Whether the last replica in the ISR or ELR turned out to be restored from a copy. The election
+ * then waits for all replicas, because choosing the best of them loses no record that still exists
+ * (rule D19 in docs/internals/REPLICATION.md).
  */
 export function awaitsAllReplicas({
   isr,

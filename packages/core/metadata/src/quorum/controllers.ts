@@ -92,7 +92,8 @@ function retireBroker(image: MetadataImage, nodeId: NodeId): MetadataRecord[] {
     ...uncordonRecords(image, nodeId),
     { type: 'unregisterBroker', nodeId, brokerEpoch: broker.brokerEpoch },
   ]
-  // Unregistering a broker cancels the vote that it is owed.
+  // The node may be waiting to get its vote back after a disk replacement. `unregisterBroker`
+  // cancels that, so the entry is written again.
   const directoryId = image.pendingVoters.get(nodeId)
   if (directoryId !== undefined)
     records.push({ type: 'pendingVoter', nodeId, directoryId, isPending: true })

@@ -1,7 +1,11 @@
 /**
- * Derives the metadata of a quorum that is rebuilt from one survivor, which starts a new history.
- * The lost majority may also have issued any number of terms and broker epochs, so these skip far
- * ahead too. See docs/internals/QUORUM-RECOVERY.md.
+ * Derives the metadata for `naru quorum recover`, which rebuilds a quorum that has lost its
+ * majority from the log of one node, the *survivor*.
+ *
+ * The lost voters may have issued terms, epochs and producer ids that the survivor never saw, and
+ * that other brokers and clients still hold. All these counters therefore skip far ahead. The gaps
+ * grow with the time, so that two recoveries from copies of one log differ too. See
+ * docs/internals/QUORUM-RECOVERY.md.
  */
 import { max } from '@naru/base'
 import type { NodeId, VoterKey } from '@naru/model'

@@ -3,9 +3,9 @@ import { baselineLevel, naruLevelOf, naruVersion } from '../settings/feature-lev
 import type { MetadataRecord } from './records.ts'
 
 /**
- * The level at which to encode `records`. A batch that upgrades the level uses the new one. An
- * image is below the baseline while a node replays the beginning of an upgraded cluster's log, and
- * the node may take a snapshot then.
+ * The `naru.version` level at which to encode `records`. A batch that upgrades the level uses the
+ * new one. The result is at least `baselineLevel`, the oldest that this build can write. The image
+ * has a lower level while a node replays the start of an old log, and a snapshot may be taken then.
  */
 export function encodingLevel(image: MetadataImage, records: readonly MetadataRecord[]): number {
   let level = Math.max(naruLevelOf(image), baselineLevel)

@@ -1,6 +1,10 @@
 /**
  * Metadata log records, each with a type and version, in the protocol's flexible encoding. The
  * `naru.version` level selects the versions to write, so that older brokers can read them.
+ *
+ * The *baseline* is the oldest version that this build upgrades from. For histories and the phases
+ * of a restore see `../restore/cluster-restore.ts`, and for remote logs and their manifests see
+ * docs/internals/TIERED-STORAGE.md.
  */
 import { assert, ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import { electionCauses, zeroTopicId } from '@naru/model'

@@ -1,3 +1,4 @@
+/** The metadata that remains of a deleted tiered topic. See `../topics/retained-logs.ts`. */
 import {
   array,
   int16,
@@ -27,6 +28,9 @@ export const deletedRemoteLog = struct({
   remoteLogId: string,
   topicId: uuid,
   topic: string,
-  /** Null once the objects may be deleted. The baseline ignores the field, so it needs level 15. */
+  /**
+   * Null once the objects may be deleted. Set only from `naru.version` 15 on, because older brokers
+   * ignore the field and would delete the objects at once.
+   */
   retained: tagged(0, 0, nullableStruct(retainedTopic), null),
 })

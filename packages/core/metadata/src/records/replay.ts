@@ -1,3 +1,4 @@
+/** Applies metadata records to the image, which is the cluster metadata in memory. */
 import { assert } from '@naru/base'
 import {
   aclKey,
@@ -67,7 +68,7 @@ const handlers: ReplayHandlers = {
   },
   topic(image, { topicId, name }) {
     const topic = { topicId, name, partitions: [] }
-    // A restore replaces a topic under its id.
+    // A restore may delete a topic and create it again with the same id.
     image.deletedIds.delete(topicId)
     image.topics.set(name, topic)
     image.topicsById.set(topicId, topic)
@@ -148,11 +149,10 @@ const handlers: ReplayHandlers = {
   feature(image, { name, level }) {
     image.features.set(name, level)
     if (name !== naruVersion) return
-    // A snapshot at a lower level cannot contain them.
+    // A snapshot at a lower level cannot encode expansions, so a downgrade drops them.
     if (level < firstReleaseLevel) image.topicExpansions.clear()
-    // The log may contain a downgrade below the baseline, and a later upgrade. Brokers of the
-    // baseline commit drop what the lower level lacks, and every node must arrive at the same
-    // image.
+    // An old log may contain a downgrade to a level that this build no longer runs at. Older
+    // brokers drop the state that such a level lacks, and every node must arrive at the same image.
     if (level !== 14) image.retentionLeases.clear()
     if (level < 8) image.staticConfigs.clear()
     if (level < 6) image.storageStamps.clear()

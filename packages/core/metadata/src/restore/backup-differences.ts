@@ -1,4 +1,8 @@
-/** Compares two backups of the metadata, one of which usually describes the current image. */
+/**
+ * Compares two backups of the metadata (`metadata-backup.ts`), to plan a restore. One is usually
+ * from the object store, and the other made from the current metadata. *Settings* are ACLs, quotas,
+ * SCRAM credentials, and group and cluster-wide configs, as encoded batches of metadata records.
+ */
 import { DecodeError } from '@naru/base'
 import {
   decodeMetadataRecords,
@@ -41,8 +45,9 @@ export function replaceSettings(current: MetadataBackup, backup: MetadataBackup)
 }
 
 /**
- * The batches that add the settings of `backup` to a new cluster. That keeps its users by name: the
- * old password must not return under a mechanism that the new user lacks.
+ * The batches that add the settings of `backup` to a new cluster. All credentials of a user that
+ * the new cluster already has are skipped. Otherwise the old password would become valid again
+ * under a SCRAM mechanism for which the user has no new one.
  */
 export function addSettings(current: MetadataBackup, backup: MetadataBackup): Buffer[] {
   const userOf = (record: MetadataRecord) => (record.type === 'scramCredential' ? record.name : '')

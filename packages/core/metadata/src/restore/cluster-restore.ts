@@ -1,6 +1,12 @@
 /**
- * Gives the store to a new history, and fills the cluster with what it chooses to take from there.
- * See docs/internals/CLUSTER-RESTORE.md.
+ * The controller's part in reconciling a cluster with its object store.
+ *
+ * A cluster starts a new *history* when it goes back in time: on restored or empty disks, or after
+ * a quorum recovery. The store may then have data that the disks lack. The cluster is *held*, which
+ * means that no replica leads, until it has become the store's owner (the *takeover*). If the store
+ * is ahead, an operator first makes the *choice* of whether the store or the disks prevail. The
+ * phases are `comparing`, `fencing` the previous owner, `creating` topics, `loading` their records,
+ * and `complete`. See docs/internals/CLUSTER-RESTORE.md.
  */
 import {
   isError,
@@ -55,7 +61,10 @@ export function wasEmpty({ restore, history }: MetadataImage): boolean {
   return restore === undefined || history === undefined || history.cause === 'restored-from-store'
 }
 
-/** A topic could take the name of one that is yet to be restored, or lose its place in the plan. */
+/**
+ * Rejects an action that could invalidate the plan of a restore. For example, a new topic could
+ * take the name of one that is yet to be restored.
+ */
 export function validateNotHeld(image: MetadataImage, action: string): KafkaError | undefined {
   if (!isHeld(image)) return undefined
   return REPLICA_NOT_AVAILABLE.withMessage(
@@ -68,7 +77,10 @@ export function isLoading({ electionCause }: Pick<PartitionImage, 'electionCause
   return electionCause === 'store' || electionCause === 'unknown'
 }
 
-/** The partitions that a restore waits for. An offline remote log is read at its next election. */
+/**
+ * The partitions that a restore waits for. A tiered partition without a leader is not among them,
+ * because its next leader reads the remote log in any case.
+ */
 export function loadingPartitions({ topics, remoteLogIds }: MetadataImage): string[] {
   return [...topics.values()].flatMap(({ name, topicId, partitions }) =>
     partitions
@@ -77,7 +89,10 @@ export function loadingPartitions({ topics, remoteLogIds }: MetadataImage): stri
   )
 }
 
-/** Rule B4: a leader loads its backup only while the topic's own `cleanup.policy` has compact. */
+/**
+ * Rule B4: rejects removing `compact` from a topic that is still being restored. A leader loads a
+ * backup only for a compacted topic, so the partition would come back without its records.
+ */
 export function validateLoadingTopic(
   image: MetadataImage,
   topic: string,
@@ -175,7 +190,7 @@ function validateAllRunning(image: MetadataImage, voterIds: readonly NodeId[]) {
   )
 }
 
-/** `naru.version` may be higher than in the backup. */
+/** Adopts the backup's feature levels, except that `naru.version` is never lowered. */
 function decideFeatures(
   image: MetadataImage,
   { features }: BackupPart<'features'>,
@@ -196,8 +211,9 @@ function decideFeatures(
 }
 
 /**
- * Removes the topics that the store replaces or has deleted. The phase changes in the same batch,
- * or a slow run could remove a topic that a faster one has restored.
+ * Removes the topics that the store replaces or has deleted. Two brokers may run the same restore,
+ * so the phase changes in the same batch. Otherwise the slower one could remove a topic that the
+ * faster one has already restored.
  */
 export function decideClearTopics(
   image: MetadataImage,
@@ -211,7 +227,8 @@ export function decideClearTopics(
   const removals = [...new Set(topicIds)]
     .filter((topicId) => image.topicsById.has(topicId))
     .map((topicId) => ({ type: 'removeTopic', topicId, pendingBrokers: null }) as const)
-  // The takeover has applied these to the manifests, or the choice has given them up.
+  // The log start offsets in the metadata are obsolete now. The takeover has written them to the
+  // store, or the operator has chosen the store's own.
   const startOffsets = allRemoteStartOffsets(image).map(removalOf)
   return [...startOffsets, ...removals, { type: 'clusterRestore', ...restore, phase: 'creating' }]
 }

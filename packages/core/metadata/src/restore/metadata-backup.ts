@@ -1,4 +1,8 @@
-/** The part of the metadata that outlives its cluster. Brokers, replicas and leaders do not. */
+/**
+ * The backup of the cluster metadata that is kept in the object store, from which a lost cluster is
+ * restored. It has topics, configs, ACLs, quotas and users. Brokers, replicas and leaders are left
+ * out, because the new cluster has its own. See docs/internals/CLUSTER-RESTORE.md.
+ */
 
 import {
   firstLeaderEpochOf,
@@ -39,7 +43,7 @@ import { highestLeaderEpoch } from './history.ts'
 
 /** Keeps a command that restores settings far below the size limit of a log entry. */
 const settingsPerBatch = 100
-/** A few milliseconds of work. */
+/** The records to process between two yields, which take a few milliseconds. */
 const recordsPerStep = 20 * settingsPerBatch
 /** The defaults that decide which records a topic keeps. */
 const cleanupKeys = ['cleanup.policy', 'retention.bytes', 'retention.ms'] as const
@@ -90,7 +94,7 @@ export const metadataBackup = struct({
   otherTopicDefaults: tagged(1, 0, configList, []),
   /** The log start offsets that the manifests may lack. */
   remoteStartOffsets: tagged(2, 0, startOffsetList, []),
-  // Tag 3 had the retention leases of the baseline.
+  // Tag 3 is taken: the previous version stored its retention leases there.
 })
 
 export type BackupTopic = ReadonlyDeep<ValueOf<typeof backupTopic>>
@@ -136,7 +140,7 @@ export function* backUpInSteps(
     deletedRemoteLogs: [...image.deletedRemoteLogs.values()] as MetadataBackup['deletedRemoteLogs'],
     deletedTopicIds: [...image.deletedIds],
     remoteStartOffsets: allRemoteStartOffsets(image),
-    // Last, because the image may change during a pause.
+    // This field must come last. It yields, and the image may change in the meantime.
     settings: yield* encodeSettings(records, encodingLevel(image, [])),
   }
 }
@@ -217,7 +221,7 @@ export function backUpTopic(image: MetadataImage, { topicId, name, partitions }:
     partitions: partitions.length,
     replicationFactor: first ? first.replicas.length - first.removingReplicas.length : 1,
     remoteLogId: image.remoteLogIds.get(topicId) ?? null,
-    // The lists of throttled replicas name brokers.
+    // The lists of throttled replicas are left out, because they name this cluster's brokers.
     configs: [...overrides]
       .filter(([key]) => !key.endsWith('.throttled.replicas'))
       .map(([key, value]) => ({ name: key, value })),

@@ -1,4 +1,7 @@
-/** The records that put the settings and the topics of a backup into the cluster. */
+/**
+ * Turns the settings and topics of a metadata backup into metadata records, in the phase `creating`
+ * of a restore from the object store (see `cluster-restore.ts`).
+ */
 import { DecodeError } from '@naru/base'
 import { isError, kafkaErrors, type Result, resourceTypes } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
@@ -12,7 +15,10 @@ import { type BackupPart, type BackupTopic, isRestorableSetting } from './metada
 
 type Records = Result<readonly MetadataRecord[]>
 
-/** Applies a batch of settings, and inherits the deletions that the store awaits. */
+/**
+ * Applies a batch of ACLs, quotas, users and configs. Also adopts the old cluster's lists of
+ * deleted topics, whose objects have yet to be removed from the store.
+ */
 export function decideRestoreSettings(
   image: MetadataImage,
   {
@@ -68,14 +74,15 @@ export function decideRestoreTopic(
     count > 0 ? assignReplicas(image, { ...placement, replicationFactor, defaults, voterIds }) : []
   if (isError(assignment)) return assignment
   const defaultOf = (key: string) => topicDefault(image, key, settings)
-  // A shorter default retention would otherwise delete the records that were just restored.
-  // A leader loads a backup only if it takes the topic for compacted, whatever its own default.
+  // The old cluster's cleanup defaults become configs of the topic where they differ. Otherwise a
+  // shorter default retention would delete the records just restored. `compact` always does, since
+  // a leader loads a backup only for a compacted topic, and its own default may differ.
   const pinned = topicDefaults.filter(
     ({ name: key, value }) => value !== defaultOf(key) || value.includes('compact'),
   )
   const configs = new Map([...pinned, ...topic.configs].map((it) => [it.name, it.value]))
   const settingOf = (key: string) => configs.get(key) ?? defaultOf(key)
-  // A restore that an older version has begun has a first leader epoch, but no history.
+  // The epoch comes from `restore`, since `history` is unset if an older version began the restore.
   const { leaderEpoch } = image.restore
   const added = assignment.map((replicas, index) => ({
     ...newPartition(image, { topicId, partition: current.length + index, replicas, settingOf }),

@@ -102,7 +102,7 @@ function changedPartitions(
   const isMinIsrChange = isAltered('min.insync.replicas')
   // Only clears `isFlushed`. Setting it requires the leader to confirm that all data is flushed.
   const isNoLongerFlushed = isAltered('naru.flush') && settingOf('naru.flush') !== 'ack'
-  // Truncation invalidates the acknowledgements of all replicas.
+  // `naru mirror reverse` truncates all replicas, which voids what followers have acknowledged.
   const isWiped = completesReversal(image, topic, records)
   if (!isMinIsrChange && !isNoLongerFlushed && !isWiped) return []
   const minIsrSetting = Number(settingOf('min.insync.replicas'))
@@ -122,7 +122,7 @@ export function toIncrementalChanges(
   configs: readonly { name: string; value: string | null }[],
 ): ConfigChange[] {
   const overrides = image.configs.get(configKey(resourceTypes.topic, topic))
-  // Promotion is never implicit.
+  // The mirror configs are kept even if omitted. Reverting them would ask to end the mirroring.
   const names = new Set([
     mirrorStateConfig,
     mirrorTruncationConfig,

@@ -1,4 +1,7 @@
-/** Cluster feature levels (KIP-584), which gate the formats that may be written. */
+/**
+ * Cluster feature levels (KIP-584), which gate the formats that may be written. The *baseline* is
+ * the oldest version of Naru that can share a cluster with this build during a rolling upgrade.
+ */
 
 export interface SupportedFeature {
   readonly name: string

@@ -17,7 +17,8 @@ export function decideGroupSettings(
     )
   }
   const resource = { resourceType: resourceTypes.group, resourceName: group }
-  // The list is maintained only for a queue, and would be outdated if the group became one again.
+  // A group that stops being a queue loses its list of topics (`queue-topics.ts`). The list would
+  // not be maintained, and so would be outdated if the group became a queue again.
   const endsQueue = changes.some(
     ({ name, operation, value }) =>
       name === shareDefaultsKey && (operation === 'delete' || value !== 'queue'),

@@ -1,8 +1,10 @@
 /**
- * The topics that each queue reads, so that the retention of all other topics needs no coordinator.
+ * The topics that each queue reads. A *queue* is a share group with `naru.share.defaults=queue`,
+ * and `retention.ms` must not delete its unfinished records. With these lists, only the leaders of
+ * the listed topics have to ask a share coordinator before they delete.
  *
- * The list is stored with the group's configs, and is therefore part of snapshots and backups. No
- * client can describe or set it. A queue without a list, such as one of the baseline, may read any
+ * A list is stored with the group's configs, and is therefore part of snapshots and backups. No
+ * client can describe or set it. A queue without a list, as from an older version, may read any
  * topic.
  */
 import { listOf, resourceTypes } from '@naru/model'
@@ -21,10 +23,16 @@ export interface QueueTopicsChange {
 export const anyTopic = '*'
 export const shareDefaultsKey = 'naru.share.defaults'
 export const queueTopicsKey = 'naru.share.topics'
-/** In characters. Every broker has the lists in memory, and READ suffices to create a queue. */
+/**
+ * In characters. The lists must stay small, because every broker has them in memory, and the READ
+ * permission is enough to create a queue.
+ */
 const maxListLength = 8_192
 const maxListedTopics = 100
-/** A worker may precede its topic, but the names of deleted topics must not fill the list. */
+/**
+ * A list may name this many topics that do not exist, because a worker can subscribe before its
+ * topic is created. Beyond that they are dropped, so that deleted topics cannot fill the list.
+ */
 const maxMissingTopics = 16
 const noQueues: ReadonlySet<string> = new Set()
 

@@ -37,7 +37,10 @@ export function decideStaticConfigs(
   return { records, response: {} }
 }
 
-/** False also for a process that has the id of another node, whose report it must not replace. */
+/**
+ * Whether the report differs from the stored one. Always false if the node id is registered with
+ * another directory, so that a process with a duplicate id cannot replace that node's report.
+ */
 export function needsReport(image: MetadataImage, report: Report): boolean {
   const { nodeId, metadataDirectory, configs } = report
   if ((metadataDirectoryOf(image, nodeId) ?? metadataDirectory) !== metadataDirectory) return false
@@ -83,7 +86,10 @@ export function inheritSettings(image: MetadataImage, own: ControllerSettings): 
   }
 }
 
-/** A broker's lease relies on a session timeout that is at least as long as its own. */
+/**
+ * Raises a dedicated controller's session timeout to that of the brokers. A broker assumes that it
+ * still leads for nearly its own timeout after a heartbeat, so it must not time out sooner.
+ */
 export function inheritTiming<Timing extends { readonly sessionTimeoutMs: number }>(
   image: MetadataImage,
   own: Timing,

@@ -1,6 +1,7 @@
 /**
- * The partition counts that a topic had until recently. Brokers partition gRPC writes, and must
- * find the batches of a request that is retried after partitions were added.
+ * The partition counts that a topic had until recently. For a gRPC write, the broker chooses the
+ * partitions. If partitions are added before the write is retried, its records map to other
+ * partitions, so the broker needs the former counts to find the first attempt and avoid duplicates.
  */
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
@@ -8,7 +9,7 @@ import { firstReleaseLevel, naruLevelOf } from '../settings/feature-levels.ts'
 
 /** The two minutes for which a write may be retried, and one for the skew between clocks. */
 const retentionMs = 180_000
-/** Each former count costs a keyed write one round trip to the leaders. */
+/** Each former count costs a write with an idempotency key one more round trip to the leaders. */
 const maxExpansions = 16
 
 export function tracksExpansions(image: MetadataImage): boolean {

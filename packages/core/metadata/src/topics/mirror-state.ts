@@ -1,4 +1,11 @@
-/** The rules for changing `naru.mirror.state` and `naru.mirror.truncation`. */
+/**
+ * The rules for changing `naru.mirror.state` and `naru.mirror.truncation`.
+ *
+ * A topic in the state `mirroring` is a read-only copy of a topic in a *source* cluster, with the
+ * same offsets. A *promotion* (`promoting`) makes it an ordinary topic (`none`). A *reversal*
+ * (`demoting`) makes an ordinary topic a copy. Its replicas must then drop the records that the
+ * source lacks, at the offsets in `naru.mirror.truncation`. See docs/internals/MIRRORING.md.
+ */
 import {
   isInternalTopic,
   type KafkaError,
@@ -88,7 +95,8 @@ export function resolveTruncations(
     if (change === undefined || change.value === overrideOf(image, topic, change.name))
       return records
     if (change.value !== null) return invalid(`Cannot change ${subject}; use naru mirror reverse`)
-    // Every replica in the ISR has the promotion markers, and so has been truncated.
+    // The config is needed until every replica has truncated its log. That is certain for an
+    // in-sync replica of a promoted topic, which has copied the later markers of the promotion.
     const isInSync = partitions.every(({ isr, replicas }) => isr.length === replicas.length)
     if (isInSync && mirrorStateOf(image, topic) === 'none') return records
     return invalid(`Cannot delete ${subject} until it is promoted and all replicas are in sync`)
@@ -97,7 +105,8 @@ export function resolveTruncations(
   if (offsets.length !== partitions.length || !offsets.every((offset) => /^\d{1,16}$/.test(offset)))
     return invalid(`${subject} must list ${partitions.length} offsets; use naru mirror reverse`)
   const remoteLogId = image.remoteLogIds.get(image.topics.get(topic)?.topicId ?? '') ?? ''
-  // A recorded log start offset would later delete the records that are copied below it.
+  // A log start offset that still awaits the object store (`remote-start-offsets.ts`) would be
+  // applied later, and would delete the records that are mirrored below it.
   const isBelowStart = (offset: string, partition: number) =>
     BigInt(offset) < remoteStartOffsetOf(image, { remoteLogId, partition })
   if (offsets.some(isBelowStart))

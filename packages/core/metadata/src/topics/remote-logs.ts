@@ -1,4 +1,7 @@
-/** The rules for tiering a topic (KIP-405, KIP-950), and the ids of its remote logs. */
+/**
+ * The rules for tiering a topic (KIP-405, KIP-950). The topic's data in the object store is its
+ * *remote log*, which gets a new id each time that tiering is enabled.
+ */
 import {
   isInternalTopic,
   type KafkaError,
@@ -67,7 +70,7 @@ export function decideTiering(
   if (problem !== undefined)
     return INVALID_CONFIG.withMessage(`Topic ${topic} cannot use tiered storage: ${problem}`)
   if (currentId !== undefined) return []
-  // The time separates the histories that continue one metadata log after a recovery or a restore.
+  // The id includes the time, because a restored metadata log may use the same index again.
   const remoteLogId = `${topicId}-${Math.floor(nowMs).toString(36)}-${index.toString(36)}`
   return [{ type: 'remoteLog', remoteLogId, topicId, manifests: [] }]
 }
@@ -97,8 +100,9 @@ export function defaultTieringConfigs(
 }
 
 /**
- * Whether a change only reverts a tiered topic to a default of tiering. A legacy AlterConfigs does
- * that for each key that it omits, and must neither fail nor delete the remote records.
+ * Whether a change removes `remote.storage.enable` from a tiered topic while tiering is the
+ * default. Such a change is ignored. A legacy AlterConfigs request removes every key that it omits,
+ * and must neither fail nor delete the remote records.
  */
 export function revertsToTiered(
   image: MetadataImage,

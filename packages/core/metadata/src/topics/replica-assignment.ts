@@ -56,7 +56,8 @@ export function assignReplicas(
       isCapped && cap > clusterSize
         ? '; for fewer brokers than controllers, set default.replication.factor'
         : ''
-    // A cordon ends, or its broker is unregistered, which lowers a capped default.
+    // For a capped default the error is retriable: either the cordon ends, or its broker is
+    // unregistered, which lowers the cap.
     const error = isCapped ? REPLICA_NOT_AVAILABLE : INVALID_REPLICATION_FACTOR
     return error.withMessage(
       `${subject} exceeds the ${clusterSize - cordoned} available ${unit}${suffix}${remedy}`,
@@ -75,9 +76,9 @@ export function assignReplicas(
 }
 
 /**
- * The active brokers that are not demoted, and those of as few other hosts as the replication
- * factor and the racks require. Their hosts are fewer than the factor, so every partition has a
- * leader.
+ * The brokers that get the new replicas: those that are active and not demoted. Other hosts are
+ * added only as far as the replication factor and the racks require. Fewer hosts are added than the
+ * factor, so every partition has an active replica that can lead.
  */
 function selectBrokers(
   image: MetadataImage,

@@ -1,6 +1,8 @@
 /**
- * Rule T13 of tiered storage: the remote log of a deleted topic is retained for a restore, until
- * the controller releases it to rule T9.
+ * When a tiered topic is deleted, its data in the object store (its *remote log*) is *retained* for
+ * a while, so that `naru topic restore` can bring the topic back. The controller *releases* the log
+ * when that time ends or an operator erases it, and only then are its objects removed. See rules
+ * T13 and T9 in docs/internals/TIERED-STORAGE.md.
  */
 import {
   deleteDelayKey,
@@ -96,8 +98,9 @@ export function decideRelease(
 }
 
 /**
- * A restore reads the manifests before it creates its topic. If the log was released in between,
- * the restore could take a partition that was already erased for an empty one.
+ * Rejects the creation of a topic that is to be restored from a released log. A restore reads the
+ * store before it creates its topic. If the log was released in between, the restore could take a
+ * partition that was already erased for an empty one.
  */
 export function validateRestoreSource(
   image: MetadataImage,

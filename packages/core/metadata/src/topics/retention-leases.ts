@@ -1,7 +1,8 @@
 /**
- * Brokers of the baseline keep delayed records with timed leases, and deliver nothing while the
- * controller rejects one. The controller therefore grants leases during a rolling upgrade. Later
- * brokers ignore them, and `naru.version` 15 removes them.
+ * Supports brokers of the previous version during a rolling upgrade. To keep the delayed records of
+ * share groups, they request a *retention lease*, which raises a topic's retention until a given
+ * time. They deliver nothing while the controller rejects one, so it still grants them. Newer
+ * brokers ignore leases, and `naru.version` 15 removes them.
  */
 import { max } from '@naru/base'
 import type { RetentionLease } from '../image.ts'
