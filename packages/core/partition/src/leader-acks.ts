@@ -1,8 +1,10 @@
 /**
- * Decides when a leader acknowledges `acks=1` writes. Normally its own log suffices. Once the
- * controller has named a successor, that replica must have the records too (rule D23), so what it
- * lacks of the acknowledged records can only shrink. Appends continue: a handover that is abandoned
- * costs latency, but rejects nothing.
+ * Decides when a leader acknowledges `acks=1` writes. Normally its own log suffices, so a change of
+ * leader can lose acknowledged records. Before a planned change (a *handover*), the controller
+ * therefore names the next leader (the *successor*). From then on, a write is acknowledged only
+ * once the successor has it too, and the controller waits until it has the earlier ones. No write
+ * is rejected, so an abandoned handover costs only latency. See rule D23 in
+ * docs/internals/REPLICATION.md.
  */
 import { max, min } from '@naru/base'
 import type { NodeId } from '@naru/model'
@@ -34,7 +36,7 @@ export class LeaderAcks {
     this.#requestedOffset = max(this.#requestedOffset, endOffset)
   }
 
-  /** Returns the offset up to which the caller acknowledges, given that of the leader's log. */
+  /** Returns the offset up to which writes are acknowledged, at most `confirmedOffset`. */
   acknowledge(confirmedOffset: bigint): bigint {
     let offset = min(confirmedOffset, this.#requestedOffset)
     if (this.#successors !== undefined) {

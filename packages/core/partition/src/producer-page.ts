@@ -4,9 +4,12 @@ import { entryBytesAt, PackedEntry, packedBytes, producerIdAt } from './packed-e
 export const maxPageBytes = 4096
 const growthFactor = 1.5
 
-/** Packed entries in ascending order of producer id, without gaps. */
+/**
+ * One page of a `ProducerTable`: a buffer with the state of idempotent producers
+ * (`packed-entry.ts`), in ascending order of producer id and without gaps.
+ */
 export class ProducerPage {
-  /** The version of the table that created the page. */
+  /** The table's version at creation. A page of an older version is copied before any change. */
   readonly version: number
   #view: DataView
   #usedBytes = 0
@@ -105,7 +108,7 @@ export class ProducerPage {
     return page
   }
 
-  /** Not retained, because it would take as much memory as two entries. */
+  /** Created for each use, because keeping the view would take as much memory as two entries. */
   get #bytes(): Uint8Array {
     return new Uint8Array(this.#view.buffer)
   }

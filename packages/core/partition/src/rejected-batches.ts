@@ -49,7 +49,7 @@ const heldBack = kafkaErrors.NOT_ENOUGH_REPLICAS.withMessage(
  * sends more without retrying the rejected batch has given up on it, and must learn of the gap.
  */
 export const maxDeferrals = 2 * retainedBatches
-/** A pipelined batch arrives sooner, even on a throttled connection. */
+/** How long a rejection is kept. Pipelined batches arrive sooner, even if they are throttled. */
 export const rejectionRetentionMs = 60_000
 export const maxRejections = 10_000
 /** Longer names are invalid, and would only take memory. */
@@ -107,7 +107,8 @@ export class RejectedBatches {
     const previous = this.#get(key, nowMs)
     if (previous?.inferredIn === leaderEpoch && previous.producerEpoch === producerEpoch)
       return undefined
-    // If inferences evicted each other, every retry would look like a first attempt.
+    // A full table infers nothing. If entries evicted each other, a retried batch would find no
+    // entry and be rejected again, without end.
     if (this.#isFull(nowMs)) return undefined
     // An unknown producer has usually just expired, so its first retry of this batch is accepted.
     const baseSequence = batch.baseSequence - (producers.has(producerId) ? 1 : 0)
@@ -147,7 +148,10 @@ export function mayFollowGap(check: Result<SequenceCheck>): boolean {
     : check.kind === 'append' && check.isFirst
 }
 
-/** Whether the batches of a producer are ordered. The sequence of a keyed write is a checksum. */
+/**
+ * Whether a producer's batches are ordered. Those with an idempotency key (`keyed-batches.ts`) are
+ * not, and have a checksum in place of the sequence.
+ */
 export function hasSequence({ producerId }: Pick<BatchHeader, 'producerId'>): boolean {
   return producerId !== noProducerId && !isKeyed(producerId)
 }
