@@ -23,9 +23,12 @@ const denials: Partial<Record<AclResourceType, KafkaError>> = {
   TRANSACTIONAL_ID: kafkaErrors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 }
 
-/** Further changes of a request share events, so that the log grows no faster than requests. */
+/**
+ * This many changes of a request get an audit event each. The rest are joined, so that the audit
+ * log grows no faster than the requests.
+ */
 const maxSeparateChanges = 1_000
-/** The log writes each event synchronously. */
+/** The audit events between two yields. Each is written synchronously. */
 const eventsPerStep = 100
 
 /** A change may take effect despite these errors. */
@@ -88,8 +91,8 @@ export class AccessControl {
   }
 
   /**
-   * `change` must not contain config values, which may be secrets. The event may be suppressed only
-   * if the operation has changed nothing.
+   * Audits an administrative change. `change` must not contain config values, which may be secrets.
+   * The audit log may suppress the event only if the operation is known to have changed nothing.
    */
   auditChange(context: RequestContext, operation: AuditedOperation, change: string): void {
     const { api, errors, hasFailed } = operation
@@ -125,7 +128,10 @@ export class AccessControl {
     return JSON.stringify([this.#aclVersion, principal, groups, clientAddress])
   }
 
-  /** For filtering, where a denial is not worth auditing. An action of `onEach` is allowed. */
+  /**
+   * Checks an action without auditing a denial, as when a listing is filtered. An action without a
+   * resource name (`onEach`) is allowed, because its handler checks each resource.
+   */
   allows(context: RequestContext, action: Action): boolean {
     if (action.resourceName === undefined || this.#authorize(context, action)) return true
     return action.alternative !== undefined && this.#authorize(context, action.alternative)
