@@ -1,4 +1,7 @@
-/** Messages between replicas. They may be lost, duplicated, delayed or reordered. */
+/**
+ * Messages between replicas. They may be lost, duplicated, delayed or reordered. See `replica.ts`
+ * for recovering and restored replicas.
+ */
 import type { Entry, ReplicaKey, Snapshot } from './entry.ts'
 
 interface Envelope {

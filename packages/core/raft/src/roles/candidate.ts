@@ -1,4 +1,7 @@
-/** The candidate role: runs a pre-vote, then an election in a new term. */
+/**
+ * The candidate role: runs a pre-vote, then an election in a new term. The votes of voters that
+ * were *restored* from an older copy of their disk count only if all voters agree.
+ */
 import { preVoteTimeoutMs } from '../election-timeout.ts'
 import type { ReplicaKey } from '../entry.ts'
 import type { Message, MessageOf } from '../messages.ts'

@@ -1,6 +1,8 @@
 /**
  * The follower role: replicates the leader's log. Observers also use it, and poll their peers to
  * find the leader.
+ *
+ * See `../replica.ts` for recovering and restored replicas.
  */
 import { assert, crc32c, max, min } from '@naru/base'
 import { preVoteTimeoutMs, rankDelayMs } from '../election-timeout.ts'
@@ -235,7 +237,10 @@ export class Follower implements RoleBehavior {
     this.#commitTo(min(commitIndex, this.#matchedIndex))
   }
 
-  /** A heartbeat's commit index was acknowledged by this replica, possibly before a restart. */
+  /**
+   * The leader caps a heartbeat's commit index at what this replica has acknowledged. The log
+   * therefore matches up to there, even if a restart has reset `#matchedIndex`.
+   */
   #restoreMatchIndex(acknowledged: bigint): void {
     const { isRecovering, log } = this.#replica
     if (isRecovering) return

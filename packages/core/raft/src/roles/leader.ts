@@ -1,6 +1,9 @@
 /**
  * The leader role: appends, replicates and commits entries, and steps down if it loses contact with
  * a majority.
+ *
+ * See `../replica.ts` for recovering and restored replicas. If a majority of the voters was
+ * restored, committed entries may be lost, which is called a *rollback*.
  */
 import { crc32c, max, min } from '@naru/base'
 import { type Entry, entryBytes, type ReplicaKey, type Snapshot } from '../entry.ts'
@@ -45,14 +48,18 @@ export class Leader implements RoleBehavior {
   /** The restored voters that elected this leader unanimously, with their recovery epochs. */
   readonly #restoredElectors: ReadonlyMap<ReplicaKey, number>
   /**
-   * Restored voters recover only up to this entry or a later one. Undefined after a rollback, until
-   * the first proposal records it: a later leader could not tell once the voters have recovered.
+   * Restored voters stay marked as such until this entry is committed. After a rollback it is the
+   * first proposal, in which the caller records the rollback, and is undefined until then. If the
+   * marks were cleared earlier and this leader failed, the next one could not detect the rollback.
    */
   #recoveryBarrier: bigint | undefined
   #nextHeartbeatMs: number
   #isHeartbeatDue = true
   #checkQuorumDeadlineMs: number
-  /** Pauses since the last quorum check. Contact times stay exact, because leases rely on them. */
+  /**
+   * How long this process was paused since the last quorum check. The time extends that check
+   * instead of the peers' contact times, on whose accuracy the leases of brokers rely.
+   */
   #pausedMs = 0
   #uncommittedBytes = 0
   #leadershipTransfer:
@@ -289,7 +296,7 @@ export class Leader implements RoleBehavior {
 
   #allowRecovery(barrier: bigint): void {
     this.#recoveryBarrier = barrier
-    // The election has shown that no voter has more than this replica (R15).
+    // A restored leader has nothing to recover, because it has won the election (R15).
     if (this.#replica.isRestored) this.#replica.markRecovered()
   }
 
@@ -343,12 +350,14 @@ export class Leader implements RoleBehavior {
     const hasLostEntries = message.recoveryEpoch > progress.recoveryEpoch
     progress.recoveryEpoch = message.recoveryEpoch
     const isRestored = message.isRestored === true
-    // After a unanimous election, the peer knows of no later term and its acknowledgements count.
+    // A restored peer's acknowledgements count only if it took part in this leader's unanimous
+    // election, which showed that no voter is in a later term.
     const isElector = this.#restoredElectors.get(message.from) === message.recoveryEpoch
     progress.isRecovering = message.isRecovering
     progress.isRestored = isRestored && !isElector
     progress.isCounted = !message.isRecovering || (isRestored && isElector)
-    // R15: only a new commit proves that this leader was not deposed in a forgotten term.
+    // The peer may have forgotten that it helped elect a later leader. It recovers only once a new
+    // entry is committed, which proves that this leader has not been deposed (R15).
     if (hasLostEntries && isRestored) progress.recoveryBarrier = this.#append([{ kind: 'noop' }])
     const { rejected } = message
     const { log } = this.#replica
