@@ -1,9 +1,15 @@
-/** What a leader, or a history that takes the store over, makes of the manifest that it finds. */
+/**
+ * Decides what a new writer does with the manifest (`manifest.ts`) that it finds in the store.
+ *
+ * A leader *claims* a manifest by writing its epochs into it. All writes are conditional on the
+ * previous version, so the next write of a deposed leader fails, and it then finds the higher
+ * epochs. A *takeover* does the same for all manifests when the cluster has gone back in time.
+ */
 import type { LocalLog } from './lineage.ts'
 import type { Manifest, WriterEpoch } from './manifest.ts'
 import { advanceStart, claim, emptyManifest, markDiverged, truncateEnd } from './transitions.ts'
 
-/** Where the reversal of a topic (`naru mirror reverse`) has ended a partition. */
+/** Where `naru mirror reverse` has truncated a partition, to make it a copy of another cluster. */
 export interface Truncation {
   readonly offset: bigint
   /** The first leader epoch after the reversal. */
@@ -14,9 +20,12 @@ export interface Claimant extends WriterEpoch {
   readonly local: Pick<LocalLog, 'startOffset' | 'endOffset'>
   /** Whether the metadata knows that the partition has had a manifest. */
   readonly hadManifest: boolean
-  /** An unclean election or a restore may have brought back the records that a log lacked. */
+  /** Clears `hasDiverged`, as an unclean election or a restore may bring missing records back. */
   readonly forgetsDivergence: boolean
-  /** Rule S3: whether a deposed leader may yet upload a run of records that this one lacks. */
+  /**
+   * Whether to ignore what earlier leaders upload in shared objects (rule S3). Set if they may have
+   * records that this leader lacks.
+   */
   readonly voidsRuns?: boolean
   readonly truncation: Truncation | undefined
 }
@@ -39,9 +48,10 @@ export function decideClaim(found: Manifest, claimant: Claimant): Manifest | Fen
 }
 
 /**
- * Rule T2: whether a cleanly elected `claimant` may leave its epoch to its first write. Its log has
- * whatever a deposed leader can still append, unless a reversal has truncated it. The first leader
- * of a history does not wait, because its epoch tells a slow takeover that the partition is in use.
+ * Rule T2: whether a cleanly elected `claimant` may skip the claim, and let its first write carry
+ * its epochs. A deposed leader can append until then, but only committed records, which the
+ * claimant has too unless a reversal has truncated its log. The first leader after a takeover
+ * claims at once, so that a takeover that is still running sees that the partition is in use.
  */
 export function canDeferClaim(found: Manifest, { ownerEpoch, truncation }: Claimant): boolean {
   const minLeaderEpoch = Math.max(ownerEpoch, truncation?.leaderEpoch ?? 0)
@@ -49,8 +59,9 @@ export function canDeferClaim(found: Manifest, { ownerEpoch, truncation }: Claim
 }
 
 /**
- * Rules T6 and B2: the version that records a divergence, if one is needed. Later appends and
- * compaction could hide it from the next leader, unless the logs do not overlap at all.
+ * Rules T6 and B2: returns the manifest with `hasDiverged` set, for a log that lacks some of its
+ * records. Undefined if the flag is set already, or if the logs do not overlap, in which case later
+ * appends and compaction cannot hide the difference from the next leader.
  */
 export function decideMark(manifest: Manifest, local: Claimant['local']): Manifest | undefined {
   const isNeeded = !manifest.hasDiverged && local.startOffset < manifest.endOffset
@@ -58,8 +69,8 @@ export function decideMark(manifest: Manifest, local: Claimant['local']): Manife
 }
 
 /**
- * Rule B5: whether an earlier history wrote `manifest` for a partition that the later one did not
- * take over. Its records have offsets that the later one has assigned again.
+ * Rule B5: whether `manifest` was written before the cluster went back in time, and the takeover
+ * has skipped it. The cluster has since given the offsets of its records to other records.
  */
 export function isLeftover(
   manifest: Manifest,
@@ -68,7 +79,9 @@ export function isLeftover(
   return manifest.sequence > 0n && manifest.ownerEpoch < ownerEpoch && !hadManifest
 }
 
-/** Empties `manifest`, whose objects become garbage. Like the next one, it keeps the sequence. */
+/**
+ * Empties `manifest`, whose objects become garbage. The sequence is left for the claim to raise.
+ */
 export function discard(manifest: Manifest, local: Claimant['local']): Manifest {
   return { ...emptyManifest(local), sequence: manifest.sequence }
 }
@@ -82,7 +95,7 @@ export function applyTruncation(manifest: Manifest, truncation: Truncation | und
   return { ...truncateEnd(manifest, truncation.offset), sequence, minRunEpoch }
 }
 
-/** A log start offset that the metadata has in place of the manifest. */
+/** A log start offset that a leader has put in the metadata because the store was unavailable. */
 export interface RecordedDeletion {
   readonly startOffset: bigint
   /** The epoch of the leader that has deleted the records. */
@@ -90,8 +103,9 @@ export interface RecordedDeletion {
 }
 
 /**
- * Rule T4, for a takeover. Keeps the sequence. Records of a later leader epoch below the offset are
- * those of another history, which has not deleted them.
+ * Rule T4: applies `deletion` to a manifest during a takeover, without raising the sequence. The
+ * deletion is ignored if a later leader epoch has records below its offset. Those were written in
+ * another history of the cluster, and are not the ones that were deleted.
  */
 export function applyStartOffset(manifest: Manifest, deletion?: RecordedDeletion): Manifest {
   const { sequence, epochs } = manifest

@@ -1,4 +1,8 @@
-/** How the log of a replica relates to a manifest. Leaders, backups and restores all ask here. */
+/**
+ * Compares the log on a replica's disk with the manifest of its remote log (`manifest.ts`). After
+ * an unclean election or a restore, the two may have different records at the same offsets.
+ * Uploading would then mix both, and deleting local segments would lose records.
+ */
 import { crc32c } from '@naru/base'
 import { batchHeaderBytes, hasDeleteHorizon, readBatchHeader } from '@naru/records'
 import { type Manifest, noFingerprint } from './manifest.ts'
@@ -20,9 +24,9 @@ export interface LocalLog {
 export type Lineage = 'continues' | 'expired' | 'gap' | 'diverged'
 
 /**
- * Rule T6: compares a log with the remote log, at the latter's last record (KIP-101). `fingerprint`
- * is that of the local batch there, if it has one. It exposes a leader epoch that was used twice,
- * as happens on undeclared snapshots of all disks.
+ * Rule T6: compares the leader epochs of both logs at the last remote record (KIP-101).
+ * `fingerprint` is that of the local batch there, if it has one. It detects different records of
+ * the same leader epoch, which occur if all disks are rolled back without the brokers noticing.
  */
 export function compareLog(
   manifest: Manifest,
@@ -33,7 +37,8 @@ export function compareLog(
   if (local.endOffset < endOffset) return 'diverged'
   if (local.startOffset > endOffset)
     return local.startOffset <= initialEndOffset ? 'expired' : 'gap'
-  // A replica deletes records only after reconciling them with a leader that had the manifest.
+  // The logs have no record in common to compare. But the local ones were deleted only after they
+  // had been reconciled with a leader that knew the manifest.
   if (local.startOffset === endOffset) return 'continues'
   const isComparable = fingerprint !== noFingerprint && lastFingerprint !== noFingerprint
   if (hasDiverged || (isComparable && fingerprint !== lastFingerprint)) return 'diverged'
@@ -44,9 +49,9 @@ export function compareLog(
 }
 
 /**
- * For a log that has diverged: the offset below which the remote log is known to have its records.
- * That is its end if it is merely shorter, and otherwise its start, or 0 if they differ even there,
- * or do not meet.
+ * For a local log that has diverged, the offset below which both logs are known to agree. That is
+ * the local end offset if the log is merely shorter, and otherwise the local start offset. The
+ * result is 0 if the logs differ even there, or have a gap between them.
  */
 export function sharedEndOffset(manifest: Manifest, local: LocalLog): bigint {
   const isSharedBefore = (offset: bigint) => {

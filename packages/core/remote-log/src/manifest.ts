@@ -1,6 +1,12 @@
 /**
- * The manifest is the source of truth about a remote log: an object holds records only while the
- * manifest lists it. Each change replaces the whole manifest, by a conditional write.
+ * A *remote log* is the part of a partition that is in the object store. Its *manifest* is the
+ * source of truth: an object holds records only while the manifest lists it. Each change replaces
+ * the whole manifest, by a conditional write. The *backup* of a compacted topic has the same
+ * format.
+ *
+ * A cluster that goes back in time, as by a restore, starts a new *history*, which takes the store
+ * over under a higher *owner epoch*. This package cites the T and S rules of
+ * docs/internals/TIERED-STORAGE.md, and the B rules of docs/internals/CLUSTER-RESTORE.md.
  */
 import { firstIndexWhere } from '@naru/base'
 import { array, boolean, int32, int64, string, struct, tagged } from '@naru/protocol'
@@ -58,17 +64,26 @@ export interface Manifest extends WriterEpoch {
   readonly epochs: readonly EpochStart[]
   /** Contiguous. The first contains `startOffset`, and the last ends at `endOffset`. */
   readonly extents: readonly Extent[]
-  /** What a leader has found lost. Its successor could not tell corruption from a listing. */
+  /**
+   * The objects that a leader has found missing or corrupt. The next leader needs this list,
+   * because a corrupt object looks intact in a listing of the store.
+   */
   readonly losses: readonly Loss[]
-  /** Identifies the batch that ends at `endOffset` in the leader's log, or is `noFingerprint`. */
+  /** The `fingerprintOf` the leader's batch that ends at `endOffset`, or `noFingerprint`. */
   readonly lastFingerprint: bigint
-  /** A leader has lacked these records. Later appends and compaction may hide that in its log. */
+  /**
+   * Whether a leader has found that its log lacks records of this manifest. The finding is stored
+   * because later appends and compaction could hide the difference from the next leader.
+   */
   readonly hasDiverged: boolean
   /** The end offset before a restore has cut off lost segments. 0 from the next append on. */
   readonly lostEndOffset: bigint
-  /** An operator has given up this backup for the disks. It stays until its leader rewrites it. */
+  /**
+   * Whether an operator has chosen the brokers' disks over this backup in a restore. The backup
+   * stays until its leader has rewritten it.
+   */
   readonly isReplaceable: boolean
-  /** Rule S3: the runs that leaders of lower epochs have put into shared objects are void. */
+  /** Batches that leaders of lower epochs have uploaded in shared objects are ignored (S3). */
   readonly minRunEpoch: number
 }
 
@@ -106,7 +121,7 @@ export const manifestCodec = sealedCodec<Manifest>(
   }),
 )
 
-/** The content of a page. `name` exposes a page that was stored under another key. */
+/** The content of a page. `name` lets a reader detect an object stored under the wrong key. */
 export interface Page {
   readonly name: string
   readonly extents: readonly Extent[]

@@ -1,4 +1,8 @@
-/** Rule T12: which segments to merge, and what the merged segment holds. */
+/**
+ * Merges adjacent small segments of a remote log. A quiet partition uploads many of them, and each
+ * costs its readers a request. An *extent* is a segment's entry in the manifest (`manifest.ts`).
+ * See rule T12 in docs/internals/TIERED-STORAGE.md.
+ */
 import { DecodeError, max, min } from '@naru/base'
 import { baseOffsetAt, batchesOf, lastOffsetAt, type TransactionRange } from '@naru/records'
 import { type Extent, isPage, sizeOf } from './manifest.ts'
@@ -20,12 +24,12 @@ export interface MergePolicy {
  * The first run of segments in `extents` that is due for a merge: one that is as long as the limits
  * permit, and whose first segment is no larger than the others together.
  *
- * Where no merge is due, sizes fall geometrically, so `maxBytes` are spread over at most
- * `fanIn + log2(maxBytes)` segments. Each merge either doubles the segment of a byte, or removes
- * some of those few before it.
+ * The second condition keeps a large segment from being rewritten for every few small ones. Where
+ * no merge is due, sizes fall geometrically, so `maxBytes` are spread over at most `fanIn +
+ * log2(maxBytes)` segments.
  *
- * The first extent is never merged. An extent has only its latest timestamp, so that of the
- * previous one stands for its earliest.
+ * An extent records only its latest timestamp, so the time span of a run is measured from that of
+ * the extent before it. The first extent has no predecessor, and is therefore never merged.
  */
 export function planMerge(extents: readonly Extent[], policy: MergePolicy): Extent[] | undefined {
   for (let first = 1; first + policy.fanIn <= extents.length; first++) {
@@ -89,9 +93,9 @@ export function clipContents(
 }
 
 /**
- * Whether two segments agree on the aborted transactions that span `offset`, where they meet. After
- * a truncation or a repair, a marker may be gone. A consumer that got both sides in one fetch would
- * discard the producer's next transaction.
+ * Whether two segments agree on the aborted transactions that span `offset`, where they meet. They
+ * may not if a truncation or a repair has removed an abort marker. A consumer that got both sides
+ * in one fetch would never see that transaction end, and would discard the producer's next one too.
  */
 export function canJoin(before: SegmentContents, offset: bigint, after: SegmentContents): boolean {
   const spanning = ({ aborted }: SegmentContents) =>

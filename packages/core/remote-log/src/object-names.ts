@@ -1,6 +1,10 @@
 /**
  * The keys of a remote log: `logs/ID/PARTITION/manifest`, and beside it the segments and pages,
  * each named `END_OFFSET-SEQUENCE-RANDOM.KIND`. They are listed in the order of their end offsets.
+ *
+ * An object is uploaded before the manifest (`manifest.ts`) lists it, so an unlisted object may
+ * still be needed. SEQUENCE is the only version of the manifest that may add the object. Once that
+ * version or a later one exists without it, the object can safely be deleted.
  */
 import type { Random } from '@naru/base'
 import type { Manifest } from './manifest.ts'

@@ -1,6 +1,10 @@
 /**
- * A shared object has the newest batches of many partitions, as one run for each. Its index comes
- * first, and its name has the size of that, so one ranged request shows what the object holds.
+ * The format of a *shared object*, in which a broker uploads the newest batches of many partitions
+ * with one request. The batches of one partition are a *run*. Shared objects keep records safe for
+ * a restore until their partitions upload segments of their own (see `shared-runs.ts`).
+ *
+ * The index comes first, and its size is part of the object's key, so one ranged request shows what
+ * the object holds.
  */
 import { assert, crc32c, type Random } from '@naru/base'
 import { array, boolean, int32, int64, string, struct } from '@naru/protocol'
@@ -24,7 +28,10 @@ export interface SharedObject {
   /** After this long, each of its partitions should have a segment with the same records. */
   readonly lifetimeMs: number
   readonly ownerEpoch: number
-  /** Announced in the metadata before the upload. Orders the objects of one broker. */
+  /**
+   * A rising number that the broker commits to the cluster metadata before the upload. A cluster
+   * whose metadata lacks the stamp of an object has gone back in time (rule S5).
+   */
   readonly stamp: bigint
   readonly indexBytes: number
 }
@@ -66,7 +73,7 @@ export interface StoredRun extends Run {
 }
 
 export interface SharedIndex {
-  /** With `stamp`, exposes an object that was stored under another key. */
+  /** This field and `stamp` repeat the key, to detect an object stored under the wrong one. */
   readonly ownerEpoch: number
   readonly stamp: bigint
   readonly runs: readonly StoredRun[]
@@ -143,7 +150,7 @@ export function isRunIntact({ sizeBytes, checksum }: StoredRun, batches: Buffer)
   return batches.length === sizeBytes && (crc32c(batches) | 0) === checksum
 }
 
-/** Why no broker can have written `index` into `object`, if none can. */
+/** Describes why `index` is not a valid index of `object`. Undefined if it is valid. */
 export function findIndexFault(object: SharedObject, index: SharedIndex): string | undefined {
   if (index.stamp !== object.stamp || index.ownerEpoch !== object.ownerEpoch)
     return `It holds the object with stamp ${index.stamp} of owner epoch ${index.ownerEpoch}`

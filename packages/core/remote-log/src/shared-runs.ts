@@ -1,4 +1,12 @@
-/** Rules S1 to S4: how the runs in shared objects continue a manifest. */
+/**
+ * Moves records from shared objects into the remote log of their partition.
+ *
+ * A *shared object* has the newest batches of many partitions, as one *run* for each
+ * (`shared-format.ts`). No manifest refers to it, and normally the leader later uploads the same
+ * records in a segment. If it cannot, as after the loss of the cluster, a *fold* copies the runs
+ * into segments and appends those to the manifest. See rules S1 to S4 in
+ * docs/internals/TIERED-STORAGE.md.
+ */
 import { crc32c, DecodeError, max, type Random } from '@naru/base'
 import { batchesOf, lastOffsetAt, type TransactionRange } from '@naru/records'
 import { type Extent, type Manifest, noFingerprint, type WriterEpoch } from './manifest.ts'
@@ -30,7 +38,10 @@ export function endOf({ endOffset, epochs }: Pick<Manifest, 'endOffset' | 'epoch
   return { endOffset, lastEpoch: epochs.at(-1)?.epoch ?? -1 }
 }
 
-/** Rule S3: false once `manifest` has the offsets of `span`, or has fenced its writer. Final. */
+/**
+ * Rule S3: whether `span` may still have to be folded. Becomes false for good once `manifest` has
+ * its offsets, or has fenced its writer.
+ */
 export function isNeeded(manifest: Manifest, span: WriterEpoch & Pick<Span, 'endOffset'>): boolean {
   return (
     !manifest.isDeleted &&
@@ -61,13 +72,14 @@ function continues({ endOffset, lastEpoch }: LogEnd, span: Span): boolean {
   return epoch === lastEpoch || epoch < 0 || lastEpoch < 0
 }
 
-/** Adds `span` to the spans of its partition, which thus stay few. */
+/** Adds `span` to the spans of its partition, merged into its leader's last one if possible. */
 export function addSpan(spans: Span[], span: Span): void {
   const index = spans.findLastIndex(
     (it) => it.ownerEpoch === span.ownerEpoch && it.leaderEpoch === span.leaderEpoch,
   )
   const last = spans[index]
-  // A leader starts at the manifest again after the loss of an object.
+  // Spans can go backward: a leader that finds an object lost uploads again from the manifest's
+  // end.
   if (last === undefined || span.baseOffset < last.baseOffset || !continues(endOf(last), span))
     return void spans.push(span)
   const { lastEpoch } = endOf(last)
@@ -90,11 +102,12 @@ export function appendFolded(
 ): Manifest {
   return {
     ...append(manifest, segments),
-    // A later history must know every leader epoch that the records have.
+    // A restore chooses its leader epochs above the manifest's, which must cover these records.
     leaderEpoch: Math.max(manifest.leaderEpoch, last.leaderEpoch),
-    // The batches of a backup lack their producers, and so have other fingerprints.
+    // The fingerprint must be that of the batch in the leader's log. A backup strips the producer
+    // ids from its batches, so the fingerprint of the segment may differ.
     lastFingerprint: last.lastFingerprint,
-    // A log that lacks records of the manifest still does.
+    // `append` clears this flag, but a fold does not give the leader the records that it lacks.
     hasDiverged: manifest.hasDiverged,
   }
 }
@@ -111,8 +124,9 @@ export function previewFold(manifest: Manifest, spans: readonly Span[], nowMs: n
 }
 
 /**
- * Rule B6: the successor of `manifest` that lists a missing segment in place of lost runs, so that
- * the next of `spans` continues it. Undefined unless the loss of an object has cut one off.
+ * Rule B6: if a lost shared object has left a gap between `manifest` and the remaining `spans`,
+ * returns a manifest that fills it with a segment that does not exist. The later runs can then be
+ * folded, and only the gap is lost. Undefined if there is no such gap.
  */
 export function bridgeGap(
   manifest: Manifest,
@@ -225,15 +239,16 @@ export function* chunksOf(batches: Iterable<Buffer>, maxBytes: number): Generato
   if (sizeBytes > 0) yield Buffer.concat(chunk)
 }
 
-/** For how long a partition's records may be in shared objects only. Bounds their number too. */
+/** For how long a partition's records may be only in shared objects, before it gets a segment. */
 export function segmentPeriodMs(uploadIntervalMs: number, uploadsPerSegment: number): number {
   const periodMs = Math.min(uploadIntervalMs * uploadsPerSegment, maxSegmentPeriodMs)
   return Math.max(periodMs, uploadIntervalMs, 1)
 }
 
 /**
- * Numbers the periods, at whose ends a partition gets a segment. Every leader counts alike, so an
- * election neither adds a segment nor postpones one, and partitions take turns.
+ * The number of the period that contains `nowMs`. A partition gets a segment when that changes. The
+ * number depends only on the time and the partition, so an election neither adds a segment nor
+ * postpones one. The hash keeps the partitions from all uploading at once.
  */
 export function periodAt(nowMs: number, periodMs: number, key: RemotePartition): number {
   const phase = crc32c(Buffer.from(prefixOf(key))) / 2 ** 32

@@ -1,7 +1,11 @@
 import type { Loss } from './manifest.ts'
 import { parseObjectName } from './object-names.ts'
 
-/** Rules T7 and T10: when a leader lists the objects of its partition, after a claim. */
+/**
+ * Decides when the leader of a tiered partition runs a *sweep*. A sweep lists the partition's
+ * objects in the store and compares them with its manifest, to delete unused objects and to detect
+ * lost ones. See rules T7 and T10 in docs/internals/TIERED-STORAGE.md.
+ */
 export class SweepSchedule {
   /** Counts the requests for a sweep. One that arrives during a sweep needs another. */
   #requests = 0
@@ -12,7 +16,7 @@ export class SweepSchedule {
     return this.#requests > this.#servedRequests
   }
 
-  /** A sweep also forgets the `losses` whose records have been deleted, below `startOffset`. */
+  /** A sweep is also due when a lost object is below `startOffset`, to drop it from `losses`. */
   isDue(losses: readonly Loss[], startOffset: bigint): boolean {
     const isExpired = ({ name }: Loss) => (parseObjectName(name)?.endOffset ?? 0n) <= startOffset
     return this.isRequested || losses.some(isExpired)

@@ -1,4 +1,7 @@
-/** The changes of a manifest. Each returns the version that may replace its argument. */
+/**
+ * The changes of a remote log's manifest, as pure functions. Each returns the next version, which
+ * the caller stores with a conditional write. `manifest.ts` explains extents, pages and the rules.
+ */
 import { assert, max, min } from '@naru/base'
 import { findInconsistency } from './consistency.ts'
 import {
@@ -12,7 +15,7 @@ import {
   type WriterEpoch,
 } from './manifest.ts'
 
-/** Up to this share of a page, the segments between two pages stay in the manifest. */
+/** The segments before a page get a page of their own once they exceed this part of `pageSize`. */
 const maxInlineShare = 1 / 8
 const noLastBatch = { lastFingerprint: noFingerprint, hasDiverged: false }
 
@@ -103,7 +106,7 @@ export function truncateEnd(manifest: Manifest, offset: bigint): Manifest {
   return next(manifest, { startOffset, endOffset, initialEndOffset, epochs, extents })
 }
 
-/** The base for an {@link append} that replaces all segments. It is not a version of its own. */
+/** Drops all segments before an {@link append} of their replacements. Keeps the sequence. */
 export function clear(manifest: Manifest, startOffset: bigint): Manifest {
   const empty = { epochs: [], extents: [], isReplaceable: false, ...noLastBatch }
   return { ...manifest, ...empty, startOffset, endOffset: startOffset }
@@ -153,7 +156,7 @@ export function pageExtent(name: string, segments: readonly Extent[]): Extent {
   }
 }
 
-/** Rule T11: gives the same offsets other objects, none of which is known to be lost. */
+/** Rule T11: completes a repair, whose `extents` cover the same offsets with intact objects. */
 export function replaceExtents(manifest: Manifest, extents: readonly Extent[]): Manifest {
   return next(manifest, { extents, losses: [] })
 }
@@ -192,7 +195,8 @@ export function inlineFirstPage(manifest: Manifest, segments: readonly Extent[])
 
 function next(manifest: Manifest, change: Partial<Manifest>): Manifest {
   const { endOffset, ownerEpoch } = { ...manifest, ...change }
-  // The log of a restored cluster has the batches of a backup, which lack their producers.
+  // The fingerprint describes the last batch in the leader's log, so a new end offset voids it. So
+  // does a new owner: a restored log may have the batches of a backup, without producer ids.
   const isSameBatch = endOffset === manifest.endOffset && ownerEpoch === manifest.ownerEpoch
   const base = isSameBatch ? manifest : { ...manifest, ...noLastBatch }
   const successor = { ...base, ...change, sequence: manifest.sequence + 1n }
