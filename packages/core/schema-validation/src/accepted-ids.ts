@@ -1,5 +1,6 @@
 /**
- * The ids that a rule has accepted. Rejections are not cached, so unknown ids evict nothing, and a
+ * Caches the schema ids that have passed validation, so that a broker need not ask the schema
+ * registry for every produced batch. Rejections are not cached, so unknown ids evict nothing, and a
  * schema is valid as soon as it is registered.
  */
 export class AcceptedIds {
