@@ -1,3 +1,9 @@
+/**
+ * Parses and validates the acknowledgements with which the members of a share group report the
+ * outcome of their records (KIP-932). A member may acknowledge only records whose lock it holds,
+ * with three exceptions: offsets without a record, a repeat of a recent acknowledgement, and an
+ * expired lock that can be restored (`expired-locks.ts`).
+ */
 import { max, min } from '@naru/base'
 import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { maxTimeMs } from './delays.ts'
@@ -66,7 +72,7 @@ function detailsOf({ details }: AcknowledgementBatch) {
   const { retryAtMs, error } = details
   return {
     retryAtMs: retryAtMs < 0n ? undefined : Math.min(Number(retryAtMs), maxTimeMs),
-    // A slice would keep the whole text in memory.
+    // The text is copied, because V8 keeps the whole string in memory for as long as a slice of it.
     error: error === null ? undefined : Buffer.from(error.slice(0, maxErrorLength)).toString(),
   }
 }
@@ -84,7 +90,10 @@ function validateBatch(batch: AcknowledgementBatch, previousOffset: bigint): str
   return unknown === undefined ? undefined : `An acknowledge type must be 0 to 4, got ${unknown}`
 }
 
-/** No lock bounds the acknowledgements of finished offsets, and each may decode a page. */
+/**
+ * Limits the ranges in a request that refer only to finished offsets. Checking each may decode a
+ * page of the state, and unlike other ranges they are not limited by the member's locks.
+ */
 export const maxFinishedRanges = 1_000
 export const tooManyFinished = kafkaErrors.INVALID_REQUEST.withMessage(
   `A request may acknowledge at most ${maxFinishedRanges} ranges of finished offsets`,
@@ -94,8 +103,9 @@ export const tooManyFinished = kafkaErrors.INVALID_REQUEST.withMessage(
 export const maxRecentAcknowledgements = 64
 
 /**
- * Recognizes a repeated acknowledgement, as after a timeout. Finished records have no state, so
- * nothing else tells it from that of a member which had lost its lock.
+ * Recognizes an acknowledgement that a member sends again, as after a timeout. Finished records
+ * have no state. Without this list, a retry, which must succeed, would look like the
+ * acknowledgement of a member that has lost its lock to another, which must fail.
  */
 export class RecentAcknowledgements {
   readonly #entries: { readonly memberId: string; readonly range: Acknowledgement }[] = []

@@ -1,3 +1,11 @@
+/**
+ * Rules for which records a share fetch may acquire together.
+ *
+ * A record that crashes its consumer also fails all other records that the consumer holds. If they
+ * were always redelivered together, healthy records would reach the delivery limit with it. Records
+ * that have failed repeatedly (*suspects*) are therefore delivered in ever smaller groups. A record
+ * is *abandoned* if its last attempt ended without an acknowledgement, as in a crash.
+ */
 import type { DeliveryCounters } from './counters.ts'
 import { maxTimeMs, validateDelay } from './delays.ts'
 import type { RecordRun } from './log-read.ts'
@@ -25,9 +33,10 @@ export function admittedRange(
 }
 
 /**
- * An abandoned record makes its last attempt while no other abandoned record runs, or the one that
- * crashes its workers could take it along. A `RecordBudget` alone would not separate them, because
- * a concurrent worker fetches again while it holds the first. Returns whether a range has to wait.
+ * Returns a test of whether a range has to wait. The last attempt of an abandoned record never
+ * overlaps with an attempt of another abandoned record, which might crash the worker.
+ * `RecordBudget` separates them only within one fetch, but a worker may fetch again while it holds
+ * records.
  */
 export function waitsForSuspect(
   { deliveryCountLimit: limit }: DeliverySettings,
@@ -43,9 +52,8 @@ export function waitsForSuspect(
 }
 
 /**
- * The number of records that one acquisition may take. A record that crashes its consumer would
- * take its neighbors to the delivery limit with it. So from half the limit on, each attempt halves
- * the number, and the last delivers a record alone, as in Kafka.
+ * The number of records that one acquisition may take. From half the delivery limit on, each
+ * attempt halves the number, and the last delivers a record alone, as in Kafka.
  */
 export class RecordBudget {
   readonly #maxRecords: number
@@ -89,7 +97,8 @@ export class RecordBudget {
 
   #halvingsOf({ deliveryCount, wasAbandoned }: Range): number {
     const threshold = Math.max(2, Math.ceil(this.#deliveryCountLimit / 2))
-    // With a limit of 1, the only sign of a crash is a prefetch that was not counted.
+    // `wasAbandoned` matters if the limit is 1: a prefetched record is not charged for its first
+    // crash, so it returns with a delivery count of 0.
     if ((deliveryCount > 0 || wasAbandoned) && deliveryCount + 1 >= this.#deliveryCountLimit)
       return Number.POSITIVE_INFINITY
     return Math.max(0, deliveryCount - threshold + 1)

@@ -1,4 +1,8 @@
-/** How an attempt ends: with a finished record, a later attempt, or a dead letter. */
+/**
+ * Decides what becomes of a share group's record when a delivery attempt ends. The record is
+ * finished, becomes available for another attempt, or waits in the state `archiving` until it has
+ * been reported in the dead-letter topic.
+ */
 import type { Acknowledgement } from './acknowledgements.ts'
 import type { DeliveryCounters } from './counters.ts'
 import { retryBackoffMs, validateDelay } from './delays.ts'
@@ -11,7 +15,10 @@ const abandonments = {
   sessionEnded: 'The worker or its connection failed before the record was acknowledged',
   lockExpired: 'The lock of the record expired before the record was acknowledged',
 }
-/** Members could otherwise make one write as large as all their errors together. */
+/**
+ * The total length of the error texts that one operation keeps for dead letters. Further texts are
+ * dropped, because all of them go into one write of the state.
+ */
 const maxErrorCharacters = 2 << 20
 
 export interface AttemptContext {
@@ -20,7 +27,7 @@ export interface AttemptContext {
   readonly counters: DeliveryCounters
 }
 
-/** Ends the attempts of one operation. Its methods take ranges that `isolate` has returned. */
+/** Ends the attempts of one operation. The ranges must come from `UnfinishedRecords.isolate`. */
 export class Attempts {
   readonly #context: AttemptContext
   readonly #timestampMs: number
@@ -50,8 +57,9 @@ export class Attempts {
 
   /**
    * Ends an attempt that was not acknowledged. That counts as a failure, or a record that crashes
-   * its consumers would be delivered forever. A record that the member may not have started gets
-   * the benefit of the doubt: a prefetched one once, and an inherited one for each new leader.
+   * its consumers would be delivered forever. There are two exceptions, in which the member may
+   * never have started the record: the first time that a prefetched record is abandoned, and a lock
+   * that was inherited from an earlier leader and not renewed.
    */
   abandon(range: Range, reason: keyof typeof abandonments): void {
     const { origin } = range.lock as Lock

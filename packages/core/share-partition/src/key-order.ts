@@ -1,13 +1,19 @@
 import { assert, firstIndexWhere } from '@naru/base'
 import type { Range } from './range.ts'
 
-/** The offsets from `start` on. Removing the first of a large array would move all the others. */
+/**
+ * The unfinished offsets of one key, from index `start` on. Advancing `start` avoids `shift`, which
+ * would move all elements of a large array.
+ */
 interface Backlog {
   readonly offsets: bigint[]
   start: number
 }
 
-/** The unfinished records of each key, for `naru.share.ordering=key`. */
+/**
+ * Implements `naru.share.ordering=key`, under which a record is delivered only after all earlier
+ * records with its key are finished. Keeps the unfinished offsets for each hash of a key.
+ */
 export class KeyOrder {
   /** All unfinished records below this offset have been added. Later ones could have any key. */
   endOffset = 0n

@@ -4,12 +4,14 @@ import { canMerge, type Range, restoredRange, storedRange } from './range.ts'
 import { type EncodedPage, sizeOf } from './snapshot.ts'
 import { decodePage, encodePage } from './state/snapshot-codec.ts'
 
-/** Text counts as one more range for each of these, so that a page's size bounds its bytes. */
+/** An error text adds 1 to a page's `size` per this many characters, so `size` bounds bytes. */
 const charactersPerRange = 16
 
 /**
- * Sorted, disjoint ranges that are stored together. A closed page keeps only their encoding, which
- * takes a twentieth of the memory, and a summary that spares most queries the decoding.
+ * A part of a share-partition's unfinished records that is stored as one unit, as sorted, disjoint
+ * ranges (see `unfinished-records.ts`). An *open* page has its ranges as objects. A *closed* page
+ * keeps only their encoding, which takes a twentieth of the memory, and the summary fields below,
+ * which let most queries skip the page without decoding it.
  */
 export class Page {
   /** Identifies the stored page. Its ranges lie between this offset and that of the next page. */
@@ -34,7 +36,7 @@ export class Page {
     this.#ranges = ranges
   }
 
-  /** Changes to the ranges of a closed page are lost. */
+  /** A closed page returns a decoded copy, so call `open` in order to change the ranges. */
   get ranges(): Range[] {
     return this.#ranges ?? decodePage(this.encoded as EncodedPage, this.offset).map(restoredRange)
   }
@@ -87,7 +89,7 @@ export class Page {
     ranges.length = length
   }
 
-  /** Keeps about `size`, and returns the rest as pages, unless the page has at most twice that. */
+  /** If the page is larger than twice `size`, keeps about `size` and returns the rest as pages. */
   split(size: number): Page[] {
     const ranges = this.open()
     let remaining = ranges.reduce((sum, range) => sum + weightOf(range), 0)
@@ -108,7 +110,10 @@ export class Page {
       .reverse()
   }
 
-  /** Returns the wall-clock time from which a record can be delivered in the given order. */
+  /**
+   * Recomputes the summary fields. Returns the earliest wall-clock time at which a record can be
+   * delivered, not counting those that wait for an earlier record of their key in `order`.
+   */
   summarize(order: KeyOrder | undefined): number {
     const { ranges } = this
     let readyAtMs = Number.POSITIVE_INFINITY

@@ -1,3 +1,10 @@
+/**
+ * The delivery state of a share group's records, kept for ranges of offsets.
+ *
+ * An `available` record becomes `acquired` when a member locks it, which begins a delivery
+ * *attempt*. The attempt leaves it `available` again, `finished`, or `archiving`: failed for good,
+ * but not yet written to the dead-letter topic.
+ */
 import { assert } from '@naru/base'
 import {
   type DeadLetterCause,
@@ -32,7 +39,7 @@ export interface Range {
   wasAbandoned: boolean
   /** Set while acquired. */
   lock: Lock | undefined
-  /** Wall-clock time, or 0. */
+  /** The wall-clock time before which the records are not delivered, or 0. */
   notBeforeMs: number
   /** Set while archiving. */
   deadLetterCause: DeadLetterCause | undefined
@@ -70,7 +77,10 @@ export function restoredRange(stored: UnfinishedRange): Range {
   return range
 }
 
-/** An attempt is stored only once it has failed. */
+/**
+ * The stored form of a range. Its delivery count excludes a running attempt, so that a change of
+ * leader does not count as a failure of the record.
+ */
 export function storedRange(range: Range): UnfinishedRange {
   const { firstOffset, lastOffset, notBeforeMs, deadLetterCause, error, keyHash, lock } = range
   return {

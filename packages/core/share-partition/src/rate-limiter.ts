@@ -1,4 +1,4 @@
-/** A reservation has at most this much of the rate, which keeps the deliveries even. */
+/** One reservation covers at most this much time at the group's rate, which prevents bursts. */
 const maxReservationMs = 100
 
 export interface Reservation {
@@ -9,12 +9,13 @@ export interface Reservation {
 }
 
 /**
- * Divides the `naru.share.max.records.per.second` of share groups among their partitions, in the
- * order of their requests (the generic cell rate algorithm). It keeps nothing durably, so the next
- * coordinator of a group begins with one reservation to spare.
+ * Divides the `naru.share.max.records.per.second` of share groups among their partitions, whose
+ * leaders *reserve* records before they deliver them. A reservation occupies `count / rate`
+ * seconds, and begins when the previous one ends (the generic cell rate algorithm). Nothing is
+ * stored, so a failover of the coordinator can let one extra reservation through.
  */
 export class RateLimiter {
-  /** When the reserved records of each group will have been paid for. */
+  /** For each group, the time at which its last reservation ends. */
   readonly #groups = new Map<string, { readonly rate: number; readonly freeAtMs: number }>()
 
   reserve(request: { groupId: string; rate: number; count: number }, nowMs: number): Reservation {
@@ -22,7 +23,7 @@ export class RateLimiter {
     const previous = this.#groups.get(groupId)
     this.#groups.delete(groupId)
     this.#forgetIdle(nowMs)
-    // The reservations of a much lower rate would otherwise hold back the new one.
+    // A new rate starts now, because reservations at a much lower rate may reach far ahead.
     const startMs = previous?.rate === rate ? Math.max(previous.freeAtMs, nowMs) : nowMs
     const count = Math.max(1, Math.min(request.count, Math.floor((rate * maxReservationMs) / 1000)))
     this.#groups.set(groupId, { rate, freeAtMs: startMs + (1000 * count) / rate })

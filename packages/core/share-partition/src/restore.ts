@@ -1,3 +1,8 @@
+/**
+ * Rebuilds the unfinished records of a share-partition from their stored form (`snapshot.ts`), and
+ * cuts that form short if the log no longer has its last records. A stored lock becomes an
+ * *inherited* one, which its member must renew with the new leader.
+ */
 import { DecodeError, min } from '@naru/base'
 import { beginAttempt, type Range, restoredRange } from './range.ts'
 import {

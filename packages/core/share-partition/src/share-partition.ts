@@ -1,3 +1,9 @@
+/**
+ * The *window* of a share-partition reaches from `startOffset` to `endOffset`. Only the unfinished
+ * records in it have state (`range.ts`), which is stored in pages (`unfinished-records.ts`). A
+ * fetch *admits* further records from the log while the window has room. The *shell* is the code
+ * that performs the I/O for this state machine. See docs/internals/SHARE-GROUPS.md.
+ */
 import { assert, max, min } from '@naru/base'
 import { isError, type KafkaError } from '@naru/model'
 import {
@@ -33,7 +39,7 @@ export interface Time {
 
 export interface AcquireRequest {
   readonly memberId: string
-  /** With 0, only passes the records that must wait. */
+  /** With 0, nothing is locked, but the window still advances over records that must wait. */
   readonly maxRecords: number
   /** Whether `maxRecords` is strict, or is rounded up to the end of a batch (KIP-1206). */
   readonly isRecordLimit: boolean
@@ -45,7 +51,7 @@ export interface AcquireRequest {
 
 type Search = (fromOffset: bigint) => Range | undefined
 
-/** Such a page takes about 250 bytes to write, and twice as much memory. */
+/** Ranges per page. Such a page takes about 250 bytes to write, and twice as much memory. */
 const defaultPageSize = 32
 /** The ranges whose keys one read can supply. */
 const maxKeyedRanges = 8_192
@@ -152,7 +158,7 @@ export class SharePartition {
     this.#hasInheritedLocks = this.acquiredCount > 0
   }
 
-  /** Stores the records in pages of about `pageSize` ranges. Stored pages require it. */
+  /** Splits the state into pages of about `pageSize` ranges. Must precede a restore of pages. */
   enablePages(pageSize = defaultPageSize): void {
     if (pageSize === this.#records.pageSize) return
     this.#records.pageSize = pageSize

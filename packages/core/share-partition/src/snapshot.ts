@@ -1,3 +1,9 @@
+/**
+ * The stored form of a share-partition, which is the delivery state of one share group for one
+ * partition. A *snapshot* has an end offset, and lists the unfinished records below it as ranges. A
+ * *paged* snapshot lists only the last ranges itself. The earlier ones are in *pages*, which are
+ * stored separately and are rewritten only when they change.
+ */
 import type { LogLineage } from './log-lineage.ts'
 
 /** Offsets from `firstOffset` to `lastOffset`, inclusive. */
@@ -59,7 +65,7 @@ export interface ShareSnapshot {
   readonly totals?: Totals | undefined
 }
 
-/** A snapshot with the identity of the records that it is about. */
+/** A snapshot with the leader epochs of its records, which reveal a later log truncation. */
 export interface StoredSnapshot extends ShareSnapshot {
   readonly lineage: LogLineage
   /** The offsets that were deleted unfinished since the last reset. Needs `naru.version` 15. */

@@ -11,11 +11,14 @@ import {
   type UnfinishedRange,
 } from './snapshot.ts'
 
-/** How many pages of full size may be open, which bounds both the memory and a write. */
+/** How many full pages may be open (decoded), which bounds the memory and the size of a write. */
 const maxOpenPages = 1_024
-/** Each removal moves the later pages, so a purge must not make all of them at once. */
+/**
+ * How many pages may be removed between two writes. Each removal shifts all later pages in the
+ * array, so deleting a large backlog in one step would block the event loop.
+ */
 const maxRemovedPages = 256
-/** How many keys one operation adds to the order. */
+/** How many ranges one operation adds to the `KeyOrder`. */
 const maxIndexedRanges = 4_096
 
 /**
@@ -47,7 +50,7 @@ export class UnfinishedRecords {
     this.#readyAtMs.insert(0)
   }
 
-  /** The ranges of a page, which is split at twice as many. Infinite for the tail alone. */
+  /** The target number of ranges per page. Infinite if all ranges stay in the tail. */
   get pageSize(): number {
     return this.#pageSize
   }
@@ -72,7 +75,10 @@ export class UnfinishedRecords {
     return deadlineMs
   }
 
-  /** At 1 or more, no further page should be opened until a write or an acknowledgement. */
+  /**
+   * The used fraction of the limits on open and removed pages. At 1 or more, the caller should open
+   * no further page until a write or an acknowledgement has lowered it.
+   */
   get saturation(): number {
     let size = 0
     for (const page of this.#open) size += page.size
@@ -106,11 +112,11 @@ export class UnfinishedRecords {
     ranges.push(range)
   }
 
-  /** Like `append`, for a record that has just been read. All earlier keys must be in order. */
+  /** Like `append`, for newly read records. The `KeyOrder` must have all earlier records. */
   admit(range: Range): void {
     this.append(range)
     this.#order?.add(range)
-    // The limits of the window must see the range before it is settled.
+    // Count the range now, because the caller checks its limit on records before `settle` runs.
     const tail = this.#tail
     tail.startOffset ??= range.firstOffset
     tail.unfinishedCount += sizeOf(range)
@@ -277,7 +283,10 @@ export class UnfinishedRecords {
     }
   }
 
-  /** Without merges, a few long delays among many short ones would each keep a page. */
+  /**
+   * Removes an empty page, or merges a small one with a neighbor. Otherwise a few records with long
+   * delays would each keep a whole page after the records around them have finished.
+   */
   #shrink(page: Page): void {
     const index = this.#indexOf(page.offset)
     if (page === this.#tail) return

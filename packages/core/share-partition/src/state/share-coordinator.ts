@@ -27,7 +27,7 @@ export interface StateLoad extends ShareStateKey {
 
 export interface StateWrite extends ShareStateKey {
   readonly stateEpoch: bigint
-  /** From 1 on. */
+  /** Numbers the writes of one load from 1 on, so that a delayed write can be ignored. */
   readonly sequence: bigint
   readonly snapshot: Buffer
   /** The changes since the last confirmed write. */
@@ -71,11 +71,14 @@ interface Entry {
 type Responder<T> = (result: Result<T>) => void
 type Response = (commitError?: KafkaError) => void
 
-/** The map entries, the object and the buffer of a share-partition. */
+/** The estimated memory of a share-partition's map entries, object and buffer. */
 const overheadBytes = 512
-/** The part of a principal's share that new share-partitions may use. The rest is for growth. */
+/**
+ * A principal may create share-partitions until it uses this fraction of its memory limit. The rest
+ * is left for the existing ones to grow.
+ */
 const creationShare = 0.75
-/** A few milliseconds of decoding. */
+/** The pages that one call decodes to count delayed records, which takes a few milliseconds. */
 const pagesPerCount = 256
 const noSnapshot = Buffer.alloc(0)
 const fenced = kafkaErrors.FENCED_STATE_EPOCH.withMessage(
@@ -89,15 +92,17 @@ const outdated = kafkaErrors.FENCED_STATE_EPOCH.withMessage(
  * The durable state of the share groups of one partition of `__share_group_state`. Commands take
  * effect at once, and their responses are sent when their records are committed.
  *
- * Only the latest load of a share-partition may write it. A load's state epoch is at most the
- * offset of its record and at least the first offset of this instance, so it never recurs, even
- * after the group is deleted and its records are compacted away.
+ * A partition leader *loads* a group's state of its partition (see `../snapshot.ts`), and then
+ * writes each change back. Every load gets a new *state epoch*, and only writes with the latest one
+ * are accepted, which fences earlier leaders. A state epoch is at most the offset of its record and
+ * at least the first offset of this instance, so it never recurs, even after the group is deleted
+ * and its records are compacted away.
  */
 export class ShareCoordinator {
   readonly nextDeadlineMs = Number.POSITIVE_INFINITY
   readonly #memory: SharedLimit
   readonly #groups = new Map<string, Map<TopicId, Map<number, Entry>>>()
-  /** The number of pages in each chunk that has any. */
+  /** The number of pages in each chunk that has any. See `chunkOf`. */
   readonly #chunks = new Map<string, number>()
   /** The version after the last change of each group that this instance has written. */
   readonly #changeVersions = new Map<string, bigint>()
@@ -144,14 +149,15 @@ export class ShareCoordinator {
   }
 
   /**
-   * Replaces the snapshot and some pages, unless a later write has. Memory is never a reason to
-   * refuse, because only writes free it. Responds with `isOverLimit` instead, on which the leader
-   * stops the growth.
+   * Replaces the snapshot and some pages, unless a later write has done so. A write is accepted
+   * even beyond the memory limit, because state also shrinks through writes. The response says
+   * whether the limit is exceeded, and the leader then keeps the state from growing.
    */
   write(request: StateWrite, respond: Responder<boolean>): void {
     const { stateEpoch, sequence, snapshot, confirmedSequence = 0n } = request
     const stored = this.#get(request)
-    // An unclean election may have lost the earlier pages that the snapshot counts on.
+    // A write has only the pages that changed since `confirmedSequence`. If an unclean election has
+    // lost that earlier write, pages would be missing, so the leader must load again.
     const isCurrent = stored?.stateEpoch === stateEpoch && stored.sequence >= confirmedSequence
     if (isCurrent && sequence > stored.sequence) {
       for (const [offset, page = null] of request.pages ?? [])
@@ -284,8 +290,9 @@ export class ShareCoordinator {
   }
 
   /**
-   * A group stays in memory until its dead letters are written, which a sweep has to resume. So
-   * do its pages, because a request could not fetch their chunks.
+   * Whether a group or a chunk of pages may leave memory. A group with unwritten dead letters
+   * stays, because the periodic sweep resumes only those in memory. Pages stay with their group,
+   * because a request brings back only the records under its group id, and not the chunks.
    */
   isIdle(id: string): boolean {
     const isBusy = ([key, state]: [ShareStateKey, ShareState]) =>

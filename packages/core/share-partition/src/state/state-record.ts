@@ -1,6 +1,7 @@
 /**
- * The records of `__share_group_state`: one for each share-partition, and one for each of its
- * pages. The format is Naru's own.
+ * The records of `__share_group_state`, in Naru's own format. Each share-partition (a group's state
+ * for one partition) has one record for its snapshot, and one for each page of its unfinished
+ * records. See `../snapshot.ts` for these terms, and `share-coordinator.ts` for the epochs.
  */
 import { ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import type { TopicId } from '@naru/model'
@@ -82,7 +83,10 @@ export const shareStateRecordCodec = {
 
   idOf: (record: ShareStateRecord) => ('page' in record ? chunkOf(record) : record.key.groupId),
 
-  /** Describes a group by the ids of its topics. No request names a chunk, so it must be in use. */
+  /**
+   * Describes a group for the coordinator's on-disk checkpoint, by the ids of its topics. A chunk
+   * of pages always counts as in use, so that a new coordinator loads it: no request would.
+   */
   summarize(records: readonly ShareStateRecord[], lastWriteMs: number) {
     const states = records.filter((record) => 'state' in record)
     const isInUse =
@@ -94,8 +98,9 @@ export const shareStateRecordCodec = {
 }
 
 /**
- * The id under which a checkpoint stores a page and its neighbors. A checkpoint writes all records
- * of an id as one value, and one of 10 MB costs every replica 15 times as much memory.
+ * The id of a page's *chunk*: the neighboring pages that the coordinator's checkpoint stores
+ * together. A checkpoint writes all records of an id as one value. Under the group id, the pages
+ * could form a value of 10 MB, which costs every replica 15 times as much memory.
  */
 export function chunkOf({ key, offset }: Omit<PageRecord, 'page'>): string {
   return `${key.groupId}\0${key.topicId}:${key.partition}:${offset >> chunkBits}`

@@ -3,10 +3,14 @@ import type { EncodedPage, StoredPage } from '../snapshot.ts'
 import { countDelayed, type DelayedCount } from './delayed-count.ts'
 import { decodePage } from './snapshot-codec.ts'
 
-/** The map entries, their key, the header of the string, and the count of delayed records. */
+/** The estimated memory of a page besides its content: map entries, string header and count. */
 const overheadBytes = 192
 
-/** The pages of one share-partition, which its coordinator decodes only to count them. */
+/**
+ * The share coordinator's copy of the pages of one share-partition. A page is an encoded list of
+ * unfinished records, keyed by an offset. The coordinator hands the pages to a leader that loads
+ * them, and decodes them only to report how many records are delayed.
+ */
 export class StoredPages {
   /** Estimated memory. */
   sizeBytes = 0
@@ -14,7 +18,7 @@ export class StoredPages {
   readonly #delayed = new Map<bigint, DelayedCount>()
   /** The pages whose entry in `#delayed` is missing or outdated. */
   readonly #uncounted = new Set<bigint>()
-  /** Kept between the reads of one load. */
+  /** The offsets of the pages in order, cached because a load reads them in several requests. */
   #sorted: BigInt64Array | undefined
 
   has(offset: bigint): boolean {
