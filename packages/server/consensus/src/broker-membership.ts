@@ -1,4 +1,10 @@
-/** The broker's cluster membership: registration, session and controlled shutdown. */
+/**
+ * The broker's cluster membership: registration, session and controlled shutdown.
+ *
+ * Each heartbeat that the controller confirms renews the broker's *lease*, which is a little
+ * shorter than the session timeout. A broker that is cut off thus stops trusting its own
+ * leaderships before the controller times it out and elects other leaders.
+ */
 import { type Clock, type Logger, sleep, type Timer } from '@naru/base'
 import type {
   HealthReport,
@@ -29,7 +35,10 @@ export interface BrokerMembershipOptions {
   readonly clock: Clock
   readonly logger: Logger
   readonly metadataOffset: () => bigint
-  /** The last entry in the image. `metadataOffset` follows once the replicas reflect it. */
+  /**
+   * The last entry in the image. `metadataOffset` reaches it once the local partition replicas have
+   * been updated too.
+   */
   readonly appliedIndex: () => bigint
   readonly submit: (
     command: { readonly type: 'registerBroker' } & RequestOf<'registerBroker'>,
@@ -108,7 +117,7 @@ export class BrokerMembership {
     return this.#unreachablePeers
   }
 
-  /** The demotions that `naru.auto.demotion.enable=false` spares this broker. */
+  /** The faults for which this broker would be demoted if `naru.auto.demotion.enable` were on. */
   get warnings(): readonly BrokerDemotion[] {
     return this.#warnings
   }
@@ -147,7 +156,8 @@ export class BrokerMembership {
   reportHealth(health: Omit<HealthReport, 'appliedIndex'> | undefined): void {
     const { controllerId, nodeId } = this.#options
     this.#health = health
-    // The controller's own broker has no Raft heartbeats to respond to.
+    // Broker heartbeats ride on the responses to Raft heartbeats. The controller's node receives
+    // none, so its broker sends one here.
     if (controllerId() === nodeId) this.heartbeatNow()
   }
 
@@ -197,7 +207,8 @@ export class BrokerMembership {
   handleSessionState(state: SessionState): void {
     this.#unreachablePeers = state.unreachablePeers ?? []
     this.#warnings = state.warnings ?? []
-    // An image that lacks the fencing also lacks the new leaders, so the lease must run out.
+    // If the controller has fenced this broker but the local metadata does not show it yet, that
+    // metadata lacks the new leaders too. Such a response must not renew the lease.
     const isImageStale = state.isFenced && !state.isStale && !state.shouldShutDown && this.#isActive
     if (!isImageStale) this.#session.handleSessionState(state)
   }

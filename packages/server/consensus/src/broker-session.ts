@@ -121,8 +121,9 @@ export class BrokerSession {
   /** Handles the controller's heartbeat response. */
   handleSessionState(state: SessionState): void {
     if (state.brokerEpoch !== this.#brokerEpoch) return
-    // The sequence is the time of the heartbeat. The response may have waited in a socket while
-    // this process was paused, and fenced.
+    // The controller echoes `sequence`, the time at which the heartbeat was sent. The arrival time
+    // would be unsafe: the response may have waited in a socket while this process was paused, and
+    // the broker may have been fenced meanwhile.
     this.#lastContactMs = Math.max(this.#lastContactMs, Number(state.sequence))
     if (state.shouldShutDown) this.#onShutdownAllowed()
     if (state.isStale && !this.#isRegistering) {

@@ -197,12 +197,18 @@ export class MetadataNode implements AsyncDisposable {
     return this.#member as QuorumMember
   }
 
-  /** A voter forgets a silent leader by itself, and has no lease unless it is a broker. */
+  /**
+   * Whether this node is in touch with a controller. A voter asks Raft, which forgets a silent
+   * leader; it may be a dedicated controller, and so have no broker lease to go by.
+   */
   get #hasController(): boolean {
     return this.#member?.isVoter ? this.leader !== undefined : this.#events.hasValidLease()
   }
 
-  /** Clients cannot reach a dedicated controller, so every broker then stores the events. */
+  /**
+   * Whether this node keeps the timeline of cluster events. Normally the voters do. If there are
+   * dedicated controllers, which clients cannot reach, every broker does.
+   */
   get #storesEvents(): boolean {
     return this.#member?.isVoter === true || this.stateMachine.image.controllers.size > 0
   }

@@ -1,7 +1,8 @@
 /**
- * Contacts the nodes that have not registered since a quorum recovery, and may not know the
- * survivor's address. An empty one thereby finds the cluster instead of bootstrapping another, and
- * one with old metadata learns that it is superseded.
+ * After `naru quorum recover` has rebuilt the quorum from one surviving node, contacts the nodes
+ * that have not registered since, and may not know that node's address. A node with an empty disk
+ * thereby finds the cluster instead of bootstrapping another, and one with metadata from before the
+ * recovery learns that it must stop.
  */
 import type { Clock, Timer } from '@naru/base'
 import type { MetadataImage } from '@naru/metadata'
@@ -33,7 +34,7 @@ export class AbsentBrokers {
     const recoveryIndex = image.recovery?.index ?? -1n
     const absent = [
       ...image.brokers.values().filter(({ brokerEpoch }) => brokerEpoch < recoveryIndex),
-      // A controller has no epoch, but is owed its vote until it returns.
+      // A dedicated controller has no epoch to compare. It is a pending voter until it returns.
       ...image.controllers.values().filter(({ nodeId }) => image.pendingVoters.has(nodeId)),
     ]
     for (const { nodeId } of absent) {

@@ -172,12 +172,14 @@ export class ActiveController {
 
   async #activate(): Promise<MetadataImage> {
     const { nodeId, node, clock, image: committed, bootstrapRecords } = this.#options
-    // Restored voters confirm no read until they have recovered, which takes the first proposal.
+    // After a rollback (most voters run on restored disks), a read barrier would never complete:
+    // restored voters confirm no read until this leader's first proposal is committed.
     await (node.raft.isAfterRollback ? node.applied(node.raft.log.lastIndex) : node.readBarrier())
     this.#ensureActive()
     const image = cloneImage(committed)
     if (image.clusterId === '') await this.#propose(image, bootstrapRecords()).applied
-    // Rule H1: this must be the term's first proposal, which lets the restored voters recover.
+    // The rollback must be recorded by the term's first proposal. That proposal clears the voters'
+    // restored state, after which a later leader could no longer detect the rollback (rule H1).
     if (node.raft.isAfterRollback) await this.#startHistory(image)
     const { term } = node.raft
     this.#propose(image, leaderRecords({ nodeId, term, nowMs: clock.now() }))
@@ -262,8 +264,9 @@ export class ActiveController {
   }
 
   /**
-   * Finds the handovers of all batches of a command, so that it never waits between two of them.
-   * That visits every partition, and is repeated only if the metadata has changed.
+   * Finds the leader changes for which the `HandoverBarrier` may have to wait. Covers all batches
+   * of a command, so that it never waits between two of them. That visits every partition, and is
+   * repeated only if the metadata has changed.
    */
   #handoverFinder(image: MetadataImage, command: Command): (first: Decision<object>) => Handover[] {
     let found: { index: bigint; handovers: Handover[] } | undefined

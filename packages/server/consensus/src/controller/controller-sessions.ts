@@ -1,6 +1,9 @@
 /**
  * Controller side of broker sessions: feeds heartbeats to `BrokerLiveness` and `DemotionPolicy`,
  * and executes their outputs.
+ *
+ * A response renews the broker's *lease*, during which it assumes that it still leads its
+ * partitions (see `../broker-membership.ts`).
  */
 import { type Clock, sleep } from '@naru/base'
 import {
@@ -139,8 +142,9 @@ export class ControllerSessions {
   }
 
   /**
-   * Counts the silence before the election toward the predecessor's session timeout, but does not
-   * fence it before its lease has expired.
+   * Starts the previous controller's session timeout when it fell silent, and not at the election,
+   * so that its partitions fail over sooner. The timeout must still outlast its lease, which counts
+   * from its last contact with a majority.
    */
   #backdate({ nodeId, contactMs, majorityContactMs }: SilentLeader): void {
     const marginMs = (1 - leaseFraction) * this.#options.timing.sessionTimeoutMs
@@ -166,7 +170,8 @@ export class ControllerSessions {
 
   #respond(to: number, response: SessionState): void {
     const { nodeId, timing, leadsMajority, post, piggyback, respondLocally } = this.#options
-    // A response renews the lease of a broker, which a successor may have fenced.
+    // Without a majority, this controller may have been replaced by one that has fenced the broker.
+    // It must not renew the broker's lease then.
     if (!leadsMajority(timing.sessionTimeoutMs * leaseFraction)) return
     const unreachablePeers = this.#demotions.unreachablePeersOf(to)
     const session = { ...response, unreachablePeers, warnings: this.#demotions.warningsOf(to) }

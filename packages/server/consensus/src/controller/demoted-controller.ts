@@ -1,4 +1,9 @@
-/** Hands the quorum's leadership to a fitter voter while this node is unfit for it. */
+/**
+ * Transfers the leadership of the quorum to a healthier voter while this node is *demoted*, that
+ * is, marked in the metadata as having a bad disk or network, or by an operator. An *impairment* is
+ * the severity of a demotion. See
+ * docs/internals/decisions/0013-demote-brokers-that-cannot-serve.md.
+ */
 import type { Clock, Logger, Timer } from '@naru/base'
 import { controllerImpairmentOf, type MetadataImage } from '@naru/metadata'
 import { type Impairment, impairments } from '@naru/model'
@@ -7,13 +12,16 @@ import type { RaftNode } from '../quorum/raft-node.ts'
 import { nodeOf } from '../quorum/replica-key.ts'
 
 /**
- * A transfer needs an impairment at two checks in a row. That lets the elections of a demotion
- * commit first, because a transfer rejects proposals.
+ * The node must be impaired at two checks in a row. The delay lets the demotion's partition
+ * elections commit first, because Raft rejects proposals during a transfer.
  */
 const checkIntervalMs = 500
 /** Longer than a transfer, so that the controller keeps working if all attempts fail. */
 const retryBackoffMs = 5_000
-/** A link that a large message has blocked is reset, and carries responses again, within this. */
+/**
+ * A broker counts as responsive for this long after a response. The time allows for a connection
+ * that a large message has blocked to be reset and opened again.
+ */
 const contactMs = 8_000
 
 export interface DemotedControllerOptions {
@@ -54,8 +62,9 @@ export class DemotedController {
   }
 
   /**
-   * A demotion for the network needs two broken links. If the controller loses large packets, a
-   * returning broker cannot get the metadata, and so never gets to report the second.
+   * Also detects a bad network that leads to no demotion. A demotion needs broken links to two
+   * unfenced brokers. But if the controller's network drops large packets, a restarted broker
+   * cannot fetch the metadata, so it stays fenced and the second link is never reported.
    */
   #impairment(): Impairment {
     const { nodeId, image, hasBrokenLink } = this.#options

@@ -1,7 +1,10 @@
 /**
- * Holds back a command that would replace working leaders, until their successors have every
- * acknowledged record (rule D23). The controller decides the command again after each round of
- * requests, so the barrier stores nothing in the metadata, and delays no other command.
+ * Delays a command that would replace a working partition leader (a *handover*), until the new
+ * leader (the *successor*) has every acknowledged record. Even an in-sync follower may lack records
+ * that were acknowledged with `acks=1`. See rule D23 in docs/internals/REPLICATION.md.
+ *
+ * The barrier polls the leaders for the lag of their successors. The controller decides the command
+ * again after each round, so nothing is stored in the metadata, and no other command is delayed.
  */
 import { type Clock, type Logger, sleep } from '@naru/base'
 import { type Command, type Handover, type PrepareHandovers, unknownLag } from '@naru/metadata'
@@ -13,9 +16,9 @@ interface Limits {
   readonly totalMs: number
 }
 
-/** The leader is sick, or exits after 10 s in any case. */
+/** For a leader that is demoted, or that is shutting down and exits after 10 s in any case. */
 const urgent: Limits = { stallMs: 2_000, totalMs: 8_000 }
-/** The leader can stay. A successor that does not catch up leaves the ISR, which ends the wait. */
+/** For a healthy leader. A successor that does not catch up leaves the ISR, which ends the wait. */
 const patient: Limits = { stallMs: 60_000, totalMs: 60_000 }
 
 /** The planned changes. Other commands replace a leader because it has failed, and never wait. */
@@ -57,7 +60,7 @@ export class HandoverBarrier {
     this.#progressMs = this.#startedMs
   }
 
-  /** The command to decide, without the parts that its sender has to repeat. */
+  /** The command to decide, without the partitions that `#postponeIsrChanges` has dropped. */
   get command(): Command {
     return this.#command
   }
@@ -75,7 +78,8 @@ export class HandoverBarrier {
     const behind = handovers.filter((handover) => this.#lagOf(handover) !== 0n)
     if (behind.length === 0) return undefined
     const awaited = behind.filter(({ leader }) => !this.#silent.has(leader))
-    // A broker that has not begun to lead serves no client, and removes no successor from the ISR.
+    // A broker that has not begun to lead gets the short limit. Its partition is unavailable during
+    // the wait, and it would never end the wait by removing the successor from the ISR.
     const isServing = awaited.some((handover) => this.#lagOf(handover) !== unknownLag)
     const { stallMs } = isServing ? limits : urgent
     const deadlineMs = Math.min(this.#progressMs + stallMs, this.#startedMs + limits.totalMs)
@@ -90,7 +94,10 @@ export class HandoverBarrier {
     return undefined
   }
 
-  /** Includes the successors that have caught up, because their leaders would forget them. */
+  /**
+   * Asks the leaders for the lags. Successors that have caught up are named again, because a leader
+   * stops waiting for one that it has not been reminded of, which could then fall behind.
+   */
   async #poll(handovers: readonly Handover[], prepare: PrepareHandovers): Promise<void> {
     const { clock } = this.#options
     const waitedMs = clock.monotonic() - this.#startedMs

@@ -1,4 +1,8 @@
-/** Runs the steps that give a node with a replaced disk its vote back; see `nextVoterStep`. */
+/**
+ * Gives a node its vote back after its disk was replaced. A voter is identified by its node id and
+ * its directory id, so the lost directory must leave the voter set and the new one must join. In
+ * between, `pendingVoters` records that the node is *owed* a vote. `nextVoterStep` picks the steps.
+ */
 
 import { SerialQueue } from '@naru/async'
 import type { Clock, Logger, Timer } from '@naru/base'

@@ -1,4 +1,8 @@
-/** Surveys the other nodes while this broker has no lease, and reports what `Isolation` decides. */
+/**
+ * Detects that this broker is cut off from the rest of a working cluster. While the controller does
+ * not confirm its heartbeats (it has no *lease*), the broker periodically asks all other nodes
+ * whether they have a controller. `isolation.ts` evaluates these *surveys*, and explains the terms.
+ */
 import type { Clock, Logger, Timer } from '@naru/base'
 import type { PartitionImage } from '@naru/metadata'
 import type { NodeId } from '@naru/model'
@@ -16,7 +20,10 @@ export interface IsolationMonitorOptions {
   readonly logger: Logger
 }
 
-/** With its lease, a broker then waits for about two session timeouts, and so for its fencing. */
+/**
+ * At this rate, the lease and `surveysUntilIsolated` surveys take about two session timeouts. The
+ * controller has therefore fenced the broker by the time that it sends its clients away.
+ */
 const surveysPerSession = 4
 
 export class IsolationMonitor implements Disposable {

@@ -141,7 +141,8 @@ export class Peers implements AsyncDisposable {
         handshake: (_, handshake) => this.#handleHandshake(link, handshake),
         frame: (_, frame) => {
           if (link.peer === undefined || this.#isOrphaned(link)) return
-          // This node's log may have been empty at the handshake.
+          // Checked for every frame: an empty log is compatible with any peer, and this node's log
+          // may have been empty at the handshake.
           if (!this.#isCompatible(link.peer)) return link.reset()
           this.#markActive(link)
           this.#returnLink(link)?.acknowledge(frame)
@@ -258,7 +259,10 @@ export class Peers implements AsyncDisposable {
     return isOtherCluster ? 'peer-cluster-id-mismatch' : undefined
   }
 
-  /** Returns false if a quorum recovery separates the two logs. The later recovery prevails. */
+  /**
+   * Returns false if one of the two metadata logs predates a `naru quorum recover` that the other
+   * descends from. Such nodes must exchange no messages, and the one with the older log must stop.
+   */
   #checkHistory(peer: PeerHandshake, { isEmpty, recoveredAtMs }: PeerHandshake): boolean {
     const { logger, onSuperseded } = this.#options
     if (isEmpty || peer.isEmpty || peer.recoveredAtMs === recoveredAtMs) return true

@@ -21,7 +21,10 @@ export interface SilentLeader {
   readonly nodeId: number
   /** When this replica last received a message from the leader. */
   readonly contactMs: number
-  /** The latest time at which a majority may have had contact with the leader (R2). */
+  /**
+   * The latest time at which a majority may have had contact with the leader. Voters grant no
+   * pre-vote within an election timeout of such a contact (rule R2).
+   */
   readonly majorityContactMs: number
 }
 

@@ -1,6 +1,10 @@
 /**
  * A quorum member: the local replica of the metadata log and its links to peers. Entries are opaque
  * here.
+ *
+ * A log that turns out to be an older copy is marked as *restored*, which weakens its vote. A copy
+ * made after a clean stop is only *presumed* restored, because the operator may still declare it
+ * the latest state with `naru.storage.moved`. See docs/internals/RESTORED-STORAGE.md.
  */
 import {
   type Address,
@@ -39,7 +43,10 @@ export interface QuorumMemberOptions extends RestoreDetectorOptions {
   readonly stateMachine: RaftNodeOptions['stateMachine']
   /** Empty until the log is applied, which takes a majority. */
   readonly clusterId: () => string
-  /** Stands in for `clusterId`, so that the leader of another cluster cannot overwrite the log. */
+  /**
+   * The cluster id in the node's directories. The handshake uses it while `clusterId` is empty, so
+   * that the leader of another cluster cannot overwrite the log.
+   */
   readonly directoryClusterId?: string | undefined
   /** Time of the quorum recovery that the applied log descends from; 0 if there was none. */
   readonly recoveredAtMs: () => bigint
@@ -276,7 +283,8 @@ export class QuorumMember implements AsyncDisposable {
 
   #receive(message: Message): void {
     if (this.#node === undefined || message.to !== this.self) return
-    // A later declaration of a move must not override this evidence.
+    // The peer has proved that this copy is outdated. Store that, so that a restart with
+    // `naru.storage.moved` cannot make it trusted.
     if (this.#detector?.isOutdatedBy(message)) this.#node.confirmRestored()
     const reason = this.#detector?.inspect(message, this.#node.raft)
     if (reason === undefined) this.#node.receive(message)

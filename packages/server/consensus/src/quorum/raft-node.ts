@@ -1,6 +1,7 @@
 /**
  * The I/O shell of a replica, which processes each `Ready` from the Raft core. Inputs are batched
- * per event-loop tick, at most one write is in flight, and a disk error is fatal.
+ * per event-loop tick, at most one write is in flight, and a disk error is fatal. For storage that
+ * was *restored* from an older copy, see docs/internals/RESTORED-STORAGE.md.
  */
 import { type Clock, crashOnAssertion, type Logger, type Random } from '@naru/base'
 import {
@@ -174,9 +175,7 @@ export class RaftNode implements AsyncDisposable {
     return this.#raft.role === 'leader'
   }
 
-  /**
-   * Whether this node is the leader and a majority of the voters has responded within `withinMs`.
-   */
+  /** Whether this node leads, and a majority of the voters has responded within `withinMs`. */
   leadsMajority(withinMs: number): boolean {
     if (!this.isLeader) return false
     const { voters, progress } = this.#raft
@@ -255,7 +254,7 @@ export class RaftNode implements AsyncDisposable {
 
   /**
    * Like {@link markRestored}, but stores nothing until there is a leader. The log cannot change
-   * before that, so the next startup finds the same copy, and may be declared a move.
+   * before that, so a restart with `naru.storage.moved` can still declare this copy up to date.
    */
   presumeRestored(): void {
     this.#isPresumedRestored = true
@@ -312,7 +311,10 @@ export class RaftNode implements AsyncDisposable {
     this.#unconfirmedPauses--
   }
 
-  /** A copy has forgotten later recovery epochs, which the time in seconds exceeds. */
+  /**
+   * A recovery epoch numbers a replica's losses of data, and must rise. A restored copy has
+   * forgotten its latest epochs, so the time in seconds is used, which exceeds them.
+   */
   #nextRecoveryEpoch(): number {
     const seconds = Math.floor((this.#options.clock.now() - recoveryEpochBaseMs) / 1_000)
     return Math.max(this.#raft.recoveryEpoch + 1, seconds)
@@ -358,7 +360,7 @@ export class RaftNode implements AsyncDisposable {
   #processReady(): void {
     const nowMs = this.#nowMs
     if (this.#raft.deadlineMs <= nowMs) this.#raft.tick(nowMs)
-    // The registration that follows an election erases the evidence of a copy.
+    // Once there is a leader, the broker registers and rewrites the file that reveals the copy.
     if (this.#raft.leader !== undefined) this.confirmRestored()
     if (this.#marking !== undefined) return
     // Remaining work waits for the next tick: applying thousands of entries would delay heartbeats.
@@ -441,7 +443,7 @@ export class RaftNode implements AsyncDisposable {
   }
 
   #maybeSnapshot(): void {
-    // R16: the stored entries must reach the snapshot, or they would not continue it.
+    // A snapshot waits until its entries are durable, or the stored log would have a gap (R16).
     if (this.#appliedIndex > this.#raft.log.durableIndex) return
     const entriesSinceSnapshot = this.#appliedIndex - (this.#raft.snapshot?.index ?? 0n)
     const {

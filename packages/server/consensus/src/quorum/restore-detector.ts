@@ -1,6 +1,11 @@
 /**
- * Recognizes from a peer's message that this node's metadata log is an older copy, and supplies the
- * same evidence to peers (R15).
+ * Detects that this node's metadata log was restored from an older copy. Such a node has forgotten
+ * votes and entries, so Raft must not trust it (rule R15).
+ *
+ * A *stamp* is a number that a node raises on its disk as it writes, and then reports to the
+ * controller. Every Raft message carries the latest stamp that the sender knows of its receiver. A
+ * receiver with a lower stamp on disk has gone back in time. See
+ * docs/internals/RESTORED-STORAGE.md.
  */
 import { max } from '@naru/base'
 import { decodeMetadataRecords, type MetadataImage, reportedStamp } from '@naru/metadata'
@@ -25,14 +30,20 @@ export interface RestoreDetectorOptions {
   readonly image: MetadataImage
 }
 
-/** Larger entries hold other records, and would be slow to decode. Fits 400 log directories. */
+/** Larger entries are not searched for stamps. A report of 400 log directories still fits. */
 const maxReportBytes = 16 << 10
 
 export class RestoreDetector {
   readonly #options: RestoreDetectorOptions
-  /** The stored entries are not applied until there is a leader, but elections depend on them. */
+  /**
+   * The stamps in the entries on disk. The image lacks them until there is a leader, but they are
+   * needed during the election.
+   */
   readonly #stored: ReadonlyMap<ReplicaKey, bigint>
-  /** The stamp stays low until the broker registers, which must not restart the recovery. */
+  /**
+   * Whether the copy was already detected. The local stamp stays low until the broker registers, so
+   * every further message would otherwise start the recovery again.
+   */
   #isDetected: boolean
 
   constructor(options: RestoreDetectorOptions, storedEntries: readonly Entry[]) {

@@ -34,7 +34,7 @@ export interface OfflineLog {
 
 const levelFilePattern = /^(CURRENT|LOCK|LOG(\.old)?|MANIFEST-\d+|\d+\.(log|ldb))$/
 
-/** Opening a store modifies its files, so a caller that must not should pass a copy. */
+/** Opening LevelDB modifies its files. To leave a directory untouched, pass a copy of it. */
 export async function readOfflineLog(
   fileSystem: FileSystem,
   directory: string,

@@ -9,7 +9,10 @@ export interface RunningPeer {
   readonly recoveredAtMs: bigint
 }
 
-/** Contacts `addresses` on behalf of a stopped node, which poses as empty to affect no peer. */
+/**
+ * Finds the nodes that still run with a metadata log, which a quorum recovery would supersede. The
+ * handshake claims an empty log, so that no peer concludes from it that its own log is outdated.
+ */
 export async function findRunningPeers(
   { network, clock }: { readonly network: MessageNetwork; readonly clock: Clock },
   self: Omit<PeerHandshake, 'isEmpty' | 'recoveredAtMs'>,

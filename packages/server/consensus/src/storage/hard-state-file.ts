@@ -3,9 +3,10 @@
  * between two slots, each with a sequence number and a CRC-32C. A slot also records a flushed log
  * index, to detect a store that has lost its tail.
  *
- * A damaged last write looks like a torn one, here and in LevelDB, but was acknowledged: falling
- * back would forget a vote or an entry. So a third slot, the witness, repeats the record after each
- * durable write of either. Its content is already durable, so it needs no fsync of its own.
+ * If the last write to this file or to LevelDB is damaged later, it looks as if a crash had
+ * interrupted it. Falling back to the previous state would then forget an acknowledged vote or
+ * entry. A third slot, the *witness*, therefore repeats the record after each durable write to
+ * either. It only describes what is already durable, so it needs no fsync of its own.
  */
 
 import { SerialQueue } from '@naru/async'
@@ -21,7 +22,10 @@ export interface HardStateRecord {
   readonly hardState: HardState
   /** A lower bound on the last durable log index. */
   readonly flushedIndex: bigint
-  /** The hash of that entry, which has no successor to confirm its term. Only in a witness. */
+  /**
+   * The hash of that entry, set only in the witness. Each log entry is verified by a hash in the
+   * next one, which the last entry lacks.
+   */
   readonly flushedHash?: number | undefined
   /** Increases whenever this replica loses acknowledged entries. */
   readonly recoveryEpoch: number
@@ -52,8 +56,9 @@ export class HardStateFile implements AsyncDisposable {
   }
 
   /**
-   * Undefined if the file is truncated or all slots are corrupt: term and vote are lost. The
-   * witness of a copy is ignored, because a running node's log may have been copied before it.
+   * Undefined if the file is truncated or all slots are corrupt: term and vote are lost. In a
+   * copied directory the witness is ignored. If the node was running, this file may have been
+   * copied later than the log, and the witness would name entries that the copy never had.
    */
   static async open(
     fileSystem: FileSystem,

@@ -1,4 +1,9 @@
-/** The bounded write queue of the timeline, followed by an open gap that covers dropped events. */
+/**
+ * The write queue of the *timeline*, the on-disk list of cluster events such as elections. Items
+ * are ordered by the index of their metadata log entry. The queue is bounded, and dropped events
+ * become a *gap*, so that readers know of them. The last gap is *open*: it grows until the next
+ * item is queued. A *mark* states that there were no further events up to its index.
+ */
 import type { FrameBatch } from './event-segments.ts'
 import { encodeFrame, type Mark } from './frame.ts'
 import type { EntryEvents, GapReason, TimelineGap, TimelineItem } from './timeline-item.ts'
