@@ -7,6 +7,10 @@
  *     s<id>                   the state of an id: the last record of each of its keys
  *
  * Values begin with a CRC-32C, because LevelDB does not verify its own on reads.
+ *
+ * An *id* is a group id or a transactional id (see `checkpoint.ts`). The summaries form the
+ * *index*, which sorts the ids by the time since which they are idle. Retention thus finds the
+ * expired ids, and a new coordinator those in use, without reading any state.
  */
 import { ByteReader, ByteWriter, crc32c, DecodeError } from '@naru/base'
 import type { KeyRange, StoreChange, StoreEntry } from './state-store.ts'
@@ -20,7 +24,7 @@ export const inUse = 0
 /** The index time of ids that never expire. They sort last. */
 export const neverExpires = 16 ** timeDigits - 2
 
-/** What a read is checked against. */
+/** The checksums with which a read detects that the store has lost entries. */
 export interface CheckpointContents {
   /** The sum of {@link indexChecksum} over all keys of the index, and over those of ids in use. */
   readonly indexSum: number

@@ -17,7 +17,11 @@ export interface StoredId {
   readonly state: StoredState | undefined
 }
 
-/** Collects one write of a checkpoint: the states, their index entries and their checksums. */
+/**
+ * Collects one atomic write of a coordinator's checkpoint. When the state of an id (a group or a
+ * transactional id) changes, its index entry and the checksums over all entries must change with
+ * it. See `checkpoint-format.ts` for the entries.
+ */
 export class CheckpointWrite {
   readonly #format: CheckpointFormat
   readonly #tree: ChecksumTree

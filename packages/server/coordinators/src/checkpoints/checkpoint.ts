@@ -3,6 +3,10 @@
  * holds the idle state that is not in memory, and spares a new leader the log below that offset.
  * The log remains the source of truth: a checkpoint that does not match it is rebuilt. See
  * docs/internals/decisions/0014-checkpoint-coordinator-state.md.
+ *
+ * The state is stored by *id*, which is a group id or a transactional id. The *position* is a
+ * further entry that says which log and offset the others reflect, and has their checksums. The
+ * *tail* is the log after that offset. Rules K1 to K6 are those of the decision record.
  */
 import { SerialQueue } from '@naru/async'
 import { type Logger, max, type TimeSlicer } from '@naru/base'
@@ -39,14 +43,14 @@ export interface CheckpointOptions<R, S> {
   readonly log: CheckpointedLog
   readonly codec: RecordCodec<R, S>
   readonly storage: CheckpointStorage
-  /** The growth of the log that is worth a write. */
+  /** The log must grow by more than this before the checkpoint is advanced. */
   readonly minTailBytes: number
   readonly logger: Logger
 }
 
 export type Selection = 'all' | 'in-use'
 
-/** The log that one write covers, unless the write is expensive. */
+/** The bytes of the log that one write applies, or `#retainedBytes` if that is more. */
 const minStepBytes = 1 << 20
 const idsPerRead = 500
 
@@ -62,7 +66,7 @@ export class Checkpoint<R, S> {
   #hasFailed = false
   /** The end of the log and its size when an update last became due. */
   #due = { offset: 0n, sizeBytes: 0 }
-  /** The bytes that the last write repeated. */
+  /** The size of the unchanged records that the last write had to store again. */
   #retainedBytes = 0
 
   constructor(options: CheckpointOptions<R, S>) {
@@ -135,7 +139,10 @@ export class Checkpoint<R, S> {
     })
   }
 
-  /** Yields the summaries of ids in pages. Rejects like `read`, at the latest after the last. */
+  /**
+   * Yields the summaries of ids in pages. Rejects like `read`, but possibly only after the last
+   * page, when the checksum of the whole index is known.
+   */
   async *list(minOffset: bigint, selection: Selection): AsyncGenerator<IndexEntry<S>[]> {
     const { positionKey } = this.#format
     const toMs = selection === 'all' ? neverExpires : inUse
@@ -170,8 +177,9 @@ export class Checkpoint<R, S> {
   }
 
   /**
-   * Rule K5. A write repeats the unchanged records of the ids that changed. Waiting for as many
-   * new bytes keeps its cost in proportion to the traffic, and the tail to the state in use.
+   * Whether the checkpoint should advance (rule K5). All records of an id are one value, so a small
+   * change of a large group rewrites the whole group. The next write waits until the log has grown
+   * by as much as was rewritten, which keeps the cost in proportion to the traffic.
    */
   #isDue(): boolean {
     const { log, minTailBytes } = this.#options
@@ -190,7 +198,8 @@ export class Checkpoint<R, S> {
       this.#hasFailed = false
     } catch (error) {
       this.#hasFailed = true
-      // The store may have lost its content, and must not keep the log from being compacted.
+      // The store may have lost its content, so the position must be read again. Forgetting it also
+      // lifts the limit on compaction, which a broken store must not block.
       this.#setPosition(undefined)
       throw error
     }
@@ -201,7 +210,8 @@ export class Checkpoint<R, S> {
     await this.#verify()
     if (!this.#isVerified || !(force || this.#isDue()) || !(await log.open())) return
     const { lastStableOffset } = log
-    // A compaction that overtook the first write would make that checkpoint useless (rule K3).
+    // Limit compaction even if there is no checkpoint yet. If compaction passed the offset of the
+    // first write, that checkpoint would have to be discarded (rule K3).
     log.limitCompaction(this.offset)
     while (this.offset < lastStableOffset) {
       if (!storage.hasSpace() || !(await storage.writes.run(() => this.#advance()))) break
@@ -253,7 +263,8 @@ export class Checkpoint<R, S> {
       compactedOffset,
     }
     writes.push(this.#format.putPosition(position))
-    // If the store has lost its content meanwhile, the position would vouch for missing state.
+    // The write requires the previous position. If the store has been emptied meanwhile, the new
+    // position would otherwise claim state that is missing.
     const expected = previous ? this.#format.putPosition(previous) : this.#format.deletePosition()
     await storage.store.write(writes, expected)
     this.#setPosition(position)

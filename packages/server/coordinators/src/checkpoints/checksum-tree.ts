@@ -1,14 +1,18 @@
 /**
- * Proves that a read of a checkpoint is complete and current (rule K4). LevelDB skips a damaged
- * block or a lost table without an error, and then reports a key as absent or returns an older
- * value. So the position has the checksum of each bucket, and a bucket has that of each of its ids.
+ * Proves that a read of a coordinator's checkpoint (`checkpoint.ts`) is complete and current (rule
+ * K4). LevelDB skips a damaged block or a lost table without an error, and then reports a key as
+ * absent or returns an older value. A group would silently lose its offsets.
+ *
+ * Group ids and transactional ids are therefore hashed into *buckets*. A bucket lists the checksum
+ * of the state of each of its ids, and the *root* lists the checksum of each bucket. The root is
+ * stored with the checkpoint's offset, which every read fetches too.
  */
 import { hash } from 'node:crypto'
 import { copyBytes } from '@naru/base'
 import { type CheckpointFormat, ChecksumError, checksumOf, unseal } from './checkpoint-format.ts'
 import type { StoreChange } from './state-store.ts'
 
-/** A read takes 4 bytes for each bucket, and 12 for each id of one bucket. */
+/** Each read fetches the root (4 bytes per bucket) and one bucket (12 bytes per id in it). */
 const bucketCount = 1024
 const checksumBytes = 4
 const fingerprintBytes = 8

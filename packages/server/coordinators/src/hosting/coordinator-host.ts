@@ -1,4 +1,12 @@
-/** Runs one coordinator for each partition of an internal topic that this broker leads. */
+/**
+ * Runs one coordinator for each partition of an internal topic that this broker leads. Group,
+ * transaction and share coordinators all use this class.
+ *
+ * As in Kafka, the coordinator of one partition is a *shard*. It consists of a *core*, which is the
+ * state machine, and a *runtime*, which connects the core to the log. Idle state, such as a group
+ * without members, is only cached in memory, and otherwise lives in a *checkpoint* on disk
+ * (`../checkpoints/checkpoint.ts`).
+ */
 import type { Clock, Logger } from '@naru/base'
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import {
@@ -28,7 +36,7 @@ export interface CoordinatorHostOptions {
   readonly partitions: Pick<Partitions, 'get' | 'getTrustedLeader'>
   readonly topic: CoordinatorTopic
   readonly storage: CheckpointStorage
-  /** Replaces the part of `maxStateBytes` that idle state may take. */
+  /** The memory for idle state. Default: `cacheShare` of `maxStateBytes`. */
   readonly cacheBytes?: number | undefined
   /** How long a response waits for its records to be replicated. */
   readonly commitTimeoutMs: number
@@ -79,11 +87,11 @@ export interface CoordinatorMemory {
  */
 export type PartitionCounts = Readonly<Record<'loading' | 'active' | 'failed', number>>
 
-/** The part of the limit that idle state may take. One principal may hold more than that. */
+/** The fraction of `maxStateBytes` that idle state may take. */
 const cacheShare = 1 / 4
 /** The part of the limit that idle state may take in addition while checkpoints are stalled. */
 const pinnedShare = 1 / 8
-/** The part of the cache that the log of one partition may fill until it is checkpointed. */
+/** A checkpoint advances once its log has grown by this fraction of the cache's capacity. */
 const tailShare = 1 / 256
 /** Delay before a failed coordinator is reloaded. A failed load is likely to fail again. */
 const reloadDelayMs = { running: 100, loading: 5_000 }
@@ -146,7 +154,8 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R, S> {
     const search = offsetForTimestamp(replica, timestamp, replica.log.logEndOffset)
     const record = await search.catch((error: unknown) => storageError(error))
     if (isError(record)) return record
-    // An earlier record matches too if its clock was ahead, and may be of an earlier history.
+    // The search finds the first record at or after `timestamp`. One with a much later time may be
+    // an older record from a clock that was ahead, possibly from before a restore of the cluster.
     return record.timestamp - timestamp <= maxWriteDelayMs ? record.leaderEpoch : -1
   }
 

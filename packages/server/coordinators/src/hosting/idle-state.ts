@@ -1,4 +1,8 @@
-/** Background work on the ids of a coordinator, whether they are in memory or on disk. */
+/**
+ * Background work on the groups or transactional ids (*ids*) of a coordinator: expiring them, and
+ * warming the cache after a failover. An idle id may be only in the coordinator's checkpoint on
+ * disk, whose index lists the ids by the time since which they are idle.
+ */
 import { type Clock, sleep } from '@naru/base'
 import type { IndexEntry, IndexRange } from '../checkpoints/checkpoint-format.ts'
 import type { ClockReading, CoordinatorCore } from '../runtime/coordinator-core.ts'
@@ -15,7 +19,7 @@ export interface Retention<C> {
   apply(core: C, id: string, time: ClockReading): void
 }
 
-/** Leaves the time after a failover to the clients. */
+/** Preloading waits this long, so that it does not compete with clients right after a failover. */
 const preloadDelayMs = 5_000
 /** Bounds how far preloading exceeds the room in the cache. */
 const idsPerPreload = 16

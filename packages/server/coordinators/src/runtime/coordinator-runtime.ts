@@ -2,6 +2,10 @@
  * Runs the coordinator of one partition while this broker is its leader: brings the state that a
  * command needs into the core, appends its records, and defers responses until those records are
  * committed. Records from one event-loop tick are batched together.
+ *
+ * The *core* is the state machine (`coordinator-core.ts`), and an *id* is a group id or a
+ * transactional id. Only some ids are *resident* in the core's memory. The others are *fetched*
+ * from the partition's checkpoint on disk when a request names them (`resident-state.ts`).
  */
 import { type Clock, crashOnAssertion, type Logger, type Timer } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
@@ -23,7 +27,10 @@ export interface CoordinatorRuntimeOptions<C, R, S>
   readonly cache: StateCache
   readonly clock: Clock
   readonly logger: Logger
-  /** Called when ids are refused for a stalled checkpoint, with any error of the store. */
+  /**
+   * Called when requests for ids on disk are rejected, because the checkpoint does not advance and
+   * idle ids therefore cannot leave memory. Gets the error of the store, if there was one.
+   */
   readonly onBlocked: (storeError: unknown) => void
   /**
    * Called once, after an exception has ended this instance. The core may be half updated, but none
@@ -168,8 +175,8 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R, S> {
   }
 
   /**
-   * Evicts idle ids until at most `targetBytes` remain, with a checkpoint if that takes one.
-   * Resolves with the idle bytes that remain because the checkpoint is stalled.
+   * Evicts idle ids until at most `targetBytes` remain, and advances the checkpoint if it lacks
+   * their records. Resolves with the idle bytes that remain because it could not advance.
    */
   async shrink(targetBytes: number): Promise<number> {
     const evict = () => {
@@ -204,7 +211,8 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R, S> {
 
   /** Appends a marker after all earlier records, and resolves once it is committed. */
   completeTransaction(marker: TransactionMarker): Promise<Result<undefined>> {
-    // The checkpoint stays below an open transaction, so the ids that it has written are in memory.
+    // No id has to be fetched. The checkpoint never passes an open transaction, so the ids that the
+    // transaction has written cannot have left memory.
     return this.#submit(undefined, (core, respond) => {
       this.#write()
       const endOffset = this.#options.log.appendMarker(marker)
@@ -296,7 +304,7 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R, S> {
         this.#fetchQueue.delete(state.id)
         const isLast = this.#fetchQueue.size === 0
         for (const { run } of waiting) run()
-        // The next request starts another loop.
+        // A request that finds the queue empty starts its own loop, so this one must end.
         if (isLast) return
       }
     } while (!this.#isClosed)

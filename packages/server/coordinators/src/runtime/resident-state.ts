@@ -1,7 +1,8 @@
 /**
- * Tracks the ids whose state is in a core's memory. The state of every other id is in the
- * checkpoint, from where it is replayed on demand. An id may therefore leave memory only after the
- * checkpoint has passed its last record.
+ * Tracks the group ids or transactional ids (*ids*) whose state is in the memory of a coordinator's
+ * state machine (its *core*). The state of every other id is in the *checkpoint*, an on-disk copy
+ * of the compacted log up to some offset, from where it is replayed on demand. An id may therefore
+ * leave memory only after the checkpoint has passed its last record.
  */
 import { max, type TimeSlicer } from '@naru/base'
 import {
@@ -36,7 +37,7 @@ export interface FetchedState<R> {
 
 export type Pages<S> = AsyncIterable<IndexEntry<S>[]> | Iterable<IndexEntry<S>[]>
 
-/** An entry of the map, without its id. */
+/** The estimated memory of an entry of `#endOffsets`, not counting its id. */
 const entryBytes = 64
 const idsPerRead = 256
 
@@ -92,7 +93,8 @@ export class ResidentState<R, S> {
     let count = 0
     await checkpoint.freeze(async (checkpointOffset, storeError) => {
       this.#storedOffset = checkpointOffset
-      // An id that a scan missed would have no timeouts, and its transaction would never end.
+      // Unlike `scan`, `list` verifies that no id is missing. The timeouts of a missed id would not
+      // run, so its transaction would never end.
       for await (const entries of this.list('in-use'))
         await this.#restoreAll(new Set(entries.map(({ id }) => id)), lastWrites)
       let offset = max(checkpointOffset, log.logStartOffset)
@@ -199,7 +201,10 @@ export class ResidentState<R, S> {
     }
   }
 
-  /** Pauses within a large group, which no request can see before the load has ended. */
+  /**
+   * Replays ids during the load. Unlike `restore`, this may yield in the middle of a large group,
+   * because no request runs before the load has ended.
+   */
   async #restoreAll(ids: ReadonlySet<string>, lastWrites: Map<string, number>): Promise<void> {
     const { core, slicer } = this.#options
     for await (const { id, records, lastWriteMs } of this.fetch([...ids])) {

@@ -1,3 +1,11 @@
+/**
+ * Limits the memory that coordinators spend on idle state, such as groups without members.
+ *
+ * A *shard* is the coordinator of one partition. It *shrinks* by dropping idle state that its
+ * checkpoint on disk already has. An open transaction or a full disk can stall the checkpoint, and
+ * the idle state written since is then *pinned* in memory. See rule K6 in
+ * docs/internals/decisions/0014-checkpoint-coordinator-state.md.
+ */
 import type { Clock } from '@naru/base'
 
 /** The part of a coordinator that the cache controls. */
@@ -23,7 +31,7 @@ export interface StateCacheOptions {
 const shrinkDelayMs = 250
 /** Shrinking stops below the capacity, so that it is not needed again at once. */
 const retainedShare = 0.9
-/** From here on, requests that bring state into memory wait for the checkpoints. */
+/** Above this multiple of the capacity, requests that bring state into memory must wait. */
 const throttledShare = 1.25
 
 /** Divides the memory for idle state among a broker's coordinators of one type. */

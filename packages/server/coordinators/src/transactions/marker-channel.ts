@@ -92,7 +92,8 @@ export class MarkerChannel {
     const errors = await this.#operation.call(leader, { marker, partitions })
     return partitions.filter((partition, index) => {
       const error = errors[index]
-      // A mirror topic has rejected the transaction's records too, or is already promoted.
+      // Only a mirror topic (a read-only copy from another cluster) returns this. No marker is
+      // needed: the topic has rejected the transaction's records too, or is already promoted.
       if (isError(error, kafkaErrors.POLICY_VIOLATION)) return false
       if (!isError(error, kafkaErrors.INVALID_PRODUCER_EPOCH)) return error !== undefined
       // A later epoch has ended the transaction in this partition, so no retry can succeed.
@@ -104,7 +105,10 @@ export class MarkerChannel {
     })
   }
 
-  /** A partition may be missing only because the local image lags. */
+  /**
+   * Drops the partitions that were deleted. A partition may also be missing because the local
+   * metadata lags, so none is dropped unless the controller confirms that it is current.
+   */
   async #withoutDeleted(partitions: TopicPartition[]): Promise<TopicPartition[]> {
     if (!(await this.#options.metadata.isCurrent())) return partitions
     return partitions.filter((partition) => this.#leaderOf(partition) !== undefined)

@@ -34,7 +34,10 @@ export class ProducerIds {
     return this.#pendingBlock
   }
 
-  /** The block of an earlier history may have been issued twice. */
+  /**
+   * A block from before a restore or a quorum recovery is not used. The metadata went back in time
+   * then, so the controller may have given the same block to another broker.
+   */
   get #hasId(): boolean {
     return this.#next < this.#end && this.#next >= firstProducerIdOf(this.#metadata.image)
   }

@@ -154,7 +154,10 @@ export class TransactionCoordinators {
     )
   }
 
-  /** Never omits a partition that this broker leads: its transactions would appear to hang. */
+  /**
+   * Fails if any partition that this broker leads is not loaded. A partial list would make the
+   * omitted transactions look like hanging ones, which no coordinator knows.
+   */
   async list<L>(select: Selector<TransactionListing, L>): Promise<Result<L[]>> {
     const { topic, nodeId } = this.#options
     const lists: L[][] = []
@@ -224,7 +227,8 @@ export class TransactionCoordinators {
     )
     await this.#options.markers.write(marker, partitions, shard.signal)
     if (shard.signal.aborted) return
-    // Bypasses the lease check of `execute`, after which nothing would complete the transaction.
+    // The host's `execute` rejects commands while this broker is out of touch with the controller.
+    // Nothing would retry this one, so it goes to the runtime directly.
     const runtime = this.#host.shards.get(shard.partition)?.runtime
     await runtime?.execute(prepared.transactionalId, (core, respond, time) => {
       core.onMarkersWritten(prepared, time)

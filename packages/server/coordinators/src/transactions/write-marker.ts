@@ -12,8 +12,9 @@ export interface MarkerPorts {
 const untilCommitted = { acks: -1, timeoutMs: 30_000 } as const
 
 /**
- * Ends a transaction in a partition that this broker leads, or all of them if `marker` is the
- * producer reset marker of a promotion. Resolves once that is committed.
+ * Ends a transaction in a partition that this broker leads, and resolves once the marker is
+ * committed. The special `producerResetMarker` ends all transactions of the partition. It is sent
+ * when a mirror topic is *promoted*, that is, stops copying another cluster and becomes writable.
  */
 export async function writeMarker(
   { partitions, groups }: MarkerPorts,
@@ -51,6 +52,6 @@ async function completeOffsetCommits(
   const runtime = await groups.runtimeOf(partition)
   if (runtime === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
   const error = await runtime.completeTransaction(marker)
-  // The sender addresses a partition, not a coordinator.
+  // The sender expects the errors of a partition leader, not those of a group coordinator.
   return error?.retriable ? kafkaErrors.NOT_LEADER_OR_FOLLOWER : error
 }
