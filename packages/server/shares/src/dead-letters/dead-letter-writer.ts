@@ -1,4 +1,8 @@
-/** The `DeadLetterQueue` of a broker. */
+/**
+ * Writes *dead letters* (KIP-1191): records in a separate topic, each of which reports a record
+ * that a share group has given up on. A letter names the original in its headers, and includes a
+ * *copy* of its content if the group is configured so.
+ */
 import { Semaphore } from '@naru/async'
 import { type Clock, type Logger, type MemoryPool, principalShare } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
@@ -32,10 +36,10 @@ interface Route {
 }
 
 const maxBatchBytes = 1 << 20
-/** The records, their batch, and the message or log entry that has it. */
+/** A write is in memory three times: as records, as a batch, and as a message or log entry. */
 const batchCopies = 3
 const maxReservedBytes = 24 << 20
-/** Dead letters share a link with Raft, which a larger message would hold up. */
+/** The largest record to copy. A larger one would delay Raft, which uses the same connection. */
 const maxCopyBytes = 8 << 20
 /** How many letters of a rejected batch are written one by one. */
 const maxSingleLetters = 32
@@ -73,7 +77,8 @@ export class DeadLetterWriter implements DeadLetterQueue {
 
   async #write(request: DeadLetterRequest): Promise<Result<bigint>> {
     const { groupId, replica, ranges, settings } = request
-    // These records are dead letters already. A new letter would be delivered too, forever.
+    // The group is reading its own dead-letter topic. A new letter would be delivered to it and
+    // could fail again, without end, so none is written.
     if (replica.topic === settings.topic) return (ranges.at(-1) as UnfinishedRange).lastOffset
     const source = { groupId, topic: replica.topic, partition: replica.partition }
     const target = await this.#options.topics.resolve(settings.topic, source.partition)
@@ -93,7 +98,10 @@ export class DeadLetterWriter implements DeadLetterQueue {
     return hasContent && isRecordError(error) ? this.#appendEach(route, letters) : error
   }
 
-  /** Leases memory from the pool, of which stalled dead letters must not take much. */
+  /**
+   * Reserves memory from the broker's pool. The total and each principal's part are limited, so
+   * that writes to an unavailable topic cannot take the memory of other requests.
+   */
   async #reserve(principal: string, bytes: number): Promise<CopyLease & Disposable> {
     const shareBytes = principalShare(principal, maxReservedBytes, this.#options.sharePercent)
     const share = this.#shares.get(principal) ?? { reserved: new Semaphore(shareBytes), writes: 0 }
@@ -199,7 +207,8 @@ async function copy(
   if (unwritten !== undefined) return unwritten
   try {
     const copied = await new RecordCopier(replica, letters, limits).copy(lease)
-    // Otherwise a closed or truncated log would pass for one without the records.
+    // After a change of leader, the log may have been closed or truncated during the read. The
+    // letters would then wrongly report that their records no longer exist.
     return replica.leader === leader ? copied : kafkaErrors.NOT_LEADER_OR_FOLLOWER
   } catch (error) {
     return storageError(error).withMessage(`Cannot read the records of ${replica.log.name}`)

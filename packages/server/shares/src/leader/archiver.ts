@@ -21,7 +21,11 @@ export interface ArchiverOptions extends Omit<DeadLetterRequest, 'ranges' | 'set
   readonly onFailure: (error: KafkaError) => void
 }
 
-/** Writes the dead letters of one share-partition, and then archives their records. */
+/**
+ * Writes the dead letters of one share-partition, and then *archives* their records, which marks
+ * them as finished. A dead letter is a record in another topic that reports a failed record. A
+ * crash between the two steps repeats a dead letter, but never loses one.
+ */
 export class Archiver {
   readonly #options: ArchiverOptions
   #isRunning = false
@@ -56,7 +60,8 @@ export class Archiver {
     const { deadLetters: settings, hasDeadLetterQueue } = this.#options.settings()
     if (settings === undefined && hasDeadLetterQueue) return noTopic
     const ranges = partition.deadLetters(maxRangesPerWrite)
-    // After a failover, a record whose failure was not stored could be accepted despite its letter.
+    // Store the failures first. Otherwise the next leader could deliver these records again, and a
+    // member could accept a record that already has a dead letter.
     const error = await writer.commit()
     if (error !== undefined) return error
     // A group that has given up its dead-letter topic needs no dead letters.

@@ -12,13 +12,19 @@ const murmurFactor = 0x5bd1e995
 /** What the delivery of a record depends on. Valid during the callback only. */
 export interface DeliveryFields {
   readonly offset: bigint
-  /** 53 bits, or a job could wait for that of another key among a million. Null without a key. */
+  /**
+   * Null without a key. Records with the same hash wait for each other, so the hash has 53 bits,
+   * which makes a collision unlikely even among a million keys.
+   */
   readonly keyHash: number | null
-  /** From the last such header. NaN if it is malformed, and undefined if there is none. */
+  /** The time in the last `deliverAtHeader`. NaN if malformed, and undefined without one. */
   readonly deliverAtMs: number | undefined
 }
 
-/** Scans the records of a batch for their delivery fields, in constant memory. */
+/**
+ * Extracts from each record of a batch what decides when a share group may deliver it: the hash of
+ * its key, and its delivery time. The batch may arrive in chunks, and no field is buffered.
+ */
 export class DeliveryScanner extends RecordScanner {
   readonly #fields: FieldReader
 

@@ -1,4 +1,8 @@
-/** Where a leader begins to deliver, given the stored state and its own log. */
+/**
+ * Decides where the leader of a partition begins to deliver to a share group. The leader continues
+ * from the stored state, as far as that still matches its log. Without stored state, it applies
+ * `share.auto.offset.reset`.
+ */
 import { type Clock, max } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { isError, kafkaErrors, type Result } from '@naru/model'
@@ -37,7 +41,8 @@ export async function restorePartition(
 ): Promise<Result<SharePartition>> {
   const { replica, clock, settings } = context
   const { snapshot, pages } = state
-  // After an unclean election, the offsets beyond the common ones belong to other records.
+  // An unclean election may have given some offsets of the snapshot to other records. The state of
+  // those offsets is dropped, so that the new records are delivered.
   const endOffset = snapshot ? commonEndOf(snapshot, replica) : await initialOffset(state, context)
   if (endOffset === undefined) return kafkaErrors.OFFSET_NOT_AVAILABLE
   if (isError(endOffset)) return endOffset
@@ -60,7 +65,7 @@ function commonEndOf({ endOffset, lineage }: StoredSnapshot, replica: LocalRepli
   })
 }
 
-/** The lineage of the records below `endOffset` in the local log of a leader. */
+/** The latest leader epochs of the records below `endOffset`, which identify those records. */
 export function lineageIn({ state, leader }: LocalReplica, endOffset: bigint): LogLineage {
   const leaderEpoch = leader?.leaderEpoch ?? -1
   return lineageOf(endOffset, { epochs: state.epochs.entries, leaderEpoch })
@@ -70,11 +75,13 @@ async function initialOffset(
   { isAddedPartition }: LoadedShareState,
   { replica, clock, metadata, settings, latestOffset }: LoadContext,
 ): Promise<Result<bigint> | undefined> {
-  // The group may just have become a queue. Its old policy would skip the existing jobs for good.
+  // A worker's first join makes the group a queue, which changes its reset policy. With stale
+  // metadata, this broker would apply the old policy and skip the existing records for good.
   const maySkip = !isAddedPartition && settings().offsetReset !== 'earliest'
   if (maySkip && !(await metadata.isCurrent())) return undefined
   const { offsetReset } = settings()
-  // The group is owed all records of an added partition, so those that are gone count as deleted.
+  // The group must get all records of a partition that was added after it subscribed. Starting at 0
+  // instead of the log start makes records that are already gone count as deleted unfinished.
   if (isAddedPartition) return 0n
   if (offsetReset === 'earliest') {
     const offset = logStartOffsetOf(replica)

@@ -1,4 +1,9 @@
-/** Converts record batches to the runs of deliverable records that `SharePartition` acquires. */
+/**
+ * Converts record batches to the input of `SharePartition.acquire`: *runs* of consecutive offsets
+ * that can be delivered. Transaction markers, aborted batches and the gaps left by compaction are
+ * in no run. A batch is normally one run. Its records are scanned only if it has gaps, or if their
+ * keys or delivery times are needed.
+ */
 import { DecodeError, max } from '@naru/base'
 import { AbortedBatches } from '@naru/log'
 import { kafkaErrors, type Result } from '@naru/model'
@@ -8,7 +13,7 @@ import type { LogRead, RecordRun, SharePartition } from '@naru/share-partition'
 import { DecodedBatch } from './decoded-batch.ts'
 import { type DeliveryFields, DeliveryScanner } from './delivery-scanner.ts'
 
-/** A read ends after this much memory, because batches may decompress to far more than it has. */
+/** A read ends once decompression has added this many bytes to the batches that it has read. */
 const maxDecodedBytes = 4 << 20
 
 export interface DescribeOptions {
@@ -80,7 +85,8 @@ export class DescribedRead implements LogRead {
     const bounds = { firstOffset, lastOffset }
     const needsKeys = partition.needsKeys(bounds)
     const needsDelays = maxDelayMs > 0 && lastOffset >= partition.endOffset && batch.mayHaveDelays
-    // The scan also rejects a corrupt header, whose bounds may be no range at all.
+    // A corrupt header, whose last offset may precede its first, also fails the comparison with the
+    // record count. The scan then rejects the batch.
     if (needsKeys || needsDelays || recordCount !== lastOffsetDelta + 1)
       await this.#scan(batch, needsKeys)
     else {

@@ -11,7 +11,7 @@ const minReadBytes = 16 << 10
 /** Assumed until the first read. */
 const initialBytesPerOffset = 2 << 10
 const sizeMargin = 1.25
-/** The upper bound keeps a read short, because one compressed batch may hold millions. */
+/** Bounds on the records that one read scans. A single compressed batch may hold millions. */
 const scannedRecords = { min: 64, max: 4_096 }
 const noRecords = { records: Buffer.alloc(0), abortedTransactions: [] }
 
@@ -19,7 +19,7 @@ export interface ReadLimits {
   readonly maxBytes: number
   /** Whether a first batch is read even if it exceeds `maxBytes` (KIP-74). */
   readonly minOneBatch: boolean
-  /** Must have a reservation. */
+  /** The caller must already have reserved memory here, which the read extends. */
   readonly memory: FetchMemory
 }
 
@@ -39,12 +39,18 @@ export interface PartitionReaderOptions {
   readonly settings: () => ShareGroupSettings
 }
 
-/** Reads about as many records as a fetch can acquire, based on the size of the previous ones. */
+/**
+ * Reads the log for one share-partition. A share fetch is limited by a number of records, but the
+ * log is read by bytes, so the reader estimates the bytes from the record sizes of its last read.
+ */
 export class PartitionReader {
   readonly #options: PartitionReaderOptions
   #bytesPerOffset = initialBytesPerOffset
   #batchBytes = 0
-  /** Set after a read whose records all had to wait. Many more of them may follow. */
+  /**
+   * Whether the last read yielded no record, as when all were delayed. Many more such records may
+   * follow, so the next read is made larger in order to get past them.
+   */
   #isSkipping = false
   /** Describes the last read. */
   #source = { isCached: false, isReadCommitted: false }
@@ -67,7 +73,10 @@ export class PartitionReader {
     )
   }
 
-  /** Adds the records that were acquired from the last read, and keeps the batches that go on. */
+  /**
+   * Adds the records that were acquired from the last read to `response`. Caches the batches that
+   * have further records, so that the next fetch need not read and decompress them again.
+   */
   respond(
     read: DescribedRead,
     acquired: readonly OffsetRange[],

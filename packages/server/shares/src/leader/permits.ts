@@ -2,7 +2,10 @@ import { type Clock, sleep } from '@naru/base'
 import { isError, type Result } from '@naru/model'
 import type { Reservation } from '@naru/share-partition'
 
-/** Unused permits lapse, or the partitions of an idle group would release theirs all at once. */
+/**
+ * Unused permits expire. Otherwise every partition of an idle group would keep some, and together
+ * they would exceed the rate when records arrive.
+ */
 const minValidityMs = 1_000
 const retryMs = 100
 
@@ -15,7 +18,11 @@ export interface PermitsOptions {
   readonly onException: (error: unknown) => void
 }
 
-/** The records that one share-partition may deliver under `naru.share.max.records.per.second`. */
+/**
+ * Applies `naru.share.max.records.per.second` to one share-partition. A *permit* allows the
+ * delivery of one record. The limit covers the whole group, whose partitions have different
+ * leaders, so each leader reserves a few permits at a time from the group's share coordinator.
+ */
 export class Permits {
   readonly #options: PermitsOptions
   #rate = Number.POSITIVE_INFINITY
@@ -30,7 +37,10 @@ export class Permits {
     options.signal.addEventListener('abort', () => this.#reservation?.abort())
   }
 
-  /** Without any, asks for up to `wanted`, and calls `onChanged` once they are available. */
+  /**
+   * Returns the number of valid permits. If there are none, requests up to `wanted` in the
+   * background, and calls `onChanged` once the request has ended.
+   */
   available(rate: number, wanted: number): number {
     if (rate !== this.#rate) {
       this.#rate = rate
@@ -54,7 +64,8 @@ export class Permits {
     const { clock, reserve, onChanged } = this.#options
     this.#reservation = new AbortController()
     const { signal } = this.#reservation
-    // Unused permits are lost to the whole group, so a reservation grows only with its use.
+    // Unused permits still count against the group's rate, so ask for at most twice as many as were
+    // used of the last reservation.
     const count = Math.min(wanted, Math.max(1, 2 * this.#usedCount))
     this.#usedCount = 0
     const result = await reserve({ rate, count })

@@ -1,4 +1,8 @@
-/** Naru's extension of ShareFetch: a wait for records that acquires none. */
+/**
+ * Naru's extension of ShareFetch: a long poll that reports records, but acquires none. A worker
+ * with room for one record can leave an ordinary fetch waiting at only one broker, or it might get
+ * several records. With this request it waits at all brokers, and then fetches where records are.
+ */
 import type { Clock } from '@naru/base'
 import { isError, type KafkaError, type Result } from '@naru/model'
 import type { Entry, Session } from './share-fetch.ts'

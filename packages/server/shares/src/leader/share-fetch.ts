@@ -1,4 +1,12 @@
-/** The fetching part of one ShareFetch request. */
+/**
+ * The fetching part of one ShareFetch request.
+ *
+ * A *pass* visits the partitions of the session, and acquires (locks) records in those where this
+ * fetch gets the *turn* to read (`turn-queue.ts`). If a pass finds nothing, the fetch is *parked*
+ * until records arrive. Acquired records are sent only after the share coordinator has committed a
+ * write of the state, which proves that this broker still leads. Their locks run meanwhile, so an
+ * acquisition that cannot be sent in time is *cancelled*, which costs no delivery attempt.
+ */
 import type { Clock } from '@naru/base'
 import { isError, type KafkaError, type Result } from '@naru/model'
 import type { FetchMemory } from '@naru/replicas'
@@ -37,8 +45,9 @@ export interface ShareFetchOptions extends FetchLimits {
   readonly resolve: (entry: Entry) => Result<ShareLeader>
   readonly authorize: (topic: string) => KafkaError | undefined
   /**
-   * Commits the request's acknowledgements, once. It is first called after the first reads, so that
-   * they share a write with the acquisitions, or before an earlier wait.
+   * Commits the request's acknowledgements; further calls have no effect. The fetch calls this
+   * after its first reads, so that acknowledgements and acquisitions share one write. It calls
+   * earlier only if it has to wait.
    */
   readonly commitAcknowledgements: () => Promise<unknown>
 }
@@ -65,7 +74,7 @@ export class ShareFetch implements Waiter {
   #leaders = new Map<Entry, ShareLeader>()
   /** The partitions whose acquisitions were cancelled because a later read was slow. */
   readonly #deferred = new Set<Entry>()
-  /** From the first acquisition to its commit. Other reads may use up to half of it. */
+  /** The time allowed from the first acquisition to its commit. Reads may use up to half of it. */
   readonly #maxDelayMs: number
   #acquiredAtMs = 0
   /** What the response may still take in this pass. */
@@ -76,7 +85,8 @@ export class ShareFetch implements Waiter {
 
   constructor(options: ShareFetchOptions) {
     this.#options = options
-    // A lock must not expire here: an outage would use up the attempts of unsent records.
+    // No lock may expire while its commit is awaited. An expiry counts as a failed attempt, so an
+    // outage of the coordinator would use up the attempts of records that were never sent.
     this.#maxDelayMs = Math.min(commitTimeoutMs, options.lockDurationMs / 2)
   }
 
@@ -144,7 +154,8 @@ export class ShareFetch implements Waiter {
       if (isError(leader)) this.#errors.set(entry, leader)
       else this.#leaders.set(entry, leader)
     }
-    // Once a response is due, all partitions take part, or a backlog would starve the quiet ones.
+    // Once one partition has enough bytes, the others are read however little they have. Otherwise
+    // a partition with a backlog would starve those that never reach `minBytes`.
     const { minBytes } = this
     if (minBytes > 1 && this.#leaders.values().some(({ turns }) => turns.canTake(this)))
       this.minBytes = 0
@@ -189,7 +200,8 @@ export class ShareFetch implements Waiter {
       } finally {
         timer?.cancel()
       }
-      // Another slow read would cancel the records of this one in turn.
+      // The last read was slow. If the next one were too, the records just locked would be
+      // cancelled as well.
       if (this.#deferred.size > 0) return
     }
   }
@@ -210,7 +222,7 @@ export class ShareFetch implements Waiter {
     const { config, deps } = source.leader.replica
     if (deps.slicer.shouldYield()) await deps.slicer.yield()
     const minOneBatch = this.#pending.size === 0
-    // What earlier partitions have read in vain must not crowd out this one.
+    // Nothing is acquired so far, so the memory of the earlier reads can be freed for this one.
     if (minOneBatch) memory.release()
     const firstBatchBytes = Math.min(config.maxMessageBytes, maxFirstBatchBytes)
     if (!memory.tryAcquire(firstBatchBytes)) {
@@ -241,7 +253,10 @@ export class ShareFetch implements Waiter {
     if (error !== undefined) this.#errors.set(entry, error)
   }
 
-  /** Leaves only the acquisitions that may be sent. */
+  /**
+   * Waits for the state to be committed. Cancels the acquisitions whose commit has failed or is
+   * late, and those whose topic the member may no longer read.
+   */
   async #commit(): Promise<void> {
     const { clock, authorize } = this.#options
     const deadlineMs = this.#acquiredAtMs + this.#maxDelayMs

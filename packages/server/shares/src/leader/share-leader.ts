@@ -1,3 +1,12 @@
+/**
+ * Loads and unloads a *share-partition*: the delivery state of one share group for one partition.
+ *
+ * The partition's leader delivers the records (`delivery.ts`), but the group's share coordinator
+ * stores the state. Only the latest load may write that state. After another load, an offset reset
+ * or a deletion, the coordinator rejects this leader's writes as *fenced*. The leader gets no other
+ * notice of these events, so it sometimes writes unchanged state just to find out. See
+ * docs/internals/SHARE-GROUPS.md.
+ */
 import {
   backoffMs,
   type Clock,
@@ -26,9 +35,15 @@ const loadBackoff = { initialMs: 25, maxMs: 500 }
 const maxUnattendedRetries = 8
 /** How long an unused share-partition stays loaded, so that its last counts can be scraped. */
 export const idleCheckIntervalMs = 60_000
-/** Failovers of the coordinator end sooner, and are not reported to members. */
+/**
+ * Members get an error only after the state has been unavailable for this long, so that an ordinary
+ * failover of the coordinator goes unnoticed.
+ */
 export const outageReportMs = 30_000
-/** Without pages, each write lists them all. */
+/**
+ * The limit on waiting records for a group whose id is too long for its state to be split into
+ * pages. Every write of such a group contains all its waiting records, not just the changed ones.
+ */
 const maxUnpagedWaitingRecords = 50_000
 const notLeader = kafkaErrors.NOT_LEADER_OR_FOLLOWER
 
@@ -90,7 +105,10 @@ export class ShareLeader {
     return (this.loadError && toFetchError(this.loadError)) ?? this.#outageError
   }
 
-  /** Set during a long outage. All clients retry this code, unlike those of coordinators. */
+  /**
+   * The error for members during a long outage. The code is KAFKA_STORAGE_ERROR because all clients
+   * retry that in a fetch, which is not true of the coordinator's own error codes.
+   */
   get #outageError(): KafkaError | undefined {
     const outage = this.#outage
     if (outage === undefined) return undefined
@@ -102,7 +120,8 @@ export class ShareLeader {
   /** Keeps the share-partition loaded for a session, until the matching `release`. */
   retain(): void {
     this.#sessionCount++
-    // Offsets may have been reset while the group was empty, which only a fenced write reveals.
+    // The offsets may have been reset while the group was empty. If so, this write is fenced, and
+    // the state is loaded again.
     this.delivery?.writer.schedule()
   }
 
@@ -182,7 +201,8 @@ export class ShareLeader {
       signal: this.#closed.signal,
       onChanged: () => this.turns.offer(),
       onWritten: (error) => this.#trackOutage(error),
-      // Kafka reports both kinds of fencing like this, and clients then give up their locks.
+      // Kafka also reports a fenced leader epoch or state epoch as NOT_LEADER_OR_FOLLOWER, on which
+      // clients give up their locks.
       onFenced: ({ message }) => this.close(notLeader.withMessage(message)),
       // The stored state is intact, so the next fetch can load it again.
       onException: (error) => this.close(this.#unexpected(error)),
@@ -192,10 +212,12 @@ export class ShareLeader {
   #onLoaded(delivery: Delivery): void {
     this.delivery = delivery
     this.loadError = undefined
-    // This stores an initial position, and its commit resumes the dead letters.
+    // The first write stores the start offset of a new group. Once it is committed, `Delivery` also
+    // writes the dead letters that the previous leader has left unwritten.
     delivery.writer.schedule()
     this.#scheduleIdleCheck()
-    // Workers learn of their inherited locks only from a response.
+    // Locks that exist right after a load were granted by the previous leader. Their workers must
+    // renew them, and learn of that only from a fetch response.
     if (delivery.status().acquiredCount > 0) this.turns.wakeAll()
     else this.turns.offer()
   }
@@ -204,7 +226,8 @@ export class ShareLeader {
     this.#idleCheck?.cancel()
     this.#idleCheck = this.#options.clock.setTimer(idleCheckIntervalMs, () => {
       if (this.#sessionCount === 0 && this.delivery?.isIdle) return this.close()
-      // A session can outlive its member, and with it an offset reset or the deletion of its group.
+      // A session can stay open after its member has left the group, so the group may have been
+      // reset or deleted meanwhile. If so, this write is fenced, which closes the instance.
       this.delivery?.writer.schedule()
       this.#scheduleIdleCheck()
     })
@@ -217,7 +240,10 @@ export class ShareLeader {
   }
 }
 
-/** The coordinator refuses no write, so the leader must keep the state from growing. */
+/**
+ * Lowers the number of records that may wait for a retry, a delay or their key. The coordinator
+ * accepts writes even beyond its memory limit, so the leader must keep the state from growing.
+ */
 function limitWaitingRecords(settings: ShareGroupSettings, state: LoadedShareState) {
   if (state.isOverLimit) return { ...settings, maxWaitingRecords: 0 }
   if (state.isPaged || settings.maxWaitingRecords <= maxUnpagedWaitingRecords) return settings
@@ -232,7 +258,10 @@ function toFetchError(error: KafkaError): KafkaError | undefined {
   return error.retriable ? undefined : kafkaErrors.UNKNOWN_SERVER_ERROR.withMessage(error.message)
 }
 
-/** Validates the target of an offset reset. Beyond the log, it would skip future records. */
+/**
+ * Validates the target of an offset reset, and returns the leader epochs of the records below it. A
+ * target beyond the log end is rejected, because the group would skip the next records produced.
+ */
 export async function locateOffset(
   replica: LocalReplica,
   startOffset: bigint,
@@ -240,14 +269,15 @@ export async function locateOffset(
   const error = await replica.open().catch((cause: unknown) => replica.toClientError(cause))
   if (isError(error)) return error
   if (replica.leader === undefined) return notLeader
-  // A new leader's high watermark may be below one that a client has seen (KIP-207).
+  // The limit is the log end, because a new leader's high watermark may still be below one that the
+  // client has seen (KIP-207).
   const { logEndOffset } = replica.log
   if (startOffset <= logEndOffset) return lineageIn(replica, startOffset)
   const message = `StartOffset must be <= the log end offset ${logEndOffset}, got ${startOffset}`
   return kafkaErrors.OFFSET_OUT_OF_RANGE.withMessage(message)
 }
 
-/** Ties a share-partition to a session's partition. */
+/** Keeps a share-partition loaded for as long as a session includes its partition. */
 export class LeaderLease implements Disposable {
   readonly leader: ShareLeader
 

@@ -1,3 +1,11 @@
+/**
+ * Handles ShareFetch and ShareAcknowledge on a partition leader (KIP-932). A *share-partition* is
+ * the delivery state of one group for one partition, and has a `ShareLeader` while it is loaded.
+ *
+ * Unlike Kafka's clients, Naru's workers keep their record locks when the leader changes. The new
+ * leader *inherits* these locks from the stored state, and lists them in its responses until the
+ * worker renews or releases them. See docs/internals/SHARE-GROUPS.md.
+ */
 import { type Clock, type Logger, SharedLimit } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { MetadataRecord } from '@naru/metadata'
@@ -46,7 +54,7 @@ import {
 import type { SharePartitionStatus } from './status.ts'
 import { RateLimitedWarnings } from './warnings.ts'
 
-/** Per broker. Both are shared among the principals. */
+/** Limits per broker. One principal may use only `naru.principal.share.percent` of each. */
 const maxSessionPartitions = 200_000
 const maxLoadedPartitions = 50_000
 const loading = kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS.withMessage(
@@ -227,7 +235,10 @@ export class SharePartitions implements Disposable {
     }
   }
 
-  /** Must precede the closing of the listeners, which would cost the held records an attempt. */
+  /**
+   * Must be called before a shutdown closes the connections. A closed connection otherwise counts
+   * as a failed delivery attempt for every record that its member holds.
+   */
   onStopping(): void {
     this.#isStopping = true
   }
@@ -245,7 +256,8 @@ export class SharePartitions implements Disposable {
     const { clock } = this.#options
     const resolve = (entry: Entry) => this.#resolve(context.session, entry, authorize)
     if (wait !== undefined) {
-      // A named partition has acknowledgements to confirm, or may have inherited locks to report.
+      // A request that names a partition does not wait, because the member needs the result of its
+      // acknowledgements, or the list of its inherited locks.
       const maxWaitMs = partitions.length > 0 ? 0 : wait.maxWaitMs
       return waitForRecords(context.session, { ...wait, maxWaitMs, clock, resolve })
     }
@@ -267,7 +279,7 @@ export class SharePartitions implements Disposable {
     return session
   }
 
-  /** Also releases the records of partitions that the session has forgotten. */
+  /** Ends a session and releases all its records, even in partitions that it has dropped. */
   async #close(session: Session): Promise<void> {
     if (!this.#sessions.close(session) || this.#isStopping) return
     const commits: Promise<unknown>[] = []
@@ -276,7 +288,7 @@ export class SharePartitions implements Disposable {
     await Promise.all(commits)
   }
 
-  /** The first call of the result commits the acknowledgements. */
+  /** Applies the acknowledgements in memory, and returns a function that commits them once. */
   #applyAcknowledgements(
     session: Session,
     request: ShareAcknowledgeRequest,
@@ -386,7 +398,8 @@ export class SharePartitions implements Disposable {
       onClosed: () => {
         leaders.delete(key)
         if (leaders.size === 0) this.#leaders.delete(groupId)
-        // Otherwise a client could start any number of loads by closing its sessions.
+        // The slot stays taken until the load has ended. Otherwise a client could start any number
+        // of concurrent loads by opening and closing sessions.
         void leader.loading.then(() => slot[Symbol.dispose]())
       },
     })

@@ -28,7 +28,10 @@ export interface SessionPartition<Attachment> extends SharePartitionId {
 }
 
 export interface ShareSession<Attachment> extends Member {
-  /** Holds the locks. It includes the principal, so no user can act as another user's member. */
+  /**
+   * The name under which the member holds record locks. The name includes the principal, so a user
+   * cannot acknowledge another user's records by sending the same member id.
+   */
   readonly owner: string
   /** In the order in which to fetch them. */
   readonly partitions: Map<string, SessionPartition<Attachment>>
@@ -44,8 +47,10 @@ export function partitionKey({ topicId, partition }: SharePartitionId): string {
 }
 
 /**
- * For a static member, returns a test for the lock owners that it has replaced. If a broker dies
- * that both runs a member and leads its partition, no session is left whose end would release them.
+ * For a member with an instance id, returns a test for the lock owners that are earlier members of
+ * the same instance. Their locks are normally released when their session ends. But if a broker
+ * dies that both ran the member and led its partition, the next leader has the locks without a
+ * session, and would keep them until they expire.
  */
 export function predecessorsOf(member: Member): ((owner: string) => boolean) | undefined {
   const instanceId = instanceIdOfShareMember(member.memberId)

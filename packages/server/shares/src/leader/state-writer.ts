@@ -29,8 +29,10 @@ export function isFenced(error: KafkaError): boolean {
 }
 
 /**
- * Writes the changes of one share-partition. One write is in flight at a time, and the next
- * covers all the changes made meanwhile. Failed writes are retried until the writer is closed.
+ * Sends the state of one share-partition to its share coordinator. A write has the whole snapshot,
+ * and those *pages* (separately stored lists of unfinished records) that have changed. One write is
+ * in flight at a time, and the next covers all the changes made meanwhile. Failed writes are
+ * retried until the writer is closed.
  */
 export class StateWriter {
   readonly #options: StateWriterOptions
@@ -85,7 +87,10 @@ export class StateWriter {
     for (const complete of this.#waiters) complete(error)
   }
 
-  /** Only a load truncates. Otherwise a lower end offset would deliver finished records again. */
+  /**
+   * Asserts that the end offset never falls, which would deliver finished records again. Only a new
+   * load may lower it, after an unclean election.
+   */
   #takeSnapshot(): StoredSnapshot {
     const { snapshot, pages } = this.#options.takeChanges()
     this.#unconfirmedPages = new Map([...this.#unconfirmedPages, ...pages])

@@ -1,4 +1,11 @@
-/** Finds the oldest unfinished job of the partitions that this broker leads. */
+/**
+ * Keeps `retention.ms` from deleting records that a queue (a share group that is configured as one)
+ * has not finished.
+ *
+ * Before a leader deletes expired segments, it asks for the *position* of each queue that reads the
+ * topic, which is the committed offset of its first unfinished record. A position that is missing,
+ * unavailable or does not match the log counts as 0, so nothing expires until it is known.
+ */
 import { mapConcurrently } from '@naru/async'
 import type { MetadataRuntime } from '@naru/consensus'
 import { firstReleaseLevel, naruLevelOf, queuesOf } from '@naru/metadata'
@@ -38,7 +45,7 @@ interface Overrun extends Position {
   readonly retentionMs: number
 }
 
-/** Is charged for the share-partitions that no member has loaded. */
+/** The principal whose limits apply when retention, and not a member, loads a share-partition. */
 const principal = 'Naru:retention'
 const maxWarnings = 20
 const maxShownIdLength = 255
@@ -46,7 +53,10 @@ const maxShownIdLength = 255
 export class QueueRetention implements QueuePositions {
   readonly #options: QueueRetentionOptions
   readonly #overruns = new Map<LocalReplica, Overrun>()
-  /** The circumstances in which all positions of a partition were found to be current. */
+  /**
+   * The log start offset and the number of queues at which all positions of a partition were last
+   * found to be current. `review` does nothing until either changes.
+   */
   readonly #reviewed = new WeakMap<LocalReplica, string>()
   readonly #reviewing = new Set<LocalReplica>()
 
@@ -78,7 +88,8 @@ export class QueueRetention implements QueuePositions {
       if (position.offset < (oldest?.offset ?? expiredOffset)) oldest = position
     const { retentionMs } = replica.config
     this.#overruns.delete(replica)
-    // Each check moves an entry to the end, so those of former partitions collect at the start.
+    // Each check moves its entry to the end, so the entries of partitions that this broker no
+    // longer leads collect at the start.
     for (const [other, overrun] of this.#overruns) {
       if (!hasEnded(other, overrun)) break
       this.#overruns.delete(other)
@@ -91,7 +102,8 @@ export class QueueRetention implements QueuePositions {
     const { metadata, queueTopics } = this.#options
     const replica = this.mayHaveQueues(id.topicId) ? this.#replicaOf(id) : undefined
     if (replica === undefined || this.#reviewing.has(replica)) return
-    // The count could not be stored, and the metrics would no longer show the deleted records.
+    // A review moves positions past deleted records, and counts those records. Below this feature
+    // level the count cannot be stored, so the loss would vanish from the metrics.
     if (naruLevelOf(metadata.image) < firstReleaseLevel) return
     const circumstances = `${logStartOffsetOf(replica)} ${queueTopics.maxQueueCount(replica.topic)}`
     if (this.#reviewed.get(replica) === circumstances) return
@@ -137,7 +149,10 @@ export class QueueRetention implements QueuePositions {
     return { groupId, offset: 0n, status: 'outdated' }
   }
 
-  /** A position may be missing because it has just been deleted, which a load would undo. */
+  /**
+   * Whether the queue still reads the topic. Its position may be missing because it has just been
+   * deleted on purpose, and loading the share-partition would create it again.
+   */
   async #isStillListed(groupId: string, topic: string): Promise<boolean> {
     const { metadata } = this.#options
     return (await metadata.isCurrent()) && queuesOf(metadata.image, topic).has(groupId)
@@ -151,7 +166,8 @@ export class QueueRetention implements QueuePositions {
  */
 function isWithinLog({ startOffset, leaderEpoch }: ShareProgress, replica: LocalReplica): boolean {
   if (startOffset < logStartOffsetOf(replica)) return false
-  // An offset reset has no epoch. Retention opens a log before it deletes anything.
+  // The epochs cannot be compared if an offset reset wrote the position, or if the log is not open
+  // yet. The latter is safe, because retention opens a log before it deletes anything.
   if (leaderEpoch < 0 || replica.leader === undefined) return true
   const end = endOfLeaderEpoch(replica, leaderEpoch)
   return !isError(end) && startOffset <= end.endOffset

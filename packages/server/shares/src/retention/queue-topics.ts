@@ -1,4 +1,10 @@
-/** Maintains the metadata's list of the topics that each queue reads. */
+/**
+ * Maintains the metadata's list of the topics that each queue reads. Retention must keep the
+ * unfinished records of queues, and learns from these lists which queues to ask about a topic.
+ *
+ * A list is *incomplete*, and contains `anyTopic`, if it is full or has not been compared with the
+ * queue's stored state yet. The topics of such a queue are requested from its share coordinator.
+ */
 import { mapConcurrently } from '@naru/async'
 import type { MetadataRuntime } from '@naru/consensus'
 import {
@@ -46,7 +52,7 @@ export class QueueTopics {
     await this.#alter({ group, added: topics, removed: [] })
   }
 
-  /** Ends a queue's claim on the given topics, or on all. The caller deletes its state there. */
+  /** Removes the given topics, or all, from a queue's list. The caller deletes their state. */
   remove(group: string, topics?: readonly string[]): Promise<KafkaError | undefined> {
     const removed = topics ?? queueTopicsOf(this.#metadata.image, group)
     return this.#alter({ group, added: [], removed })
@@ -56,7 +62,8 @@ export class QueueTopics {
   async complete(group: string, topicIds: Iterable<TopicId>): Promise<void> {
     const { topicsById } = this.#metadata.image
     const added = Array.from(topicIds, (topicId) => topicsById.get(topicId)?.name)
-    // This broker's metadata may lack a new topic.
+    // An unknown id may be a topic that this broker has yet to learn of, so the list then stays
+    // incomplete.
     if (added.every((name) => name !== undefined))
       await this.#alter({ group, added, removed: [anyTopic] })
   }
@@ -113,7 +120,7 @@ export class QueueTopics {
   async #alter(change: QueueTopicsChange): Promise<KafkaError | undefined> {
     if (queueTopicsRecords(this.#metadata.image, change).length === 0) return undefined
     const result = await this.#metadata.submit({ type: 'alterQueueTopics', ...change }, timeoutMs)
-    // The clients of a group retry this code, unlike those of a controller.
+    // Group clients retry COORDINATOR_NOT_AVAILABLE, but not the error codes of a controller.
     return isError(result)
       ? kafkaErrors.COORDINATOR_NOT_AVAILABLE.withMessage(result.message)
       : undefined

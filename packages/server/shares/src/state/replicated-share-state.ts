@@ -35,7 +35,10 @@ import { encodePageChanges, type StateOperations } from './state-operations.ts'
 type Metadata = Pick<MetadataRuntime, 'image' | 'isCurrent'>
 type Operations = StateOperations & Pick<LeaderOperations, 'locate'>
 
-/** The key of each page has the group id, and one batch may have to delete all pages. */
+/**
+ * The state of a group with a longer id is not split into pages. The record key of each page
+ * repeats the group id, and the tombstones of all pages may have to fit into one batch.
+ */
 const maxPagedGroupIdBytes = 255
 const maxInt32 = 2 ** 31 - 1
 const maxChangeAttempts = 10
@@ -90,7 +93,7 @@ export class ReplicatedShareState implements ShareStateStore {
     return state
   }
 
-  /** A broker of the baseline cannot read a snapshot that has the number of deleted records. */
+  /** Omits `deletedCount` until the feature level rules out brokers that cannot decode it. */
   #encode(snapshot: StoredSnapshot): Buffer {
     const isCounted = naruLevelOf(this.#metadata.image) >= firstReleaseLevel
     return encodeSnapshot(isCounted ? snapshot : { ...snapshot, deletedCount: 0n })
@@ -142,8 +145,9 @@ export class ReplicatedShareState implements ShareStateStore {
   }
 
   /**
-   * A message can arrive after its call has ended and members have joined. The coordinator then
-   * refuses it, because its version is from before the group was last seen to be empty.
+   * Sends an offset reset or a deletion, which is valid only while the group is empty. The message
+   * may be delayed until members have joined again. It therefore carries a version of the state
+   * that was read before `check`, and the coordinator rejects it if the state has changed since.
    */
   async #change(
     groupId: string,
@@ -158,7 +162,10 @@ export class ReplicatedShareState implements ShareStateStore {
     return stillInUse
   }
 
-  /** Reads and deletions do not create the topic. It may be missing only from a lagging image. */
+  /**
+   * Whether `__share_group_state` exists. Reads and deletions do not create it. Its absence counts
+   * only once the controller has confirmed that the local metadata is current.
+   */
   async #hasTopic(): Promise<Result<boolean>> {
     const exists = () => this.#metadata.image.topics.has(shareGroupStateTopic)
     if (exists()) return true

@@ -1,6 +1,10 @@
 /**
  * The share groups whose state this broker keeps: those in the partitions of `__share_group_state`
  * that it leads.
+ *
+ * A group's existence is known to its *group* coordinator, which may be another broker. That one is
+ * asked before state is created. A periodic *sweep* asks it too, and deletes *orphaned* state,
+ * whose group no longer exists. See docs/internals/SHARE-GROUPS.md.
  */
 import { SerialQueue } from '@naru/async'
 import type { SharedLimit, Timer } from '@naru/base'
@@ -43,7 +47,7 @@ export interface ShareCoordinatorsOptions extends CoordinatorHostOptions {
    * name. Returns GROUP_ID_NOT_FOUND unless it is a share group.
    */
   isNewTopic(request: { groupId: string; name: string; topicId: TopicId }): Promise<Result<boolean>>
-  /** Has the partition's leader load the share-partition, unless it has. */
+  /** Asks the partition's leader to load the share-partition, and so write its dead letters. */
   resumeDeadLetters(
     request: SharePartitionId & { groupId: string; principal: string },
   ): Promise<unknown>
@@ -60,7 +64,10 @@ export interface ResetRequest extends StateChange {
   readonly offsets: readonly LocatedOffset[]
 }
 
-/** A pending request to the group coordinator. A reset or deletion makes it stale. */
+/**
+ * A pending request that asks the group coordinator whether a group exists. The response must not
+ * be acted on (`isStale`) if a conflicting load, reset or deletion has run in the meantime.
+ */
 interface GroupCheck {
   readonly groupId: string
   isStale: boolean
@@ -71,7 +78,10 @@ type Runtime = CoordinatorRuntime<ShareCoordinator, ShareStateRecord, readonly T
 const maxConcurrentDeletions = 100
 const maxCountMs = 1_000
 const sweepIntervalMs = 60_000
-/** Orphaned state is left by a write, so a group on disk is checked only for a while after one. */
+/**
+ * State becomes orphaned only by a write that races with the deletion of its group. A group that
+ * has left memory is therefore checked only for this long after its last write.
+ */
 const orphanCheckMs = 10 * sweepIntervalMs
 
 export class ShareCoordinators {
@@ -284,7 +294,10 @@ export class ShareCoordinators {
     await Promise.all(tasks)
   }
 
-  /** Uses `runtime`, because a later one may have state that was written since the check. */
+  /**
+   * Deletes the state of a group that no longer exists. The deletion goes to the same `runtime` as
+   * before the check: after a change of leader, the state may have been written again since.
+   */
   async #removeIfOrphaned(runtime: Runtime, groupId: string): Promise<void> {
     const check = { groupId, isStale: false }
     using _pending = track(this.#removals, check)
