@@ -1,3 +1,10 @@
+/**
+ * Lets a sink ask the source connector of a table to send all its rows again (a *reload*). An
+ * *origin* is a captured table with its source connector and topic, as the source's offsets show
+ * it. Requests travel through the config topic. Each names a table version, and is fulfilled once
+ * the table's *baseline* (its last truncation or full reload) is later than that version. See
+ * docs/internals/TABLE-STATES.md.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type { RawConfig } from '@naru/connect-api'
 import type { Planner, SourcePlan } from '../config/planner.ts'
@@ -20,7 +27,7 @@ interface Source {
   routeTopic(topic: string): string
 }
 
-/** The requests for a source are one record. Further ones are repeated until there is room. */
+/** All requests to a source share one record. Sinks repeat those for which it has no room yet. */
 const maxRequests = 500
 
 /** Knows the tables of the sources from the worker's own topics, without querying a database. */
@@ -58,11 +65,13 @@ export class TableOrigins implements Origins {
       const derive = () => {
         const all = new Map(this.requestsFor(name))
         for (const [origin, wanted] of added) {
-          // A record can claim any version, and no reload would exceed one from the future.
+          // The wanted version comes from a record's header, which any producer can forge. A
+          // request for a future version would never be fulfilled, and would cause endless reloads.
           const version = Math.min(wanted, origin.version)
           all.set(origin.table, Math.max(version, all.get(origin.table) ?? version))
         }
-        // Reloads come first, so that many empty tables cannot keep one waiting.
+        // Reloads precede the requests that only ask for the columns of an empty table, so that
+        // many of those cannot crowd a reload out.
         const sorted = [...all].filter(isOpen).sort(([, a], [, b]) => Math.sign(b) - Math.sign(a))
         const open = new Map(sorted.slice(0, maxRequests))
         const isKnown = isDeepStrictEqual(open, this.requestsFor(name))
@@ -103,7 +112,7 @@ export class TableOrigins implements Origins {
     if (this.#sources.has(config)) return this.#sources.get(config)
     const { planner } = this.#dependencies
     const { plan } = await planner.validate(config)
-    // The config can become valid, as when the file of a secret appears.
+    // Do not cache an invalid config: it can become valid, as when a secret's file appears.
     if (plan === undefined) return undefined
     const hasTables = plan.type === 'source' && plan.connector.tablesIn !== undefined
     const source = hasTables ? { plan, routeTopic: topicRouter(plan, planner.plugins) } : undefined

@@ -1,4 +1,8 @@
-/** Source offsets in Kafka's format: the key `[connector, partition]` and the offset, as JSON. */
+/**
+ * Source offsets in Kafka's format: the key `[connector, partition]` and the offset, as JSON. The
+ * topic also has each task's *marks*, which record how far the task has written its output, so that
+ * it can detect a restore of the cluster (tasks/source-marks.ts).
+ */
 import type { Producer, ProducerRecord } from '@naru/client'
 import { decodeMarks, encodeMarks, type Mark } from '@naru/client/internal'
 import type { SourceOffset, SourcePosition } from '@naru/connect-api'
@@ -13,7 +17,10 @@ import type { WorkerContext } from '../config/worker-keys.ts'
 const marksPrefix = '\u0001marks/'
 
 interface StoredOffset extends SourceOffset {
-  /** Java orders the fields of a partition differently, and a key must keep its exact text. */
+  /**
+   * The key as it was read. Java workers order a partition's fields differently, and an update must
+   * reuse the exact text, or compaction would keep both records.
+   */
   readonly key: string
 }
 
@@ -151,8 +158,8 @@ export class ConnectorOffsets {
   }
 
   /**
-   * Stores the marks of a task in one topic, or deletes them if there are none. All marks are in
-   * one partition, so that a restore takes those of a connector back together.
+   * Returns the record that stores a task's marks for one topic, or deletes them if there are none.
+   * All marks go to partition 0, so that a restore takes them all back to the same point.
    */
   marksRecord(task: number, topic: string, marks: readonly Mark[]): ProducerRecord {
     return {
@@ -163,7 +170,10 @@ export class ConnectorOffsets {
     }
   }
 
-  /** Stores offsets for a connector whose tasks have stopped. No mark vouches for them. */
+  /**
+   * Stores the offsets that an operator has set for a stopped connector. Also deletes its marks,
+   * which describe the output of the previous offsets.
+   */
   async write(offsets: readonly SourceOffset[]): Promise<void> {
     await this.copy(offsets)
     await this.#producer.sendAll(this.records(offsets))

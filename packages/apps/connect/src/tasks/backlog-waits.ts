@@ -1,4 +1,11 @@
-/** Implements `SinkTaskContext.afterBacklog`. */
+/**
+ * Implements `SinkTaskContext.afterBacklog`: runs an action once all tasks of the sink have stored
+ * the records that a topic has now (its *backlog*). For example, a sink may delete the rows that a
+ * table's reload lacks only when the reload has arrived from every partition.
+ *
+ * Waits exist only in memory. The task therefore does not commit past the record that caused a
+ * wait, so that a successor receives that record and starts the wait again.
+ */
 import { backoffMs, type Clock } from '@naru/base'
 import { type Client, formatPartition, type TopicPartition } from '@naru/client'
 import { ConnectError, type PartitionOffset } from '@naru/connect-api'
@@ -16,8 +23,8 @@ interface Wait {
 export type HeldOffset = PartitionOffset & { readonly stored?: bigint }
 
 /**
- * The position goes into the metadata of a committed offset. Two tasks that hold back their offsets
- * would otherwise wait for each other forever.
+ * Puts the task's real position into the metadata of an offset that it holds back. Tasks read each
+ * other's progress from the group's offsets, so two waiting tasks would otherwise deadlock.
  */
 export function storedField({ stored }: HeldOffset): string {
   return stored === undefined ? '' : ` stored=${stored}`
@@ -136,7 +143,10 @@ interface OffsetRange extends TopicPartition {
   readonly until: bigint
 }
 
-/** Whether a sink has more to read. It does not commit past markers and aborted records. */
+/**
+ * Whether the range has records that a sink has yet to read. Comparing offsets is not enough,
+ * because a sink never commits past the transaction markers and aborted records at a log's end.
+ */
 export async function hasRecords(
   client: Client,
   { topic, partition, from, until }: OffsetRange,

@@ -1,4 +1,8 @@
-/** Finds out whether a sink has already passed records that a new copy needs. */
+/**
+ * Checks that a table which a sink is about to create will get all its rows. If a user has dropped
+ * the sink's table, the sink's offsets are already past the earlier rows, and a new table would
+ * silently lack them. The sink's own state may have been dropped too, so this looks at the topic.
+ */
 import type { ConsumedRecord } from '@naru/client'
 import type { PartitionOffset, SinkRecord } from '@naru/connect-api'
 import type { SinkPlan } from '../config/planner.ts'
@@ -6,7 +10,10 @@ import { RecordPipeline, skippingInvalid } from './record-pipeline.ts'
 import { keepsEveryKey } from './sink-gaps.ts'
 import { sinkGroupOf, type TaskRun } from './task.ts'
 
-/** Versions never fall, so one row would do. The others allow for tombstones and markers. */
+/**
+ * Whether a record is needed depends on its table version, which never falls within a partition.
+ * The last row would therefore suffice, but tombstones and transaction markers may follow it.
+ */
 const lookbackOffsets = 100n
 
 /**

@@ -18,9 +18,10 @@ const encodingHint =
   'Correct the row, or the transform, converter or registry subject that rejects it.'
 
 /**
- * Finds the records of a source that cannot be encoded, or that the producer or a broker would
- * reject for their size. Once the source has yielded a batch, such an error comes too late to set a
- * table aside: the offsets of that batch are already past the record.
+ * Lets a source find out in advance which records cannot be encoded, or are too large for the
+ * producer or the broker. The source can then omit them and *set aside* their table (report it as
+ * broken, and send it again later) instead of failing. Once the source has yielded a batch, it is
+ * too late to note the omission: the batch's offsets are already past the record.
  */
 export class RecordChecks {
   readonly #run: TaskRun<SourcePlan>
@@ -48,7 +49,8 @@ export class RecordChecks {
       this.#encoded.set(records, encoded)
       return rejected
     }
-    // A request to the registry for each row of one table would hold up the other tables.
+    // Remember the schemas that the registry rejects. Asking again for each row of one table would
+    // delay all other tables.
     const bySchema = new Map<unknown, DataError>()
     for (const record of records) {
       const { schema } = record.value
@@ -66,13 +68,14 @@ export class RecordChecks {
       const encoded = await this.#encode(records)
       return (await this.#checkSizes(encoded)) ?? encoded
     } catch (error) {
-      // No tolerance skips a schema that its subject rejects, but that concerns only one table.
+      // An incompatible schema normally fails the task, whatever `errors.tolerance` says. Here it
+      // becomes a `DataError`, because it concerns only one table.
       if (error instanceof SchemaRegistryError && error.status === 409) {
         const hint = "Relax the subject's compatibility, or undo the change of the table."
         return new DataError(error.message, { cause: error, hint })
       }
       if (!(error instanceof DataError)) throw error
-      // Replaces the advice to skip the record, which would damage a copy.
+      // Replace the usual advice to skip the record, after which sinks would lack the row.
       const { message, cause } = error
       const { hint = encodingHint } = (cause ?? {}) as Partial<DataError>
       return new DataError(message, { cause, hint })

@@ -7,8 +7,8 @@ type Conversion = readonly [bytes: Buffer | null, data: SchemaAndValue]
 const [keyHeader, valueHeader] = [schemaIdHeaderName(true), schemaIdHeaderName(false)]
 
 /**
- * A header that names a schema describes the encoded bytes, and overrides their prefix. It is stale
- * unless the converter has passed those bytes through.
+ * Whether a header with a schema id must be dropped. Deserializers prefer that header to the id at
+ * the start of the key or value, so it is valid only if the converter left the bytes unchanged.
  */
 export function isStaleHeader(name: string, key: Conversion, value: Conversion): boolean {
   if (name === keyHeader) return !isVerbatim(key)

@@ -1,3 +1,8 @@
+/**
+ * Decides what a sink does at a *gap*: records that retention deleted before the sink read them.
+ * Most sinks log it and continue. A sink that keeps a *copy* of a database table would silently
+ * lack rows, so it stops, unless its config explicitly sets `auto.offset.reset`.
+ */
 import type { Logger } from '@naru/base'
 import { type Client, formatPartition, NaruError } from '@naru/client'
 import { ConnectError, type PartitionOffset } from '@naru/connect-api'
@@ -40,7 +45,8 @@ export function isLoss(
   nextOffset: bigint,
 ): boolean {
   const [partition, { offset }] = [formatPartition(position), position]
-  // A sink does not commit past a transaction marker, so an idle topic can expire one offset ahead.
+  // A gap of one offset does not count. A sink does not commit past a final transaction marker, so
+  // when an idle topic expires, its log starts one offset after the sink's position.
   if (nextOffset > offset + 1n && requiresAllRecords(plan)) return true
   logger.warn('sink-offset-reset', { partition, from: String(offset), to: String(nextOffset) })
   return false

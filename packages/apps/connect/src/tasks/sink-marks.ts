@@ -1,6 +1,9 @@
 /**
- * Ties the positions of a sink to the history of its input. After a restore, new records take the
- * offsets of the lost ones, and a position beyond the restored end would skip them.
+ * Stops a sink from skipping records after the cluster was restored from a backup. If a partition
+ * is restored to offset 80 and the sink is at 100, new records take the offsets 80 to 99, and the
+ * sink would never read them. Each restore starts a new *history* of the cluster. The metadata of
+ * each committed offset therefore has a *mark*, which names the history of that offset and is
+ * checked when the partition is assigned. See docs/internals/RESTORED-POSITIONS.md.
  */
 import type { Logger } from '@naru/base'
 import { type CommittedOffset, formatPartition, type GroupConsumer, NaruError } from '@naru/client'
@@ -59,9 +62,10 @@ interface Positions {
 }
 
 /**
- * Checks the positions of newly assigned partitions, be they the group's or the sink's own. Returns
- * those whose history the group has yet to record, or the next check would blame the restore for
- * what the sink writes from now on. A position from `auto.offset.reset` has no history to record.
+ * Checks the positions of newly assigned partitions, whether the group or the sink has stored them.
+ * Returns those that have no mark of the current history, which the caller must commit. The next
+ * check would otherwise mistake the sink's new progress for a position from before the restore.
+ * Positions from `auto.offset.reset` were never stored, and are left out.
  *
  * @throws ConnectError if a position is beyond the records that a restore has left.
  */

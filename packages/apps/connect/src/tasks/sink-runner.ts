@@ -1,3 +1,12 @@
+/**
+ * Runs one sink task: consumes its topics, converts the records, passes them to the connector's
+ * `put`, and commits only the offsets that the connector has made durable. Three helpers take part:
+ * - table-recovery.ts *sets aside* a failing table: it pauses that table's partitions while the
+ *   others continue. That needs `host.origins`, the tables of the cluster's source connectors.
+ * - sink-marks.ts adds a *mark* to each committed offset, which names the cluster's *history*. A
+ *   restore from a backup starts a new history, in which an offset can refer to another record.
+ * - backlog-waits.ts runs a connector's action once all tasks have caught up (`afterBacklog`).
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { SerialQueue } from '@naru/async'
 import { assert, sleep } from '@naru/base'
@@ -168,7 +177,7 @@ class SinkRunner {
     })
   }
 
-  /** Commits periodically, and lets an idle task act on time. */
+  /** Commits periodically, and calls an idle task's `put` so that it can flush by the clock. */
   async #tick(signal: AbortSignal): Promise<void> {
     const { host, clock } = this.#run
     const commitIntervalMs = host.config['offset.flush.interval.ms']
@@ -232,7 +241,8 @@ class SinkRunner {
   async #deliver(task: SinkTask): Promise<void> {
     const { host, spec, plan, signal } = this.#run
     const batches = this.#pending.splice(0)
-    // The sink would store the offsets of a new history as those of the previous one.
+    // Restart if the cluster was restored while the task ran. A sink that stores offsets in its
+    // target would otherwise label those of the new records with the history before the restore.
     this.#guard.requireSameHistory(batches.map(({ topic }) => topic))
     const all = batches.flatMap(({ topic, partition, records }) =>
       records.map(({ offset, timestamp, key, value, headers }) => ({
@@ -261,7 +271,7 @@ class SinkRunner {
         host.onRecords(spec, run.next.topic, run.count)
       }
       if (error === undefined) continue
-      // With the offset at the invalid record, an operator can skip it without losing others.
+      // Commit up to the invalid record before failing, so that an operator can skip just that one.
       await this.#commit(task)
       throw error
     }
@@ -269,7 +279,10 @@ class SinkRunner {
     for (const batch of batches) batch.processed()
   }
 
-  /** After an invalid record whose table can be set aside, continues with the other partitions. */
+  /**
+   * Decodes the records up to the first invalid one. If that record's table can be set aside, only
+   * its partition stops, and the records of the other partitions are decoded too.
+   */
   async #decode(task: SinkTask, inputs: readonly ConsumedRecord[]): Promise<Decoded> {
     const decoded = await this.#pipeline.decode(inputs, (record, error) =>
       this.#spans?.fail(record, error),
@@ -332,13 +345,17 @@ class SinkRunner {
     this.#lastCommit = marked
     await commitMarked(this.#consumer, marked, logger).catch((err) => {
       this.#lastCommit = undefined
-      // The next commit, or the next owner, makes up for it.
+      // After a transient failure, the next commit or the partition's next owner stores the
+      // offsets.
       if (!isTransient(err)) throw err
       logger.warn('commit-failed', { err })
     })
   }
 
-  /** A task that buffers may give back the records of an earlier `put`. */
+  /**
+   * Stops a partition at the first record that the task has not stored. If the task buffers, that
+   * can be a record of an earlier `put`, so the position may move back.
+   */
   #setAside(failure: TableFailure): void {
     const position = { ...positionOf(failure.record), offset: failure.offset }
     const name = formatPartition(position)

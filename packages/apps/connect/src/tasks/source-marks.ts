@@ -1,6 +1,11 @@
 /**
- * Ties the offsets of a source to its output. The partitions of both are restored independently, so
- * each commit ends with marks for all the partitions that it has written, those of offsets too.
+ * Detects that a restore from a backup has taken a source's offsets and its output back to
+ * different points, after which the source would skip or repeat records.
+ *
+ * Each commit ends with *marks*, which say where the task's records end in every partition that it
+ * has written, including those of the offsets topic. A *baseline* mark says that the task has
+ * written nothing after an offset. A mark is *void* if its topic was deleted or recreated. A
+ * starting task compares the marks with the logs. See docs/internals/RESTORED-POSITIONS.md.
  */
 import { formatPartition, type ProducerRecord, type TopicPartition } from '@naru/client'
 import type { HistoryGuard, LogOffset, Mark } from '@naru/client/internal'
@@ -24,7 +29,10 @@ export class SourceMarks {
   readonly #marks = new Map<string, Map<string, Mark>>()
   /** The topics whose marks differ from the stored ones. */
   readonly #changed = new Set<string>()
-  /** These delete the void marks of former tasks, which would pass for a loss after a restore. */
+  /**
+   * Records that delete the void marks of tasks that no longer exist. After a restore, such a mark
+   * would look as if the restore had lost its topic.
+   */
   readonly #tombstones: ProducerRecord[] = []
 
   private constructor(guard: HistoryGuard, store: Store, options: TaskOptions) {
@@ -108,7 +116,10 @@ export class SourceMarks {
     }
   }
 
-  /** The partitions that need a baseline. An at-least-once source may repeat its output. */
+  /**
+   * The partitions that need a baseline. Baselines reveal output that would be written twice, which
+   * is allowed for an at-least-once source, so that needs them only in the offsets topic.
+   */
   async #baselinesOf(topic: string): Promise<TopicPartition[]> {
     const needsBaselines = this.#options.exactlyOnce || topic === this.#store.topic
     return needsBaselines ? await this.#guard.partitionsOf(topic) : []

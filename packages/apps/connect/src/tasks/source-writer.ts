@@ -15,7 +15,10 @@ import type { ConnectorOffsets } from '../storage/offset-store.ts'
 import { isTransient } from './failures.ts'
 
 export interface OffsetWriter extends Pick<ConnectorOffsets, 'records' | 'copy'> {
-  /** The records that end a commit, given the end of its other records in each partition. */
+  /**
+   * Returns the records that end a commit. These *marks* store how far the task has written each
+   * partition, so that it can detect a restore of the cluster (source-marks.ts).
+   */
   marks(written: Iterable<LogOffset>): Promise<ProducerRecord[]>
 }
 
@@ -57,7 +60,10 @@ export class SourceWriter {
     this.#transactions = transactions
   }
 
-  /** A transaction that ended between two offsets would repeat its last records after a restart. */
+  /**
+   * A transaction may end only after a batch with a source offset. A restart resumes from the last
+   * offset, and would write any later records a second time.
+   */
   get canCommit(): boolean {
     return this.#isDirty && (this.#isAtOffset || this.#transactions === undefined)
   }
@@ -105,8 +111,9 @@ export class SourceWriter {
   }
 
   /**
-   * Commits the marks alone, so that a restore that loses the commit of a first write can keep its
-   * baseline. Does nothing after an uncommitted write, whose transaction must not end early.
+   * Commits only the marks, before the first write. If a restore later keeps that write but loses
+   * its offsets, these marks reveal it. Does nothing after an uncommitted write, whose transaction
+   * must not end early.
    */
   async commitMarks(): Promise<void> {
     if (this.#isDirty) return
@@ -183,7 +190,8 @@ export class SourceWriter {
         'Run naru topic set TOPIC max.message.bytes=BYTES, and restart the task. For new topics, set topic.creation.default.max.message.bytes'
       return new ConnectError(cause.message, { cause, hint })
     }
-    // A restart would read the same records, such as a snapshot, and time out again.
+    // A transaction timeout before the first offset must not be retried: a restart would read the
+    // same records, such as a whole snapshot, and time out again.
     if (this.#transactions === undefined || this.#isAtOffset || !isTransient(cause)) return cause
     const { clock, timeoutMs } = this.#transactions
     if (clock.monotonic() - this.#transactionStartMs < timeoutMs) return cause

@@ -1,4 +1,10 @@
-/** Decides how a sink continues a partition that it has stopped. See TABLE-STATES.md. */
+/**
+ * Decides how a sink continues a partition that it has stopped, at a record that it cannot store or
+ * at a *gap* of deleted records. It may skip records only if a *reload* replaces them, in which the
+ * source sends the whole table again. Each record carries its table's rising *version*, and its
+ * *baseline*: the version of the last full reload or truncation. A problem is *cured* if a reload
+ * would probably not meet it again. See docs/internals/TABLE-STATES.md.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { assert } from '@naru/base'
 import type { SinkRecord, SourceTableState, TableFailure, TableRevision } from '@naru/connect-api'
@@ -18,11 +24,10 @@ export type Recovery =
   | { readonly action: 'await' | 'stay' }
 
 /**
- * A partition whose next record the sink cannot store, or whose next records were deleted.
- *
- * The caller reads ahead, and passes every record to `observe`. A reload can replace records only
- * if the partition has all of it, which is known if an older version precedes its first record.
- * Otherwise retention may have deleted its first rows, and its end would delete those in the copy.
+ * The caller reads ahead of the stop, and passes every record to `observe`. A reload can replace
+ * records only if the partition has all of it, which is certain if an older version precedes it.
+ * Otherwise retention may have deleted the reload's first rows, and at the reload's end the sink
+ * would delete those rows from its table.
  */
 export class StoppedPartition {
   /** The first record that the sink lacks, or after a gap, the first that the log still has. */
@@ -83,7 +88,8 @@ export class StoppedPartition {
     const key = record.key.value
     if (key !== null && isDeepStrictEqual(key, failed.key.value)) this.#laterRow = record
     if (record.value.value === null || revision.version === this.#comparedVersion) return
-    // A new version alone shows no cure: every reload ends with one, and would cause another.
+    // A later version counts as a cure only if a field of the failed record is gone or has another
+    // type. Every reload ends with a new version, so the version alone would cause endless reloads.
     this.#comparedVersion = revision.version
     const fields = new Set(fieldsOf(record.value.schema))
     this.#hasLostField = fieldsOf(failed.value.schema).some((field) => !fields.has(field))

@@ -1,4 +1,12 @@
-/** Sets the tables of a sink aside, brings them back, and reports them. See TABLE-STATES.md. */
+/**
+ * Keeps one failing table from stopping a sink that copies a database's tables.
+ *
+ * The table is *set aside*: its partition is paused at the first record that the sink lacks (a
+ * *stop*), and no later offset is committed. A background loop delivers that record again with a
+ * backoff (a *trial*). It also reads ahead for a *reload*, in which the source sends the whole
+ * table again, and may request one from the table's *origin*, its source connector.
+ * stopped-partition.ts makes those decisions. See docs/internals/TABLE-STATES.md.
+ */
 import { backoffMs, sleep } from '@naru/base'
 import {
   type ConsumedRecord,
@@ -106,7 +114,7 @@ export class TableRecovery {
     return this.#stops.size === 0 ? records : records.filter((it) => !this.isStopped(it))
   }
 
-  /** Omits the records of a `put` that the task has given back. */
+  /** Omits the records of a `put` that the task has not stored because it set their table aside. */
   accepted(records: readonly ConsumedRecord[]): readonly ConsumedRecord[] {
     const isAccepted = (record: ConsumedRecord) => {
       const { failure } = this.#stops.get(formatPartition(record))?.state ?? {}
@@ -128,7 +136,8 @@ export class TableRecovery {
       this.#loading.add(name)
       if (offset === 0n || !requiresAllRecords(this.#run.plan)) continue
       if (await keepsEveryKey(this.#run.client, topic)) continue
-      // Without a committed offset, the next owner of the partition finds the same gap.
+      // Retention has deleted the first records. The position -1 is never committed, so the next
+      // owner of the partition finds the same gap.
       this.#control.setConsumed({ topic, partition, offset: -1n })
       this.#stopAtGap({ topic, partition, offset: 0n }, offset)
     }
@@ -188,11 +197,11 @@ export class TableRecovery {
     const passed = await findPassedRecords(this.#run, topic, own, isNeeded)
     if (passed === 'none') return
     if (passed === 'unknown') {
-      // A reload that is about to be delivered replaces the deleted records.
+      // Earlier records may have been deleted. That is harmless if a reload is about to follow.
       const isAtReload = (it: PartitionOffset) =>
         it.partition === record.partition &&
         it.offset <= (this.#resumed.get(formatPartition(it)) ?? -Infinity)
-      // In a topic of several tables, every new table follows records of the others.
+      // In a topic of several tables, deleted records may all have been those of other tables.
       const tables = (await host.origins?.list())?.filter((it) => it.topic === topic) ?? []
       if (own.some(isAtReload) || tables.length > 1) return
     }
@@ -272,7 +281,9 @@ export class TableRecovery {
     if ('offset' in recovery) {
       offset = recovery.offset
       this.#run.logger.info('table-resumed-at-reload', { ...partition, offset: String(offset) })
-      // A commit before the reload's first record is stored would let an earlier one complete.
+      // When resuming at a reload, keep the old position until its first record is stored. Another
+      // task may be waiting to complete an earlier reload, and a commit would let it delete the
+      // rows that were just skipped.
       if (recovery.action === 'skip') this.#control.setConsumed({ ...partition, offset })
       else this.#resumed.set(formatPartition(partition), offset)
       this.#stops.delete(formatPartition(partition))
@@ -338,10 +349,10 @@ export class TableRecovery {
       isInvalid = true
     })
     if (isInvalid) {
-      // An invalid record shows its version, but is no evidence of a cure.
+      // Keep only an invalid record's headers, so that it cannot pass for a corrected row.
       records = [{ ...(await this.#decoder.salvage(input)), key: nullData, value: nullData }]
     } else if (state.failure?.error instanceof ConversionError) {
-      // The failed record has not been transformed either.
+      // Skip the transforms, so that the record is comparable with the untransformed failed one.
       records = [await this.#decoder.salvage(input)]
     }
     for (const record of records) {

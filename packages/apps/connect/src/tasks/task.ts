@@ -34,13 +34,19 @@ export interface Origin extends SourceTableState {
   readonly isUnlisted: boolean
 }
 
-/** Every baseline exceeds this version, so its request gets only a record with the columns. */
+/**
+ * The version in a reload request that asks only for one record with an empty table's columns. It
+ * is below every real version, so the source does not reload the table.
+ */
 export const descriptionOnly = -1
 
 /** Links the sinks of a cluster to the sources of their tables. */
 export interface Origins {
   list(): Promise<readonly Origin[]>
-  /** Asks for a `baseline` above the given version of each table. Repeating that has no effect. */
+  /**
+   * Asks the sources to send each table again in full, unless they have done so since the given
+   * table version. Repeating a request therefore has no effect.
+   */
   requestReloads(versions: ReadonlyMap<Origin, number>, signal: AbortSignal): Promise<void>
   requestsFor(connector: string): ReadonlyMap<string, number>
 }

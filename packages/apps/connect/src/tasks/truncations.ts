@@ -1,4 +1,7 @@
-/** A truncate event has no key, and a compacted topic refuses such a record. */
+/**
+ * Gets Debezium's event for a TRUNCATE into a compacted topic. The event has no key, and such a
+ * topic rejects records without one, so the source offers a substitute key in a header.
+ */
 import { type Client, type CreateTopicOptions, NaruError, type ProducerRecord } from '@naru/client'
 import type { ConnectRecord } from '@naru/connect-api'
 import { isStruct } from '@naru/data'
@@ -14,7 +17,7 @@ function isTruncation({ key, value: { schema, value } }: ConnectRecord): boolean
   return value['op'] === 't' && schema?.name?.endsWith('.Envelope') === true
 }
 
-/** Has the table's key with nulls for values. Compaction therefore confuses it with no row's. */
+/** The table's key with null in every field, which compaction cannot confuse with a row's key. */
 const keyHeader = '__naru.truncate.key'
 
 /** Encodes a batch. A truncate event for a compacted topic gets a key, or else is dropped. */

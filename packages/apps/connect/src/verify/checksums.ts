@@ -1,6 +1,8 @@
 /**
- * Checksums of key ranges. Databases order keys differently, and some not at all, so the ranges are
- * those of a hash of the key, and a checksum is a sum.
+ * Narrows down which rows differ between a table and its copy, in fixed memory. Databases order
+ * keys differently, and some not at all. A row's *range* is therefore a bucket chosen by the hash
+ * of its key, and a range's checksum is the sum of its rows' digests, which is independent of
+ * order. Later scans (*passes*) compare single rows, but only in the ranges whose checksums differ.
  */
 import { hash } from 'node:crypto'
 import type { SinkRow } from '@naru/connect-api'

@@ -1,4 +1,10 @@
-/** Compares a table with its copy while both change. See docs/internals/VERIFICATION.md. */
+/**
+ * Compares a table with its copy in another database while both keep changing. Full scans find the
+ * *suspects*: keys whose rows differ, possibly only because the copy lags. Each suspect is read
+ * again after the connectors have caught up. It becomes a *finding* only if it still differs and
+ * its source row has not changed meanwhile. A repair makes the source send such rows again. See
+ * docs/internals/VERIFICATION.md.
+ */
 import { digestOf, hashText, RangeChecksums, type Row } from './checksums.ts'
 import type { Difference, Progress } from './report.ts'
 
@@ -88,7 +94,7 @@ export class Comparison {
       const stale = findings.filter(({ kind }) => kind === 'missing' || kind === 'changed')
       const maxKeys = this.#pair.canResendKeys ? this.#limits.differences : 1
       if (mayReload && stale.length >= maxKeys) {
-        // The next run finds those again that remain.
+        // Resend the whole table. The second run reports whichever differences remain.
         await this.#repair(findings, undefined)
         return this.run(true, false)
       }
@@ -172,7 +178,8 @@ export class Comparison {
       for (const row of rows.filter(({ id }) => sources.has(id))) {
         changed.add(row.id)
         const digest = row.values === undefined ? absent.digest : digestOf(row)
-        // No read catches a busy row at rest, but its copy has a state that the log delivered.
+        // A row that changes constantly may never be equal in two reads. From the second round on,
+        // accept it if the copy has any of the states that the source has recently sent.
         if (acceptsChanges && digest === copyOf(row.id).digest) followed.add(row.id)
       }
     }

@@ -1,4 +1,9 @@
-/** Observes how far the connectors have come, through their offsets and the topics. */
+/**
+ * Lets `naru connect verify` wait until a database's changes have passed through the source
+ * connector, the topic and the sink, and ask the source to send rows again. The tasks may run on
+ * other workers, so progress is read from committed offsets, and requests go through the config
+ * topic. A table is *set aside* if a connector has stopped copying it because of a problem.
+ */
 import { sleep } from '@naru/base'
 import type { ConsumedRecord } from '@naru/client'
 import {
@@ -98,7 +103,8 @@ export class Pipeline {
       `Connector ${name} has not completed its snapshots and caught up`,
       table,
       async () => {
-        // Read first, because the other request may replace this one just after it is complete.
+        // Read this before the offsets. Another repair may replace the request just after it has
+        // completed, which must not count as a failure.
         const isReplaced = api.configs.state.resendRequest(name)?.id !== resendId
         const { tasks } = await api.connectors.status(this.#source.stored)
         const setAside = setAsideIn(tasks).map((it) => it.table)

@@ -1,4 +1,9 @@
-/** Follows the records of a table through the transforms of its source and its sink. */
+/**
+ * Finds out where a table's rows end up, for `naru connect verify`. The source supplies two made-up
+ * *samples*: events of the same row that differ in time, operation and log position. Both go
+ * through the transforms of the source and of the sink. If they take different routes, the route
+ * depends on more than the table, and the table cannot be verified.
+ */
 import { ConnectError, type ConnectRecord, type SinkRecord } from '@naru/connect-api'
 import { nullData } from '@naru/data'
 import type { SinkPlan, SourcePlan } from '../config/planner.ts'
@@ -34,7 +39,7 @@ export interface Route {
 const builtIn = new Set(transformations.map(({ name }) => name))
 /** Kafka's filter sees only the topic, the headers and whether a record is a tombstone. */
 const topicFilter = 'org.apache.kafka.connect.transforms.Filter'
-/** These differ in every part that a format can show. */
+/** The samples' timestamps, which differ in every field that a time-based topic name can use. */
 const sampleTimes = [0, Date.UTC(2001, 1, 3, 4, 5, 6, 7)]
 
 /**

@@ -1,4 +1,8 @@
-/** Presents a source's table and a sink's table as rows that can be compared. */
+/**
+ * Presents a source's table and a sink's table as rows that can be compared. Each source row goes
+ * through the transforms and the sink's own conversion, which yields the row that the sink should
+ * have. The route's *samples* are two different events of the same row (routing.ts).
+ */
 import { isDeepStrictEqual } from 'node:util'
 import {
   ConnectError,
@@ -46,7 +50,8 @@ export class ConnectedTables implements TablePair {
     if (!isDeepStrictEqual(first.key, second.key)) {
       throw new ConnectError(`The key (${copy.keyFields.join(', ')}) varies with each change`)
     }
-    // The other fields describe the last change, such as its time, which no read can tell.
+    // Compare only the fields that are equal in both samples. The others describe the change and
+    // not the row, such as its time, and cannot be derived by reading the source table.
     this.#isCompared = (_, at) => first.values?.[at] === second.values?.[at]
     this.keyFields = copy.keyFields
     this.valueFields = copy.valueFields.filter(this.#isCompared)

@@ -1,4 +1,9 @@
-/** Verifies the tables that reach one sink. See docs/internals/VERIFICATION.md. */
+/**
+ * Runs `naru connect verify` for one sink: finds the source tables that reach it, and compares each
+ * with its *copy*, the table that the sink writes (comparison.ts). A *problem* prevents a table's
+ * comparison. A *loss* is something that the copy lacks even if the compared rows are equal, such
+ * as a column that is not captured. See docs/internals/VERIFICATION.md.
+ */
 import { abortable } from '@naru/async'
 import { sleep } from '@naru/base'
 import { ConnectError, type SinkTables, type SourceTables } from '@naru/connect-api'
@@ -135,7 +140,7 @@ export class Verification implements AsyncDisposable {
   async #listSubjects(): Promise<Subject[]> {
     const subjects: Subject[] = []
     for (const source of this.#sources) {
-      // A scan of a copy that is far behind would make most of its rows suspects.
+      // Wait for the source first. If the copy were far behind, most rows would seem to differ.
       const lag = await this.#attempt(async () =>
         source.pipeline.awaitSource(await source.connections.tables),
       )
@@ -169,8 +174,9 @@ export class Verification implements AsyncDisposable {
   }
 
   /**
-   * The rows of one writer would seem to be extra rows of the other, which a repair would delete.
-   * Returns the sink's topics that belong to no table.
+   * Gives a problem to each table whose copy also receives another table or topic. The other's rows
+   * would seem to be extra rows, which a repair would delete. Returns the sink's topics that belong
+   * to no captured table.
    */
   async #refuseSharedCopies(subjects: readonly Subject[]): Promise<string[]> {
     const { client } = this.#environment.context
@@ -264,7 +270,7 @@ export class Verification implements AsyncDisposable {
         subject.start = await pipeline.endOf(route.topic)
         return this.#compare(subject, findings, repairs)
       }
-      // A reload describes the table to the sink even if it has no rows.
+      // A reload sends a record with the table's columns, even if the table has no rows.
       if (repairs && (await pipeline.reload(tables, subject.table))) {
         findings.hasResent = true
         subject.start = await pipeline.endOf(route.topic)
@@ -318,7 +324,7 @@ export class Verification implements AsyncDisposable {
         return undefined
       } catch (error) {
         signal.throwIfAborted()
-        // A connection may be in the middle of a query.
+        // Close the connections, since one may be in the middle of a query. Each reopens on demand.
         await this[Symbol.asyncDispose]()
         if (isTransient(error) && attempt < maxAttempts)
           await sleep(context.clock, retryDelayMs, signal)
