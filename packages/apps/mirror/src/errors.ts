@@ -4,13 +4,21 @@ import type { Link } from './store.ts'
 
 export const failbackGuide = 'docs/guides/MIRRORING.md#failback'
 
-/** The source or the copy no longer continues what was copied, so no retry can succeed. */
+/**
+ * The source's log and its copy on the target no longer agree, as after a truncation or the
+ * recreation of a topic. No retry can succeed, so the message says what an operator can do.
+ */
 export class DivergenceError extends Error {
   override readonly name = 'DivergenceError'
 
   readonly reason: string
 
-  /** The target of a rollback is the original, so deleting it is no remedy. */
+  /**
+   * The usual remedy is to delete the copy. That advice must not be given in a *rollback*, which
+   * copies a migrated topic back to Apache Kafka, and is the only case in which `link.forks` is
+   * set. Its target is the user's original topic, so the message only says that Kafka's records
+   * remain.
+   */
   constructor(reason: string, link?: Link) {
     const remedy = link?.forks
       ? 'Kafka keeps what has been copied'

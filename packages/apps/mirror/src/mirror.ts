@@ -43,7 +43,10 @@ export class Mirror implements AsyncDisposable {
     return this.#closing.signal
   }
 
-  /** The topics that exist on the target, including removed and promoted ones. */
+  /**
+   * A *link* pairs a source topic with its copy. These are the links whose copy exists, even if the
+   * topic was since removed from the mirror or *promoted* (made writable on the target).
+   */
   get links(): Link[] {
     return linksOf(this.context.store, this.#initial).filter((link) => link.targetTopicId !== '')
   }

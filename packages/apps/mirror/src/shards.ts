@@ -2,7 +2,11 @@
 import { crc32c } from '@naru/base'
 import type { GroupProtocol } from '@naru/client'
 
-/** Part of the stored state: a shard's transactional id fences the writers of its checkpoints. */
+/**
+ * Must never change. Each shard has a transactional id, by which a new owner fences the previous
+ * one. With another count, a partition would get another id, and its old writer would not be
+ * fenced.
+ */
 const shardCount = 16
 
 export const allShards = Array.from({ length: shardCount }, (_, shard) => shard)

@@ -1,4 +1,12 @@
-/** The definitions and state of all mirrors, replayed from two topics of the target cluster. */
+/**
+ * The definitions and state of all mirrors, replayed from two topics of the target cluster.
+ *
+ * A *link* pairs a source topic with its copy. A *promotion* ends the copying and makes the copy
+ * writable. A *reversal* then mirrors it back to the *former primary*, the original source, whose
+ * log is first truncated to what both have. If that cluster is Apache Kafka, a *rollback* appends
+ * to its log instead. Mirrors that do not preserve offsets keep a *checkpoint* for each partition:
+ * the next source offset, and *runs* that map source to target offsets (copy/offset-runs.ts).
+ */
 import type { Client, Producer } from '@naru/client'
 import {
   CompactedTopic,
@@ -114,7 +122,10 @@ const deletedKeysShape = Type.Object({
   firstOffset: Type.Integer(),
 })
 
-/** A partition has passed a gap. Without `deletedKeys`, its keys have yet to be compared. */
+/**
+ * Exists while a compacted partition may have missed tombstones (copy/gap-audit.ts). Without
+ * `deletedKeys`, its keys have yet to be compared with the source's.
+ */
 const auditShape = Type.Object({ deletedKeys: Type.Optional(deletedKeysShape) })
 
 const syncErrorsShape = Type.Object({
@@ -230,8 +241,7 @@ export class Store {
   readonly links = linkTable()
   /** The promotions by target topic id. */
   readonly promotions = promotionTable()
-  /** By target topic id. */
-  /** The table keeps the name under which existing clusters have stored it. */
+  /** By target topic id. `demotion` is the name under which existing clusters have stored it. */
   readonly truncationPlans = new Table('demotion', truncationPlanShape)
   /** By {@link partitionKey}. Preserving mirrors have no checkpoints. */
   readonly checkpoints = new Table('checkpoint', checkpointShape)

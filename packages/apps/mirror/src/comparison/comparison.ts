@@ -1,4 +1,9 @@
-/** The comparison of a mirror's clusters, which drives synchronization, status and promotion. */
+/**
+ * Reads the topics and groups of a mirror's source and target, and compares them. The periodic
+ * synchronization applies the result, `status` prints it, and `promote` checks it before it makes
+ * the copies writable. A *rollback* is a mirror that copies migrated topics from Naru back to
+ * Apache Kafka. store.ts defines links and checkpoints.
+ */
 import { type Definition, selectsGroup, selectsTopic, targetTopicOf } from '../definition.ts'
 import { linksOf, type Mirror } from '../mirror.ts'
 import { completeComparison } from '../rollback/comparison.ts'

@@ -1,4 +1,9 @@
-/** Compares the groups of two snapshots. */
+/**
+ * Compares the consumer groups and queues (share groups) of a mirror's two clusters, and
+ * *translates* the source's committed offsets into offsets of the copies. In the mode `preserve`,
+ * both logs have the same offsets. The modes `prefixed` and `rollback` produce the records again,
+ * and need a map (copy/offset-runs.ts).
+ */
 import { max, min } from '@naru/base'
 import type { CommittedOffset } from '@naru/client'
 import { translate } from '../copy/offset-runs.ts'
@@ -47,7 +52,8 @@ export function compareGroups(
     const [source, target] = [lookUp(sides[0], groupId), lookUp(sides[1], groupId)]
     const groups = [known(source), known(target)] as const
     const isQueue = (groups[0] ?? groups[1])?.isQueue === true
-    // A queue of that name may never read a prefixed copy, and its position would stop retention.
+    // A prefixed mirror copies no queues. A queue's position keeps retention from deleting later
+    // records, and the target's queue of that name may never read the renamed topic.
     if (isQueue && definition.mode === 'prefixed') return []
     const read = new Set([
       ...topicsOf(groups[0]).filter((topic) => bySource.has(topic)),

@@ -1,4 +1,8 @@
-/** Compares the topics of two snapshots. */
+/**
+ * Derives the phase and the lag of each mirrored topic from snapshots of both clusters. store.ts
+ * defines links, promotions, reversals and rollbacks. *Late writes* are records that the source has
+ * beyond the point where a promotion ended the copying.
+ */
 import { max, pluralize } from '@naru/base'
 import { mirrorStateConfig } from '@naru/model'
 import { type Definition, matches, selectsTopic, targetTopicOf } from '../definition.ts'
@@ -10,7 +14,7 @@ import { configValue } from '../sync/topic-configs.ts'
 import { known, lookUp, type Result } from './result.ts'
 import type { ClusterSnapshot, LogBounds, TopicSnapshot } from './snapshot.ts'
 
-/** What tells whether the source has copied a topic from the target. */
+/** Where the source's own mirrors got their topics from. Reveals loops and reversals. */
 export interface Lineage {
   readonly sourceId: string
   readonly targetId: string
@@ -21,7 +25,7 @@ export interface Lineage {
 /** Everything that a comparison is derived from. */
 export interface Observation {
   readonly definition: Definition
-  /** The mirror's links from before the target was read, so that it had all their topics. */
+  /** Read before the target's snapshot, so that a newly linked topic does not seem deleted. */
   readonly links: readonly Link[]
   readonly store: Pick<Store, 'checkpoints' | 'failures' | 'promotions' | 'offsetTimes'>
   readonly source: ClusterSnapshot
@@ -126,7 +130,10 @@ function unreversedTopics({ definition, source, lineage }: Observation): string[
   )
 }
 
-/** Returns undefined if copying the topic would return records to a cluster that has them. */
+/**
+ * Returns the ids of the clusters through which the topic's records have passed, or undefined if
+ * copying the topic would send them in a loop.
+ */
 export function originsOf(
   { name, mode, topics }: Definition,
   { sourceId, targetId, links }: Lineage,

@@ -1,4 +1,12 @@
-/** Turns the batches of a source log into appends with contiguous offsets. */
+/**
+ * Turns the batches of a source log into appends that keep their offsets. The target accepts only
+ * contiguous offsets, so each *gap* that compaction or retention has left is filled with empty
+ * batches.
+ *
+ * An *orphan* is a transaction that is open on the target, but whose records the source has since
+ * removed. Its marker may be gone too, and it would then block `read_committed` consumers forever.
+ * The planner therefore writes an abort marker for it into the next gap.
+ */
 import { assert, min } from '@naru/base'
 import { mirrorAppendLimits } from '@naru/model'
 import {
@@ -28,10 +36,6 @@ export class AppendPlanner {
   /** By producer id. `hasPassedGap` means that the marker may have been in an earlier gap. */
   readonly #orphans: Map<bigint, ProducerIdAndEpoch & { hasPassedGap?: true }>
 
-  /**
-   * `orphans` have an open transaction on the target, all of whose records the source has removed.
-   * It may have removed the marker too, so they are aborted in the next gap.
-   */
   constructor(endOffset: bigint, orphans: readonly ProducerIdAndEpoch[] = []) {
     this.#endOffset = endOffset
     this.#orphans = new Map(orphans.map((producer) => [producer.producerId, { ...producer }]))
@@ -61,7 +65,8 @@ export class AppendPlanner {
       if (magicAt(batch, 0) !== 2 || (recordCount === 0 && !isCrcValid(batch, 0, batch.length)))
         throw new Error(`The batch at offset ${baseOffset} is corrupt or older than format v2`)
       nextOffset = header.lastOffset + 1n
-      // An empty batch holds only producer state, which promotion discards.
+      // Treat an empty batch as a gap. It holds only producer state, which the target discards when
+      // the topic becomes writable.
       if (recordCount === 0) continue
       if (baseOffset < this.#endOffset) {
         throw new DivergenceError(
@@ -97,7 +102,11 @@ export class AppendPlanner {
     }
   }
 
-  /** The source retains the marker of a transaction for as long as it has any of its records. */
+  /**
+   * Forgets an orphan whose producer appears in the source again: a transaction that still has
+   * records there also keeps its marker. After a gap that had no room for the abort marker, new
+   * records could belong to either the old transaction or a new one, so the copy must stop.
+   */
   #resolveOrphan({ producerId, attributes }: BatchHeader): void {
     if (this.#orphans.get(producerId)?.hasPassedGap && !isControl(attributes)) {
       throw new DivergenceError(

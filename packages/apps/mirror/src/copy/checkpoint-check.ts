@@ -1,6 +1,8 @@
 /**
- * Checks a prefixed copy against its checkpoint. A restore or an unclean election can take either
- * back without the other, and copying on would then skip or duplicate records.
+ * Checks that a copied partition ends where its *checkpoint* says, before copying resumes (see
+ * transactional-copy.ts). The two are in different topics of the target. A restore or an unclean
+ * election can take either back without the other, and the mirror would then skip or repeat
+ * records.
  */
 import { max } from '@naru/base'
 import { type Client, formatPartition, type TopicPartition } from '@naru/client'
@@ -49,7 +51,8 @@ export async function checkCopy(
     firstCopiedRecord(target, at, { from, to: stableEnd, isCompacted })
   const extra = await firstCopyFrom(max(start, copiedEnd))
   if (extra !== undefined) throw mismatch(`it has a committed record at offset ${extra}`)
-  // A truncated log may have grown again. Retention and compaction leave nothing to compare.
+  // The log may have been truncated and grown again, so check that its last copied offset still has
+  // a copied record. That is impossible if retention or compaction has removed the offset.
   const last = copiedEnd - 1n
   if (last < start || last >= stableEnd || (await firstCopyFrom(last)) === last) return
   if ((await checksumAt(target, at, last)) !== undefined)

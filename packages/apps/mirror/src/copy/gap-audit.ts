@@ -1,7 +1,9 @@
 /**
- * Notices when a mirror passes offsets that compaction has removed, any of which may have held a
- * tombstone. The store records that before the copy moves on, and until a comparison of the keys
- * has found none that the source has deleted.
+ * Detects deletions that the copy of a compacted topic has missed. If the mirror lags, the source
+ * may remove a tombstone before it is copied, and the copy keeps that key forever. Any *gap* in the
+ * fetched offsets may have held one, so the mirror stores that an *audit* is due before it copies
+ * on. The audit compares the keys of both logs (deleted-keys.ts), and clears that note if it finds
+ * none that only the copy has.
  */
 import type { TopicConfigEntry } from '@naru/client'
 import { formatPartition } from '@naru/client'
@@ -64,7 +66,8 @@ export class GapAudit {
     const { store, clock } = this.#mirror.context
     const configs = await this.#sourceConfigs()
     if (!hasPolicy(configs, 'compact')) return
-    // A tombstone stays for that long after compaction has removed the records of its key.
+    // A copy that was empty less than `delete.retention.ms` ago is safe: a tombstone stays for that
+    // long after compaction has removed the records of its key.
     const retentionMs = Number(configValue(configs, 'delete.retention.ms'))
     if (clock.monotonic() - this.#emptyAtMs < retentionMs) return
     this.#isCovered = false

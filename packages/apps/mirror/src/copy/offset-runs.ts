@@ -1,4 +1,8 @@
-/** A bounded map from source offsets to the target offsets of a prefixed copy. */
+/**
+ * Translates a consumer group's offsets for a mirror that produces records again instead of
+ * preserving their offsets. Transaction markers, aborted records and compaction shift the two logs
+ * against each other, so the map is a list of *runs*. Some are dropped to bound its size.
+ */
 
 /** `count` records with consecutive offsets in both logs. */
 export type Run = [source: number, target: number, count: number]
@@ -28,7 +32,10 @@ export function translate(runs: readonly Run[], source: number): number {
   return run[1] + Math.min(source - run[0], run[2])
 }
 
-/** Keeps the spacing of runs proportional to their age, so the error is a fraction of the lag. */
+/**
+ * Chooses the run to drop, so that recent runs stay dense and old ones become sparse. What a
+ * consumer must read again is then a fraction of its lag.
+ */
 function leastUseful(runs: readonly Run[]): number {
   const targetAt = (index: number) => (runs[index] as Run)[1]
   const end = targetAt(runs.length - 1) + 1

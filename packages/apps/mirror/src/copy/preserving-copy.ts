@@ -1,4 +1,8 @@
-/** Copies whole batches to the same offsets. The target's log end is the only checkpoint. */
+/**
+ * Copies whole batches, including transaction markers, to the same offsets on the target. No
+ * progress is stored: copying resumes at the target's log end, and the broker rejects an append
+ * that starts elsewhere. append-planner.ts explains gaps and orphans.
+ */
 
 import { assert, max, min } from '@naru/base'
 import type { Client, ProducerView, TopicPartition } from '@naru/client'
@@ -46,7 +50,7 @@ export class PreservingCopy implements CopyStrategy {
       write: async (fetched) => {
         for (const { bytes, nextOffset } of fetched) {
           await this.#append(at, planner.copy(bytes))
-          // The next append would fill the difference with a gap, and lose its records.
+          // If the plan fell short, the next append would cover the missing records with a gap.
           assert(
             planner.endOffset >= nextOffset,
             `The copy of ${topic}-${partition} must reach the fetched offset ${nextOffset}, got ${planner.endOffset}`,
@@ -85,8 +89,9 @@ export class PreservingCopy implements CopyStrategy {
   }
 
   /**
-   * A source that was restored from the backup of a compacted topic has its committed records
-   * without their producer id. The abort of an orphan would hide them in the copy.
+   * Checks that the source has really removed an orphan's records. A compacted topic that was
+   * restored from a backup still has them, but without their producer id. Aborting the orphan would
+   * then hide committed records in the copy.
    */
   async #requireRemoved(producerId: bigint, source: Client, at: TopicPartition, range: Range) {
     for await (const { header } of batchesIn(this.#target, at, range)) {

@@ -1,4 +1,12 @@
-/** Copies committed records exactly once: a transaction holds them and their checkpoint. */
+/**
+ * Copies committed records with an ordinary producer, so they get new offsets. This serves
+ * *prefixed* mirrors, which rename their topics, and *rollbacks*, which append to the original
+ * topics on Apache Kafka from their *fork* on (rollback/fork.ts).
+ *
+ * Each record is copied exactly once, because one transaction writes both the records and the
+ * partition's *checkpoint*: the next source offset, and a map of offsets (offset-runs.ts). The
+ * partitions of a *shard* (shards.ts) share one transactional producer.
+ */
 import { assert, isAssertionFailure, max, min } from '@naru/base'
 import {
   type Client,
@@ -69,7 +77,7 @@ class ShardWriter {
 
   constructor(target: Client, transactionalId: string, compression: CompressionType) {
     const producer = target.producer({
-      // A copy keeps the headers of its original.
+      // Tracing would change the headers, which must stay those of the original.
       tracing: false,
       transactionalId,
       transactionTimeoutMs,
@@ -145,7 +153,8 @@ export class TransactionalCopy implements CopyStrategy {
     const copy = { topic: link.targetTopic, partition }
     const fork = forkOf(link, partition)
     if (fork !== undefined) await this.#requireUnpromoted(link)
-    // In this order, the checkpoint covers `stableEnd` even if another worker is writing.
+    // Read the log's end before the checkpoint. In the other order, a commit by another worker in
+    // between would look like records that the checkpoint does not cover.
     let stableEnd = await (fork === undefined
       ? stableEndOf(target, copy)
       : offsetOf(target, copy, 'latest', this.isolationLevel))
@@ -218,7 +227,8 @@ export class TransactionalCopy implements CopyStrategy {
           `${link.topic}-${partition} must be copied from its checkpoint ${checkpoint.offset} on, got offset ${first}`,
         )
         if (bytes > maxUncompressedBytes && writer.compression === 'none') {
-          // A producer has one codec. The partition resumes with a new writer.
+          // A producer's codec is fixed. Fail this writer, so that the next one is created with
+          // zstd.
           this.#compression = 'zstd'
           throw new Error(`A record of ${bytes} bytes must be compressed`)
         }
@@ -281,14 +291,18 @@ export function skippedBelow(
   return start > offset ? { count: skipped.count + start - offset, end: start } : skipped
 }
 
-/** Adds a written batch to the checkpoint. `markers` of the copy follow the previous batch. */
+/**
+ * Adds a written batch to the checkpoint. `markers` is the number of the mirror's own transaction
+ * markers since its previous batch. Any further offsets in between may be another producer's.
+ */
 function addBatch(
   { at: { link, partition }, checkpoint, fork }: Progress,
   records: readonly StoredRecord[],
   { targetOffset, markers }: { readonly targetOffset: number; readonly markers: number },
 ): void {
   const copiedEnd = targetEndOf(checkpoint.runs, fork?.target)
-  // Retriable, because the whole shard fails with this error. `resume` stops the partition.
+  // The target has lost records. This is no `DivergenceError`, which would stop every partition of
+  // the shard for good. On the retry, `resume` stops only this one.
   if (targetOffset < copiedEnd) {
     throw new Error(
       `Target partition ${formatPartition({ topic: link.targetTopic, partition })} must continue at offset >= ${copiedEnd}, got ${targetOffset}`,
@@ -296,7 +310,8 @@ function addBatch(
   }
   if (fork !== undefined && targetOffset > copiedEnd + markers)
     checkpoint.foreign = withGap(checkpoint.foreign ?? noForeignRecords, copiedEnd, targetOffset)
-  // A rollback keeps every run. A prefixed copy never has enough to fill a page.
+  // A rollback keeps every run, and moves them to pages (rollback/offset-map.ts). A prefixed copy
+  // keeps too few runs to ever fill a page.
   const limit = fork === undefined ? maxRuns : Infinity
   let next = targetOffset
   for (const { offset } of records) addRecord(checkpoint.runs, Number(offset), next++, limit)

@@ -1,4 +1,10 @@
-/** Finds where a former primary's log departs from that of its promoted copy. */
+/**
+ * Finds the offset up to which two logs agree after a failover. The *former primary* was the
+ * mirror's source, and may have records that were never copied. The *current primary* has the copy,
+ * which a *promotion* made writable, and has other records at those offsets. Before the mirror can
+ * run backwards, the former primary must save its own records and truncate them
+ * (topic-reversal.ts).
+ */
 import { max, min } from '@naru/base'
 import type { Client, TopicPartition } from '@naru/client'
 import {
@@ -51,9 +57,11 @@ export async function findDivergence(diverged: DivergedPartition): Promise<Diver
   const transactions = Array.from(open, ([id, first]): [string, number] => [`${id}`, Number(first)])
   const divergence = { offset: Number(offset), transactions }
   const records = await countCommitted(unmirroredBatches(former, at, divergence))
-  // A remote segment keeps the outcome of its transactions, which the promotion may have changed.
+  // Truncate a tiered topic before its open transactions. A remote segment stores the outcome of
+  // its transactions, and the promotion may have aborted one that was committed here.
   const keptEnd = diverged.isTiered ? open.values().reduce((a, b) => min(a, b), offset) : offset
-  // Compaction may have replaced a common record by one that is about to be truncated.
+  // A compacted log that loses records is copied again from the start: compaction may have removed
+  // a record that both logs had, in favor of one that is about to be truncated.
   const mustRestart =
     keptEnd <= start || (isCompacted && offset < end) || (await mayLackTombstones(diverged, offset))
   return { ...divergence, records, truncateTo: mustRestart ? 0 : Number(keptEnd) }
@@ -100,7 +108,8 @@ async function commonEndOf(diverged: DivergedPartition, own: Bounds): Promise<bi
   const at = { topic, partition }
   const other = await boundsOf(primary, at)
   const to = min(own.end, other.end)
-  // The former primary may have lost or replaced records that it had passed on.
+  // Check the stored end of the copy against its checksum, because the former primary may since
+  // have lost or replaced records that the mirror had copied.
   let copiedEnd =
     promoted !== undefined && promoted.endOffset <= to ? BigInt(promoted.endOffset) : 0n
   const checksum = copiedEnd > own.start ? await checksumAt(former, at, copiedEnd - 1n) : undefined
@@ -129,7 +138,7 @@ async function compareBatches(
       if (!isSameBatch(original, copy)) return { matchedEnd, differsAt }
       matchedEnd = original.header.lastOffset + 1n
     } else if (hasCopy && copy.header.producerId === producerResetMarker.producerId) {
-      // Compaction never removes the marker of a promotion.
+      // The promotion wrote this marker, so the common part ends here. Compaction never removes it.
       return { matchedEnd, differsAt }
     }
     if (hasOriginal) original = (await originals.next()).value

@@ -1,4 +1,7 @@
-/** Saves the records that only a former primary has in a topic of their own. */
+/**
+ * Saves the records that were never mirrored before a failover in a topic `_unmirrored.TOPIC.N`.
+ * Reversing the mirror then truncates them from their original topic (topic-reversal.ts).
+ */
 
 import type { Client, TopicPartition } from '@naru/client'
 import { batchApi } from '@naru/client/internal'

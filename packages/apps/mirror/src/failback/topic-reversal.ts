@@ -1,6 +1,11 @@
 /**
- * Turns a former primary's topic into a copy of the current primary's. The topic's state and the
- * stored plan record the progress, so every step can be repeated. See docs/internals/MIRRORING.md.
+ * After a failover, turns the original topic on the *former primary* into a copy of the current
+ * primary's. The topic is made read-only (the state `demoting`), the records that only it has are
+ * saved in another topic, and its log is truncated to what both clusters have. The topic's state
+ * and the stored plan record the progress, so every step can be repeated after a crash.
+ *
+ * A *barrier* is an empty append, which the leader acknowledges once it rejects writes and has
+ * committed its whole log. See docs/internals/MIRRORING.md#reversal.
  */
 
 import { sleep } from '@naru/base'
@@ -166,7 +171,7 @@ async function truncate(mirror: Mirror, { link }: ReversedTopic, { partitions }:
   const { topic } = link
   const view = await target.admin.describeTopic(topic)
   if (view.topicId !== link.targetTopicId) throw deletedError(topic)
-  // The start of a tiered topic's local logs is not known here.
+  // A tiered topic always needs all replicas, because the start of their local logs is unknown.
   const hasRemoteLog = isTiered(await target.admin.describeTopicConfigs(topic))
   for (const { partition, isr, replicas } of view.partitions) {
     const start = await offsetOf(target, { topic, partition }, 'earliest')
@@ -184,7 +189,7 @@ async function truncate(mirror: Mirror, { link }: ReversedTopic, { partitions }:
   })
 }
 
-/** A leader may lag behind the metadata. A copier would take its old log for a diverged copy. */
+/** Waits until the leaders have truncated, or the copier would report their logs as diverged. */
 async function awaitTruncation(mirror: Mirror, topic: string, { partitions }: TruncationPlan) {
   for (const [partition, { truncateTo }] of partitions.entries()) {
     const at = { topic, partition }

@@ -1,4 +1,10 @@
-/** Makes this cluster, the former source of a promoted mirror, the target of the same mirror. */
+/**
+ * Implements `naru mirror reverse`. After a failover, applications write to the *promoted* copies
+ * on the other cluster. This makes the local cluster, the mirror's former source, its target. On
+ * Naru, the topics are truncated and mirrored again (failback/topic-reversal.ts). On Apache Kafka,
+ * a *rollback* appends to them (rollback/start.ts). The *epoch* of a topic's link (store.ts) counts
+ * its reversals, so that a stale cluster cannot become the source of a newer one.
+ */
 import type { Client, TopicView } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
 import { mirrorStateConfig } from '@naru/model'
@@ -117,7 +123,7 @@ async function reverseTopics(
   try {
     const names = new Set(pending.map(({ link }) => link.topic))
     await requireEmpty(context.target, names)
-    // All at once, because a transaction may span them.
+    // Make all topics read-only first, because a transaction may span several of them.
     if (!dryRun) for (const topic of pending) await beginReversal(mirror, topic)
     for (const topic of pending)
       outcomes.set(
@@ -170,7 +176,7 @@ async function readOriginal(
     const link = links.get(linkKey({ mirror: name, topic: view.name })) ?? promotion?.link
     const isOwn = link?.mirror === name && link.targetTopicId === view.topicId
     if (!isOwn || !isRequested(patterns, view.name)) continue
-    // A promotion without a worker leaves no record, or that of an earlier epoch.
+    // A topic that was promoted by hand has no stored promotion, or one of an earlier epoch.
     const known = promotion?.link.epoch === link.epoch ? promotion : undefined
     linked.push({ include: [], partitions: [], ...known, link, view })
   }
@@ -299,7 +305,8 @@ async function startCopying(
       ...reversed,
       topics: reversed.topics.filter((it) => !obsolete.gone.has(it)),
     }
-    // A topic that has been lost here is copied as a new one, unless an old link prevents that.
+    // Delete the old promoted links, which would keep a topic that is missing here from being
+    // copied.
     const names = new Set(original.promotions.map(({ link }) => link.topic))
     const finished = linksOf(store, definition).filter((l) => l.isPromoted && names.has(l.topic))
     return [
@@ -310,7 +317,10 @@ async function startCopying(
   })
 }
 
-/** The ACLs and quotas that the original mirror has copied now follow the source. */
+/**
+ * A mirror changes only the ACLs and quotas that it has copied itself. Takes over the original
+ * mirror's list of those, so that the reversed mirror keeps them up to date.
+ */
 async function inheritSettings(mirror: Mirror, original: Definition): Promise<void> {
   const { store } = mirror.context
   const settings = copiedSettingTable()

@@ -1,4 +1,9 @@
-/** Decides from a comparison what a promotion does to each group. */
+/**
+ * Decides what happens to each consumer group in a *promotion*, which ends the mirroring of topics
+ * and makes them writable on the target. An *obstacle*, such as consumers that still run on the
+ * source, prevents the promotion unless it is forced. An *alignment* is the set of offset changes
+ * with which a group continues on the target where it stopped on the source.
+ */
 import { min, pluralize } from '@naru/base'
 import { type CommittedOffset, formatPartition } from '@naru/client'
 import type { Comparison } from '../comparison/comparison.ts'
@@ -136,7 +141,7 @@ function describeStaleOffsets({ definition, tables, topics }: Scope, group: Grou
   const copied = tables.copiedOffsets.get(`${definition.name}/${groupId}`) ?? {}
   const hasOwn = known(known(target)?.offsets)?.some(({ topic, partition, offset }) => {
     const link = topics.get(topic)?.link
-    // Below the fork of a rollback, the group has the offsets with which it left Kafka.
+    // In a rollback to Kafka, an offset up to the fork dates from before the migration.
     if (link === undefined || offset <= (forkOf(link, partition)?.target ?? -1)) return false
     return copied[partitionKey(link, partition)] !== Number(offset)
   })

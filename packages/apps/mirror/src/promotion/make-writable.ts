@@ -1,4 +1,10 @@
-/** The last steps of a promotion, for all topics together. */
+/**
+ * The last steps of a *promotion*, which ends the mirroring of topics so that applications can
+ * write to them. All topics go together from the state `mirroring`, in which only the mirror
+ * writes, through `promoting`, in which nothing does, to `none`. A rollback's topics on Apache
+ * Kafka have no such states, so its producers are fenced instead. See
+ * docs/internals/MIRRORING.md#promotion.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { mapConcurrently } from '@naru/async'
@@ -17,8 +23,8 @@ import type { PromotionPlan } from './check.ts'
 const concurrentFetches = 64
 
 /**
- * Stores where each copy ends, from which a failback starts and late writes are counted. A repeated
- * call writes only the topics that have grown.
+ * Stores where each copy ends. A later reversal of the mirror starts from there, and the status
+ * reports what the source has beyond it. A repeated call writes only the topics that have grown.
  */
 export async function recordEnds(
   mirror: Mirror,
@@ -89,9 +95,9 @@ export async function makeWritable(mirror: Mirror, plan: PromotionPlan): Promise
     for (const result of await target[batchApi].topics({}).alterConfigs(changes)) required(result)
   }
   await setState('promoting')
-  // Records may have been copied until now.
+  // Store the ends again, because the mirror could append until the state changed.
   await recordEnds(mirror, plan, mirror.signal)
-  // The broker writes the promotion markers before it applies this change.
+  // The broker first aborts the open transactions, and discards the copied producer state.
   await setState(undefined)
   await markPromoted(mirror, plan)
 }

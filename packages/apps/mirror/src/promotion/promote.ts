@@ -1,4 +1,8 @@
-/** Ends the copying of topics: a check, and then the changes. See docs/internals/MIRRORING.md. */
+/**
+ * Runs a *promotion*, which ends the mirroring of topics so that applications can move to the
+ * target. It checks that the copies are complete, gives the groups the source's offsets, and makes
+ * the topics writable. See docs/internals/MIRRORING.md#promotion.
+ */
 import { assert } from '@naru/base'
 import { HttpError } from '@naru/service-kit'
 import { messageOf } from '../errors.ts'

@@ -1,4 +1,7 @@
-/** Decides from a comparison whether topics are ready for their promotion. */
+/**
+ * Decides whether topics are ready for their *promotion*, which ends their mirroring and makes them
+ * writable. Each copy must have all of the source's records, and no open transaction.
+ */
 import { HttpError } from '@naru/service-kit'
 import type { Comparison } from '../comparison/comparison.ts'
 import { known, required } from '../comparison/result.ts'

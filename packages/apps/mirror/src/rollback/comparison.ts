@@ -1,4 +1,9 @@
-/** The part of a rollback's comparison that reads records: offset maps and gaps. */
+/**
+ * Completes the comparison of the clusters (comparison/comparison.ts) for a *rollback*, which
+ * copies migrated topics from Naru back to Apache Kafka. The records get other offsets there, so
+ * group offsets are translated through offset-map.ts. This also counts the *foreign* records, which
+ * other producers have written on Kafka.
+ */
 import { mapConcurrently } from '@naru/async'
 import { max } from '@naru/base'
 import { type CommittedOffset, formatPartition } from '@naru/client'
@@ -34,7 +39,7 @@ interface Compared extends Pick<Observation, 'source' | 'target'> {
   readonly omissions: readonly string[]
 }
 
-/** Translates the groups' offsets, and adds what Kafka will not have as Naru has it. */
+/** Translates the groups' offsets, and adds a warning for each way in which Kafka will differ. */
 export async function completeComparison<Comparison extends Compared>(
   mirror: Mirror,
   comparison: Comparison,

@@ -1,4 +1,7 @@
-/** Describes in what Kafka will differ from Naru after a rollback. */
+/**
+ * Warns of how Apache Kafka will differ from Naru after a *rollback*, which copies migrated topics
+ * back to it. *Foreign* records are those that other producers have written on Kafka meanwhile.
+ */
 import { pluralize } from '@naru/base'
 import { formatPartition, type TopicPartition } from '@naru/client'
 import type { GroupComparison } from '../comparison/group-comparison.ts'
@@ -35,7 +38,10 @@ export function foreignFindings(
   return [[describeForeignRecords(at, foreign), ...effects].join('; ')]
 }
 
-/** Consumed records are no loss: Kafka Streams deletes them from its repartition topics. */
+/**
+ * Reports the records that Naru deleted before they were copied, unless every group had consumed
+ * them. Kafka Streams, for one, routinely deletes consumed records from its repartition topics.
+ */
 export function lossFindings(
   at: TopicPartition,
   { count, end }: { readonly count: number; readonly end: number },

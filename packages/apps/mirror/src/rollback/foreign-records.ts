@@ -1,8 +1,10 @@
 /**
- * Counts *foreign* records: those that other producers have committed on Kafka after the fork.
+ * Counts *foreign* records in a rollback from Naru to Apache Kafka: those that other producers have
+ * committed on Kafka after the *fork*, where the migration stopped copying. Naru lacks them.
  *
- * The copy notes each gap between its batches that its commit marker does not explain. A gap may
- * also hold aborted records, or a transaction that is still open, so it is read once it is stable.
+ * The mirror notes each *gap* between its own batches that its commit marker does not explain. A
+ * gap may also hold aborted records or an open transaction, so it is read only once it is below the
+ * last stable offset.
  */
 import { type Client, formatPartition, type TopicPartition } from '@naru/client'
 import { targetEndOf } from '../copy/offset-runs.ts'
@@ -14,7 +16,7 @@ import { committedIn } from './committed-records.ts'
 
 /** Counting stops here, which bounds the cost of a producer that has stayed on Kafka. */
 export const maxForeignRecords = 10_000
-/** Bounds the checkpoint. */
+/** The gaps are stored in the partition's checkpoint, which must fit in one record. */
 const maxGaps = 1000
 const isolationLevel = 'read_committed'
 
@@ -67,7 +69,7 @@ export async function foreignRecordsOf(
     const hasTail = !link.isPromoted && stableEnd > end + markers
     return hasTail ? withGap(foreign, end, Number(stableEnd)) : foreign
   }
-  // The tail may be a copy whose checkpoint has yet to be read.
+  // The last records may be the mirror's own, whose checkpoint this worker has yet to read.
   if (uncounted().gaps.length > 0) await store.state.awaitTransactions(signal)
   return countGaps(target.withSignal(signal), { topic: link.topic, partition }, uncounted())
 }

@@ -1,4 +1,8 @@
-/** Stores the pages of offset maps on Kafka. */
+/**
+ * Stores the map from Naru's offsets to Kafka's during a rollback to Apache Kafka (offset-map.ts).
+ * The newest entries are in each partition's checkpoint. Older ones are moved into *pages*: records
+ * of a topic on Kafka, whose *address* is their offset in that topic.
+ */
 import type { Transaction } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { compileParser } from '@naru/service-kit'
@@ -57,7 +61,7 @@ export function translatorOf(context: WorkerContext, { link, partition }: Mirror
 export function pageReader({ target }: WorkerContext, key: string): ReadPage {
   return async (address) => {
     const offset = BigInt(address)
-    // The page has committed, but may follow an open transaction of another shard.
+    // The page is committed, but another open transaction could hide it from `read_committed`.
     const fetched = await target
       .fetch({ ...at, offset }, { isolationLevel: 'read_uncommitted', maxBytes: 1 })
       .catch((error: unknown) => {

@@ -1,4 +1,9 @@
-/** Links promoted topics to their originals on Apache Kafka. Changes none of these topics. */
+/**
+ * Starts a *rollback*, which undoes a migration from Apache Kafka by appending Naru's newer records
+ * to the original topics. For each topic that was *promoted* (made writable) on Naru, this finds
+ * the *fork* at which the logs depart (fork.ts), and stores it in a *link* between the two topics.
+ * The workers then copy from there. This file does not change the topics themselves.
+ */
 import { mapConcurrently } from '@naru/async'
 import { type Client, formatPartition, type TopicPartition, type TopicView } from '@naru/client'
 import type { Definition } from '../definition.ts'

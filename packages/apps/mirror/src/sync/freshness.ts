@@ -1,4 +1,7 @@
-/** Tracks how old the target's records and group offsets are. */
+/**
+ * Tracks how old the target's records and group offsets are, which is what a failover would lose.
+ * The times are updated by each *pass* of the periodic synchronization (synchronizer.ts).
+ */
 import { min } from '@naru/base'
 import type { TopicPartition } from '@naru/client'
 import type { Comparison } from '../comparison/comparison.ts'
@@ -15,7 +18,7 @@ interface Goal {
 
 type Topics = ReadonlyMap<string, TopicComparison>
 
-/** Bounds the stored record. The other groups get the oldest time among themselves. */
+/** The most groups whose times are stored singly. The rest share the oldest of their times. */
 const maxBehind = 1000
 
 /** The key of the goal that holds the ends of all logs. The other keys are group ids. */

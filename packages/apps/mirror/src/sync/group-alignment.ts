@@ -1,6 +1,7 @@
 /**
- * Overrides the offsets that groups have on the target, when a topic changes its primary. The
- * periodic copy in `group-sync.ts` never does.
+ * Overwrites the offsets of groups on the target, when a topic is *promoted* (made writable there)
+ * or *reversed* (turned from the original into the copy). Unlike the periodic copy in
+ * group-sync.ts, such an *alignment* may undo progress that a group has made on the target.
  */
 import { min } from '@naru/base'
 import { type Client, type CommittedOffset, formatPartition } from '@naru/client'
@@ -61,8 +62,8 @@ export async function planReversedOffsets(
         const offset = min(entry.offset, commonEnds[partition] ?? 0n)
         return { ...entry, offset, leaderEpoch: -1, key: partitionKey(link, partition) }
       })
-      // Offsets are committed even if they are unchanged, which lets the periodic copy rewind them
-      // later.
+      // Commit even the unchanged offsets. That records them as copied, and the periodic copy moves
+      // an offset back only if it is one that the mirror has written.
       return { ...difference(group, current, desired), commits: desired }
     })
 }

@@ -1,4 +1,7 @@
-/** Creates a mirror's target topics, and updates their partitions, configs and log starts. */
+/**
+ * Creates a mirror's target topics, and updates their partitions, configs and log starts. A stored
+ * *link* pairs each source topic with its copy, by topic id. definition.ts explains the modes.
+ */
 import type { Client } from '@naru/client'
 import { asError, batchApi } from '@naru/client/internal'
 import { mirrorStateConfig, zeroTopicId } from '@naru/model'
@@ -125,7 +128,8 @@ class TopicSync {
       if (this.#policy.mode === 'preserve') configs[mirrorStateConfig] = 'mirroring'
       return [{ ...plan, name: plan.link.targetTopic, partitions: plan.link.partitions, configs }]
     })
-    // A mirror in the opposite direction must find the origins as soon as the topic exists.
+    // Store the link before creating the topic. Its `origins` keep a mirror in the opposite
+    // direction from copying the new topic back.
     await this.#save(requests.filter(({ link }) => this.#stored(link) === undefined))
     const created = this.#succeeded(requests, await this.#target.create(requests))
     const views = await this.#target.describe(created.map(({ name }) => name))
@@ -150,7 +154,8 @@ class TopicSync {
   }
 
   async #updateConfigs(plans: readonly Plan[]): Promise<void> {
-    // A shorter retention or another cleanup policy would delete records on Kafka.
+    // A rollback copies no configs: a shorter retention, say, would delete Kafka's original
+    // records.
     if (this.#policy.mode === 'rollback') return
     const requests = this.#map(plans, ({ topic, compared, original, link }) => {
       if (this.#stored(link)?.isPromoted) return []
@@ -174,7 +179,7 @@ class TopicSync {
     if (this.errors.has(topic) || this.#stored(link)?.isPromoted) return []
     return compared.partitions.flatMap(({ partition, source, target }) => {
       const key = partitionKey(link, partition)
-      // After a truncation, the copy has records that the source has lost.
+      // Skip a failed partition. If its source was truncated, only the copy has the lost records.
       if (source instanceof Error || target instanceof Error || failures.has(key)) return []
       const runs = checkpoints.get(key)?.runs ?? []
       const offset = isLimited ? BigInt(translate(runs, Number(source.start))) : source.start
