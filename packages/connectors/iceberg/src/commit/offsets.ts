@@ -13,7 +13,10 @@ export interface SourcePartition {
   readonly topic: string
   readonly topicId: string
   readonly partition: number
-  /** The history of the cluster in which the task reads the partition. */
+  /**
+   * Changes when the Naru cluster is restored from a backup, after which the same offsets can refer
+   * to other records. See docs/internals/RESTORED-POSITIONS.md.
+   */
   readonly history: number
 }
 
@@ -45,7 +48,7 @@ export class TableOffsets {
     return parse(properties, this.#keyOf('offsets', source)).get(source.partition)
   }
 
-  /** The history of that offset, unless an earlier version has stored it. */
+  /** The history of that offset. Undefined if an older release of the sink has stored it. */
   readHistory(properties: Properties, source: SourcePartition): number | undefined {
     const history = parse(properties, this.#keyOf('history', source)).get(source.partition)
     return history === undefined ? undefined : Number(history)

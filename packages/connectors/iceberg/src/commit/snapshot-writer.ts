@@ -43,8 +43,9 @@ interface NewManifest extends Omit<ManifestFile, 'sequence_number' | 'min_sequen
 }
 
 /**
- * Every attempt asserts the snapshot of the branch from which it was derived. An attempt with an
- * unknown outcome thus either conflicts with the next one or cannot apply at all.
+ * Each attempt requires the branch to still be at the snapshot from which the attempt was derived.
+ * Retrying after an unknown outcome is therefore safe: of two attempts that are based on the same
+ * snapshot, the catalog applies at most one.
  */
 export class SnapshotWriter {
   readonly #table: Table
@@ -67,7 +68,7 @@ export class SnapshotWriter {
     for (const file of files) this.#written.add(file.file_path)
   }
 
-  /** Gives up. Once a commit has been sent, a snapshot may reference the files. */
+  /** Deletes the written files, unless a commit was sent, whose snapshot may reference them. */
   async abandon(): Promise<void> {
     if (this.#attempts === 0) await this.#table.discard(this.#written)
   }
@@ -97,7 +98,8 @@ export class SnapshotWriter {
     const outcome = await this.#table.commit(draft.finish?.(change) ?? change)
     this.#hasUnknownAttempt ||= outcome === 'unknown'
     if (outcome !== 'committed') return false
-    // A catalog that is not atomic may acknowledge this attempt, and keep one that was in flight.
+    // Delete nothing after an unknown outcome. A catalog that is not atomic may acknowledge this
+    // attempt but keep the earlier one, which needs its files.
     if (this.#hasUnknownAttempt) return true
     const used = [...manifests.map((it) => it.manifest_path), ...added.map((it) => it.file_path)]
     await this.#table.discard(this.#written.difference(new Set([location, ...used])))

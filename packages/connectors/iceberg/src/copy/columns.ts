@@ -1,4 +1,9 @@
-/** Compares the columns of a source with those of its earlier version, and with the table's. */
+/**
+ * Decides how an Iceberg table follows a change of its source table's columns. A database logs no
+ * events for the rows that DDL changes, so the sink must *backfill* them, for example with the
+ * *initial* value that ADD COLUMN gave them. If it cannot know their values, it reports a *doubt*,
+ * which stops the table. Neither is needed if the source sends all rows again.
+ */
 import { promote } from '../records/evolution.ts'
 import { typeOfSchema } from '../records/inference.ts'
 import { childrenOf, type Field, type Type } from '../spec/schema.ts'
@@ -26,7 +31,10 @@ export interface ColumnContext {
   /** The other sources of the table. */
   readonly others: readonly SourceState[]
   readonly columnOf: (name: string) => Field | undefined
-  /** Without versions, an event that lacks a field may be older than the field. */
+  /**
+   * Whether the event has a table version. Only then does a missing field mean a dropped column,
+   * because otherwise the event may simply be older than the field.
+   */
   readonly isVersioned: boolean
   /** Whether the source sends all rows again, or the table can have none. */
   readonly isReplaced: boolean
@@ -68,7 +76,8 @@ function compareColumn(
   const needed = schema === null ? undefined : typeOfSchema(schema, true)
   const type = needed && typeText(needed)
   const column = columnOf(name)
-  // The source may forget an initial value, so the first one stays while older events can come.
+  // Later events may no longer state the initial value. Keep the first one for as long as events
+  // from before the column can still arrive.
   const keepsInitial = known !== undefined && !(isVersioned && isReplaced)
   const initial = keepsInitial ? known.initial : encodeInitial(name, schema)
   changes.columns.push(known && !isVersioned ? known : { name, type, initial })

@@ -1,7 +1,9 @@
 /**
- * A load that would remove rows or values is written to a *draft*: a branch with a schema of its
- * own, to which the table's branch is fast-forwarded when the load is complete (decision 0020).
- * A writer plans as if the draft were the table, and `redirect` translates its commits.
+ * Keeps readers from seeing a half-filled table during a *load*, in which the source sends all rows
+ * again. A load that would remove rows or values is written to a *draft*: an Iceberg branch with a
+ * schema of its own, to which the table's branch is moved when the load is complete. A writer plans
+ * as if the draft were the table, and `redirect` translates its commits. See
+ * docs/internals/decisions/0020-load-before-deleting.md.
  */
 import { ConnectError } from '@naru/connect-api'
 import {

@@ -1,4 +1,8 @@
-/** Interprets a Debezium event, a flat record or a tombstone as a change of one row. */
+/**
+ * Interprets a Debezium event, a flat record or a tombstone as a change of one row. Records from
+ * Naru's database sources also have a table *version*, which rises with each truncation or schema
+ * change (docs/internals/TABLE-VERSIONS.md).
+ */
 import { ConnectError, DataError, type SinkRecord } from '@naru/connect-api'
 import { type DataSchema, isStruct, nullData, type SchemaAndValue, type Value } from '@naru/data'
 import { getOwn } from '@naru/data/internal'
@@ -66,7 +70,7 @@ export function eventOf(record: SinkRecord, options: EventOptions): RowEvent | s
   const recordKey = isStruct(record.key.value) ? Object.keys(record.key.value) : []
   const names = [options.idColumns, recordKey, options.identifiers].find((it) => it.length > 0)
   const values = op === 'write' ? row : before
-  // A schema gives the unit of a time and the scale of a decimal.
+  // Take the key from the value if only that has a schema, which gives time units and scales.
   const prefersValue = record.key.schema === null && values.schema !== null
   const key = (prefersValue ? [values, record.key] : [record.key, values]).find(
     ({ value }) => isStruct(value) && names?.every((name) => Object.hasOwn(value, name)),
@@ -74,7 +78,8 @@ export function eventOf(record: SinkRecord, options: EventOptions): RowEvent | s
   if (key === undefined || names === undefined) {
     if (record.value.value === null) return 'it is a tombstone without the key columns'
     const subject = names === undefined ? 'a key with fields' : `the key columns ${names}`
-    // No record of this version has the key, so skipping them would abandon the copy.
+    // All records of a table version have the same key fields. A `DataError` would let
+    // `errors.tolerance` skip every one of them, and the table would silently fall behind.
     if (version !== undefined) {
       throw new ConnectError(
         `Cannot find the key of ${version.table}: the record lacks ${subject}`,
@@ -94,8 +99,9 @@ export function eventOf(record: SinkRecord, options: EventOptions): RowEvent | s
   const keyed = { ...keyless, op, keyNames: names.toSorted(), key, unavailable }
   if (isAbsent(record.headers)) return { ...keyed, op: 'none' }
   if (unavailable.length === 0) return keyed
-  // Only the old row has the values, and its partition may be ahead. Naru's sources send them
-  // later.
+  // After a change of the key, only the row with the old key has the omitted values, and another
+  // task may already have deleted it. Naru's sources send those values later, but Debezium does
+  // not.
   const isKeyChange = record.headers?.some((header) => header.key === '__debezium.oldkey')
   if (!isKeyChange || version !== undefined) return keyed
   throw new DataError(`The key has changed, and the record lacks the value of ${unavailable}`, {
@@ -147,7 +153,10 @@ function operationOf(struct: Struct, cdcField: string): 'write' | 'delete' | 'tr
   })
 }
 
-/** Debezium's own sources have only the placeholder, and no header. */
+/**
+ * The fields whose values the database's log has omitted. Naru's sources list them in a header,
+ * whereas Debezium only puts a placeholder text in them.
+ */
 function unknownFields(
   { headers, value }: SinkRecord,
   data: SchemaAndValue,

@@ -1,4 +1,8 @@
-/** Finds the rows that have given keys, and reads as little as it can. */
+/**
+ * Finds the rows with given keys in a table's data files, because the sink deletes or replaces a
+ * row by its position in a file. To read little, it skips the files whose column bounds exclude the
+ * keys, and the batches of rows whose cached key hashes do.
+ */
 import type { Table } from '../commit/table.ts'
 import type { LiveFile } from '../read/live-files.ts'
 import { readRows } from '../read/parquet-reader.ts'
@@ -147,7 +151,7 @@ function rangeFilter({ field, name }: Member, rows: readonly Row[]): (file: Live
     isBytes ? Buffer.from(value as string).toString('latin1') : BigInt(value as number)
   const boundOf = (bytes: Buffer): Ordered => {
     if (isBytes) return bytes.toString('latin1')
-    // The bounds of a promoted column keep their length.
+    // A file from before a type promotion, such as int to long, has shorter bounds.
     return fromTwosComplement(kind === 'decimal' ? bytes : Buffer.from(bytes).reverse())
   }
   const values = rows.map((row) => ordered(row[name] as Literal))

@@ -33,7 +33,7 @@ export interface DeltaContext {
 export interface DeltaContent extends Pick<SnapshotDraft, 'properties' | 'change' | 'finish'> {
   readonly shaper: RowShaper
   readonly changes: NetChanges
-  /** If there are any, every file is rewritten. */
+  /** New values for a column of the existing rows. If there are any, every file is rewritten. */
   readonly backfills: readonly Backfill[]
 }
 
@@ -43,12 +43,12 @@ interface Target {
   readonly deletes: readonly LiveFile[]
   /** The live rows that the commit replaces or deletes. */
   readonly matches: Matches
-  /** With those rows. Read only if some row, live or not, has a changed key. */
+  /** All deleted rows, including `matches`. Undefined if no row of the file has a changed key. */
   readonly deleted: Positions | undefined
 }
 
 const concurrency = 4
-/** A rewrite that keeps losing against other commits must not hold up the rows. */
+/** After this many attempts, a commit omits its compaction, so that the new rows get through. */
 const maxAttemptsWithCompaction = 3
 
 /**
@@ -128,7 +128,8 @@ export class RowDelta {
   }
 
   /**
-   * The new rows. Those that are partial are completed while the rows that they replace are read.
+   * Writes the new rows. A *partial* row lacks values that the database's log has omitted, and
+   * takes them from the row that it replaces.
    */
   #writeChanges(targets: readonly Target[], { shaper, changes }: DeltaContent) {
     const { table } = this.#context
@@ -188,7 +189,7 @@ export class RowDelta {
     }
   }
 
-  /** One file has all deletes of a data file, and replaces those that had only some. */
+  /** Writes one delete file for each changed data file, which also has its earlier deletes. */
   async #writeDeletes(metadata: TableMetadata, kept: readonly Target[]) {
     const { table, config } = this.#context
     const changed = kept.filter(({ matches }) => matches.size > 0)

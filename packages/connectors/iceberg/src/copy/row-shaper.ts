@@ -1,3 +1,10 @@
+/**
+ * Converts change events to rows of an Iceberg table's current schema. Partitions are read at
+ * different speeds, so an event can have an older *version* of its source table than the Iceberg
+ * table has (state.ts). Such a *late* event loses the columns that were dropped since, and gets the
+ * *initial* values of those that were added. An event is *obsolete*, and ignored, if a later
+ * truncation or reload has replaced it.
+ */
 import { ConnectError, DataError } from '@naru/connect-api'
 import { Decimal, type SchemaAndValue, type Value } from '@naru/data'
 import { type Meter, type RowConverter, rowConverter } from '../records/rows.ts'
@@ -19,7 +26,7 @@ import {
 } from './state.ts'
 import { columnFinder } from './transition.ts'
 
-/** A column, and its member in a row. */
+/** A column, and the name of its property in a row object. */
 export interface Member {
   readonly field: Field
   readonly name: string
@@ -32,7 +39,6 @@ export interface RowMigration {
   readonly apply: (row: Row) => Row
 }
 
-/** Converts the events of any version to changes of the table's current columns. */
 export class RowShaper {
   readonly layout: Layout
   /** The key columns, or none if the table lacks one of them, and so has no rows. */
@@ -79,7 +85,7 @@ export class RowShaper {
     const source = sourceOf(this.#state, event)
     const { op, version } = event
     if (op === 'none' || isOvertaken(event, source)) return { op: 'none' }
-    // The transition to its version has applied a truncation that has one.
+    // A truncation with a version was already applied when the table reached that version.
     if (op === 'truncate') return { op: version === undefined ? op : 'none' }
     if (this.key.length === 0) {
       if (op === 'delete') return { op: 'none' }

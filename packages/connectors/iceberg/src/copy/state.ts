@@ -1,7 +1,8 @@
 /**
- * What a copied table knows about its sources (TABLE-VERSIONS.md). Like the offsets, it is a
- * table property that changes only together with the branch, and so survives the expiry of
- * snapshots.
+ * What an Iceberg table that copies database tables has applied of each such *source*: its columns,
+ * and its *version*, which rises with each truncation or schema change
+ * (docs/internals/TABLE-VERSIONS.md). The state is a table property that is committed together with
+ * the rows. Unlike a snapshot's summary, a property survives the expiry of snapshots.
  */
 import { ConnectError, DataError } from '@naru/connect-api'
 import { type DataSchema, parseJson, type SchemaAndValue } from '@naru/data'
@@ -45,7 +46,7 @@ export interface Draft {
 }
 
 export interface CopyState {
-  /** If there is one, the other members describe it. */
+  /** The branch of an unfinished reload. While it exists, `key` and `sources` describe it. */
   readonly draft?: Draft | undefined
   /** The key columns, sorted. Empty until the first record with a key, also after a clear. */
   readonly key: readonly string[]
@@ -70,7 +71,10 @@ export function readState(properties: Properties, branch: string): CopyState {
   }
 }
 
-/** The first version of a source continues the topic's records without versions. */
+/**
+ * Finds the state of an event's source table. When a topic's records begin to have versions, the
+ * first such table takes over the state of the earlier records.
+ */
 export function sourceOf({ sources }: CopyState, event: RowEvent): SourceState | undefined {
   const { topic, version } = event
   if (version === undefined) return sources.find((source) => source.topic === topic)
@@ -82,8 +86,9 @@ export function sourceOf({ sources }: CopyState, event: RowEvent): SourceState |
 }
 
 /**
- * A version is at least the time of its change. A record without one is thus either from before the
- * source had versions, or from after a transform began to remove them.
+ * A record without a version uses its timestamp, which works because versions are derived from the
+ * clock. A record from before the source had versions then counts as old, and one whose header a
+ * transform has removed counts as current.
  */
 export function versionOf(event: RowEvent, source: SourceState): number {
   return event.version?.version ?? Math.min(event.timestamp ?? Infinity, source.version)
@@ -97,14 +102,17 @@ export function survives(name: string, version: number, source: SourceState): bo
   )
 }
 
-/** Whether a change in another partition has overtaken the event. */
+/** Whether a later truncation or reload, seen in another partition, makes the event obsolete. */
 export function isOvertaken(event: RowEvent, source: SourceState | undefined): boolean {
   if (source === undefined) return false
   const op = event.op === 'write' ? 'write' : 'delete'
   return isObsolete(source, versionOf(event, source), op, copyPolicy)
 }
 
-/** Returns undefined for null. Otherwise the value is the default of a schema in JSON. */
+/**
+ * Encodes the value that ADD COLUMN gave the existing rows, as the default of a schema in JSON.
+ * Returns undefined if that value is null.
+ */
 export function encodeInitial(name: string, schema: DataSchema | null): string | undefined {
   if (schema === null) return unknownInitial
   try {

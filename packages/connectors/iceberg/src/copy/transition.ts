@@ -1,4 +1,12 @@
-/** Decides on the table-wide change that must precede an event (TABLE-VERSIONS.md, "In a sink"). */
+/**
+ * Plans the *transition* that an Iceberg table needs before it can take an event with a new version
+ * of its source table: deleting all rows, changing the schema, or filling in a new column.
+ *
+ * In a *load*, the source sends all rows again, and a *draft* branch may collect them (draft.ts).
+ * An event is *late* if the table already has the columns of a later version. A *doubt* is a reason
+ * why the rows might end up differing from the source's, and stops the table until an operator
+ * accepts it. See docs/internals/TABLE-VERSIONS.md#in-a-sink.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { ConnectError } from '@naru/connect-api'
 import { isStruct, type SchemaAndValue } from '@naru/data'
@@ -95,7 +103,7 @@ export function planCompletion(
   return { state: next, evolution: undefined, clears: false, backfills: [] }
 }
 
-/** The last version before which the source table has no row that is sure to remain. */
+/** The version of the last truncation, or of the last load that replaces all earlier rows. */
 const emptiedAt = ({ cleared, replaced }: Versions) => Math.max(cleared, replaced)
 
 /** The fields of an event's row and of its key, which the row may lack, as one struct. */
@@ -164,7 +172,7 @@ class Planner {
     const key = this.#nextKey(isCleared ? [] : this.#state.key, emptiedAt(versions))
     const evolution = this.#evolve(changes, key, isCleared)
     const columnOf = columnFinder(evolution?.schema ?? this.#schema, this.#options)
-    // A field without a column stays new, so that it is backfilled once it has one.
+    // Leave a field without a column out of the state, so that it is backfilled once it has one.
     const columns = changes?.columns.filter(({ name, type }) => !type || columnOf(name))
     const isLive = ([, at]: readonly [string, number]) =>
       at > Math.max(versions.cleared, versions.reloaded)
@@ -200,8 +208,9 @@ class Planner {
   }
 
   /**
-   * The schema of a truncation may be that of a later version. It serves only for a new table, as
-   * the columns of the rows that are gone, which the next event may change freely.
+   * The event's fields. A truncate event may have the schema of a later version, so that is used
+   * only to create a table. It then counts as the previous version's, and the next event may change
+   * the columns freely.
    */
   get #fields(): readonly NamedSchema[] | undefined {
     const { op, row } = this.#event
@@ -244,13 +253,15 @@ class Planner {
     const before = this.#before
     const { version: header, topic } = this.#event
     if (header === undefined) return { versions: before, clears: false, resetsSeen: false }
-    // Rows that lose their key can never be replaced, so the load starts again without them.
+    // If the key changes, the load cannot find the old rows to overwrite them. Treat it as a load
+    // that replaces all rows.
     const losesKey = header.reloaded > emptiedAt(before) && this.#losesKey(changes)
     const event = losesKey ? { ...header, replaced: header.reloaded } : header
     const from = losesKey ? Math.min(before.version, header.reloaded - 1) : before.version
     const rows = this.#rowsBefore(event)
     const step = advanceCopy({ ...before, version: from }, event, rows, copyPolicy)
-    // The rows from between a truncation and a rewrite may be yet to come.
+    // Even a table that is cleared now can go wrong: rows that were written after the truncation,
+    // and then changed without events, may be yet to arrive.
     if (this.#known && (step.obstacle === 'not-reloaded' || (step.clears && lacksRows(event))))
       this.#doubt('rows have changed without events, and the source cannot reload them')
     if (step.obstacle === 'shared') {
@@ -270,7 +281,10 @@ class Planner {
     return { ...step, versions }
   }
 
-  /** The config can name other key columns than those whose changes the source reports. */
+  /**
+   * Whether a load changes or removes the key columns. The event's header may not show that,
+   * because the sink's config can name other key columns than the source's.
+   */
   #losesKey(changes: ColumnChanges | undefined): boolean {
     const [{ key }, { keyNames }] = [this.#state, this.#event]
     const hasOtherKey = keyNames.length > 0 && key.length > 0 && !isDeepStrictEqual(key, keyNames)
@@ -281,7 +295,8 @@ class Planner {
   #rowsBefore(event: Versions): Rows {
     const isDated = this.#known !== undefined || this.#event.op === 'truncate'
     if (this.#others.length > 0) return isDated ? 'shared' : 'none'
-    // The first version that a table sees may name a clear from before someone loaded the table.
+    // The first event may name a truncation from before a user filled this table in another way.
+    // The rows count as the source's, and so may be deleted, only if they are older than that.
     const writtenMs = headOf(this.#table, this.#options.branch)?.['timestamp-ms'] ?? Infinity
     return isDated || writtenMs < emptiedAt(event) ? 'own' : 'none'
   }
@@ -349,7 +364,10 @@ class Planner {
     return { ...schema, fields, 'identifier-field-ids': ids }
   }
 
-  /** Only a schemaless event of an earlier version can have the first value of a column. */
+  /**
+   * The fields for which the table needs columns. A late event adds none, unless it is schemaless:
+   * it may then have a field's first non-null value, from which the column's type is inferred.
+   */
   #neededColumns(): SchemaAndValue {
     const { row } = this.#event
     if (this.#fields === undefined || (this.#isLate && row.schema !== null))

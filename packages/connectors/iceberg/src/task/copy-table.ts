@@ -1,4 +1,7 @@
-/** What the config says about a copied table, and the table to create for a first event. */
+/**
+ * The settings and the first schema of a *copy*: an Iceberg table that has one row for each key,
+ * and follows the updates, deletes and schema changes of a database table (copy/transition.ts).
+ */
 import { ConnectError, type SinkRecord } from '@naru/connect-api'
 import { requireBaseline } from '@naru/relational'
 import { type EventOptions, eventOf, fieldsOf } from '../copy/events.ts'
@@ -70,7 +73,8 @@ export async function defineCopy(
   if (typeof event === 'string') return undefined
   if (fieldsOf(event.row) === undefined) {
     if (event.op !== 'truncate' || (await partitionCount(event.topic)) === 1) return undefined
-    // The other partitions would fill the table with the truncated rows.
+    // Without a table, the truncation cannot be recorded. Other partitions could then still deliver
+    // the truncated rows, which would stay.
     throw new ConnectError(`The table ${name} cannot be created from a schemaless truncation`, {
       hint: 'Create the table, or use a converter with schemas.',
     })
@@ -78,7 +82,7 @@ export async function defineCopy(
   const inferred = inferTable(fullRowOf(event), tableSettings(config, name).partitionBy, config)
   const options = transitionOptionsOf(name, inferred.properties, config)
   const key = event.keyNames.map(columnFinder(inferred.schema, options))
-  // The source may later drop or relax any other column.
+  // Only key columns stay required: the source may later drop the others, or allow nulls in them.
   const fields = inferred.schema.fields.map((field) =>
     key.includes(field) ? field : { ...field, required: false },
   )

@@ -1,3 +1,11 @@
+/**
+ * The Iceberg sink's task, which routes records to tables and commits them periodically.
+ *
+ * A table either gets every record appended, or is a *copy* of a database table. A copy that fails
+ * is *set aside*: the worker pauses its partitions and retries them, while the others continue. In
+ * a *load*, a source sends all rows of a table again, and the copy shows the result once all tasks
+ * have stored it (copy/draft.ts).
+ */
 import { isDeepStrictEqual } from 'node:util'
 import {
   ConnectError,
@@ -121,7 +129,8 @@ export class IcebergTask implements SinkTask {
         const offset = stored.reduce((a, b) => (a < b ? a : b))
         source.last = offset - 1n
         starts.push({ topic, partition, offset })
-        // The record that ended a load is not delivered again.
+        // Resume the wait for an unfinished load here, since its last record is not delivered
+        // again.
         for (const writer of writers) if (writer) this.#awaitLoads(writer, source, offset)
       }
     }
@@ -172,8 +181,8 @@ export class IcebergTask implements SinkTask {
   }
 
   /**
-   * Files mix the records of all partitions, so they are committed. That is safe even if another
-   * task owns a partition by now: only one of the two can commit its records.
+   * Commits everything, because a pending file can mix the records of closed and other partitions.
+   * That is safe even if another task owns a partition by now: only one of the two can commit.
    */
   async close(partitions: readonly TopicPartition[]): Promise<void> {
     if (this.#hasFailed) return
@@ -222,7 +231,7 @@ export class IcebergTask implements SinkTask {
   }
 
   /**
-   * Gives partitions back to the worker, each from a record on.
+   * Asks the worker to pause each partition, and to deliver it again from the given record later.
    * @throws `failure` unless it is permanent, and the records are those of copied tables.
    */
   #setAside(firsts: ReadonlyMap<Assignment, SinkRecord>, failure: unknown): void {
@@ -239,7 +248,7 @@ export class IcebergTask implements SinkTask {
     }
   }
 
-  /** Converts a record without adding it. */
+  /** Whether a later record shows that the failed row was corrected. Does not add the record. */
   async #accepts(failed: SinkRecord, later: SinkRecord): Promise<boolean> {
     if (!isDeepStrictEqual(later.value.schema, failed.value.schema)) return true
     try {
@@ -269,7 +278,7 @@ export class IcebergTask implements SinkTask {
     const { name } = writer.table
     for (const load of writer.endingLoads) {
       if (load.topic !== topic) continue
-      // An idle writer may have been closed by then.
+      // Look the writer up when the action runs, because this one may have been closed as idle.
       const complete = async () => (await this.#tables.load(name))?.completeLoad(load)
       const id = `${name} ${load.source} ${load.load}`
       this.#context.afterBacklog({ topic, partition, offset }, id, complete)

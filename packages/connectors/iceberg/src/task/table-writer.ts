@@ -18,7 +18,7 @@ export interface WriterContext
 /** Adds a record that is known to fit to the next commit. */
 export type PreparedWrite = () => Promise<void> | void
 
-/** A load of a source table whose records are all in its topic. */
+/** A *load*, in which a source sends all rows of a table again, that the source has finished. */
 export interface EndingLoad {
   readonly topic: string
   readonly source: string
@@ -60,7 +60,10 @@ export abstract class TableWriter implements AsyncDisposable {
     return this.#progress.has(source)
   }
 
-  /** Call it first for each partition: its offset could skip the records of a restored cluster. */
+  /**
+   * Checks that the table's offset for a partition is still valid. Call this before using it: after
+   * a restore of the cluster, the offset may lie beyond new records, which would be skipped.
+   */
   async check(source: SourcePartition, context: Pick<SinkTaskContext<unknown>, 'checkOffset'>) {
     const { topic, partition } = source
     const offset = this.storedOffset(source) ?? 0n
@@ -74,8 +77,8 @@ export abstract class TableWriter implements AsyncDisposable {
 
   /**
    * Converts a record for `add`, after evolving the schema if that is enabled and necessary.
-   * @param batch Identifies the records that were fetched together. Those that do not fit cause one
-   *   reload between them, which finds the columns that another writer has added.
+   * @param batch Identifies the records that were fetched together. If a record does not fit, the
+   * table's metadata is read again to find newly added columns, but only once for each batch.
    * @throws DataError, and then the record has not changed the table.
    */
   abstract prepare(record: SinkRecord, batch: unknown): Promise<PreparedWrite>
