@@ -20,7 +20,10 @@ export interface CopyPlan {
   readonly pipeline: readonly Document[]
 }
 
-/** Other stages could change the `_id` or the order of documents, from which a copy resumes. */
+/**
+ * An interrupted copy resumes after its last `_id`. That works only if all aggregation stages are
+ * filters, because any other could change the ids or the order of the documents.
+ */
 export const isResumable = (stages: readonly Document[]) =>
   stages.every((stage) => '$match' in stage)
 
