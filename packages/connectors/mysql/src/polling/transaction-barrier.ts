@@ -1,3 +1,8 @@
+/**
+ * Keeps a polling source from skipping rows. A transaction takes its ids and timestamps before it
+ * commits, so row 5 can become visible after the source has read row 6. A *barrier* reports the
+ * statements and transactions that could still commit such a row, and the source waits for them.
+ */
 import { ConnectError } from '@naru/connect-api'
 import type { Barrier } from '@naru/relational'
 import type { Session } from '../connection.ts'

@@ -1,8 +1,15 @@
-/** Creates the table of a load, and puts a draft in the place of its copy. */
+/**
+ * Creates an empty *clone* of a sink's table, and later swaps it in. When a source sends a table
+ * again with new columns, the sink fills a clone so that readers never see it half done (see
+ * load-table.ts in `@naru/relational`). MySQL has no transactional DDL, but RENAME TABLE is atomic.
+ */
 import type { SinkDatabase, TableName } from '@naru/relational'
 import { quote, type Session } from '../connection.ts'
 
-/** CREATE TABLE LIKE omits these, and RENAME TABLE leaves them with the former table. */
+/**
+ * Finds triggers and foreign keys, which a swap would lose: CREATE TABLE LIKE omits them, and
+ * RENAME TABLE leaves them with the former table.
+ */
 const attachmentsQuery = `
   SELECT 1 FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = ? AND EVENT_OBJECT_TABLE = ?
   UNION ALL SELECT 1 FROM information_schema.REFERENTIAL_CONSTRAINTS

@@ -1,3 +1,9 @@
+/**
+ * Reads tables in *chunks* for incremental snapshots, while the binlog keeps streaming. Two
+ * *watermarks* order each chunk among the log's events. Before the read, queries must see every
+ * change that the log has delivered. After it, the log must deliver all that the query saw. They
+ * use GTIDs if possible, or else rows in the signal table, or else locking reads.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type { ChunkSession, ChunkTable, KeyColumn, LogCursor } from '@naru/relational'
 import mysql from 'mysql2'
@@ -111,7 +117,10 @@ function gtidWatermarks(session: Session, cursor: Progress): Watermarks {
   }
 }
 
-/** The server commits in binlog order, so a new row becomes visible after all earlier ones. */
+/**
+ * Inserts rows into the signal table. The server commits in binlog order, so once an insert has
+ * returned, all transactions that were logged before it are visible.
+ */
 function rowWatermarks({ config }: SourceContext, session: Session, cursor: LogCursor): Watermarks {
   const table = config['signal.data.collection'].split('.').map(quote).join('.')
   const insert = (type: string) =>
@@ -123,7 +132,8 @@ function rowWatermarks({ config }: SourceContext, session: Session, cursor: LogC
     },
     async watermark() {
       const end = await currentPosition(session)
-      // Moves the cursor past the end, which need not be that of a transaction.
+      // The cursor stops only at the ends of transactions. This one makes sure that it passes
+      // `end`.
       await insert('snapshot-window-close')
       return async () => hasReached(cursor, end)
     },
@@ -138,7 +148,8 @@ function lockWatermarks(session: Session, cursor: Progress): Watermarks {
   return {
     findInvisible: async () => [],
     async queryChunk(sql, size) {
-      // If it waited while it holds locks, another transaction could become a deadlock's victim.
+      // Try fewer rows instead of waiting for a lock. Waiting while holding other locks could cause
+      // a deadlock, whose victim might be a transaction of the application.
       for (let limit = size; ; limit = Math.ceil(limit / 4)) {
         try {
           return {

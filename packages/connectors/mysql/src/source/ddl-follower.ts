@@ -1,3 +1,9 @@
+/**
+ * Turns the DDL statements in the binlog into new table *versions*, which tell sinks that a table
+ * was truncated, replaced or altered (docs/internals/TABLE-VERSIONS.md). DDL can change values
+ * without row events, and the source must then send the table again. To tell whether it did, the
+ * columns' earlier types are stored as the table's *facts*. A *shape* is its columns and key.
+ */
 import type { TableShape, TableUpdate, TableVersions } from '@naru/relational'
 import { type Alteration, keepsValues, type StoredType } from './alterations.ts'
 import type { FilePosition } from './binlog/events.ts'
@@ -15,7 +21,6 @@ export function factsOf({ columns }: Pick<Description, 'columns'>): TableFacts {
   ])
 }
 
-/** Brings the versions of the tables up to the DDL in the log. */
 export class DdlFollower {
   readonly #lookups: Pick<Lookups, 'catalog' | 'tables' | 'laterDdl'>
   readonly #versions: TableVersions
@@ -45,7 +50,7 @@ export class DdlFollower {
         if (catalog.isCaptured(each)) await versions.load(qualifiedName(each))
       }
       const isRenamed = name !== oldName
-      // A swap in one statement passes the name on.
+      // In `RENAME TABLE a TO b, c TO a`, the name `a` lives on, and must not count as dropped.
       const isReused = changes.some((change) => qualifiedName(change.table) === oldName)
       if (type === 'DROP' || (isRenamed && !isReused)) this.#drop(oldName)
       if (type === 'DROP' || !catalog.isCaptured(table)) continue
@@ -91,7 +96,10 @@ export class DdlFollower {
     await this.#describe(names, at)
   }
 
-  /** Skips a table that DDL after `at` changes. That statement has its own turn. */
+  /**
+   * Updates the shapes and facts from the catalog, which shows only the present. Skips a table that
+   * DDL after `at` changes, which is described when the log reaches that statement.
+   */
   async #describe(names: readonly TableName[], at: FilePosition): Promise<void> {
     const { catalog, tables } = this.#lookups
     if (names.length === 0) return

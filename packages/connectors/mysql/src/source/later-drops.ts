@@ -7,8 +7,11 @@ const keyOf = (kind: string, db: string, name = '') =>
   JSON.stringify([kind, db, name]).toLowerCase()
 
 /**
- * What was dropped or renamed after a point of the log, and is therefore missing from the catalog.
- * Beyond `maxNames` names, every write counts as affected.
+ * The objects that were dropped or renamed later in the binlog than the reader's position.
+ *
+ * For a write that was logged as a statement, the source must know whether it may have reached a
+ * captured table through a view, a trigger or a function. The catalog no longer shows those that
+ * were dropped since. If there are more than `maxNames`, every name counts as dropped.
  */
 export class LaterDrops {
   /** The last drop of each name, oldest first. */

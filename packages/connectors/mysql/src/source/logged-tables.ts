@@ -26,8 +26,9 @@ export interface LoggedTable extends TableMap {
 const maxCachedTables = 10_000
 
 /**
- * Describes tables as they were at a point of the log. A table map has everything but the defaults,
- * which come from the catalog for the columns that no later DDL has touched.
+ * Describes tables as they were at a point of the binlog. The *table map* event that precedes row
+ * changes has everything but the columns' defaults. Those come from the catalog, which shows only
+ * the present, and so is used only for the columns that no later DDL has touched.
  */
 export class LoggedTables {
   readonly #catalog: Catalog
@@ -49,7 +50,7 @@ export class LoggedTables {
     this.#columnTracker = columnTracker
   }
 
-  /** What offsets must carry besides the position. */
+  /** The recently added columns, which the source offset must store. */
   get state(): SourcePosition | undefined {
     const added = this.#columnTracker.pending
     return added === undefined ? undefined : { added }
@@ -160,7 +161,10 @@ export class LoggedTables {
   }
 }
 
-/** The catalog has the default as it was stored, and the statement only as it was written. */
+/**
+ * Returns undefined if the existing rows got the column's present default. The catalog's text of
+ * that is preferred, because it is the value as stored, and the statement's is only as written.
+ */
 function addedTo(present: ColumnDefinition | undefined, added: AddedColumn | undefined) {
   return added?.isDefault && typeof present?.default === 'string' ? undefined : added
 }

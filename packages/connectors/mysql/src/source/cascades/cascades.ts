@@ -1,4 +1,12 @@
-/** Supplies the changes of foreign keys' actions, which the binlog lacks. See TABLE-VERSIONS.md. */
+/**
+ * Reconstructs the row changes of foreign key *actions*, such as ON DELETE CASCADE. InnoDB does not
+ * write those to the binlog, so consumers would keep the deleted child rows.
+ *
+ * The *links* are the relevant foreign keys (foreign-keys.ts). When a parent row changes, its
+ * children are looked up in a *read view*, which shows the tables as of the log's position
+ * (read-views.ts). If that is impossible, the action is *missed*, and the affected tables are later
+ * *reloaded*: sent again in full (missed-actions.ts).
+ */
 import type { SourcePosition } from '@naru/connect-api'
 import type { LogState } from '@naru/relational'
 import type { Session } from '../../connection.ts'
@@ -29,7 +37,10 @@ interface Projection {
 
 /** InnoDB's limit. */
 const maxDepth = 15
-/** The number of views that a reload waits for an exact one, after which no action is missed. */
+/**
+ * A reload waits for an exact view, because further actions would be missed until then, and need
+ * another reload. It stops waiting after this many views.
+ */
 const maxInexactViews = 10
 
 const effectOf = ({ key, assigned }: Action) => ({ key, deletes: assigned === undefined })
@@ -44,7 +55,10 @@ export class Cascades {
   #links: Links = { tables: new Map(), signature: '[]' }
   #linked = new WeakMap<LoggedTable, { table?: LinkedTable; projection?: Projection }>()
   #areLinksStale = true
-  /** Until the log has reached the reading of the links, they may be newer than its changes. */
+  /**
+   * Whether the log has reached the moment at which the links were read from the catalog. Before
+   * that, its changes may have been made under other foreign keys.
+   */
   #areLinksCurrent: Watermark = async () => true
   /** Whether a delete or an update has been matched with links that may have been too new. */
   #hasUsedLinks = false
@@ -68,12 +82,15 @@ export class Cascades {
     this.#missed = new MissedActions(context, log.versions, log.cursor.position)
   }
 
-  /** What offsets must carry besides the position. It shrinks only in `poll`. */
+  /** The missed actions, which the source offset must store. Only `poll` removes any. */
   get state(): SourcePosition | undefined {
     return this.#missed.state
   }
 
-  /** Call this before the log and between its batches. It may leave `needsCommit`. */
+  /**
+   * Renews the read view, and schedules the reloads for missed actions. Call this before reading
+   * the log and between its batches, and check `versions.needsCommit` afterwards.
+   */
   async poll(): Promise<void> {
     const views = this.#views
     await this.#refresh()
@@ -231,11 +248,12 @@ export class Cascades {
       if (select === undefined) throw new Error('it precedes the oldest read view')
       await this.#apply(actions, { select, caused, budget: fullBudget() }, 1)
     } catch (error) {
-      // A reload is right whatever the cause, and fails the task if that persists.
+      // Any error counts as a missed action. The reload repairs that, or reports a lasting problem.
       await this.#views.invalidate()
       return miss((error as Error).message)
     }
-    // An inexact view only keeps `recent` up to date for its successor.
+    // With an inexact view, the actions were applied only to keep `recent` current for the next
+    // view.
     if (!this.#views.isExact) return miss('the read view may lack earlier changes')
     for (const { capture } of new Set(caused.map(({ table }) => table))) {
       if (capture === undefined) continue

@@ -1,4 +1,7 @@
-/** Finds the rows that refer to some parents, as of the log's position. */
+/**
+ * Finds the child rows that a cascading foreign key has changed, as they were at the binlog's
+ * position. Combines an older database snapshot with the rows changed since (read-views.ts).
+ */
 import mysql from 'mysql2'
 import { quote } from '../../connection.ts'
 import { quoteTable } from '../catalog.ts'
@@ -8,7 +11,7 @@ import { identify, isNumeric, pick, type RecentRows, type Row, sizeOf } from './
 
 export type Select = (sql: string) => Promise<Row[]>
 
-/** What the actions of one rows event may still read. Their events form one batch. */
+/** Limits the child rows of one binlog event, because their events must all fit in one batch. */
 export interface Budget {
   rows: number
   bytes: number
@@ -76,7 +79,10 @@ export async function findChildren(
   return found.concat(changed)
 }
 
-/** The server decides on values that differ, because its collation may equate them. */
+/**
+ * Returns the candidates that refer to one of `parents`. Values that are not identical are compared
+ * by the server, because the column's collation may equate them, as 'a' and 'A'.
+ */
 async function matching(
   select: Select,
   key: ForeignKey,
@@ -89,7 +95,7 @@ async function matching(
   const groups = Map.groupBy(candidates, (row) => idOf(pick(row, columns)))
   const doubtful = [...groups].filter(([id]) => !matches.has(id))
   const aliases = columns.map((_, at) => `c${at}`)
-  // The union has the collations of the table's columns.
+  // This empty first SELECT gives the union's literals the collations of the table's columns.
   const typed = `SELECT 0 AS n, ${namesOf(key).map((name, at) => `${name} AS ${aliases[at]}`)}
     FROM ${quoteTable(child)} WHERE FALSE`
   for (const some of slices(doubtful)) {

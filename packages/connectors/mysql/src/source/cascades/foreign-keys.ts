@@ -1,4 +1,8 @@
-/** The foreign keys whose actions can reach a captured table. */
+/**
+ * Reads the *links*: the graph of the foreign keys whose CASCADE or SET NULL actions can change a
+ * captured table, directly or through other tables. The binlog omits those changes, so cascades.ts
+ * reconstructs them.
+ */
 import type { Logger } from '@naru/connect-api'
 import type { CapturedTable } from '@naru/relational'
 import { splitList } from '../added-columns.ts'
@@ -26,7 +30,7 @@ export interface ForeignKey extends Pick<DeclaredKey, 'onDelete' | 'onUpdate'> {
 }
 
 export interface LinkedTable extends TableName {
-  /** All of a captured child's, and otherwise those of the keys. */
+  /** All columns if the table is a captured child, and otherwise only those that keys use. */
   readonly columns: readonly Pick<ColumnDefinition, 'name' | 'type'>[]
   readonly primaryKey: readonly number[]
   /** The keys of which it is the child. */
@@ -135,7 +139,7 @@ function link(declarations: readonly Declaration[], catalog: Catalog): Links {
         }))
     const isExact = (column: string) =>
       all.some((it) => isSame(it.name, column) && !inexactTypes.test(it.type))
-    // Only the server can compute a column from the new value of a key.
+    // If an action updates a column that a generated column depends on, the new row is unknown.
     const isDerived = ({ generation = '' }: ColumnDefinition) =>
       keys.some(
         (key) =>
@@ -169,7 +173,7 @@ function link(declarations: readonly Declaration[], catalog: Catalog): Links {
       parent.referrers.push(key)
     }
   }
-  // What happens below a table depends on what has happened in it.
+  // If the changed rows of a table cannot be determined, neither can those of its descendants.
   const unsearchable = new Set(
     tables.values().filter((table) => table.references.length > 0 && !table.isSearchable),
   )

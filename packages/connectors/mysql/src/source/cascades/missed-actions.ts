@@ -4,10 +4,14 @@ import { qualifiedName } from '../catalog.ts'
 import type { SourceContext } from '../source-config.ts'
 import { type Effect, withConsequences } from './actions.ts'
 
-/** As in a `TableChange`. */
+/** Whether rows may have been deleted (`removed`) or updated (`incomplete`) without events. */
 type Damage = 'removed' | 'incomplete'
 
-/** The tables that actions may have changed without events, until each gets one reload for all. */
+/**
+ * The tables that a cascading foreign key may have changed in ways that the source could not
+ * reconstruct (see cascades.ts). Each is later *reloaded*, that is, sent again in full, once for
+ * all its missed changes. Until then it is listed in the source offset, to survive a restart.
+ */
 export class MissedActions {
   readonly #context: SourceContext
   readonly #versions: TableVersions
@@ -48,7 +52,10 @@ export class MissedActions {
     if (!known.includes(damage)) this.#tables.set(table, [...known, damage])
   }
 
-  /** Makes the reloads due. A running one ends first, or a busy table's never would. */
+  /**
+   * Schedules the reloads. A table that is being reloaded stays listed until that has ended. If
+   * each miss restarted its reload, that of a busy table would never end.
+   */
   async flush(): Promise<void> {
     for (const [table, damages] of this.#tables) {
       await this.#versions.load(table)

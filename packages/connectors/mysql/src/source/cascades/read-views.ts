@@ -1,3 +1,12 @@
+/**
+ * Shows the tables as they were at the binlog's position. By the time the source reads a delete,
+ * the child rows that it cascaded to are gone, and MySQL cannot query the past.
+ *
+ * The source therefore keeps a *read view* open: a consistent-snapshot transaction that began
+ * before the log's position. `recent` adds the rows that the log has changed since. New views are
+ * opened regularly, and each takes over once the log has reached it, which bounds both `recent` and
+ * the server's undo log. A view's *generation* is its serial number.
+ */
 import type { Session } from '../../connection.ts'
 import { selectRows } from '../chunk-session.ts'
 import { openSession, type SourceContext } from '../source-config.ts'
@@ -19,13 +28,9 @@ interface View extends OpenView {
 }
 
 const renewalIntervalMs = 1000
-/** The server ends the view of a task that is paused, because a view holds back the purge. */
+/** Lets the server end the view of a stalled task, since a view keeps it from purging undo logs. */
 const idleTimeoutSeconds = 600
 
-/**
- * Shows the tables as of the log's position: a consistent read that began before it, and the rows
- * that have changed since. A newer view replaces that one as soon as the log has reached it.
- */
 export class ReadViews {
   readonly recent = new RecentRows()
   readonly #context: SourceContext
@@ -47,7 +52,7 @@ export class ReadViews {
     return this.#active?.isComplete === true
   }
 
-  /** Takes a view that was opened at or after the log's position, before any other is. */
+  /** Takes over the view of the initial snapshot. Call this before any other view is opened. */
   async adopt(view: OpenView): Promise<void> {
     try {
       await view.session.query(`SET wait_timeout = ${idleTimeoutSeconds}`)

@@ -1,3 +1,8 @@
+/**
+ * Caches the latest state of the child rows that the binlog has recently changed, indexed by their
+ * foreign keys. These rows override the older database snapshot in which cascades are looked up
+ * (read-views.ts). A row's *generation* is the number of the newest such snapshot when it changed.
+ */
 import { copyBytes } from '@naru/connect-api/internal'
 import type { ForeignKey, LinkedTable } from './foreign-keys.ts'
 
@@ -37,17 +42,16 @@ export const pick = (row: Row, columns: readonly number[]) => columns.map((at) =
 export const idOf = (table: LinkedTable, row: Row) =>
   identify(table, table.primaryKey, pick(row, table.primaryKey))
 
-/** Stands for text that only its collation can compare with other text. */
+/** The bucket of text beyond printable ASCII, which a collation may equate with any other text. */
 const anyText = '*'
 
-/** Values that are equal in some collation share a bucket, unless one's bucket is `anyText`. */
+/** The index key of some values. Ignores case and trailing spaces, as a collation may. */
 function bucketOf({ child, columns }: ForeignKey, values: Row): string {
   const texts = values.map((value) => (typeof value === 'string' ? value.trimEnd() : value))
   const isPlain = texts.every((text) => typeof text !== 'string' || /^[ -~]*$/.test(text))
   return isPlain ? identify(child, columns, texts).toLowerCase() : anyText
 }
 
-/** The last state of the child rows that have changed lately, which a read view may lack. */
 export class RecentRows {
   /** In the order of their last change. */
   readonly #entries = new Map<string, Entry>()

@@ -9,15 +9,17 @@ import { beginView, type OpenView, prepareView } from './read-views.ts'
 const idleTimeoutSeconds = 86_400
 
 /**
- * A read view from the start of a snapshot. No view can be opened in the past, so without it every
- * action during the snapshot would be missed, and its tables would be read a second time.
+ * Opens a read view (read-views.ts) at the start of the initial snapshot, for the binlog reader to
+ * use afterwards. A view cannot be opened in the past. Without this one, the source could not
+ * reconstruct the foreign key cascades that ran during the snapshot, and would have to read their
+ * tables a second time.
  */
 export class SnapshotView {
   readonly #session: Session
   #cursor = new LogCursor({})
   #view: OpenView | undefined
 
-  /** Connects early, because an action between the snapshot's position and `begin` is missed. */
+  /** Connects in advance, because cascades between the snapshot's start and `begin` are missed. */
   static async connect(context: SourceContext): Promise<SnapshotView> {
     const session = await openSession(context)
     await prepareView(session, idleTimeoutSeconds)
