@@ -1,3 +1,9 @@
+/**
+ * Describes the columns and keys of captured tables. The replication log has only the names and
+ * types of columns, so the rest comes from PostgreSQL's catalog. That shows the present, while *the
+ * change* being decoded may be older than some DDL. For a column that a later transaction has
+ * altered (`laterXid`), the task therefore prefers what it saw earlier.
+ */
 import { CapturedTable, type Column, unavailableValue } from '@naru/relational'
 import type pg from 'pg'
 import { type CatalogColumn, type CatalogTable, readCatalogTable } from './catalog-columns.ts'
@@ -27,7 +33,7 @@ export interface Description {
   readonly table: CapturedTable<string>
   /** For each column, whether an old row has its value. */
   readonly isInIdentity: readonly boolean[]
-  /** From this transaction on, the catalog has something to add. */
+  /** The first later transaction that altered a column. From there on, describe the table again. */
   readonly expiryXid: number | undefined
   /** The columns that DDL may have changed after the change. */
   readonly laterColumns: readonly string[]
@@ -43,7 +49,10 @@ class SeenTables {
   /** The columns that the publication omitted when the tables were listed. */
   readonly unpublished = new Map<number, readonly string[]>()
   readonly columns = new Map<number, readonly CatalogColumn[]>()
-  /** By table and column number, the first version seen, which knows most about older rows. */
+  /**
+   * Each column as it was first seen, by table and column number. A later rewrite of the table
+   * erases the catalog's record of the value that ADD COLUMN gave the existing rows.
+   */
   readonly origins = new Map<string, { column: CatalogColumn; isRewritten: boolean }>()
 }
 
@@ -163,7 +172,9 @@ export class Catalog {
       const type = columnType(config, await this.#typeOf(typeOid), typeModifier)
       const column = facts.find((candidate) => candidate.name === name)
       const origin = column && this.#originOf(relation.oid, column, current.isRewritten)
-      // A key is never null, and its schema is part of the bytes that select its partition.
+      // Omit a default that may be newer than the change, since converters put it in place of
+      // nulls. A key column keeps it: a key has no nulls, and another schema could change its
+      // partition.
       const isDefaultKnown =
         type && column?.default && (column.laterXid === null || column.keyPosition !== null)
       const initial = type && origin && initialValue(type, origin.column, origin.isRewritten)
@@ -243,7 +254,7 @@ export class Catalog {
         (isGenerated || omitted.includes(name)) && !relation.columns.some((it) => it.name === name),
     )
     if (unpublished !== undefined && !current.isKeyLater) {
-      // The rest of the key is not unique.
+      // Use no key at all, because the published part of it is not unique.
       logger.warn('key-not-published', { table, column: unpublished.name })
       return []
     }
@@ -253,7 +264,7 @@ export class Catalog {
     if ('di'.includes(relation.identity) && namesKey) {
       return logged.sort((a, b) => names.indexOf(a) - names.indexOf(b))
     }
-    // The catalog has no key, or another, if DDL has dropped or replaced that of the change.
+    // If later DDL has dropped the table or replaced its key, use the key of its previous events.
     const isLogged = (name: string) => relation.columns.some((column) => column.name === name)
     const isLost = current.columns.length === 0 || (current.isKeyLater && names.length < key.length)
     if (isLost && lastKey?.every(isLogged)) return lastKey

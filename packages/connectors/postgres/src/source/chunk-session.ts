@@ -33,7 +33,11 @@ const versionQuery = `
 const maxTrackedXids = 10_000
 const lockNotAvailable = '55P03'
 
-/** Reads chunks without writing to any table: the watermarks are xids and LSNs. */
+/**
+ * Reads tables in *chunks* for incremental snapshots, while the log keeps streaming. Before a read,
+ * the transactions that the log has delivered must be visible, which their xids tell. After it, the
+ * log must reach the LSN of the read, its *watermark*. Neither check writes to a table.
+ */
 export class PostgresChunkSession implements ChunkSession<string> {
   readonly comparesRows = true
   readonly quote = pg.escapeIdentifier
@@ -124,7 +128,10 @@ export class PostgresChunkSession implements ChunkSession<string> {
     return (await this.#client.query(select, [oid])).rows[0].granted ? 'tableoid' : 'NULL'
   }
 
-  /** The log's catalog must not learn of a version that the log has not reached. */
+  /**
+   * Uses a `Catalog` of its own. The log reader's instance remembers what it sees, and must not
+   * learn of DDL that the log has not reached.
+   */
   async #describe(listed: ListedTable): Promise<Omit<ChunkTable<string>, 'source'>> {
     const catalog = new Catalog(this.#context, this.#client)
     const current = (await catalog.capturedTables()).find(({ oid }) => oid === listed.oid) ?? listed

@@ -1,4 +1,8 @@
-/** Decides what a publication has. Every change that the source makes to one is planned here. */
+/**
+ * Decides which tables the source adds to or removes from its *publication*, the set of tables
+ * whose changes PostgreSQL streams. A table without a replica identity (usually a primary key) must
+ * stay out, because PostgreSQL would reject the application's updates and deletes of it.
+ */
 import type { SourceConfig } from './source-config.ts'
 import { type ListedTable, type TableName, tableFilter } from './table-list.ts'
 
@@ -11,7 +15,7 @@ export interface PublicationState {
   /** The partitioned tables whose future partitions inherit a primary key as their identity. */
   readonly keyedParents: ReadonlySet<number>
   readonly isViaRoot: boolean
-  /** Whether a source created it. Otherwise, the tables that the filters omit are not ours. */
+  /** Whether a source created the publication. If not, only included tables may be removed. */
   readonly isMarked: boolean
 }
 
@@ -22,9 +26,10 @@ export interface PublicationPlan {
 }
 
 /**
- * The partitions that share a topic are published all or not at all: a reload of only some would
- * delete the rows of the others from a copy. A table with an identity is not removed merely because
- * the filters omit it, since another connector may use the publication.
+ * The partitions that share a topic are published all or not at all. If the source sent the table
+ * again with only some of them, sinks would delete the rows of the others. A table with an identity
+ * is not removed merely because the filters omit it, since another connector may use the
+ * publication.
  */
 export function planPublication(
   config: SourceConfig,

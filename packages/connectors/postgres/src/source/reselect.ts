@@ -1,6 +1,8 @@
 /**
- * Reads the rows that a change of a key leaves incomplete in the log. A row may be newer than the
- * change, but the events that follow for its key bring a copy to the same final state.
+ * Queries the table for rows whose key has changed, where the log alone is not enough. The log
+ * omits large (TOAST) values that an update leaves unchanged, and a consumer has no earlier row
+ * under the new key to take them from. The queried row may be newer than the change, but the later
+ * events of its key still bring consumers to the right final state.
  */
 import { RetriableError } from '@naru/connect-api'
 import type { Row } from '@naru/relational'
@@ -40,13 +42,13 @@ export function incompleteRow(
 ): Row<string> | undefined {
   const { after } = change
   if (!after?.includes(undefined) || description.keyIndexes.length === 0) return undefined
-  // A row filter turns an update into an insert.
+  // An insert can lack values too, if a publication's row filter has made it from an update.
   return op === 'c' || changesKey(description, change) ? after : undefined
 }
 
 /**
- * The row that a change takes from a deferrable key. Within a transaction, another row can have
- * that key too: `SET id = id + 1` moves 1 to 2 before it moves 2 to 3.
+ * Returns the old row if a change vacates a deferrable key. That key must be queried before it is
+ * deleted, since another row may have taken it: `SET id = id + 1` moves 1 to 2 before 2 to 3.
  */
 export function departingRow(description: Description, change: RowChange): Row<string> | undefined {
   return description.isKeyDeferrable && changesKey(description, change)

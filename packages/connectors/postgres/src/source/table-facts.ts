@@ -1,4 +1,10 @@
-/** What the catalog shows of the changes that the log does not. */
+/**
+ * Detects DDL that has changed a table's rows. PostgreSQL's logical log has no DDL, and no events
+ * for the rows that it converts, attaches or drops. The source therefore stores *facts* about each
+ * table from the catalog, and compares them with later readings (catalog-watcher.ts). A catalog
+ * row's `xmin` is the transaction that last wrote it, and so reveals a change even if the row's
+ * values are the same. A cheap *digest* of the catalog tells when to read the facts again.
+ */
 import type { TableChange } from '@naru/relational'
 import type pg from 'pg'
 
@@ -9,7 +15,7 @@ export interface ColumnFacts {
   readonly modifier: number
   /** Changes with ALTER TYPE, even to the same type, but not with VACUUM FULL. */
   readonly revision: string
-  /** The rows of its enum's labels. Renaming a label changes its row. */
+  /** `OID:XMIN` of each label, if the type is an enum. Renaming a label changes its `xmin`. */
   readonly labels?: readonly string[]
   /** Whether a label was added or renamed after its enum was created. */
   readonly hasAlteredLabels?: boolean
@@ -73,9 +79,12 @@ export const concernsTable = `prrelid = ANY (ARRAY(
   SELECT oid FROM below UNION SELECT relid::oid FROM pg_partition_ancestors(c.oid)))`
 
 /**
- * ALTER TYPE replaces a column's default. VACUUM FULL does not, but it does update the column's
- * row, to erase the value that ADD COLUMN stored there. ATTACH PARTITION updates all columns, and
- * the row of a system column is as old as the table.
+ * A column's `revision` is the OID of its default if it has one, because ALTER TYPE replaces the
+ * default and VACUUM FULL does not. The column's own `xmin` would not do then: VACUUM FULL changes
+ * it when it erases the value that ADD COLUMN stored.
+ *
+ * `isAttached` relies on ATTACH PARTITION updating the catalog rows of all user columns, whereas
+ * the row of a system column (`attnum = -1`) stays as old as the table.
  */
 const factsQuery = `
   SELECT json_strip_nulls(json_build_object(
@@ -163,8 +172,9 @@ export function compareFacts(
   const moved = movedParts(before, after)
   const isRewritten = (column: ColumnFacts) => {
     const old = before.columns.find(({ name }) => name === column.name)
-    // A rewrite erases the value that ADD COLUMN gave the rows.
-    // The log may also have given a new column a label that has since been renamed.
+    // A new name has unknown values in three cases: it is a renamed column, a rewrite has erased
+    // the value that ADD COLUMN stored, or its events may have had an enum label that was since
+    // renamed.
     if (old === undefined)
       return column.number <= before.columnCount || moved.length > 0 || column.hasAlteredLabels
     const isText = textTypes.includes(old.type) && textTypes.includes(column.type)

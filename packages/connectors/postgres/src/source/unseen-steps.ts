@@ -1,11 +1,18 @@
-/** The traces of DDL that was undone, or completed, before the source first read the catalog. */
+/**
+ * Finds tables that have rows for which the log has no events under their name, because they were
+ * renamed, published or made logged only after those rows were written. Such DDL may have run
+ * before the source first read the catalog, so there is no earlier reading to compare with. The
+ * evidence is the `xmin` and `cmin` of catalog rows: the transaction and command that wrote them.
+ * The row of a system column (`attnum = -1`) dates from the table's creation.
+ */
 import pg from 'pg'
 import type { SourceConfig } from './source-config.ts'
 import { concernsTable } from './table-facts.ts'
 
 /**
- * RENAME and SET SCHEMA update the table's row type, whose system columns are as old as the table.
- * So does OWNER TO, along with a dependency. The slot's `catalog_xmin` precedes the unread log.
+ * RENAME and SET SCHEMA update the table's row in `pg_type`. So does OWNER TO, which is ruled out
+ * by its row in `pg_shdepend`. Only changes since the slot's `catalog_xmin` can be in the unread
+ * log.
  */
 const renamedQuery = `
   SELECT c.oid FROM pg_class c JOIN pg_type t ON t.oid = reltype
@@ -17,7 +24,10 @@ const renamedQuery = `
       AND objid = c.oid AND deptype = 'o' AND d.xmin = t.xmin
       AND NOT (d.xmin = a.xmin AND d.cmin = a.cmin))`
 
-/** A partition that is created under a published table has all its rows in the log. */
+/**
+ * The tables that joined the publication within the unread log. Excludes a partition that was
+ * created under an already published table, because the log has all its rows.
+ */
 const publishedLateQuery = `
   SELECT c.oid FROM pg_class c JOIN pg_attribute a ON attrelid = c.oid AND attnum = -1
   WHERE c.oid = ANY ($1::oid[]) AND EXISTS (
@@ -42,7 +52,10 @@ export async function findLateArrivals(
   return new Set(rows.map(({ oid }) => oid))
 }
 
-/** A rewrite updates the rows of a table and its indexes, so the oldest is closest to it. */
+/**
+ * Estimates the transaction that last rewrote a table. A rewrite updates the `pg_class` rows of the
+ * table and all its indexes. Later DDL may update some again, so the oldest is the best guess.
+ */
 const rewriterQuery = `
   SELECT xmin::text AS xid, $1::oid::regclass::text AS name FROM pg_class
   WHERE oid = $1::oid OR oid IN (SELECT indexrelid FROM pg_index WHERE indrelid = $1::oid)

@@ -4,7 +4,10 @@ import type pg from 'pg'
 import { parseLsn } from './lsn.ts'
 import type { SourceContext } from './source-config.ts'
 
-/** The server sends only flushed WAL. Committing an xid makes it flush, without writing a row. */
+/**
+ * The server streams only flushed WAL, so the log might be slow to reach an unflushed position.
+ * `txid_current()` gives this query a transaction id, whose commit causes a flush.
+ */
 const watermarkQuery = `
   SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
     WHEN pg_current_wal_insert_lsn() <= pg_current_wal_flush_lsn() THEN pg_current_wal_flush_lsn()
