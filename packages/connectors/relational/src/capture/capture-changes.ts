@@ -1,3 +1,9 @@
+/**
+ * The main loop of the PostgreSQL and MySQL change data capture sources. A task takes a snapshot of
+ * the existing rows if necessary, and then streams the database's change log. A *gap* means that
+ * the server can no longer supply the log from the stored position. table-version.ts explains
+ * versions and loads, and table-health.ts how a failing table is set aside.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type {
   ConnectError,
@@ -138,7 +144,8 @@ async function* prepare<Raw>(
     isAfterGap,
     startsLog: offset === undefined,
   })
-  // Rows that were published earlier may have been deleted since, which only the log can tell.
+  // Prefer the stored position to the snapshot's. Rows that were published earlier may have been
+  // deleted since, and only the log has those deletes.
   offset ??= snapshot.position
   const unfinished = { ...offset, snapshot: isAfterGap ? 'after_gap' : true }
   yield* commit(context, unfinished, versions)
@@ -181,7 +188,10 @@ function isolated<Raw>(
   return { ...from, rows }
 }
 
-/** Gives the tables of a snapshot their versions, and returns those for which it is a load. */
+/**
+ * Gives the tables of a snapshot their versions. Returns the tables for which the snapshot serves
+ * as a load, which the caller must end once it has sent their rows.
+ */
 async function versionSnapshot<Raw>(
   { config }: CaptureContext,
   versions: TableVersions,
@@ -192,7 +202,7 @@ async function versionSnapshot<Raw>(
   for (const [name, parts] of Map.groupBy(tables, ({ table }) => table.name)) {
     await versions.load(name)
     const isComplete = overrideOf(config, name) === undefined
-    // Nothing else removes the rows that were deleted in the gap.
+    // The deletes within a gap are lost, so sinks must remove the rows that the snapshot lacks.
     const replaces = isAfterGap && isComplete
     for (const { table, facts } of parts) {
       const known = startsLog ? undefined : versions.factsOf(name)
@@ -279,7 +289,7 @@ async function* stream<Raw>(
     }
     const offsets = offsetsOf(context, offset, versions)
     const onCommit = () => log.acknowledge?.(position)
-    // An empty batch gives a requested commit its turn.
+    // Yield even if there is nothing new, so that the worker can make a requested commit.
     yield isUnchanged && offsets.length === 1 ? { records } : { records, offsets, onCommit }
   }
 }

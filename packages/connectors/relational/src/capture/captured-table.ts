@@ -1,3 +1,8 @@
+/**
+ * Builds Debezium's change events from the rows of one table. `Raw` is a value as the database's
+ * driver delivers it. Every event has a header with the table's version (table-version.ts). The
+ * table's *shape* summarizes its columns and key, so that a schema change can be detected.
+ */
 import {
   type ConnectHeader,
   type ConnectRecord,
@@ -220,7 +225,10 @@ export class CapturedTable<Raw> {
     else this.#append(out, op, before, after, source)
   }
 
-  /** The delete of a key that the table lacks, because it is empty. */
+  /**
+   * Appends the delete of an arbitrary key. An empty table has no row whose record could announce a
+   * new version, but a delete is true for any of its keys.
+   */
   absence(out: ConnectRecord[], source: EventSource): void {
     if (this.#skipped.includes('d') || this.#keyColumns.length === 0) return
     const cells = this.#keyColumns.map(({ field, type }) => [field, unlikelyValue(type)] as const)
@@ -230,11 +238,14 @@ export class CapturedTable<Raw> {
     )
     const key = { schema: this.#keySchema.of(value), value }
     const headers = [...this.#common, rereadHeader('absent')]
-    // A consumer of a table that only grows may reject tombstones.
+    // No tombstone follows, because a consumer of an insert-only table may reject tombstones.
     out.push(this.#event('d', key, before, null, source, headers))
   }
 
-  /** The worker removes the header, and makes it the key if a compacted topic requires one. */
+  /**
+   * A truncate event has no key, which a compacted topic rejects. An extra header therefore offers
+   * a key of nulls. The worker removes that header, and uses the key if the topic needs one.
+   */
   #truncateHeaders(): readonly ConnectHeader[] {
     if (this.#keyColumns.length === 0) return this.#common
     const value = Object.fromEntries(this.#keyColumns.map(({ field }) => [field, null]))
@@ -283,7 +294,10 @@ export class CapturedTable<Raw> {
     }
   }
 
-  /** If an omitted change has removed a key, sends its delete, which no reload would repeat. */
+  /**
+   * Sends a delete with only the key, if an omitted invalid change has removed that key. The later
+   * reload sends only the rows that exist, so consumers would otherwise keep the row.
+   */
   #appendKeyDelete(
     out: ConnectRecord[],
     before: Row<Raw>,
@@ -391,8 +405,9 @@ export class CapturedTable<Raw> {
   }
 
   /**
-   * No event has a zero date. The column's default would pass for a real one. Follows the
-   * definition, because an earlier null may have relaxed the schema.
+   * Replaces MySQL's 0000-00-00 with null, or with the epoch in a NOT NULL column. The column's
+   * default is not used, because it would pass for a real date. Nullability comes from the column's
+   * definition, since `#allowNull` may have relaxed the schema.
    */
   #zeroDate({ name: column, optional, type }: MappedColumn<Raw>): Value {
     if (!this.#zeroDateColumns.has(column)) {

@@ -1,7 +1,9 @@
 /**
- * A key's schema is part of the bytes that select its partition. Whatever DDL can change in it
- * without a new table version therefore stays as it first was: otherwise the events of one row
- * would be in two partitions, and a sink could apply them in the wrong order.
+ * Keeps the schema of a table's record keys stable. The serialized key includes its schema or the
+ * schema's id, and its hash selects the partition. DDL can change a key column's *traits*
+ * (nullability, default and parameters) without causing a reload, so keys keep the traits that the
+ * column first had. Otherwise the events of one row would be in two partitions, and a sink could
+ * apply them in the wrong order.
  */
 import type { DataSchema, Field, Value } from '@naru/data'
 import { formatInitialValue, parseInitialValue } from './initial-value.ts'
@@ -34,7 +36,10 @@ export class KeySchema {
     this.#usual = { type: 'struct', name, fields: this.#fields }
   }
 
-  /** A null that a field would reject, or replace by its default, affects only this key. */
+  /**
+   * Returns the schema for one key. If the key has a null that the usual schema would reject or
+   * replace by a default, it gets a nullable variant. All other keys keep their partitions.
+   */
   of(key: Readonly<Record<string, Value>>): DataSchema {
     const isUnfit = ({ name, schema }: Field) => key[name] === null && !keepsNull(schema)
     if (!this.#fields.some(isUnfit)) return this.#usual

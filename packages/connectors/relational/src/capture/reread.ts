@@ -1,4 +1,8 @@
-/** Marks the rows that a source sends again by itself, as opposed to those of a signal. */
+/**
+ * The header `__naru.reread`, which marks the rows that a source sends again on its own initiative,
+ * as after DDL (see table-version.ts). The rows of a snapshot that a user has requested lack it.
+ * The header lets a sink that only appends avoid duplicates.
+ */
 import type { ConnectHeader } from '@naru/connect-api'
 
 /**
@@ -23,7 +27,10 @@ export function isRepeat(headers: Headers): boolean {
   return rereadOf(headers) === 'repeat' || isAbsent(headers)
 }
 
-/** Whether a delete must not be applied: in a shared copy, another table may have its key. */
+/**
+ * Whether the record is the made-up delete of an empty table. A sink must not apply it: if several
+ * source tables share one target table, another of them may have a row with that key.
+ */
 export function isAbsent(headers: Headers): boolean {
   return rereadOf(headers) === 'absent'
 }

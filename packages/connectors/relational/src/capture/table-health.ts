@@ -1,4 +1,11 @@
-/** Sets the tables of a source aside, brings them back, and reports them. See TABLE-STATES.md. */
+/**
+ * Keeps one bad row or table from stopping a source, and reports the state of each table.
+ *
+ * All tables share one log, so the source cannot wait at an event that it is unable to send. It
+ * omits the event, reports the table as *set aside*, and stores an *omission* in its offset. From
+ * time to time it reads the rows at fault again. Once they can be sent, it *reloads* (sends again)
+ * the whole table, which makes up for the omitted events. See docs/internals/TABLE-STATES.md.
+ */
 import type {
   ConnectError,
   ConnectRecord,
@@ -42,7 +49,7 @@ const keyRemedy = 'The table also needs a primary key, without which it cannot b
 const loading: TableStatus = { state: 'LOADING' }
 const following: TableStatus = { state: 'FOLLOWING' }
 
-/** Reads the omissions in the offset of the log, where they commit with the position after them. */
+/** Omissions are part of the log's offset, so no position after one can commit without it. */
 export function omissionsIn(offset: SourcePosition | null | undefined): Map<string, Omission> {
   return new Map(JSON.parse(String(offset?.['set_aside'] ?? '[]')))
 }
@@ -69,7 +76,8 @@ export class TableHealth {
     this.#omissions = omissionsIn(stored)
     versions.onInvalidRow = (row) => this.#omit(row)
     versions.onMissingRows = (table, error) => this.#onMissingRows(table, error)
-    // A new config may have corrected the shape of a table that has no further change.
+    // Check these tables at the start: a new config may have solved a problem with their columns or
+    // key, and the log may have no further change that would reveal it.
     for (const table of this.#omissions.keys()) versions.unchecked.add(table)
     // A reload that has omitted a row must not end, because copies would then delete that row.
     versions.mayLoad = (table) =>
@@ -103,7 +111,10 @@ export class TableHealth {
     return this.#unreadable.has(table)
   }
 
-  /** @throws `error` if no status would show it. */
+  /**
+   * Sets aside a table whose reload has failed, and schedules another attempt.
+   * @throws `error` if the worker does not support setting tables aside.
+   */
   onUnreadable(table: string, error: ConnectError): void {
     if (this.#context.findRejected === undefined) throw error
     this.#unreadable.set(table, problemOf(error))
@@ -122,7 +133,8 @@ export class TableHealth {
     this.#pollDueMs = clock.monotonic() + pollIntervalMs
     for (const [table, omission] of [...this.#omissions]) {
       if (!this.#owesReload(table)) {
-        // The state that replaces the omission is durable, because it needs no commit.
+        // Forgetting the omission is safe: `needsCommit` was false above, so the table state that
+        // makes up for it is already durable.
         for (const each of [this.#omissions, this.#recent, this.#retries]) each.delete(table)
       } else if (this.#mayReload(table) && this.#isRetryDue(table)) {
         this.#postpone(table)
@@ -160,7 +172,11 @@ export class TableHealth {
     return findRejected !== undefined && isKnown && allowsReload(config, table)
   }
 
-  /** A reload stays due until it can read the table. Without a key, none can be due yet. */
+  /**
+   * Sets aside a table that cannot be read or sent. Normally this schedules a reload, which is
+   * retried until it succeeds. A table without a usable key cannot be reloaded, so it gets an
+   * omission instead.
+   */
   #onMissingRows(table: string, error: ConnectError): boolean {
     if (!this.#maySetAside(table)) return false
     if (this.#versions.stateOf(table)?.shape?.isReadable === false)
@@ -198,17 +214,23 @@ export class TableHealth {
     return true
   }
 
-  /** Without a row to test, a restart of the task stands for the operator's correction. */
+  /**
+   * Whether the rows at fault can be sent now. If there is no row to test, the problem counts as
+   * solved once the task has restarted, which an operator does after correcting it.
+   */
   async #isCured(table: string, omission: Omission, read: RowReader): Promise<boolean> {
     const records = omission.keys.length === 0 ? [] : await read(table, omission.keys)
     if (records === undefined) return false
     await this.screen(records)
-    // A row that is still invalid has replaced the omission.
+    // If a row is still invalid, `screen` has stored a new omission.
     if (this.#omissions.get(table) !== omission) return false
     return records.length > 0 || !this.#recent.has(table)
   }
 
-  /** A table that returns after it was dropped is reloaded in any case. */
+  /**
+   * Whether no reload or truncation has followed the omitted events yet. A dropped table needs
+   * none, because it is reloaded in any case if it returns.
+   */
   #owesReload(table: string): boolean {
     const [state, omission] = [this.#versions.stateOf(table), this.#omissions.get(table)]
     if (omission === undefined || state?.isDropped) return false

@@ -1,4 +1,9 @@
-/** What the worker needs to know about table versions. See TABLE-STATES.md. */
+/**
+ * Helps sinks to set a failing table aside while the others continue. The Connect worker does not
+ * parse table versions (table-version.ts), so a sink gives it a *revision*: a record's table,
+ * version and baseline. The *baseline* is the last version from which the records alone rebuild the
+ * whole table. See docs/internals/TABLE-STATES.md.
+ */
 import {
   ConnectError,
   type ConnectRecord,
@@ -10,7 +15,7 @@ import {
 } from '@naru/connect-api'
 import { tableVersionHeader, tableVersionOf, type Versions } from './table-version.ts'
 
-/** See `TableRevision.baseline`. */
+/** The version of the last truncation, or of the last reload that deletes the rows it lacks. */
 export function baselineOf({ cleared, replaced }: Versions): number {
   return Math.max(cleared, replaced)
 }
@@ -34,8 +39,9 @@ export function revisionOf({ headers }: ConnectRecord): TableRevision | undefine
 }
 
 /**
- * Puts a later state of a row in the place of a failed record, for `TableFailure.accepts`. The
- * later version could announce the end of a reload whose other rows the copy still lacks.
+ * Gives a later record of a row the version and offset of the failed one, so that
+ * `TableFailure.accepts` can try to write it. With its own version, the record could announce the
+ * end of a reload whose other rows the sink has not stored yet.
  */
 export function withVersionOf(failed: SinkRecord, later: SinkRecord): SinkRecord {
   const version = tableVersionOf(failed.headers)

@@ -1,19 +1,34 @@
-/** Orders table-wide changes among events that are ordered only by key. See TABLE-VERSIONS.md. */
+/**
+ * The header `__naru.table`, which orders the changes that concern a whole table.
+ *
+ * A topic orders only the events of one key, but a TRUNCATE or ALTER TABLE affects every key. The
+ * source therefore gives each such change a rising *version*, and puts the current numbers into
+ * every record. A sink applies the change at the first record of the new version, and recognizes
+ * the older records that other partitions deliver afterwards. If rows have changed without events,
+ * the source sends the whole table again. That is a *load* (or *reload*), and is identified by the
+ * version at which it begins. See docs/internals/TABLE-VERSIONS.md.
+ */
 import { type ConnectHeader, DataError } from '@naru/connect-api'
 
 /** Each number is a version, or 0 for never. */
 export interface Versions {
-  /** Rises with each table-wide change. It is at least the time of that, in epoch milliseconds. */
+  /** The current version, which is at least the time of its change in epoch milliseconds. */
   readonly version: number
   /** The last version at which all earlier rows ceased to exist, as in a truncation. */
   readonly cleared: number
-  /** The last version at which rows changed without events. */
+  /** The last version at which rows changed without events, as when DDL converts a column. */
   readonly rewritten: number
-  /** The last version from which the source sends every row again. Identifies that *load*. */
+  /** The version at which the last load began. */
   readonly reloaded: number
-  /** The last load that may lack earlier rows, which have ceased to exist without events. */
+  /**
+   * The last load before which rows may have disappeared without delete events, as when a table
+   * partition is dropped. At the end of such a load, a sink deletes the rows that were not sent.
+   */
   readonly replaced: number
-  /** The last load that has ended. All its records were durable before any had this number. */
+  /**
+   * The last load that has ended. The source raises this number only when all records of that load
+   * are durable, so a sink that sees it knows that the topic has the whole load.
+   */
   readonly loaded: number
 }
 
@@ -26,7 +41,7 @@ export const noVersions: Versions = {
   loaded: 0,
 }
 
-/** The state of a source table at one of its events. Routing changes neither of its names. */
+/** The header's content. Its names identify the table even if a transform changes the topic. */
 export interface TableVersion extends Versions {
   /** The source's `topic.prefix`. */
   readonly server: string
@@ -44,8 +59,8 @@ const headerPattern =
   /^v(\d{1,15}) (\d{1,15}) (\d{1,15}) (\d{1,15})(?:\/(\d{1,15})\/(\d{1,15}))? ([\w.-]+) (.+)$/s
 
 /**
- * The value is `vVERSION CLEARED REWRITTEN RELOADED[/REPLACED/LOADED] PREFIX TABLE`, which is never
- * valid JSON. By default, `replaced` is 0 and the last load has ended.
+ * The value is `vVERSION CLEARED REWRITTEN RELOADED[/REPLACED/LOADED] PREFIX TABLE`. The part in
+ * brackets is omitted if `replaced` is 0 and the last load has ended.
  */
 export function tableVersionHeader(state: TableVersion): ConnectHeader {
   const { version, cleared, rewritten, reloaded, replaced, loaded, server, table } = state
@@ -80,7 +95,10 @@ export function tableVersionOf(
   }
 }
 
-/** Whether the events of this version cannot make a copy that has earlier rows equal the table. */
+/**
+ * Whether rows have changed without events, and neither a truncation nor a load has followed. A
+ * sink that has stored those rows never receives their new values.
+ */
 export function lacksRows({ cleared, rewritten, reloaded }: Versions): boolean {
   return rewritten > Math.max(cleared, reloaded)
 }

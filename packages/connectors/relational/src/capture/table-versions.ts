@@ -1,3 +1,11 @@
+/**
+ * Keeps the state of each table that a source task captures, and stores it in the source offsets.
+ *
+ * A state (table-state.ts) has the table's version numbers (table-version.ts), its *shape*, which
+ * is its columns and key, and the rows that are *due* to be read and sent again: all of them for a
+ * reload, or one to announce a new version. A table is *undescribed* while no record has shown its
+ * present columns. The *reader* is the database-specific code that follows the change log.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import {
   ConnectError,
@@ -31,9 +39,10 @@ interface Entry {
 }
 
 /**
- * The state of each captured table, which is the offset of a source partition of its own. A log
- * reader must yield while `needsCommit`, before its cursor passes the cause of the change: the
- * version is then durable before any record has it, and a crash only repeats the change.
+ * Each state is the offset of a source partition of its own. While `needsCommit` is true, the
+ * reader must yield a batch, so that the task commits, before it moves past the log entry that has
+ * changed the state. A version is then durable before any record has it, and a crash can repeat the
+ * change but not lose it.
  */
 export class TableVersions {
   readonly #context: Context
@@ -42,7 +51,7 @@ export class TableVersions {
   readonly #entries = new Map<string, Entry | undefined>()
   readonly #unstored = new Set<string>()
   readonly #due = new Set<string>()
-  /** The tables whose shape is not known to be the catalog's. Their reader takes them out. */
+  /** The tables whose shape the reader must compare with the catalog, and then remove here. */
   readonly unchecked = new Set<string>()
   /** The tables whose changes the log lacks. The log's reader reports them as set aside. */
   unlogged: ReadonlySet<string> = new Set()
@@ -82,7 +91,7 @@ export class TableVersions {
     if (this.#due.delete(name)) this.#due.add(name)
   }
 
-  /** Must precede every other use of a name. */
+  /** Reads the stored state of a table. Call this before any other method gets the name. */
   async load(name: string): Promise<void> {
     if (this.#entries.has(name)) return
     const offset = await this.#context.offset(this.#partitionOf(name))
@@ -103,7 +112,8 @@ export class TableVersions {
     this.#apply(name, update)
     const { shape, isDropped } = this.stateOf(name) as TableState
     if (shape?.problem === undefined || isDropped) return
-    // Repeated for each version, because a truncation would otherwise bring the table back.
+    // Report the problem for each new version. A truncation would otherwise count as the cure, and
+    // the table would no longer be set aside.
     const error = new ConnectError(shape.problem.reason, { hint: shape.problem.remedy })
     if (!this.onMissingRows(name, error) && update.shape !== undefined) throw error
   }
@@ -118,7 +128,8 @@ export class TableVersions {
     })
     const stored = previous && formatState(previous, this.factsOf(name))
     if (isDeepStrictEqual(formatState(state, facts), stored)) return
-    // A first description changes nothing, and a commit for each table would slow down the start.
+    // Learning a table's first shape does not change its version, so it needs no immediate commit.
+    // A commit for each table would slow down the start.
     const isFirst = change.shape && !previous?.shape && state.version === previous?.version
     this.#needsCommit ||= !isFirst
     const mayHaveNewColumns = state.version !== previous?.version && change.rows !== 'truncated'
@@ -136,7 +147,7 @@ export class TableVersions {
     this.update(name, { shape, facts: entry?.facts ?? facts })
     const state = this.stateOf(name) as TableState
     if (state.version !== entry?.state.version) this.unchecked.add(name)
-    // The change itself announces the version.
+    // The event that is about to be sent has the new version, so no extra row need announce it.
     if (state.due?.rows === 'one' && !state.due.isRequired) this.setDue(name, undefined)
     this.onDescribed(name)
     this.stamp(table)
@@ -158,11 +169,12 @@ export class TableVersions {
     const { state, facts } = this.#entries.get(name) as Entry
     this.#store(afterLoad(state, this.#context.clock.now() + this.#lagMs), facts)
     this.#needsCommit = true
-    // A load can end while the reader yields between adopting a change and sending it.
+    // A load can end while the reader is suspended between `adopt` and sending its event. That
+    // event must have the new version, because versions never fall within a partition.
     if (this.#adopted?.name === name) this.stamp(this.#adopted)
   }
 
-  /** A record has the present columns of the table. */
+  /** Notes that a record has shown the present columns of the table. */
   onDescribed(name: string): void {
     const entry = this.#entries.get(name)
     if (!entry?.state.isUndescribed) return
@@ -215,7 +227,7 @@ export class TableVersions {
   }
 }
 
-/** A reload would publish the rows and columns that a snapshot query withholds. */
+/** False for a table with a custom snapshot query, whose omissions a reload would publish. */
 function mayReload(config: CaptureConfig, table: string): boolean {
   return takesSnapshots(config) && overrideOf(config, table) === undefined
 }

@@ -1,4 +1,9 @@
-/** How an event marks the values that the log omits, for sources and for sinks. */
+/**
+ * Marks and recognizes the values that a database's log omits, such as PostgreSQL's large (TOAST)
+ * values that an update has not changed. A sink must keep the value that it already has. Debezium
+ * puts a *placeholder* text in such a field. Naru's sources also list the fields in a header,
+ * because not every type can hold the placeholder, and real data may equal it.
+ */
 
 import type { ConnectHeader } from '@naru/connect-api'
 import {
@@ -29,8 +34,9 @@ export function unavailableFields(headers: readonly ConnectHeader[] | undefined)
 }
 
 /**
- * Whether a value that equals the placeholder may be one. A source with table versions lists every
- * unknown field, so any other has data, unless a transform has renamed or copied a listed one.
+ * Whether a sink must look for placeholders in a record's values. A record with a table version
+ * comes from Naru's source, whose header lists every unknown field. That list suffices, unless a
+ * transform may have renamed or copied a listed field.
  * @param after The row, if it is still in its envelope.
  */
 export function mayHavePlaceholders(

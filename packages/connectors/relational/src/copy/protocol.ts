@@ -1,6 +1,11 @@
 /**
- * Decides what the table version of a record means for the rows of a copy, in any kind of target.
- * See TABLE-VERSIONS.md, and decision 0020 for examples.
+ * Decides what a record's table version means for a *copy*, the table that a SQL or Iceberg sink
+ * keeps equal to a source table. capture/table-version.ts defines the version numbers.
+ *
+ * In a *load*, the source sends all rows again. The copy is not emptied first, because its readers
+ * would see a partial table. Instead, the sink remembers which rows it has *seen* in the load, and
+ * may *sweep* (delete) the others at the end. For examples, see
+ * docs/internals/decisions/0020-load-before-deleting.md.
  */
 import { lacksRows, noVersions, type Versions } from '../capture/table-version.ts'
 
@@ -77,9 +82,10 @@ export function advanceCopy(
 }
 
 /**
- * Whether a copy must omit an event of `version`, which another partition has overtaken. A load
- * replaces earlier writes, but earlier deletes only if it sweeps. Such a delete must not be
- * applied: after a swap of tables or a change of the key, it could remove a row of the load.
+ * Whether a copy must omit an event of `version`, because another partition has already delivered a
+ * later truncation or load. A load makes the earlier writes obsolete, but the earlier deletes only
+ * if it sweeps. Such a delete must not be applied: after a swap of tables or a change of the key,
+ * it could remove a row of the load.
  */
 export function isObsolete(
   copy: Versions,
@@ -101,7 +107,7 @@ export function endingLoad({ load, reloaded, loaded }: CopyVersions): number | u
   return load !== undefined && loaded === reloaded ? loaded : undefined
 }
 
-/** Completes stored versions from before a load had an end. */
+/** Fills in `replaced` and `loaded` for a state that an older release stored without them. */
 export function withLoadVersions<Stored extends Pick<Versions, 'reloaded'>>(stored: Stored) {
   return { ...noVersions, loaded: stored.reloaded, ...stored }
 }

@@ -1,3 +1,9 @@
+/**
+ * What an incremental snapshot needs from a database. Such a snapshot reads a table in *chunks* of
+ * consecutive keys while the change log keeps streaming (incremental-snapshots.ts). A query and the
+ * log can each be ahead of the other, so two checks, the low and the high *watermark*, surround
+ * each read. These are unrelated to Kafka's high watermark.
+ */
 import type { CapturedTable, Row } from '../capture/captured-table.ts'
 import type { EventSource } from '../capture/envelope.ts'
 import type { SqlType } from '../sink/sql-values.ts'
@@ -17,7 +23,7 @@ export interface ChunkTable<Raw> {
   readonly table: CapturedTable<Raw>
   readonly source: EventSource
   readonly from: string
-  /** Selects the rows that the log has. */
+  /** A condition for the rows whose changes the log has, such as a publication's row filter. */
   readonly where: string
   /** The names of the columns, and the expressions that select them. */
   readonly columns: ReadonlyMap<string, string>
@@ -47,8 +53,8 @@ export interface ChunkSession<Raw> {
   begin(table: string): Promise<ChunkTable<Raw> | undefined>
   query(sql: string): Promise<Row<Raw>[]>
   /**
-   * Runs the query of a chunk, if that takes more than a LIMIT of `size`. Returns the limit that it
-   * used, which may be lower, or undefined if the rows are locked.
+   * Runs the query of a chunk, for a database in which appending `LIMIT size` is not enough.
+   * Returns the limit that it used, which may be lower, or undefined if the rows are locked.
    */
   queryChunk?(sql: string, size: number): Promise<{ rows: Row<Raw>[]; limit: number } | undefined>
   /** Like `query`, in batches of bounded size. */

@@ -1,3 +1,12 @@
+/**
+ * Reads tables in *chunks* of consecutive keys while the change log keeps streaming. A user
+ * requests that with a *signal* (signals.ts), and the source itself starts a *reload* (reload.ts).
+ *
+ * A row that was read must never overwrite a newer change from the log. A chunk is therefore read
+ * only when queries see every change that the log has delivered. It is then held until the log has
+ * delivered every change that the query saw, and emitted without the rows that changed in that
+ * *window*. The *parts* of a table are its partitions in the database, or else the table itself.
+ */
 import {
   abortable,
   ConnectError,
@@ -52,11 +61,7 @@ const retryIntervalMs = 250
 const reloadRetryIntervalMs = 1000
 const warningIntervalMs = 30_000
 
-/**
- * Merges requested snapshots, and the reloads of changed tables, into the log's events.
- * A chunk is read when every delivered change is visible, held until the log has delivered every
- * change that was visible to it, and emitted without the rows that changed in between.
- */
+/** Merges the chunks into the log's events. */
 export class IncrementalSnapshots<Raw> {
   readonly #context: CaptureContext
   readonly #source: ChunkSource<Raw>
@@ -187,7 +192,7 @@ export class IncrementalSnapshots<Raw> {
       const steps = reload.plan(await this.#session.listTables())
       if (steps === undefined) {
         await this.#session.requireAccess?.(reload.table)
-        // The log has yet to show what became of the table.
+        // The catalog no longer lists the table. Wait until the log shows its drop or rename.
         return void this.#postpone([`the table ${reload.table}`])
       }
       this.#run = { session: this.#session, steps }
@@ -211,7 +216,7 @@ export class IncrementalSnapshots<Raw> {
     )
   }
 
-  /** Implements `RowReader`. The events are only tested, so they need no place in the log. */
+  /** Implements `RowReader`. The events are only validated and never sent, so none is held. */
   readonly #readRows = async (table: string, keys: readonly RowKey[]) => {
     if (this.#run !== undefined) return undefined
     try {
@@ -275,7 +280,8 @@ export class IncrementalSnapshots<Raw> {
     }
     const readRange = async () => {
       const from = await session.begin(step.table)
-      // The shape comes first, because a table that the log has not reached may have lost its key.
+      // Compare the columns before reading. DDL that the log has not reached may have dropped the
+      // table's key, which would make the read fail instead of wait.
       return from && ((await this.#stamp([from])) ?? readChunk(session, from, step, size))
     }
     const readKeys = async (selection: KeySelection) => {
@@ -293,7 +299,10 @@ export class IncrementalSnapshots<Raw> {
     return { ...chunk, isClosed: await session.watermark() }
   }
 
-  /** Gives the parts of a table their version, unless the log has yet to reach their shape. */
+  /**
+   * Gives the parts of a table their table version. Returns `later` if DDL that the log has not
+   * reached has changed their columns or key, because no version describes such rows yet.
+   */
   async #stamp(parts: readonly ChunkTable<Raw>[]): Promise<'later' | undefined> {
     for (const { table } of parts) {
       await this.#versions.load(table.name)

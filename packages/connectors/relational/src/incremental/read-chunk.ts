@@ -1,3 +1,4 @@
+/** Queries one *chunk* of an incremental snapshot: the next rows of a table in key order. */
 import { isDeepStrictEqual } from 'node:util'
 import { DataError } from '@naru/connect-api'
 import type { Row } from '../capture/captured-table.ts'
@@ -12,7 +13,10 @@ export interface Chunk<Raw> {
   readonly rows: readonly Row<Raw>[]
   /** Undefined after the table's last chunk. */
   readonly rest: KeyRange | undefined
-  /** The requested keys that have no row. A change supersedes their deletions, as it does a row. */
+  /**
+   * The requested keys that have no row. Each is sent as a delete, unless the log delivers a change
+   * of that key while the chunk is held.
+   */
   readonly absent?: readonly Row<Raw>[]
   /** What the table's other partitions have of the requested keys. */
   readonly siblings?: readonly Chunk<Raw>[]
@@ -38,7 +42,7 @@ export async function readChunk<Raw>(
   const keyOf = (row: Row<Raw> | undefined) => row?.slice(-key.length).map(String)
   const texts = key.map(({ text }, index) => `${text} AS naru_key_${index}`)
   const order = (direction: string) => names.map((name) => `${session.quote(name)} ${direction}`)
-  // A new primary key starts the table over.
+  // If the primary key has changed, the stored range is meaningless and the table starts over.
   const range = isDeepStrictEqual(stored?.columns, names) ? stored : undefined
   const selectEnd = `SELECT ${texts} FROM ${from.from} ORDER BY ${order('DESC')} LIMIT 1`
   const end = range?.end ?? keyOf((await session.query(selectEnd))[0])

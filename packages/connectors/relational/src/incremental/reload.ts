@@ -1,3 +1,9 @@
+/**
+ * Tracks the rows that a source must send again after a table-wide change
+ * (capture/table-version.ts). Either `all` rows are *due*, because they have changed without
+ * events, or just `one`, whose header announces the new version to sinks even if the table is idle.
+ * The progress is stored in the table's state, so a restart continues where it stopped.
+ */
 import { ConnectError, type ConnectRecord, RetriableError } from '@naru/connect-api'
 import type { CaptureContext } from '../capture/capture-config.ts'
 import { rereadHeader } from '../capture/reread.ts'
@@ -6,10 +12,9 @@ import type { TableVersions } from '../capture/table-versions.ts'
 import type { ChunkTable } from './chunk-session.ts'
 import { type Progress, type QueuedTable, remainingSteps, type Step } from './snapshot-queue.ts'
 
-/** DDL between the listing of a table and the reading of a chunk fails only one attempt. */
+/** An attempt can fail merely because DDL ran between listing the table and reading a chunk. */
 const maxAttempts = 5
 
-/** Sends the rows that a change of a table has made due, and keeps the progress in its state. */
 export class Reload {
   readonly table: string
   readonly version: number
@@ -41,14 +46,17 @@ export class Reload {
     return parts.length === 0 ? undefined : remainingSteps(parts, this.#due.progress)
   }
 
-  /** Returns what takes the place of the row that an empty table cannot send. */
+  /** Returns the made-up delete that announces the version of an empty table, if one is needed. */
   absence<Raw>({ table, source }: ChunkTable<Raw>): ConnectRecord[] {
     const records: ConnectRecord[] = []
     if (this.#due.isRequired) table.absence(records, { ...source, snapshot: 'incremental' })
     return records
   }
 
-  /** `part` is the partition of the record's row, or null if that is unknown. */
+  /**
+   * Adds the header that says whether consumers have had the row before. `part` is the row's
+   * partition in the database, or null if that is unknown.
+   */
   mark(record: ConnectRecord, part?: unknown): ConnectRecord {
     const { reread = 'repeat', newParts } = this.#due
     const isNew = newParts?.some((id) => part === null || id === String(part))
@@ -75,8 +83,9 @@ export class Reload {
   }
 
   /**
-   * Returns the failure once it has persisted. The reload stays due, or a copy would lack rows.
-   * A table that `isSetAside` gets one attempt, because the other reloads wait meanwhile.
+   * Counts a failed attempt, and returns an error once the attempts are used up. The reload stays
+   * due even then, because sinks would otherwise lack rows. A table that is already set aside gets
+   * only one attempt, because the other reloads wait meanwhile.
    */
   fail(error: unknown, isSetAside: boolean): ConnectError | undefined {
     if (error instanceof RetriableError || !(error instanceof ConnectError)) throw error

@@ -1,4 +1,8 @@
-/** The incremental snapshots that `naru connect verify --repair` requests. */
+/**
+ * Sends rows again that `naru connect verify --repair` has found to differ in a sink's table. The
+ * worker passes the request to the task, which queues it as an incremental snapshot of some keys or
+ * of the whole table. A requested key that has no row is sent as a delete.
+ */
 import { DataError, type RowKey, type SourcePosition } from '@naru/connect-api'
 import type { CaptureContext } from '../capture/capture-config.ts'
 import { KeyLookup, keysPerQuery, selectRows, slices } from '../verify/key-lookup.ts'
@@ -7,7 +11,10 @@ import type { Chunk } from './read-chunk.ts'
 import type { Signal } from './signals.ts'
 import type { KeySelection, QueuedTable, Step } from './snapshot-queue.ts'
 
-/** Marks a queued request whose keys the worker has. They would not fit in an offset. */
+/**
+ * Starts the id of a queued request for specific keys. The queue is stored in the source offset,
+ * which has no room for the keys, so they are read from the worker's request when needed.
+ */
 const keyedPrefix = 'resend-keys '
 
 export class Resends {
@@ -19,7 +26,7 @@ export class Resends {
     this.#acceptedId = stored['resent']?.toString()
   }
 
-  /** The request is complete when an offset has its id, and an empty queue. */
+  /** The verification waits for an offset that has the request's id and no queued snapshot. */
   get offset(): SourcePosition {
     return this.#acceptedId === undefined ? {} : { resent: this.#acceptedId }
   }
@@ -54,7 +61,10 @@ export class Resends {
   }
 }
 
-/** Reads all parts, because a key is absent only if none has it. Undefined if rows are locked. */
+/**
+ * Reads the requested keys from all partitions of a table, because a key is absent only if none has
+ * it. Returns undefined if rows are locked.
+ */
 export async function readSelection<Raw>(
   session: ChunkSession<Raw>,
   { parts, keys }: KeySelection,
@@ -92,7 +102,7 @@ async function readPart<Raw>(
   const result = session.queryChunk
     ? await session.queryChunk(sql, parsed.length + 1)
     : { rows: await session.query(sql), limit: Infinity }
-  // A row beyond a lowered limit would seem to be absent.
+  // `queryChunk` may lower the limit. A row that it has cut off would be sent as a delete.
   if (result === undefined || result.rows.length >= result.limit) return undefined
   const keyFields = from.table.keyFields.map(({ name }) => name)
   return { from, keyFields, rows: result.rows, rest: undefined, lookup }

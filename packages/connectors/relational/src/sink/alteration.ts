@@ -1,4 +1,9 @@
-/** Gives a copy the columns and the primary key of a transition. */
+/**
+ * Plans and runs the ALTER TABLE that gives a *copy* (the sink's table) the columns and primary key
+ * that its source table now has. The input is a *transition* to a new table version
+ * (copy-state.ts). If the sink may not or cannot safely run the statement, it reports the statement
+ * for the table's *owner*, the person who administers the target database.
+ */
 import { ConnectError, RetriableError } from '@naru/connect-api'
 import { columnOf, rebuildHint, retireHint, type Transition } from './copy-state.ts'
 import type { RowChange } from './row-change.ts'
@@ -138,7 +143,10 @@ export function combine(first: Alteration | undefined, second: Alteration | unde
   }
 }
 
-/** Casts the values of retyped columns. `mayDiscard` those that no reader would miss. */
+/**
+ * Runs an alteration, and casts the values of retyped columns. If that fails and `mayDiscard` is
+ * set, tries again and discards those values. Set it only if no reader would miss them.
+ */
 export async function alter(
   table: Table,
   alteration: Alteration,
@@ -173,7 +181,8 @@ function statementOf(
   values: 'cast' | 'discard',
 ): string | undefined {
   const { quote } = database
-  // Only a repetition finds an added column, which is still without values.
+  // A column to add exists already only if the statement is repeated after a crash. No row has been
+  // written since, so the column can be dropped and added again.
   const removed = new Set(
     [...dropped, ...added.map(({ name }) => name)].flatMap(
       (it) => findColumn(table, it)?.name ?? [],
@@ -209,7 +218,10 @@ const families = [
   /^json/,
 ]
 
-/** Within a family of types, a column either stores a value exactly or is known not to. */
+/**
+ * Groups similar types, such as all numbers. Within a family, the sink can check whether a column
+ * stores a value exactly (column-limits.ts), so the column need not have the source's very type.
+ */
 function familyOf(type: string): string {
   const name = type.toLowerCase()
   const family = families.find((pattern) => pattern.test(name))?.source ?? /^\w*/.exec(name)?.[0]

@@ -1,6 +1,11 @@
 /**
- * Applies table-wide changes to a copy, under its exclusive lock. MySQL commits DDL by itself, so a
- * change first stores a state that names the DDL, and `recover` then runs that.
+ * Applies truncations, schema changes and loads to a *copy*, the table that a SQL sink keeps equal
+ * to a source table. The caller holds the copy's exclusive lock. load-table.ts explains loads,
+ * marks, drafts and sweeps, and state-table.ts the stored states.
+ *
+ * MySQL cannot run DDL within a transaction. A change therefore has two steps: `transit` stores a
+ * state that names the DDL as *pending*, and `recover` runs it. After a crash in between, the next
+ * task that gets the lock completes the change.
  */
 import type { ConnectError, Logger, SinkRecord, SinkTaskContext } from '@naru/connect-api'
 import { requireBaseline } from '../capture/table-revision.ts'
@@ -85,12 +90,13 @@ export class CopyChanges {
     }
     const exists = table.columns.length > 0
     return database.atomically(async () => {
-      // In MySQL, two tasks that locked the same gap and then inserted into it would deadlock.
+      // Lock only rows that exist. MySQL would otherwise lock the gap in the index, and two tasks
+      // that both inserted into that gap would deadlock.
       if (copy.states.length > 0) await copy.store.read([copy.table], 'FOR UPDATE')
       const hasRows = exists && (old?.seenIn !== undefined || (await this.#hasRows(table)))
       const step = transition(copy.states, record, change, { policy, hasRows })
       const mayDraft = old?.seenIn === 'draft' || (await this.#mayDraft(table, step))
-      // The source may still have a field that the sink now omits.
+      // Keep the column of a field that the sink's config now omits: the source may still have it.
       const dropped = step.dropped.filter((it) => isSelected(it, record.topic, config))
       const startsEmpty = !hasRows || step.clears || (mayDraft && step.state.load?.sweeps === true)
       const oldKey = step.oldKey && { ...step.oldKey, isEmpty: step.oldKey.isEmpty && startsEmpty }
@@ -113,8 +119,9 @@ export class CopyChanges {
   }
 
   /**
-   * When two shards rename a column, the first to end its load must not drop the old one, which
-   * still has the values of the other. Each therefore defers the drop, and the last one runs it.
+   * Several source tables, such as shards, can share a copy. When they all rename a column, the
+   * first to end its load must not drop the old column, which still has the values of the others.
+   * Each therefore defers the drop, and the last one runs it.
    */
   #holdingReleased(state: StoredState, step: Transition, table: Table, { topic }: SinkRecord) {
     const { config, policy } = this.#context
@@ -126,7 +133,10 @@ export class CopyChanges {
     return { ...state, deferred: combine(state.deferred, { ...unaltered, dropped }) }
   }
 
-  /** A copy with rows from before its first state was filled in another way, and is accepted. */
+  /**
+   * Throws if a new copy would lack rows because the sink has already passed their records. A table
+   * that had rows before the sink stored any state was filled in another way, and is accepted.
+   */
   async #requireBaseline({ states }: Copy, table: Table, record: SinkRecord): Promise<void> {
     const { config } = this.#context
     if (table.columns.length > 0 && keepsEarlierRows(states, await this.#hasRows(table))) return
@@ -156,7 +166,8 @@ export class CopyChanges {
   async #adopt(copy: Copy, table: Table, old: StoredState, awaited: CopyState): Promise<void> {
     const { database, policy } = this.#context
     const step = stepTo(copy.states, old, awaited, { policy, hasRows: true, isDated: true })
-    // Whether this is safe depends on the rows, which the transition of the record checks.
+    // The step above assumes that the copy has rows. Leave an obstacle to `transit`, which checks
+    // the actual rows when the record arrives.
     if (step.obstacle !== undefined) return
     const adopted = { ...step, state: { ...awaited, ...step.versions }, replacesValues: false }
     const state = planState(old, adopted, undefined, false)
@@ -193,7 +204,7 @@ export class CopyChanges {
       seenIn === 'draft' ? others : [state, ...others],
     )
     const seen = this.#loadOf(table, stored)
-    // Only an earlier attempt has dropped the table, when the copy no longer needed it.
+    // If the load's table is gone, an interrupted attempt has already applied and dropped it.
     const isDue = seenIn !== undefined && (await seen.exists())
     if (seenIn !== 'draft') {
       if (isDue && load?.sweeps) await seen.sweep()
@@ -205,7 +216,7 @@ export class CopyChanges {
     logger.info('table-reload-applied', { table: this.#name, ...summaryOf(alteration) })
   }
 
-  /** The table that has the columns of a state. */
+  /** The table that receives the rows: the draft if there is one, and otherwise the copy. */
   async #written(table: Table, state: StoredState | undefined): Promise<Table> {
     return state?.seenIn === 'draft' ? this.#loadOf(table, state).describe() : table
   }
@@ -238,13 +249,13 @@ function planState(
   if (seenIn === 'draft') {
     return { ...state, seenIn, deferred: combine(deferred, alteration), pending: alteration }
   }
-  // Without a sweep, deletes go to both tables, which therefore need the same key.
+  // Without a sweep, deletes go to both the draft and the copy, so their keys must be the same.
   const fitsDraft = state.load?.sweeps || !alteration?.retyped.some(({ isKey }) => isKey)
   if (alteration && mayDraft && fitsDraft && deferred === undefined) {
     const ddl = { deferred: alteration, pending: alteration }
     return { ...state, seenIn: 'draft', pendingLoad: 'reset', ...ddl }
   }
-  // In place, a renamed column keeps its values under the old name until the load ends.
+  // Without a draft, a renamed column keeps its values under the old name until the load ends.
   const dropped = replacesValues ? (alteration?.dropped ?? []) : []
   const ddl =
     alteration && dropped.length > 0

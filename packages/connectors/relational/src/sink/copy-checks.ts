@@ -1,4 +1,7 @@
-/** Refuses the tables that a copying sink would damage without an error of the database. */
+/**
+ * Rejects setups in which a sink would silently damage a *copy*, the table that it keeps equal to a
+ * source table. The database itself would report no error in any of these cases.
+ */
 import { hash } from 'node:crypto'
 import { ConnectError } from '@naru/connect-api'
 import { sourceNameOf, type TableVersion } from '../capture/table-version.ts'
@@ -17,13 +20,15 @@ export async function requireSafeTarget(
   table: TableName,
   source: TableVersion,
 ): Promise<void> {
-  // Each write would replace a newer row, and be captured again.
+  // A sink that wrote to the source table would overwrite newer rows with older events, and the
+  // source would capture those writes again.
   if ((await database.nameInSource(table, sourceLockOf(source.server))) === source.table) {
     throw new ConnectError(`Cannot copy ${source.table}: its copy is the source table itself`, {
       hint: 'Correct connection.url or table.name.format.',
     })
   }
-  // Topics are not ordered among each other, so a parent's delete can follow its newer children.
+  // Topics are not ordered among each other, so the delete of a parent row can arrive after newer
+  // child rows. An ON DELETE action in the copy would then remove or change those children.
   const keys = await database.cascadingKeys(table)
   if (keys.length === 0) return
   throw new ConnectError(
@@ -35,8 +40,9 @@ export async function requireSafeTarget(
 }
 
 /**
- * A fixed name or a router merges tables on purpose. Tables whose own names coincide would
- * overwrite each other's rows by accident. A copy that is already shared stays so.
+ * Rejects a second source table that reaches a copy only because the names coincide, as `a.orders`
+ * and `b.orders` can. The two would overwrite each other's rows. Merging tables on purpose, with a
+ * fixed name or a routing transform, is allowed, and so is a copy that is already shared.
  * @throws ConnectError
  */
 export function requireDistinctName(
@@ -47,7 +53,8 @@ export function requireDistinctName(
   const name = sourceNameOf(source)
   const [owner, ...others] = new Set(states.flatMap(({ table }) => table || []))
   if (!owner?.startsWith(`${source.server}:`) || owner === name || others.length > 0) return
-  // Topics replace other characters, and a table's name matches in lower case.
+  // Names can also coincide because topic names replace special characters with `_`, and table
+  // names are matched in lower case.
   const fold = (text: string) => text.toLowerCase().replace(/[^\w-]/g, '_')
   const isAccident =
     config['table.name.format'].includes(`\${source.table}`) || fold(owner) === fold(name)

@@ -1,7 +1,12 @@
 /**
- * The table in which a SQL sink keeps what it has seen of a load: either the *marks*, which are the
- * keys that it has written to the copy, or a *draft* with whole rows. See decision 0020.
- * The caller holds the copy's lock, and repeats an operation that a crash has interrupted.
+ * The auxiliary table of a *load*, in which a source sends all rows of a table again. Readers of
+ * the sink's table (the *copy*) must not see it half filled, so this table holds one of:
+ * - *Marks*: the keys that the load has written to the copy. At the end, a *sweep* deletes the
+ *   other rows of the copy.
+ * - A *draft*: whole rows with new columns or a new key, which the copy takes over at the end.
+ *
+ * The caller holds the copy's lock, and repeats an operation that a crash has interrupted. See
+ * docs/internals/decisions/0020-load-before-deleting.md.
  */
 import { hash } from 'node:crypto'
 import { ConnectError, RetriableError } from '@naru/connect-api'
@@ -49,7 +54,10 @@ export class LoadTable {
     return (await this.#context.tables.describe(this.#name)).columns.length > 0
   }
 
-  /** @throws ConnectError if the table is gone. With a new one, the sweep would delete too much. */
+  /**
+   * @throws ConnectError if the table is gone. Creating it again would lose the keys seen so far,
+   * and the sweep would delete their rows.
+   */
   async describe(): Promise<Table> {
     const table = await this.#context.tables.describe(this.#name)
     if (table.columns.length > 0) return table
@@ -92,7 +100,7 @@ export class LoadTable {
     const draft = await this.describe()
     const { retyped, added, key } = alteration
     const sweeps = this.#state.load?.sweeps === true
-    // No row of the copy can then be matched with one of the draft.
+    // If the key has changed, no row of the copy can be matched with one of the draft.
     const isRekeyed = key !== undefined || (sweeps && [...retyped, ...added].some((it) => it.isKey))
     const { swapping } = this.#database
     const isKept = ({ name }: { name: string }) =>
@@ -123,7 +131,8 @@ export class LoadTable {
     const database = this.#database
     const copy = await database.describe(this.#copy.name)
     const columns = this.#sourceColumns(draft)
-    // The draft's columns have widened for its values, which the copy's would round.
+    // The sink may have widened columns of the draft. Widen the copy's too, or it would round
+    // values.
     for (const { name, type } of columns) {
       if (findColumn(copy, name)?.type === type) continue
       if (isShared || database.swapping) {
@@ -145,7 +154,10 @@ export class LoadTable {
     )
   }
 
-  /** Before a swap, gives the draft the owner's columns, and the unseen rows that must stay. */
+  /**
+   * Prepares the draft to be renamed into the copy's place. Copies the values of the columns that
+   * users have added to the copy and, unless the load sweeps, the rows that the draft lacks.
+   */
   async #carryOver(draft: Table, { retyped, added }: Alteration): Promise<void> {
     const database = this.#database
     const [from, to] = [this.#quotedCopy, this.#quoted]

@@ -1,3 +1,7 @@
+/**
+ * Converts a sink record to the change of one row. A record from Naru's database sources has a
+ * table `version` (capture/table-version.ts), and all records of a version have the same fields.
+ */
 import { ConnectError, DataError, type SinkRecord } from '@naru/connect-api'
 import type { DataSchema, SchemaAndValue, Value } from '@naru/data'
 import { countUnitOf } from '@naru/data/internal'
@@ -44,7 +48,7 @@ const coordinateColumns = ['__connect_topic', '__connect_partition', '__connect_
  */
 export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | string {
   const { op: ownOp, row } = unwrap(record.value)
-  // A transform may have rewritten such a delete as a row.
+  // The made-up delete of an empty table (reread.ts) stays one even if a transform made it a row.
   const isVoid = isAbsent(record.headers)
   const op = isVoid ? 'delete' : ownOp
   const version = tableVersionOf(record.headers)
@@ -79,7 +83,10 @@ export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | s
   return { op, key, cells, fields, version, isCaptured }
 }
 
-/** If one record of a version lacks the key, all do, and skipping them would abandon the copy. */
+/**
+ * Makes a missing key an error that `errors.tolerance` cannot skip. If one record of a table
+ * version lacks the key, all do, and the target table would silently stop following its source.
+ */
 function requireKey<T>(version: TableVersion | undefined, config: SinkConfig, read: () => T): T {
   try {
     return read()
@@ -98,7 +105,10 @@ export function isSelected(name: string, topic: string, config: SinkConfig): boo
   return (included.length === 0 || isIn(included)) && (excluded.length === 0 || !isIn(excluded))
 }
 
-/** A sink that did not know the unit of a time has created an integer column for it. */
+/**
+ * Writes times as their original integers where the column is an integer. A sink that did not know
+ * the unit of those times may have created the table.
+ */
 export function withCounts(change: RowChange, integerFields: ReadonlySet<string>): RowChange {
   const isCounted = ({ name, count }: Cell) => count !== undefined && integerFields.has(name)
   if (!change.key.some(isCounted) && !change.cells.some(isCounted)) return change

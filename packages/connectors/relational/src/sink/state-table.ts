@@ -1,4 +1,9 @@
-/** Stores the state of each copy in a table beside it, so that it commits with the rows. */
+/**
+ * The table `naru_table_versions`, in which a SQL sink stores the table version and columns that it
+ * has applied to each *copy* (target table). There is one state for each topic and source table
+ * that writes to the copy (copy-state.ts). The states are in the target database, so that they
+ * commit together with the rows. load-table.ts explains loads, marks and drafts.
+ */
 import { ConnectError, RetriableError } from '@naru/connect-api'
 import { withLoadVersions } from '../copy/protocol.ts'
 import type { Alteration } from './alteration.ts'
@@ -11,13 +16,14 @@ export interface StoredState extends CopyState {
   readonly pending?: Alteration | undefined
   /** Likewise, what remains to be done to the load's table. */
   readonly pendingLoad?: 'reset' | 'complete' | undefined
-  /** The kind of the load's table (`load-table.ts`). The fields are those of a draft, if any. */
+  /** The kind of the load's table. With a draft, this state has the draft's columns and key. */
   readonly seenIn?: 'marks' | 'draft' | undefined
   /** The DDL that the copy gets at the end of the load. */
   readonly deferred?: Alteration | undefined
   /**
-   * The state that takes effect once the table's owner has made an alteration. It cannot wait for
-   * its record, because the earlier ones that a restart delivers first no longer fit the table.
+   * An alteration that the sink has left to the table's owner, and the state that takes effect once
+   * it is made. The sink cannot wait for the record that caused it to arrive again: a restart first
+   * delivers earlier records, which under the old state would not fit the altered table.
    */
   readonly awaited?: { readonly state: CopyState; readonly alteration: Alteration } | undefined
 }

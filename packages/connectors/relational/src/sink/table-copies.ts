@@ -1,6 +1,11 @@
 /**
- * Keeps the tasks of a sink at one version of each table. A task decides from cached states, and
- * confirms them under a shared lock in each transaction. A transition holds the lock exclusively.
+ * Coordinates the tasks of a SQL sink that write to the same *copy* (target table).
+ *
+ * The first task to see a new table version (capture/table-version.ts) makes the *transition*: it
+ * truncates or alters the copy under an exclusive lock, and stores the new state. No task may then
+ * write as if the old version still applied. Each task therefore *admits* (filters and adapts)
+ * records by its cached states, and reads the states again under a shared lock in each transaction.
+ * load-table.ts explains loads, marks, drafts and sweeps.
  */
 
 import { hash } from 'node:crypto'
@@ -40,7 +45,7 @@ export class StaleCopy extends Error {}
 /** The tables that a change is written to. Each is a copy, or the table of its load. */
 export interface Route {
   readonly table: string
-  /** Gets the change first, with only its key. */
+  /** A second table, which gets only the change's key, before `table` gets the change. */
   readonly echo?: string
 }
 
@@ -80,7 +85,11 @@ export class TableCopies {
     return !change.isCaptured || (copy.store.isRefused && !this.#needsState(change))
   }
 
-  /** @throws ConnectError, but never a DataError: skipping the record would skip the change. */
+  /**
+   * Reads the copy's states, and makes the transition to the record's version if necessary.
+   * @throws ConnectError, but never a DataError, which `errors.tolerance` could skip along with the
+   * table-wide change.
+   */
   async advance(name: string, record: SinkRecord, change: RowChange): Promise<void> {
     const { schema, name: table } = (await this.#tables.describe(name)).name
     const source = this.#policy.keepsCopies ? change.version : undefined
@@ -138,7 +147,7 @@ export class TableCopies {
     if (!load) return { table: name }
     const isWrite = change.op === 'write'
     if (state.seenIn === 'marks') return isWrite ? { table: name, echo: load } : { table: name }
-    // Without a sweep, nothing else would remove the row from the copy.
+    // Without a sweep at the end of the load, a delete must go to the copy as well as the draft.
     const isEchoed = !isWrite && !state.load?.sweeps && state.deferred?.key === undefined
     return isEchoed ? { table: load, echo: name } : { table: load }
   }
@@ -159,7 +168,8 @@ export class TableCopies {
       const copy = await this.#database.exclusively(lockOf(name), async () =>
         action(await changes.recover({ store, table }), changes),
       )
-      // Thrown under the lock, a rejection would roll back the state that it awaits.
+      // This error is thrown only after the lock is released. Throwing it earlier would roll back
+      // the `awaited` state that `transit` has just stored.
       if (copy instanceof ConnectError) throw copy
       this.#copies.set(name, copy)
       for (const state of copy.states.filter(({ seenIn }) => seenIn)) {
@@ -181,7 +191,8 @@ export class TableCopies {
   }
 
   /**
-   * Runs DDL for an admitted change, which would otherwise restore a column that was just dropped.
+   * Runs DDL for an admitted change, after checking that the cached state is current. A stale task
+   * could otherwise add a column again that another task has just dropped.
    * @throws StaleCopy
    */
   exclusively<T>(name: string, action: () => Promise<T>): Promise<T> {
@@ -204,7 +215,8 @@ export class TableCopies {
     try {
       await this.#confirmStates(names, this.#database.shareClause)
       await action()
-      // Without a row to lock, this comes last: a later transition waits for the written rows.
+      // A copy without a state table has no state row to lock, so it is checked after the writes. A
+      // transition that starts later has to wait for the locks of the written rows.
       await this.#confirmStateless(names)
       await this.#database.execute('COMMIT')
     } catch (error) {
@@ -217,7 +229,10 @@ export class TableCopies {
     }
   }
 
-  /** Only a transition may create such a copy again, because it checks for missed records. */
+  /**
+   * Returns the copies that have a state but no longer exist. Only a transition may create them
+   * again, because it checks whether the sink has already passed records that they need.
+   */
   async #droppedAmong(names: readonly string[]): Promise<string[]> {
     const dropped: string[] = []
     for (const name of names) {
@@ -276,7 +291,7 @@ export class TableCopies {
   }
 }
 
-/** A restart alone would recreate a dropped column without its earlier values. */
+/** Adds advice to repair the copy: a restart alone would recreate a dropped column empty. */
 function withRemedy(error: unknown): unknown {
   if (!(error instanceof ConnectError) || error instanceof RetriableError || error.hint)
     return error

@@ -1,4 +1,10 @@
-/** Confines the failure of a copying sink to the table that has caused it. See TABLE-STATES.md. */
+/**
+ * Keeps one failing table from stopping a sink that maintains copies of a database's tables.
+ *
+ * If a batch fails permanently, its records are written again partition by partition, to find the
+ * record at fault. That record's table is *set aside*: the worker pauses the partition there and
+ * retries it later, while the other partitions continue. See docs/internals/TABLE-STATES.md.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type { ConnectError, SinkRecord, SinkTaskContext } from '@naru/connect-api'
 import { isPermanent, revisionOf, withoutAdvice, withVersionOf } from '../capture/table-revision.ts'
@@ -6,7 +12,9 @@ import { type Cell, rowChange } from './row-change.ts'
 import { policyOf, type sinkKeys } from './sink-config.ts'
 
 type Context = Pick<SinkTaskContext<typeof sinkKeys>, 'config' | 'setAside'>
-/** May have stored some of the records if it rejects. A copying sink can store those again. */
+/**
+ * May store some records and then reject. Repeating them is safe, since copies are written by key.
+ */
 type Write = (records: readonly SinkRecord[]) => Promise<void>
 
 export class TableIsolation {
@@ -45,7 +53,10 @@ export class TableIsolation {
     return this.#context.setAside !== undefined && policyOf(this.#context.config).keepsCopies
   }
 
-  /** Starts with a single record, because the first one is at fault when a table is tried again. */
+  /**
+   * Writes slices of growing size, and returns to a single record after a failure. The first slice
+   * is one record, because the retry of a paused partition begins with the record at fault.
+   */
   async #putUntilFailure(records: readonly SinkRecord[]): Promise<void> {
     for (let start = 0, size = 1; start < records.length; ) {
       const error = await this.#attempt(records.slice(start, start + size))
@@ -57,11 +68,15 @@ export class TableIsolation {
     }
   }
 
-  /** Only the database can tell, so the row is written. */
+  /**
+   * Whether a later record with the failed record's key shows that the row has been corrected. The
+   * worker then asks the source to send the table again. Only the database knows which values its
+   * types and constraints allow, so the test is to actually write the later row.
+   */
   async #accepts(failed: SinkRecord, later: SinkRecord): Promise<boolean> {
     const [before, after] = [failed, later].map((it) => this.#cellsOf(it)?.map(({ name }) => name))
     if (after === undefined) return false
-    // The row was deleted, or has other columns.
+    // If the row was deleted or its columns have changed, assume that the bad value is gone.
     if (!isDeepStrictEqual(before, after)) return true
     return (await this.#attempt([withVersionOf(failed, later)])) === undefined
   }
@@ -88,7 +103,10 @@ export class TableIsolation {
   }
 }
 
-/** The errors of a database name a column, or quote a value, or for a NUL only that byte. */
+/**
+ * Finds the column that a database's error is about. The message may name the column or quote its
+ * value. For text with a NUL character, it mentions only the byte 0x00.
+ */
 export function blamedColumn(
   message: string,
   cells: readonly Pick<Cell, 'name' | 'value'>[],

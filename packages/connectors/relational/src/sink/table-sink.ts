@@ -1,3 +1,10 @@
+/**
+ * The task of the PostgreSQL and MySQL sinks, which turns records into SQL statements.
+ *
+ * A *copy* is a target table that follows a source table, including its truncations and schema
+ * changes (table-copies.ts). While the source sends a table again (a *load*, see load-table.ts), a
+ * change may also need an *echo*: a write or delete of only its key in a second table.
+ */
 import {
   ConnectError,
   DataError,
@@ -46,7 +53,10 @@ type Context = Pick<
 /** The changes of a batch that are neither written nor reported yet, in order. */
 type Backlog = Map<SinkRecord, { readonly name: string; readonly change: RowChange }>
 
-/** An echo precedes its write, so that a row keeps its old values if the new ones are invalid. */
+/**
+ * Echoes are written first. If a write then turns out to be invalid, its key already counts as
+ * seen, so the row keeps its old values instead of being deleted at the end of the load.
+ */
 interface Batch {
   readonly echoes: Write[]
   readonly writes: Write[]
@@ -125,7 +135,8 @@ export class TableSink implements SinkTask {
       await this.#transact(runs, writes, (write) => isUpdate(write, config))
     } catch (error) {
       if (!(error instanceof DataError)) throw error
-      // The error does not identify the row, and that of an upsert may not name the constraint.
+      // Repeat the writes one by one, because the error does not identify the row. Use UPDATE and
+      // INSERT, because the error of an upsert may not name the violated constraint.
       const updates = ({ op }: Write) => op === 'write' && config['insert.mode'] !== 'insert'
       for (const write of writes) {
         await this.#reportingErrors(write.record, () =>
@@ -158,12 +169,15 @@ export class TableSink implements SinkTask {
     } catch (error) {
       if (!(error instanceof DataError)) throw error
       if (second !== undefined) for (const echo of echoes) await this.#echo([echo])
-      // An invalid key is in no table, and the write itself reports it.
+      // Other errors mean an invalid key. No table has that key, and the main write reports it.
       else if (this.#database.isKeyViolation(error)) this.#reject(first, error)
     }
   }
 
-  /** The source has accepted a row that violates a key of its copy, so it is not to be skipped. */
+  /**
+   * Rethrows an error, but turns a key violation in a copy into one that `errors.tolerance` cannot
+   * skip. The source database has accepted the row, so the copy's constraint is at fault.
+   */
   #reject({ version }: Write, cause: unknown): never {
     const isViolation = cause instanceof DataError && this.#database.isKeyViolation(cause)
     if (!isViolation || !version || !policyOf(this.#context.config).keepsCopies) throw cause
@@ -178,7 +192,7 @@ export class TableSink implements SinkTask {
     const change = this.#copies.admit(name, record, parsed)
     if (typeof change === 'string') return this.#drop(record, change)
     if (change.op === 'truncate') {
-      // The version has already cleared the table.
+      // With a table version, `advance` has already deleted the rows.
       if (change.version !== undefined) return
       await this.#requireOnePartition(record.originalTopic)
     }
@@ -219,7 +233,10 @@ export class TableSink implements SinkTask {
     this.#context.reportDropped(record, reason)
   }
 
-  /** Omits the intermediate states that nothing depends on. Each could cost a statement. */
+  /**
+   * Omits the writes that a later one overwrites, unless a trigger or a constraint may depend on
+   * them. Each repeated key could otherwise cost a statement of its own.
+   */
   async #necessary(writes: readonly Write[]): Promise<readonly Write[]> {
     const { config } = this.#context
     if (config['insert.mode'] !== 'upsert' || !this.#database.hasIndependentRows) return writes
@@ -294,7 +311,10 @@ export class TableSink implements SinkTask {
     )
   }
 
-  /** A write that has replaced the row of another key would be lost with that key's delete. */
+  /**
+   * Checks that every written key has a row of its own. If the column's collation equates 'a' and
+   * 'A', one overwrites the other's row, and deleting that other key would lose both.
+   */
   async #requireOwnRows(run: Run): Promise<void> {
     const [first] = run
     const { table } = first.target

@@ -24,7 +24,10 @@ const maxParameters = 65_535
 export const isPartial = ({ cells }: Write) => cells.some((cell) => cell.isUnavailable)
 export const keyText = ({ key }: Write) => stringifyJson(key.map((cell) => cell.value))
 
-/** Whether the copy may take two keys for one, although a topic orders their events separately. */
+/**
+ * Whether the target's collation may equate two different record keys, such as 'a' and 'A'. The
+ * events of those keys can be in different partitions, and so arrive in any order.
+ */
 export function hasAmbiguousKey({ version, target }: Write): boolean {
   return version !== undefined && target.insensitiveKey.size > 0
 }
@@ -34,8 +37,9 @@ export function headerOf({ record }: Write, name: 'oldkey' | 'newkey'): SchemaAn
 }
 
 /**
- * A source with table versions reads the values that a change of the key lacks from the table. It
- * finds none only if the row has since been deleted or has moved again.
+ * Whether an incomplete row under a new key can be dropped. When a key changes, Naru's sources
+ * query the table for the values that the log omits. If values are still missing, the row has since
+ * been deleted or has changed its key again, and a later record says so.
  */
 export function isAbandoned(write: Write): boolean {
   return write.version !== undefined && headerOf(write, 'oldkey') !== undefined && isPartial(write)

@@ -1,4 +1,7 @@
-/** Finds the rows of a source by the canonical text of their keys. */
+/**
+ * Finds rows of a source table by key, to verify or repair a sink's copy of it. Keys are given as
+ * *canonical* text (canonical.ts), which is the same for equal values in any database.
+ */
 import { type ConnectRecord, DataError, type RowKey } from '@naru/connect-api'
 import { type Field, type Value, validateValue } from '@naru/data'
 import type { Row } from '../capture/captured-table.ts'
@@ -90,8 +93,9 @@ export class KeyLookup<Raw> {
   }
 
   /**
-   * Returns a row that has only the key, and the key's literals. Undefined unless an event of that
-   * row has this very key, which may come from a column of another type in a copy.
+   * Returns a row that has only the key, and the key's SQL literals. The key may have been read
+   * from a copy whose column has another type. Returns undefined unless it converts back to the
+   * same text, because it would otherwise select a different row.
    */
   parse(key: RowKey): { row: Row<Raw>; literals: string[] } | undefined {
     const { columns, table } = this.#from

@@ -1,4 +1,9 @@
-/** Reads the captured tables beside the source's task, in short transactions. */
+/**
+ * Reads a source's tables for `naru connect verify`, which compares them with a sink's copies
+ * (docs/internals/VERIFICATION.md). The reads use their own connection and short transactions, and
+ * yield the records that a snapshot would. Each table also has two made-up *samples*, a read and an
+ * update of one row, which show where transforms route it and which fields vary between events.
+ */
 import {
   abortable,
   ConnectError,
@@ -34,7 +39,10 @@ export interface TableReader<Raw> {
   estimateRows(table: ChunkTable<Raw>): Promise<number>
   /** Returns a test of whether an offset is past every change that is visible now. */
   watermark(): Promise<(offset: SourcePosition) => Promise<boolean>>
-  /** If the log lacks DDL: whether the stored facts of a table are those of the catalog. */
+  /**
+   * For a database whose log has no DDL: whether the source has noticed all DDL on the table.
+   * `facts` is the description of the table that the source has stored in its offsets.
+   */
   isFollowed?(facts: unknown, table: string): Promise<boolean>
   /** Turns a driver's error into a `ConnectError`. */
   explain(error: unknown): unknown
@@ -119,7 +127,8 @@ export class CapturedTables<Raw> implements SourceTables {
   async watermark(table?: string, resendId?: string): ReturnType<SourceTables['watermark']> {
     const hasPassed = await this.#run(this.#reader.watermark())
     const { config } = this.#context
-    // A table that has left the filters keeps its state, whose reload never completes.
+    // Wait only for captured tables. One that the filters now exclude keeps its stored state, in
+    // which a reload may stay due forever.
     const captured = table === undefined ? await this.list() : []
     return async (offsets, setAside = []) => {
       const awaited =
@@ -201,7 +210,7 @@ export class CapturedTables<Raw> implements SourceTables {
         }))
       }
     } catch (error) {
-      // Otherwise the server has ended the statement, and the connection remains usable.
+      // An error before the first row has ended the statement, and the connection remains usable.
       if (count === 0) await this.#run(session.rollback())
       throw explain(error)
     }
