@@ -53,7 +53,7 @@ export class PartitionWriter {
   readonly #log: CommitLog
   readonly #clock: Clock
   readonly #projector: SchemaProjector
-  /** Each value file with its companions. */
+  /** Each file of values, with the *companion* files for the other parts of its records. */
   readonly #fileSets = new Map<string, readonly OpenFile[]>()
   #batch: Batch | undefined
   #bufferedBytes = 0
@@ -170,7 +170,7 @@ export class PartitionWriter {
   }
 }
 
-/** The hints of the formats are about values. */
+/** Replaces the hint of a format's error, which assumes that a value was being written. */
 function keyError(cause: DataError): DataError {
   return new DataError(`The key cannot be written: ${cause.message}`, {
     cause,

@@ -1,4 +1,9 @@
-/** Finds the files that a sink has written, and decides which of them may be read. */
+/**
+ * Finds the files that a storage sink has written, so that a source can restore their records. The
+ * sink may still be running, and makes the files of one commit visible one by one. Reading only
+ * some of them would skip records, so each partition's *commit log* (commit-log.ts) decides which
+ * files may be read.
+ */
 import { basename, dirname } from 'node:path/posix'
 import { ConnectError } from '@naru/connect-api'
 import { type CommitProgress, readProgress } from '../commit-log.ts'
@@ -6,7 +11,7 @@ import { type CompanionName, companionNames } from '../companions.ts'
 import { joinPath } from '../layout/layout.ts'
 import type { FileSource, StoredFile } from './file-source.ts'
 
-/** A value file with its companions. Any of them may be absent. */
+/** A file of values, and its *companions* with the records' other parts. Any may be absent. */
 export interface FileSet {
   /** The common start of the paths. */
   readonly base: string
@@ -33,7 +38,7 @@ export interface ListingOptions {
   onForeignFile(path: string): void
 }
 
-/** Reads the commit logs before it lists the files, because the files appear one by one. */
+/** Reads the commit logs first, so that every file which they call published is in the listing. */
 export async function listBackup(
   source: FileSource,
   options: ListingOptions,
