@@ -42,6 +42,21 @@ describeOnNaruAndKafka((broker) => {
     ).toMatchObject({ status: 201 })
   })
 
+  it('starts at the end by default, but skips no remaining record after a deletion', async () => {
+    const defaults = { 'auto.offset.reset': undefined }
+    await produce(0, 'old')
+    const stopped = await assigned(defaults)
+    await produce(0, 'read')
+    expect(valuesOf(await stopped.read(1))).toEqual(['read'])
+    await stopped.call('POST /offsets')
+    await stopped.call('DELETE')
+    await produce(0, 'deleted', 'kept')
+    await broker.client.admin.deleteRecords(topic, new Map([[0, 3n]]))
+    const resumed = await proxy.consumer(topic, defaults)
+    await resumed.call('POST /subscription', { topics: [topic] })
+    expect(valuesOf(await resumed.read(1))).toEqual(['kept'])
+  })
+
   it('reports the status of each v2 record, and returns headers and timestamps', async () => {
     const record = {
       key: 'AP8=',

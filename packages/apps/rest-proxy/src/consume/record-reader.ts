@@ -19,7 +19,8 @@ export interface ReadPosition extends TopicPartition {
 
 export interface ReaderOptions {
   readonly format: Format
-  readonly autoOffsetReset: 'earliest' | 'latest' | 'none'
+  /** Undefined is like `latest`, but continues at the oldest record if the next one is deleted. */
+  readonly autoOffsetReset: 'earliest' | 'latest' | 'none' | undefined
   readonly fetchMinBytes?: number
 }
 
