@@ -31,6 +31,9 @@ export async function withSideTopics(
       throw new SqlError('INVALID_PROPERTY', message)
     }
   }
+  if (lateTopic && (await environment.describeTopic(lateTopic)) === undefined) {
+    throw new SqlError('UNKNOWN_TOPIC', `The topic ${lateTopic} for late rows does not exist`)
+  }
   if (deadLetterTopic === undefined) return plan
   if ((await environment.describeTopic(deadLetterTopic)) === undefined) {
     throw new SqlError('UNKNOWN_TOPIC', `The dead-letter topic ${deadLetterTopic} does not exist`)
