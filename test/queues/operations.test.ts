@@ -159,3 +159,29 @@ it('describe warns if failed records are discarded, or wait for a topic', async 
   expect(await warningWith('')).toContain('Failed records are discarded')
   expect(await warningWith(undefined)).toContain('Failed records wait')
 })
+
+it('no hint recommends a default dead-letter topic whose name collides', async () => {
+  const topic = uniqueName('jobs')
+  await client.admin.createTopic('dlq.a_b', { partitions: 1 })
+  await client.producer().send({ topic, value: 'job' })
+  const errors: unknown[] = []
+  const onError = (error: unknown) => void errors.push(error)
+  const worker = resources.use(await connect(bootstrap, { onError }))
+  const queue = worker.queue('a.b')
+  const done = queue.process(topic, () => Promise.reject(new RejectError('invalid')), {
+    onError,
+  })
+  onTestFinished(() => queue.close().then(() => done))
+  await expect.poll(() => errors.join(), poll).toMatch(/collides.*--dead-letters dlq\.NAME/)
+  for (const command of ['describe', 'failed'])
+    expect((await run(command, 'a.b')).stderr).toContain('--dead-letters dlq.NAME')
+  await json('set', 'a.b', '--dead-letters', 'dlq.a-b')
+  const failed = async () => (await client.admin.queues.failed('a.b')).jobs
+  await expect.poll(failed, poll).toHaveLength(1)
+})
+
+it('a consumer that joins a queue fails with the kind of the group', async () => {
+  const { topic, group } = await startQueue(() => {})
+  await using consumer = client.consumer({ groupId: group, protocol: 'consumer' })
+  await expect(consumer.process(topic, () => {})).rejects.toThrow('got a share group')
+})

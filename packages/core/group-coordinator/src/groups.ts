@@ -65,8 +65,11 @@ export class Groups {
     context: GroupContext,
   ): Result<ConsumerGroup> {
     const existing = this.#groups.get(groupId)
-    if (existing !== undefined && existing.kind !== 'classic')
-      return existing.kind === 'consumer' ? existing : kafkaErrors.GROUP_ID_NOT_FOUND
+    if (existing !== undefined && existing.kind !== 'classic') {
+      if (existing.kind === 'consumer') return existing
+      const message = 'The group must be a consumer group, got a share group (a queue)'
+      return kafkaErrors.GROUP_ID_NOT_FOUND.withMessage(message)
+    }
     if (memberEpoch !== joinEpoch) return kafkaErrors.GROUP_ID_NOT_FOUND
     const isEmpty = existing === undefined || existing.state === 'Empty'
     const group = isEmpty ? createConsumerGroup(groupId, context) : upgrade(existing, context)

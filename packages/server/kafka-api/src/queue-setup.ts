@@ -85,11 +85,13 @@ export async function ensureDeadLetters(
     return 'Failed jobs wait, because their dead-letter topic does not exist; see `naru queue describe GROUP`'
   if (assigned !== undefined) return undefined
   const topic = defaultDeadLetterTopic(groupId, deadLetterTopicPrefix)
-  const remedy = `run \`naru queue set GROUP --dead-letters ${topic}\``
+  const remedy = (name: string) => `run \`naru queue set GROUP --dead-letters ${name}\``
   if (groupConfigs.overrideOf(groupId, defaultsKey) !== 'queue')
-    return `The share group has no dead-letter topic, so it discards failed jobs; ${remedy}`
+    return `The share group has no dead-letter topic, so it discards failed jobs; ${remedy(topic)}`
   const problem = await assignTopic(ports, context, { groupId, topic })
-  return problem && `Failed jobs wait for a dead-letter topic (${problem}); ${remedy}`
+  // The default name may itself be the problem: `dlq.a.b` cannot exist beside `dlq.a_b`.
+  const placeholder = defaultDeadLetterTopic('NAME', deadLetterTopicPrefix)
+  return problem && `Failed jobs wait for a dead-letter topic (${problem}); ${remedy(placeholder)}`
 }
 
 /** Does only what the caller could do itself. Resolves with what has prevented it. */

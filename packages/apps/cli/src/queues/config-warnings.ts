@@ -1,7 +1,7 @@
 /** Finds the configs of a queue that brokers accept, but that do not work as they suggest. */
 import { shellWord } from '@naru/cli-kit'
 import { type Client, NaruError, type QueueView } from '@naru/client'
-import { defaultDeadLetterTopic, groupConfigKeys, queueDefaults } from '@naru/model'
+import { groupConfigKeys, queueDefaults } from '@naru/model'
 import { awaitsDefaults, configKeys, type QueueConfigs } from './queue-configs.ts'
 
 type Configs = Readonly<Record<string, string | null | undefined>>
@@ -42,7 +42,8 @@ export async function deadLetterWarning(
 ): Promise<string | undefined> {
   const { groupId } = queue
   const topic = configs.overrides[configKeys.deadLetterTopic]
-  const remedy = `run \`naru queue set ${shellWord(groupId)} --dead-letters ${topic || defaultDeadLetterTopic(groupId)}\``
+  // The default name is not suggested, because it may collide with that of another queue's topic.
+  const remedy = `run \`naru queue set ${shellWord(groupId)} --dead-letters ${topic || 'dlq.NAME'}\``
   if (topic === undefined && configs.overrides[configKeys.defaults] === 'queue')
     return `Failed records wait, because the queue has no dead-letter topic; ${remedy}`
   if (topic === undefined && awaitsDefaults(queue, configs))

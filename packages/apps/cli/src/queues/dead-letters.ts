@@ -2,7 +2,6 @@
 import { shellWord, usageError, warn } from '@naru/cli-kit'
 import { requireTopic } from '@naru/cli-kit/client'
 import { type Client, type FetchFrom, formatPartition } from '@naru/client'
-import { defaultDeadLetterTopic } from '@naru/model'
 import { configKeys, describeConfigs } from './queue-configs.ts'
 import { requireQueue } from './require-queue.ts'
 
@@ -15,7 +14,7 @@ export async function requireDeadLetterTopic(
   const topic = from ?? (await describeConfigs(client, group)).overrides[configKeys.deadLetterTopic]
   if (topic) return (await requireTopic(client, topic, operation)).name
   await requireQueue(client, group, operation)
-  const hint = `Specify one with --from, or set one with \`naru queue set ${shellWord(group)} --dead-letters ${defaultDeadLetterTopic(group)}\``
+  const hint = `Specify one with --from, or set one with \`naru queue set ${shellWord(group)} --dead-letters dlq.NAME\``
   throw usageError(`Cannot ${operation}: the queue has no dead-letter topic`, hint)
 }
 
