@@ -116,7 +116,8 @@ class Client:
         generator commits the processed records and leaves the group.
 
         Args:
-            start: The position in partitions that have no committed offset.
+            start: The position in partitions that have no committed offset, or whose next record
+                has been deleted.
             read_committed: Hides the records of open and aborted transactions.
             processing_timeout: How long one record may take before the member loses its
                 partitions. Default: 5 minutes.
