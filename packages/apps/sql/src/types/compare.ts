@@ -9,8 +9,19 @@ export function comparatorOf(type: SqlType): Comparator | undefined {
   if (isContainer(type)) return undefined
   if (type.kind === 'DECIMAL') return (a, b) => (a as Decimal).comparedTo(b as Decimal)
   if (type.kind === 'BYTES') return (a, b) => Buffer.compare(a as Buffer, b as Buffer)
+  if (type.kind === 'STRING') return (a, b) => compareStrings(a as string, b as string)
   if (type.kind === 'DOUBLE') return (a, b) => compareDoubles(a as number, b as number)
   return (a, b) => ((a as number) < (b as number) ? -1 : (a as number) > (b as number) ? 1 : 0)
+}
+
+/**
+ * Orders by code point, as a sort key does. JavaScript's `<` compares UTF-16 code units, which
+ * would put an emoji such as U+1F600 before a fullwidth letter such as U+FF21.
+ */
+function compareStrings(a: string, b: string): number {
+  let index = 0
+  while (index < a.length && a.charCodeAt(index) === b.charCodeAt(index)) index++
+  return Math.sign((a.codePointAt(index) ?? -1) - (b.codePointAt(index) ?? -1))
 }
 
 /** NaN is the greatest, as in a sort key. Otherwise MAX would depend on the order of its rows. */
