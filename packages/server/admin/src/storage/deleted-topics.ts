@@ -1,4 +1,8 @@
-/** Rule T13: lists and erases the deleted topics whose objects the store retains. */
+/**
+ * Lists and erases deleted tiered topics. The object store *retains* their records for a while, so
+ * that `naru topic restore` can undo a deletion. Erasing ends that time early. A name may have
+ * several entries, if it was created and deleted repeatedly.
+ */
 import { deleteDelayOf, retainedLogs, unfinishedRestores } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type Result, type TopicId } from '@naru/model'
 import type { ClusterPorts } from '@naru/tiering'
@@ -26,8 +30,9 @@ export interface DeletedTopics {
 const noController = kafkaErrors.REQUEST_TIMED_OUT.withMessage('No controller responded')
 
 /**
- * An empty `name` selects all topics, and works without a controller. The list for one name is up
- * to date, because its caller goes on to restore or erase the only entry.
+ * An empty `name` selects all topics, and works without a controller. For one name, this first
+ * waits for the latest metadata: if the list has a single entry, the caller restores or erases it,
+ * and a stale list could make that an earlier topic of the same name.
  */
 export async function listDeletedTopics(
   metadata: DeletionMetadata,

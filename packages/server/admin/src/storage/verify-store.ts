@@ -1,4 +1,9 @@
-/** Verifies everything in the store that clients or a restore need. */
+/**
+ * `naru storage verify`: checks everything in the object store that clients or a restore need. That
+ * is the *remote logs* of tiered topics, the *backups* of compacted topics and of the metadata, and
+ * the *shared objects*, which have the newest records of many partitions. A partition's objects are
+ * compared with the *manifest* that lists them, and the manifest with what its leader knows.
+ */
 import { type MetadataImage, remoteLogIdOf } from '@naru/metadata'
 import { listOf, type NodeId, type TopicPartition } from '@naru/model'
 import { array, boolean, int32, int64, string, struct, tagged } from '@naru/protocol'
@@ -24,7 +29,7 @@ import { type StorageSources, tieredTopics, unfencedBrokerIds } from './storage-
 /** One lost object can affect every partition of a broker. */
 const maxSharedFindings = 10
 
-/** Rule T10: gives a partition's leader the findings of a verification. */
+/** Reports a partition's lost objects to its leader, which responds with what it has uploaded. */
 export const reportLossesOperation = defineOperation({
   name: 'reportLosses',
   request: struct({
@@ -42,7 +47,7 @@ export const reportLossesOperation = defineOperation({
   timeoutMs: 4_000,
 })
 
-/** Rule S1: has a broker replace its shared objects that are missing, or among `corruptKeys`. */
+/** Has a broker replace its shared objects that are missing, or among `corruptKeys`. */
 export const replaceSharedObjectsOperation = defineOperation({
   name: 'replaceSharedObjects',
   request: struct({ corruptKeys: array(string) }),
@@ -82,7 +87,7 @@ export async function* verifyStore(
       const objects = new PartitionObjects(bucket.store, remoteLogId, partition)
       const result = { topic: name, partition, ...(await verifyRemoteLog(objects, options)) }
       if (options.signal.aborted) return
-      // The objects of a deleted remote log are gone for a reason.
+      // If the remote log was deleted meanwhile, its missing objects are no loss.
       const isDeleted = () => remoteLogIdOf(metadata.image, topicId) !== remoteLogId
       if (isDeleted()) break
       await compareWithLeader(sources, objects, result)
@@ -102,7 +107,7 @@ export async function* verifyStore(
       if (options.signal.aborted) return
       if (!metadata.image.topicsById.has(topicId)) break
       await compareWithLeader(sources, objects, result)
-      // Most of the coordinators' partitions are empty.
+      // Empty backups are not listed, because the internal topics have many.
       if (result.segments + result.findings.length > 0) yield result
     }
   }
@@ -147,7 +152,7 @@ async function compareWithLeader(
     result.findings.push(outdated)
     await report(sources, result)
   } else if (leader.divergence !== '') {
-    // Intact objects of another history do not hold this partition's records.
+    // The objects are intact, but have other records than the leader's log.
     result.corrupt++
     result.findings.push({ kind: 'corrupt', key, reason: leader.divergence })
   }

@@ -1,4 +1,9 @@
-/** The broker's part in promoting a mirror topic. See docs/internals/MIRRORING.md. */
+/**
+ * The broker's part in *promoting* a mirror topic, which makes the copy of another cluster's topic
+ * writable. Each partition first gets markers that abort the source's open transactions and clear
+ * its producer state. A local producer with the same id as one of the source could otherwise have
+ * its writes dropped as duplicates. See docs/internals/MIRRORING.md.
+ */
 import type { Clock } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { MarkerChannel } from '@naru/coordinators'
@@ -30,7 +35,8 @@ export async function preparePromotion(
     kafkaErrors.REQUEST_TIMED_OUT.withMessage(`Cannot promote topic ${topic}: ${reason}`)
   if (!(await metadata.isCurrent())) return timedOut('the controller is unavailable')
   const { image } = metadata
-  // Not left to the controller, which may see the state `promoting` by the time it decides.
+  // The change is validated here, because the state may be `promoting` by the time that the
+  // controller decides. It would then accept the change although no markers were written.
   if (mirrorStateOf(image, topic) !== 'promoting')
     return validateMirrorState(image, topic, { name: mirrorStateConfig, value: null })
   const partitions = image.topics
