@@ -13,8 +13,9 @@ export interface CertificateUsersOptions {
 }
 
 /**
- * Names the user of a certificate as Kafka does. A certificate keeps its legacy name for as long as
- * the cluster refers to it, because the ACLs of that name would otherwise stop matching unnoticed.
+ * Derives the user of a client certificate from its subject, as Kafka does. Earlier versions of
+ * Naru spelled some subjects differently. A certificate keeps that *legacy name* for as long as the
+ * cluster refers to it, because the ACLs of that name would otherwise stop matching unnoticed.
  */
 export class CertificateUsers {
   readonly #options: CertificateUsersOptions
