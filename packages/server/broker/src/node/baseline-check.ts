@@ -1,9 +1,10 @@
 /**
- * Refuses data below the baseline `naru.version` before anything is written.
+ * Refuses data that is too old to upgrade, before anything is written. The *baseline* is the lowest
+ * feature level (`naru.version`) that this version supports.
  *
- * Only the metadata log has the level, and reading it without a write takes a copy. To pay for that
- * once, a node that has started leaves a marker with the level that it required. The marker is in
- * the directory of the log, so that an older backup of that directory comes back without it.
+ * Only the metadata log has the level, and opening that log modifies it, so the check reads a copy.
+ * To do so only once, a node that has started leaves a marker file with the level that it required.
+ * The marker is in the log's directory, so that an older backup of that directory lacks it.
  */
 import { readFile, writeFile } from 'node:fs/promises'
 import { baselineLevel, naruLevelOf, naruVersion } from '@naru/metadata'

@@ -1,6 +1,8 @@
 /**
- * Guards against two recoveries from different survivors. The later one prevails, so starting it
- * would fence a cluster that has been serving since the earlier one.
+ * Guards against running `naru quorum recover` on two different brokers (*survivors*). When their
+ * clusters meet, the later recovery prevails, which would stop the one that has been serving
+ * clients. At its first start, a survivor therefore gives way if a peer is running with such a
+ * *rival* recovery.
  */
 import type { FileSystem } from '@naru/base'
 import { readFileIfPresent, replaceFile } from '@naru/log'
@@ -12,7 +14,7 @@ import { assertNotSuperseded, markSuperseded } from './superseded-file.ts'
 /** Exists from a recovery until the survivor first starts. */
 const fileName = 'unstarted'
 
-/** Two recoveries in the life of one log, in epoch milliseconds. Any in between is a rival. */
+/** The times of this log's previous and latest recovery. A recovery in between is a rival. */
 interface Interval {
   readonly previousMs: bigint
   readonly recoveredAtMs: bigint

@@ -1,4 +1,8 @@
-/** `naru quorum rejoin`: lets a broker with superseded metadata join the recovered cluster. */
+/**
+ * `naru quorum rejoin`. After `naru quorum recover` has rebuilt the quorum from one broker (the
+ * *survivor*), the metadata logs of the others are *superseded*. This empties such a log, so that
+ * its broker can fetch the recovered one. A recovery is identified by its time.
+ */
 import { clearOfflineLog, lockDirectory } from '@naru/consensus'
 import { HighWatermarkCheckpoint } from '@naru/replicas'
 import { DirectoryValidationError } from '../storage/validation.ts'
@@ -41,7 +45,8 @@ export async function rejoinQuorum(options: RejoinOptions): Promise<string> {
   const recoveredAtMs = await findRecovery(options, broker)
   const backup = await backUpLog(options, broker, 'rejoin')
   await markSuperseded(fileSystem, directory, recoveredAtMs)
-  // The recovery has revoked what the survivor lacked, which must not take partitions offline (D5).
+  // The recovery may have dropped committed records. With its saved high watermarks, this broker
+  // would refuse to truncate them, and their partitions would go offline.
   await HighWatermarkCheckpoint.discard(fileSystem, config.metadataDir)
   await clearOfflineLog(fileSystem, directory)
   await clearUnstarted(fileSystem, directory)

@@ -1,6 +1,7 @@
 /**
- * Marks a metadata log that a quorum recovery has superseded. The broker then no longer starts,
- * even while it can reach only other brokers with the old metadata.
+ * Marks a metadata log as *superseded*: `naru quorum recover` has rebuilt the quorum without it.
+ * The broker then does not start until `naru quorum rejoin`. Without the mark, it could revive the
+ * old cluster together with other brokers that have the old metadata.
  */
 import type { FileSystem } from '@naru/base'
 import type { MetadataNodeOptions } from '@naru/consensus'
@@ -46,7 +47,7 @@ export function fenceWhenSuperseded(
   const directory = `${config.metadataDir}/${metadataLogName}`
   let isFenced = false
   return (peer) => {
-    // The links accept a peer that does not know its cluster id yet.
+    // A connection does not prove the same cluster, since peers without a cluster id may connect.
     if (isFenced || peer.clusterId !== (clusterId ?? peer.clusterId)) return
     isFenced = true
     void markSuperseded(fileSystem, directory, BigInt(peer.recoveredAtMs))

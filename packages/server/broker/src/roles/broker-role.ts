@@ -1,4 +1,8 @@
-/** What a broker must check and report, because controllers may be other nodes. */
+/**
+ * Checks a broker's `process.roles` against the cluster's metadata, and reports its role and static
+ * configs there. A dedicated controller does not have the brokers' config files, but needs some of
+ * their values, such as the defaults for topics.
+ */
 import { sleep } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import {
@@ -70,13 +74,14 @@ export class BrokerRole implements NodeRole, Disposable {
     const { image, voterIds } = this.#metadata
     if (!voterIds.includes(nodeId) && !image.pendingVoters.has(nodeId)) return
     const message = `Node ${nodeId} is a voter, so process.roles must include controller, got broker`
-    // Such a node could vote before the baseline, and keeps its vote through an upgrade. Then it
-    // has reported its role, and must keep starting, or a restart would cost the quorum its vote.
+    // Early versions let a node with `process.roles=broker` vote, and it keeps its vote through an
+    // upgrade. If the metadata already has that role, the node starts, so that the vote is not
+    // lost.
     if (isBrokerOnly(image, nodeId)) logger.warn('role-ignored', { message })
     else throw roleError(message, 'Restore process.roles, or first run naru quorum move')
   }
 
-  /** A dedicated controller has bootstrapped the cluster, and may not have known these users. */
+  /** Creates the initial users of a cluster whose dedicated controller was not given them. */
   async #createFirstUsers(): Promise<void> {
     const { config, clock, random } = this.#context
     const { image } = this.#metadata

@@ -1,6 +1,8 @@
 /**
- * Keeps the shards of a host registered on one host while their number changes. Otherwise the
- * controller could give two of them replicas of one partition, and would then reject shard 0.
+ * *Shards* are broker processes on one machine. They register with the same host id, so that the
+ * controller gives no two of them replicas of one partition. This file keeps that true while a
+ * single broker becomes shard 0, or the reverse. Otherwise two shards could get the same partition,
+ * and the controller would then reject the registration of shard 0.
  */
 import { type Clock, sleep } from '@naru/base'
 import type { MetadataImage } from '@naru/metadata'
@@ -12,7 +14,7 @@ const pollIntervalMs = 100
 
 type Shard = Pick<BrokerConfig, 'nodeId' | 'hostId' | 'shardId'>
 
-/** A broker that was shard 0 stays on its host until the other shards are unregistered. */
+/** A former shard 0 keeps its host id until the other shards are unregistered. */
 export function hostIdToRegister({ nodeId, hostId }: Shard, { brokers }: MetadataImage) {
   const previous = brokers.get(nodeId)?.hostId ?? null
   const hasShards = brokers

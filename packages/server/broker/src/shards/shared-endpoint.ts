@@ -1,6 +1,7 @@
 /**
- * The HTTP endpoint of a host. The supervisor holds the port and passes each connection to a shard,
- * which has the users and ACLs to check it, and responds for all shards.
+ * The health and metrics endpoint of a host that runs several broker processes (*shards*). Their
+ * parent, the *supervisor*, holds the port, but has no users or ACLs. It passes each connection to
+ * a shard, which checks it, *gathers* the reports of all shards, and responds for the host.
  */
 import type { HealthReport } from '@naru/admin'
 import type { ShardStatus, Supervisor } from '@naru/base'
@@ -23,7 +24,7 @@ export function hostSources({ health }: RouteSources, supervisor: Supervisor): R
       liveness: async () => combineLiveness(await gather('readiness')),
       readiness: async () => combineHealth(await gather('readiness')),
       catchUp: async () => combineHealth(await gather('catchUp')),
-      // A ready shard responds for the whole host, but this one may not be ready.
+      // Every shard is asked, because one that is not ready always allows the stop.
       mayStop: async () => {
         const reports = (await gather('mayStop')).flatMap(({ report }) => report ?? [])
         return reports.find(({ isHealthy }) => !isHealthy) ?? reports[0] ?? health.mayStop()

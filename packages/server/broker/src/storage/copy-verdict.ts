@@ -1,7 +1,8 @@
 /**
- * Decides whether a copy of the metadata log counts as the original. No file can prove that,
- * because the original may have run on, so it takes `naru.storage.moved`. See "Moves" in
- * docs/internals/RESTORED-STORAGE.md.
+ * Decides whether a copied metadata log was moved or restored. A restored one may lack votes and
+ * entries that its node has acknowledged, so the quorum cannot rely on it. The files look the same
+ * in both cases, so a move must be declared with `naru.storage.moved`, and must follow a clean
+ * stop. stamp-file.ts explains *stamps*. See "Moves" in docs/internals/RESTORED-STORAGE.md.
  */
 import type { FileSystem } from '@naru/base'
 import { readFileIfPresent, replaceFile } from '@naru/log'
@@ -9,7 +10,7 @@ import type { StoredStamp } from './stamp-file.ts'
 
 const fileName = 'naru-last-stop'
 
-/** Two earlier stamps of the metadata log, or 0. The next stamp outdates both without a write. */
+/** Two stamps, or 0. Neither matches once the log's stamp rises, so no write must clear them. */
 export interface StopRecord {
   /** The stamp at the last clean stop. */
   readonly cleanStamp: bigint

@@ -46,8 +46,8 @@ export function parseMetaProperties(text: string): MetaProperties {
   return {
     version: Number(/^version=(\d+)$/m.exec(text)?.[1] ?? formatVersion),
     nodeId: nodeId === undefined ? undefined : Number(nodeId),
-    // As in Java's properties files, the last value wins. A file from before the baseline may
-    // have two, and an upgrade does not rewrite it.
+    // As in Java's properties files, the last value wins. A file of an early version may have two,
+    // and an upgrade does not rewrite it.
     clusterId: [...text.matchAll(/^cluster\.id=(\S+)$/gm)].at(-1)?.[1],
     directoryId: /^directory\.id=([\w-]{22})$/m.exec(text)?.[1],
   }
@@ -66,7 +66,7 @@ export function formatMetaProperties(
 export function parseManifest(text: string, baseDir?: string): Manifest | undefined {
   try {
     const { crc, ...fields } = JSON.parse(text) ?? {}
-    // The baseline writes no checksum, and ignores one.
+    // The checksum is optional, because older versions neither write nor check it.
     if (crc !== undefined && crc !== crcOf(fields)) return undefined
     const { version, clusterId, directories } = fields
     if (version > formatVersion) return { version, clusterId: '', directories: [] }

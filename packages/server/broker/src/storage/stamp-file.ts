@@ -1,6 +1,8 @@
 /**
- * The stamp file of a log directory or metadata log. It holds the storage stamp and its
- * own file id, which a copy of the file does not share.
+ * Reveals that a log directory or metadata log was restored from a backup, and may lack data that
+ * it has acknowledged. The *stamp* is a number that rises as the directory is written, and that the
+ * cluster remembers, so an old copy has too low a stamp. The file also contains its own file id,
+ * which a copy of it does not share. See docs/internals/RESTORED-STORAGE.md.
  */
 import type { FileSystem } from '@naru/base'
 import { readFileIfPresent, replaceFile, verifiedText, withChecksum } from '@naru/log'
@@ -16,8 +18,8 @@ export interface StoredStamp {
 }
 
 /**
- * One wrong digit can make the metadata log look older than a log directory, and so restored. The
- * baseline cannot read the checksum that reveals this, so it is omitted below feature level 15.
+ * The checksum keeps one corrupt digit from making a directory look restored. Older versions cannot
+ * read it, so it is omitted below feature level 15.
  */
 export function writeStamp(
   fileSystem: FileSystem,

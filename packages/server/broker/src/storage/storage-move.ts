@@ -1,4 +1,8 @@
-/** Applies `naru.storage.moved` to the metadata log, and explains the outcome to the operator. */
+/**
+ * Applies `naru.storage.moved`, by which an operator declares that a node's copied directories are
+ * up to date rather than an old backup. Without it, a copied voter waits for all other voters.
+ * copy-verdict.ts decides, and this file stores the outcome and explains it to the operator.
+ */
 import { type FileSystem, FileSystemError, type Logger } from '@naru/base'
 import {
   type CopyVerdict,

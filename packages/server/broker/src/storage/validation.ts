@@ -1,6 +1,7 @@
 /**
- * Decides whether a broker may start on its directories. Pure.
- * See docs/reference/BROKER-RESOURCES.md#data-directories.
+ * Decides whether a broker may start on its directories, without any I/O. Each directory has a
+ * `meta.properties` with its id, and a *manifest* that lists all directories of the node, so that a
+ * missing disk is noticed. See docs/reference/BROKER-RESOURCES.md#data-directories.
  */
 
 import { baselineCommit, type MetadataImage } from '@naru/metadata'
@@ -34,7 +35,7 @@ export class DirectoryValidationError extends Error {
   }
 }
 
-/** The remedy for data, or a cluster, from before the baseline. */
+/** The remedy for data, or a cluster, that is too old to be upgraded to this version directly. */
 export const upgradeHint = `Run commit ${baselineCommit} on every existing node with the same configuration, run naru cluster upgrade, and then start this version. See docs/guides/UPGRADES.md#earlier-versions`
 
 export interface Expectations {
@@ -130,8 +131,8 @@ function validateOwner(directory: InspectedDirectory, nodeId: number): void {
 }
 
 /**
- * With a damaged id, a directory would pass for a new one, and its logs for misplaced. Only a
- * directory that was declared lost changes its id.
+ * Rejects a directory whose own manifest lacks its id. With a damaged id, it would look like a new
+ * directory with misplaced logs. Only a directory that was declared lost changes its id.
  */
 function validateListed(
   { path, meta, manifest }: InspectedDirectory,
