@@ -1,3 +1,9 @@
+/**
+ * Bounds the memory of gRPC responses. A call that serves records fetches batches from a leader,
+ * decodes them, and queues messages for its client. Each stage takes a *lease*, a reservation in
+ * the broker's memory pool. Sizes are known only afterwards, so the pool can be *overdrawn*. Calls
+ * then wait before they decode more, and the pool may *evict* a call, which resets its stream.
+ */
 import { constants, type ServerHttp2Stream } from 'node:http2'
 import {
   type Metadata,
@@ -20,7 +26,9 @@ import { internalsOf, resetStream } from '@naru/rpc'
 
 /** Reserved before decoding a batch, whose size is known only afterwards. */
 const estimatedBatchBytes = 1 << 20
-/** Queued messages keep their batch alive, so those of a larger one are sent before the next. */
+/**
+ * Queued messages keep their batch in memory. A larger batch is sent before the next is decoded.
+ */
 const smallBatchBytes = 256 << 10
 /** Responses up to this size are sent even while the pool is overdrawn. */
 const smallResponseBytes = 64 << 10
@@ -114,12 +122,15 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
     return this.#pool.available('grpc-fetch') > this.#pool.capacityBytes / 2
   }
 
-  /** A batch is decompressed in one step, before its size is localMetadata. */
+  /** A batch is decompressed in one step, before its size is known, so it needs a limit. */
   get maxBatchBytes(): number {
     return Math.max(minBatchLimitBytes, Math.floor(this.#pool.capacityBytes / 8))
   }
 
-  /** An idle long poll holds nothing: the leader reserves for the records until they arrive. */
+  /**
+   * Fetches without a lease, so that an idle long poll reserves nothing. If the result does not fit
+   * the pool, it is dropped, and fetched again once there is room for it.
+   */
   async fetch<T>(run: () => Promise<T>, sizeOf: (value: T) => number): Promise<Budgeted<T>> {
     const resultOrRequiredBytes = await run().then((value) => {
       const bytes = relayFootprint(sizeOf(value))
@@ -158,7 +169,7 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
     return value
   }
 
-  /** A message was serialized. Only a call's first one may be shed for lack of memory. */
+  /** Charges a serialized message. Only a call's first one may end the call for lack of memory. */
   queued(): void {
     const bytes = this.#stream.writableLength
     const isUnreserved = this.transferredBytes === 0 && this.#decoded === undefined

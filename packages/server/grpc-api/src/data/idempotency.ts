@@ -1,4 +1,11 @@
-/** Idempotency keys: the key selects a producer id, and the payload its sequence number. */
+/**
+ * Lets a client retry a `Produce` call without duplicates, by repeating its *idempotency key*.
+ *
+ * Each key acts as an idempotent producer (KIP-98) that writes one batch per partition. The
+ * producer id is a hash of the principal and the key, and the sequence number is a checksum of the
+ * request (its *fingerprint*). A leader thus recognizes a retry like that of any producer.
+ * topic-write.ts explains why a batch can be *conditional* on the topic's partition count.
+ */
 import type { Clock } from '@naru/base'
 import { type Client, NaruError, type TopicPartition } from '@naru/client'
 import { IdempotencyKey } from '@naru/client/internal'
@@ -14,13 +21,13 @@ const recentKeysPerTable = 25_000
 const maxEpoch = 32_767
 
 export interface Partitioning {
-  /** The count by which the request was divided, or 0 if it names its partition. */
+  /** The number of partitions among which the request was divided, or 0 if it names one. */
   readonly partitionCount: number
   /** Whether a leader that knows of more partitions must accept only a duplicate. */
   readonly isConditional: boolean
 }
 
-/** The leader neither has a conditional batch, nor will it ever accept it. */
+/** The leader has not stored a conditional batch, and never will, because the topic has grown. */
 export class OutdatedPartitioningError extends NaruError {
   constructor(topic: string) {
     const message = `Topic ${topic} has just gained partitions; retry with the same idempotency key`
@@ -41,7 +48,8 @@ export class KeyedWrite {
   constructor(request: ProduceRequest, principal: Principal, recentKeys: RecentKeys) {
     this.#key = request.idempotencyKey
     this.#principal = principal
-    // Anonymous keys keep the ids that brokers without principals derive.
+    // An anonymous caller's producer id depends on the key alone, as in versions without
+    // principals.
     this.#producer = new IdempotencyKey(this.#key, principal === anonymous ? undefined : principal)
     this.#fingerprint = request.fingerprint
     this.#recentKeys = recentKeys
@@ -57,7 +65,8 @@ export class KeyedWrite {
     records: readonly Record[],
     { compression, acks, partitionCount, isConditional }: WriteOptions & Partitioning,
   ): Promise<bigint> {
-    // With another count, the partition gets other records, which are no duplicate of these.
+    // With another partition count, the same request sends other records to this partition. The
+    // leader must not take them for a duplicate, so the count is part of the fingerprint.
     const fingerprint = this.#fingerprint ^ partitionCount
     const expectedPartitions = isConditional && partitionCount <= maxEpoch ? partitionCount : 0
     const batch = { records, fingerprint, expectedPartitions, compression, acks }

@@ -1,4 +1,8 @@
-/** What the member behind a `Consume` stream needs to know about its stream and its topics. */
+/**
+ * The broker runs a group member on behalf of each `Consume` stream. The *host* tells that member
+ * whether another stream is likely to take over, whether its topics still exist, and which
+ * partitions were added while the group was running.
+ */
 import type { Clock } from '@naru/base'
 import { NaruError, type Position } from '@naru/client'
 import type { MemberHost } from '@naru/client/internal'
@@ -42,8 +46,9 @@ class DeletedTopicError extends NaruError {
 }
 
 /**
- * The partition count of each topic from before the group could have missed a partition. A stream
- * may open after partitions were added, but before any member has committed their start.
+ * The partition count of each topic, beyond which a partition counts as new. Starting a new one at
+ * `latest` would skip its first records. A stream may open just after a topic has grown, so a group
+ * that has offsets in that topic gets the former count.
  */
 async function countsAtStart(
   { caller, signal }: CallContext,

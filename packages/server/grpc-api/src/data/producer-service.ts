@@ -1,3 +1,11 @@
+/**
+ * The gRPC methods that write records: `Produce`, `ProduceStream` and `Transact`.
+ *
+ * A client may call any broker, whichever brokers lead the partitions. The handlers therefore do
+ * not append to logs. They act as Kafka producers under the identity of the client (the *caller*),
+ * and send each batch to its leader. This file bounds the memory of the calls. The records of
+ * `Produce` and `ProduceStream` then go on to topic-write.ts.
+ */
 import type { Clock, MemoryPool } from '@naru/base'
 import type { MetadataImage } from '@naru/metadata'
 import type { Caller } from '../calls/callers.ts'
@@ -15,9 +23,15 @@ import { reserveWrite, writeBytesOf } from './write-memory.ts'
 
 /** Bounds the unacknowledged bytes of produce streams. */
 const writerBytes = { totalBytes: 256 << 20, maxBytes: 8 << 20 }
-/** Blocked writes to a stalled partition would hold the memory that other calls need. */
+/**
+ * A `Produce` call fails at once if its producer's buffer is full. If it waited, the writes to one
+ * stalled partition would pile up and take the memory that other calls need.
+ */
 const unarySettings = { maxBlockMs: 0 }
-/** Batches stay below the default `max.message.bytes`. The stream's window bounds the buffer. */
+/**
+ * Batches stay below the default `max.message.bytes`. The producer needs no buffer limit, because a
+ * stream already limits its unacknowledged requests to `windowBytes`.
+ */
 const streamSettings = { batchSize: 1_000_000, bufferMemory: Number.POSITIVE_INFINITY }
 
 export function producerService(
@@ -58,7 +72,8 @@ export function producerService(
           return produceStream(stream, { ...ports, producers, memory, windowBytes })
         }),
       Transact: async (stream) => {
-        // The first message carries what the pipeline authorizes.
+        // A stream is authorized by its first message. Reading that first keeps an unauthorized
+        // caller from taking one of the limited places for streams.
         const start = (await stream.frames.next()).value?.start
         return writers.run(stream.caller, () => transact(stream, start, { clock, memory }))
       },

@@ -1,4 +1,10 @@
-/** A share group member behind a `Receive` stream. The broker joins on the client's behalf. */
+/**
+ * Serves a queue worker's `Receive` stream, by joining the share group on the client's behalf.
+ *
+ * Each record is sent as a *delivery*, and the client's *credit* limits the unacknowledged ones. To
+ * leave in order, a client asks to *drain*, finishes its deliveries, and closes its side. If it
+ * disappears instead, they count as failed attempts.
+ */
 import { SerialQueue } from '@naru/async'
 import type { Clock, MemoryPool } from '@naru/base'
 import type {
@@ -37,7 +43,7 @@ const acknowledgeTypes: Readonly<Partial<Record<string, AcknowledgeType>>> = {
 }
 /** Covers a long poll and the commit of the last acknowledgements. */
 const closeTimeoutMs = 10_000
-/** For a call that has ended: a stopping broker waits for it. */
+/** The shorter limit for a call that has already ended, because a stopping broker waits for it. */
 const abortTimeoutMs = 2_000
 const streamFailed = 'The stream of the worker failed before the record was acknowledged'
 /** Brokers keep no more than this. */
@@ -99,7 +105,7 @@ export class QueueMember {
     const receiving = this.#receiveFrames().then((rejection) => {
       // A cancellation may arrive as a half-close first, so only a drain shows a planned end.
       const hasDrained = this.#isDraining && rejection === undefined && !signal.aborted
-      // A call that the broker has ended, as when it stops, has a reason.
+      // If the broker has ended the call, as when it stops, the signal's reason is a Kafka error.
       hasClientFailed = !hasDrained && !isError(signal.reason)
       return rejection
     })
@@ -195,7 +201,8 @@ export class QueueMember {
             (decoded) => decoded.sizeBytes,
           )
           .catch((error: Error) => {
-            // Otherwise the batch would end the stream of every worker, forever.
+            // This counts as a failed attempt. Otherwise a batch that cannot be decoded would end
+            // the stream of every worker, forever.
             if (!this.#stream.signal.aborted) batch.release(error.message)
             throw error
           })
@@ -212,7 +219,7 @@ export class QueueMember {
 
   async #send(acquired: readonly AcquiredRecord[]): Promise<void> {
     if (acquired.length === 0 || this.#isClosing) return
-    // The processing timeout also covers a client that has stopped reading.
+    // All timeouts start before the send, so they also expire if the client has stopped reading.
     const deliveries = acquired.map((entry): Delivery => {
       const { topic, partition, deliveryCount, record } = entry
       return { id: BigInt(this.#deliveries.add(entry)), topic, partition, deliveryCount, record }
