@@ -1,4 +1,8 @@
-/** Brokers write dead letters without ACLs (KIP-1191), so whoever asks for them needs the ACLs. */
+/**
+ * Authorizes the dead-letter configs of a share group. Brokers write its failed records to the
+ * dead-letter topic without checking ACLs (KIP-1191). Whoever sets those configs must therefore
+ * have the ACLs, or could have records copied from a forbidden topic into a readable one.
+ */
 import type { ConfigChange } from '@naru/metadata'
 import { isError, type KafkaError, validateGroupConfig } from '@naru/model'
 import { type Action, onTopic, onTopicCreation, type RequestContext } from '@naru/pipeline'

@@ -1,4 +1,9 @@
-/** Gives the share groups of Naru's own workers the defaults and the dead letters of a queue. */
+/**
+ * Sets up a *queue* when one of Naru's own workers joins its group. A queue is a share group
+ * (KIP-932) with `naru.share.defaults=queue`. Its unfinished records (*jobs*) outlast time
+ * retention, and failed ones are copied to a dead-letter topic. The broker makes these changes on
+ * the worker's behalf, so each step checks the worker's ACLs.
+ */
 import {
   deadLetterTopicConfigs,
   defaultDeadLetterTopic,
@@ -19,7 +24,7 @@ const defaultsKey = 'naru.share.defaults'
 const topicKey = 'errors.deadletterqueue.topic.name'
 const copyKey = 'errors.deadletterqueue.copy.record.enable'
 const timeoutMs = 5_000
-/** Every broker has all configs in memory, so a user who may only read cannot add any number. */
+/** Every broker has all group configs in memory, so a user with only READ may not add more. */
 const maxConfiguredGroups = 10_000
 
 /**
@@ -43,14 +48,15 @@ export async function createQueue(
     return kafkaErrors.GROUP_MAX_SIZE_REACHED.withMessage(message)
   }
   const changes = [set(defaultsKey, 'queue')]
-  // The readers of a dead-letter topic that an operator has named may not be meant to see jobs.
+  // A queue copies failed jobs by default. The readers of a dead-letter topic that an operator has
+  // named may not be meant to see them, so copies stay off unless the caller could enable them.
   if (groupConfigs.overrideOf(groupId, topicKey) && !groupConfigs.overrideOf(groupId, copyKey)) {
     const mayCopy =
       mayConfigure && !(await authorizeDeadLetters(ports, context, { group: groupId, changes }))
     if (!mayCopy) changes.push(set(copyKey, 'false'))
   }
   const error = await groupConfigs.alter(groupId, changes, false)
-  // Members retry this code, unlike those of a controller.
+  // A member would not retry the controller's error, so it gets one that it does retry.
   return error && kafkaErrors.COORDINATOR_NOT_AVAILABLE.withMessage(error.message)
 }
 

@@ -67,7 +67,7 @@ async function fetchGroup(
     allTopics(offsets, metadata.image).filter(
       ({ name }) => access?.mayDescribe(context, name) ?? true,
     )
-  // A listing must not fail because one partition is offline.
+  // A request for all offsets must not fail because one partition is offline.
   if (!(await clampToRestoredEnds(fetched, { groupId, offsets }, ports)) && topics !== null)
     return groupError(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
   return {
@@ -90,8 +90,9 @@ function isRepeatedPerPartition(error: KafkaError, apiVersion: number): boolean 
 }
 
 /**
- * Moves the offsets of earlier histories back to where the next restore has ended their partitions,
- * or the group would skip new records. Resolves with false if one of those ends is unknown.
+ * Corrects offsets that were committed before a restore, which begins a new *history*. If a group
+ * had committed 120 and the partition was restored to 100, it gets 100, or it would skip the new
+ * records that reuse those offsets. Resolves with false if one of the restored ends is unknown.
  */
 async function clampToRestoredEnds(
   topics: FetchedTopic[],
@@ -110,7 +111,7 @@ async function clampToRestoredEnds(
       return { topic, partition, timestamp: committed.commitTimestamp, fetched, partitions, index }
     }),
   )
-  // Several restores may have followed a commit. The epoch of its record tells its history.
+  // Several restores may have followed a commit. Its record's leader epoch shows which came first.
   const epochs = new Map<bigint, number>()
   for (const timestamp of new Set(outdated.map((it) => it.timestamp))) {
     const epoch = await groups.leaderEpochAt(groupId, timestamp)
@@ -128,8 +129,9 @@ async function clampToRestoredEnds(
 }
 
 /**
- * With a leader epoch, the client finds a truncation itself (KIP-320). Metadata describes its very
- * offset, and is where Streams and Connect store their own check.
+ * Whether the broker must correct the offset. With a leader epoch, the client finds a truncation
+ * itself (KIP-320). Metadata belongs to exactly the committed offset, and Streams and Connect use
+ * it to detect a restore themselves.
  */
 function isBare({ leaderEpoch, metadata }: CommittedOffset): boolean {
   return leaderEpoch < 0 && metadata === ''
