@@ -1,7 +1,7 @@
 /**
  * The sizes and checksums of a log's indexes, snapshots and abort pages, whose formats have no room
  * for them. The list follows the epochs in `leader-epoch-checkpoint`: that file is replaced with
- * every snapshot anyway, and the baseline ignores its extra lines.
+ * every snapshot anyway, and older versions ignore its extra lines.
  *
  *     naru_name: orders-0
  *     00000000000000000000.timeindex 120:5e0c41f7
@@ -10,12 +10,15 @@
 import { crc32c } from '@naru/base'
 import { verifiedText, withChecksum } from './checksummed-text.ts'
 
-/** A file is `unverified` if no checksum is known, as for all files of the baseline. */
+/** A file is `unverified` if no checksum is known, as when an older version has written it. */
 export type CheckedFile =
   | { readonly state: 'verified' | 'unverified'; readonly content: Buffer }
   | { readonly state: 'damaged' | 'missing'; readonly content?: undefined }
 
-/** A snapshot can be huge, and begins with a checksum of the rest, which its decoder verifies. */
+/**
+ * Only the start of a snapshot is checked here, because it can be huge. That start has a checksum
+ * of the rest, which the snapshot's decoder verifies.
+ */
 const snapshotPrefixBytes = 4096
 
 export class FileChecksums {
@@ -95,7 +98,7 @@ function isSnapshot(name: string): boolean {
   return name.endsWith('.snapshot')
 }
 
-/** Whether the file is in the baseline's format: a version, a count and that many epochs. */
+/** Whether the file is in the format without checksums: a version, a count and that many epochs. */
 function hasOnlyEpochs(text: string): boolean {
   const [version, count, ...lines] = text.split('\n')
   const isComplete = version === '0' && lines.pop() === '' && count === String(lines.length)

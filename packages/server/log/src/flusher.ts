@@ -1,7 +1,11 @@
 /**
- * Flushes segments in the background. A log is flushed when it exceeds its dirty-byte limit, or
- * when its oldest unflushed round pins a journal file. Gigabytes of dirty pages would stall the
- * journal and prolong crash recovery.
+ * Flushes segments in the background, so that the journal's files can be reused.
+ *
+ * An append is durable once its *round*, a write with a log sequence number (LSN), is in the
+ * journal (journal/group-commit.ts). Until its segment is flushed too, the log is *dirty* and
+ * *pins* that journal file. A flush advances the log's *recovery point*, where a replay would
+ * begin. Dirty logs are flushed in turn, and whenever they exceed their limit, because gigabytes of
+ * dirty pages would stall the journal and prolong crash recovery.
  */
 
 import { mapConcurrently } from '@naru/async'

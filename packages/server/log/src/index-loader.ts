@@ -1,4 +1,7 @@
-/** Restores a segment's indexes from its index files. */
+/**
+ * Restores a segment's indexes from their files when its log is loaded. Loading replays only the
+ * batches after the latest snapshot, so the entries of the earlier ones must come from the files.
+ */
 import { scanHeaders } from './header-scan.ts'
 import type { Log } from './log.ts'
 import { readableBytes } from './log-view.ts'
@@ -36,7 +39,7 @@ export async function resumeIndexes(log: Log, segment: Segment, from: bigint): P
 }
 
 /**
- * Whether the last index entry points to its batch. The baseline's indexes have no checksum, and
+ * Whether the last index entry points to its batch. Indexes of older versions have no checksum, and
  * nothing else confirms the base offset of the first replayed batch.
  */
 async function isLastEntryValid(log: Log, segment: Segment, index: OffsetIndex): Promise<boolean> {

@@ -1,6 +1,8 @@
 /**
- * One entry of `log.dirs`, with its logs, journal and checkpoint. The first failed write or fsync
- * takes the whole directory offline, because the kernel may have discarded the dirty pages.
+ * One entry of `log.dirs`. Its logs share a *journal*, which makes their appends durable, and a
+ * *checkpoint*, which records how far each is flushed (docs/internals/JOURNAL.md). A *future* log
+ * is the unfinished copy of one that is moving here. The first failed write or fsync takes the
+ * whole directory offline, because the kernel may have discarded the dirty pages.
  */
 
 import { KeyedQueue, pLimit } from '@naru/async'
@@ -165,7 +167,7 @@ export class LogDirectory implements AsyncDisposable {
     return this.#health.offline
   }
 
-  /** An append would now never be written, and would make the shutdown count as a crash. */
+  /** If true, an append would never be written, and would make the shutdown count as a crash. */
   get isClosing(): boolean {
     return this.#isClosing
   }
@@ -243,7 +245,7 @@ export class LogDirectory implements AsyncDisposable {
     let outcome: { value: T } | undefined
     await this.#runExclusive(log, async () => {
       await groupCommit.waitForIdle(log)
-      // A snapshot at the log end spares the copy a replay, but is not worth waiting for space.
+      // A snapshot at the log end spares a moved log its replay. It is skipped on a full disk.
       const derived = this.reserve?.isFull ? undefined : log.derived
       if (derived !== undefined) storage.persistDerived(log, log.activeSegment, derived.capture())
       await storage.waitForIdle(log)
@@ -407,7 +409,7 @@ export class LogDirectory implements AsyncDisposable {
     await result
   }
 
-  /** Serializes the creation and deletion of logs whose names a file system may take for one. */
+  /** Serializes the creation and deletion of logs whose names differ only in case. */
   #withNameLock<T>(name: string, change: () => Promise<T>): Promise<T> {
     return this.#nameChanges.run(name.toLowerCase(), () => {
       this.#health.assertOnline()

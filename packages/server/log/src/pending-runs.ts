@@ -1,3 +1,7 @@
+/**
+ * Queues a log's appends until the next *round*, the write that all logs of a directory share (see
+ * journal/group-commit.ts). Consecutive batches are joined into *runs*, each written as a unit.
+ */
 import { assert } from '@naru/base'
 import { type BatchHeader, baseOffsetAt, batchSizeAt } from '@naru/records'
 import type { LogEnd } from './journal/checkpoint.ts'
@@ -6,7 +10,9 @@ import type { Segment } from './segment.ts'
 
 /** Bounds a run, because a round never splits one. */
 const maxRunBytes = 4 << 20
-/** The smallest background flush. */
+/**
+ * The limit for a follower that is catching up, so that a run fits the smallest background flush.
+ */
 const maxCatchUpRunBytes = 256 << 10
 
 /** A unit of group commit: contiguous batches in one segment, or a truncation. */

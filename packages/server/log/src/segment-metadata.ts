@@ -1,3 +1,8 @@
+/**
+ * Determines the sizes and ages of segments for retention and compaction. A segment is *dated* by
+ * its largest record timestamp or, if that is unusable, by its file's last write. A damaged segment
+ * must not seem older than it is, or all replicas would delete records that could be repaired.
+ */
 import { max } from '@naru/base'
 import { isCorruption } from './errors.ts'
 import type { Log } from './log.ts'
@@ -22,8 +27,8 @@ export interface DatingOptions {
   /** A segment with a later timestamp is dated by its last write instead. */
   readonly maxTimestampMs?: number | undefined
   /**
-   * The age at which the caller removes records; negative for never. A sealed segment that seems
-   * this old is checked for an unverified index and for a lost end.
+   * The age at which the caller removes records; negative for never. Before a closed segment is
+   * reported as this old, its timestamp and its last batch are verified.
    */
   readonly removalAgeMs?: number
 }
@@ -36,7 +41,7 @@ export async function describeSegments(
   const { storage } = log
   const hasTimestamp = ({ maxTimestamp }: Segment) =>
     maxTimestamp >= 0n && maxTimestamp <= maxTimestampMs
-  // A corrupt batch may be the newest of its segment, and intact on other replicas.
+  // A `partial` index lacks the timestamp of a corrupt batch, which may be the segment's newest.
   const isDated = (segment: Segment) => hasTimestamp(segment) && segment.indexState !== 'partial'
   const metadata = await readConsistently(log, async () => {
     const writeTimes = new Map<Segment, WriteTime | undefined>()
@@ -54,7 +59,7 @@ export async function describeSegments(
       await unlessDeleted(log, segment, storage.confirmMaxTimestamp(log, segment))
       if (await hasLostEnd(log, segment)) undated.add(segment)
     }
-    // The lost records were written before those of the next segment.
+    // A segment with a lost end takes the date of the next one, which was written after that end.
     const latestDateOf = (segment: Segment): number | undefined => {
       const next = undated.has(segment) ? nextSegment(log, segment) : undefined
       if (next === undefined) return dateOf(segment)

@@ -1,3 +1,8 @@
+/**
+ * Restores a log's producer state and leader epochs (its *derived state*) from the latest usable
+ * snapshot, so that only the later batches need a replay. Each `.snapshot` file has the producers
+ * at one offset. The epochs are in one separate file.
+ */
 import { FileSystemError } from '@naru/base'
 import type { DerivedState } from './derived-state.ts'
 import {
@@ -28,7 +33,7 @@ export async function restoreLatestSnapshot(log: Log, derived: DerivedState): Pr
     storage.reportRebuild(log, leaderEpochCheckpointName, hasEpochFile ? 'damaged' : 'missing')
   for (const offset of offsets) {
     const file = segmentFileName(offset, '.snapshot')
-    // Only a replay of the whole log restores the epochs.
+    // Without the epochs, the whole log must be replayed, so only a snapshot at its start is used.
     if (epochs !== undefined || offset === start) {
       const { state, content: producers } = await storage.readChecked(log, file)
       if (producers !== undefined && (await derived.restore({ producers, epochs, offset }))) {
@@ -44,7 +49,8 @@ export async function restoreLatestSnapshot(log: Log, derived: DerivedState): Pr
       checksums?.forget(file)
       if (state === 'missing') continue
     }
-    // Replay stores earlier snapshots, with leader epochs that would not reach this one.
+    // An unused snapshot is removed. The replay rewrites the epoch file as it goes, so after a
+    // crash, this snapshot could be loaded together with epochs that do not reach it.
     await storage.fileSystem.remove(join(log.path, file))
     await storage.fileSystem.syncDirectory(log.path)
   }

@@ -1,7 +1,9 @@
 /**
- * Truncates or resets a follower's log when it diverges from the leader's (KIP-101). After a crash
- * at any step, recovery finds the old log, a prefix of it, or the new log, but never a truncated
- * batch after a new one. See docs/internals/JOURNAL.md.
+ * Truncates a follower's log where it diverges from the leader's (KIP-101), or *resets* it: empties
+ * it and restarts it at a given offset. A truncation is recorded in the directory's journal or
+ * checkpoint before any file changes. After a crash at any step, recovery finds the old log, a
+ * prefix of it, or the new log, but never a truncated batch after a new one. See
+ * docs/internals/JOURNAL.md.
  */
 import { assert } from '@naru/base'
 import { replaceIdentity } from './directories/log-creation.ts'
@@ -45,7 +47,7 @@ export class Truncation {
 
   /**
    * The offsets that a checkpoint must record. A reset lowers them in memory before it truncates
-   * the files, and recovery may find the records that they guard.
+   * the files. If a checkpoint had the lower values, a crash could make deleted records reappear.
    */
   boundsOf(log: Log): LowerBounds {
     const { logStartOffset, cleanOffset, compactedOffset } = log

@@ -22,7 +22,11 @@ export interface WritePipelineDependencies {
   readonly onError: (error: unknown) => void
 }
 
-/** The write path that the logs of a directory share: group commit, flushes and checkpoints. */
+/**
+ * The write path that the logs of a directory share. `groupCommit` makes appends durable in the
+ * `journal`, `flusher` later syncs their segments, and `checkpointer` records that progress, which
+ * frees journal space. See docs/internals/JOURNAL.md.
+ */
 export class WritePipeline {
   /** Paces the work that visits every log. */
   readonly slicer: Slicer
@@ -121,7 +125,8 @@ export class WritePipeline {
     await this.flusher.flushAll()
     await this.snapshotter.writeFinal(this.#logs.values().filter(isFullyWritten))
     for (const log of this.#logs.values()) await this.storage.waitForIdle(log)
-    // Checked last, because only a recovery removes a snapshot that includes an unwritten append.
+    // This is checked last, because a snapshot may include an append that was never written. Only
+    // crash recovery removes such a snapshot, so the shutdown must not count as clean then.
     const isClean = !this.groupCommit.isInFlight && this.#logs.values().every(isFullyWritten)
     await this.checkpointer.writeFinal({ isClean })
   }

@@ -1,3 +1,10 @@
+/**
+ * Tracks the corrupt or missing batches of a log, until they are repaired from other replicas.
+ *
+ * Loading a log *replays* its batches to rebuild the *derived state*: producers, leader epochs and
+ * aborted transactions. A replay must *skip* damaged batches, so that state stays incomplete until
+ * they are repaired and the log is replayed again.
+ */
 import { max, min } from '@naru/base'
 import { batchesOf, isTransactional, readBatchHeader } from '@naru/records'
 import { LogDirectoryError } from '../errors.ts'
@@ -48,7 +55,7 @@ export class LogDamage {
     return this.#retained(this.#ranges)
   }
 
-  /** Whether the derived state lacks batches. No snapshot may make that permanent. */
+  /** Whether the derived state lacks batches. If so, it must not be saved as a snapshot. */
   get isStateIncomplete(): boolean {
     return this.#retained(this.#skipped).length > 0
   }

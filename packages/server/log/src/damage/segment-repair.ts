@@ -36,7 +36,8 @@ export async function patchRange(
   const from = position + batches.length
   const isComplete = baseOffset === range.endOffset
   const before = { ...range, endOffset: baseOffsetAt(batches, 0), to: position }
-  // Amid damage, a survey accepts a batch only if the base offset of the next one follows it.
+  // A scan accepts a batch only if a neighbor confirms its offsets (verified-scan.ts). A patch with
+  // damage on both sides is therefore followed by the base offset of the next batch.
   const trailer = Buffer.alloc(position > range.from && !isComplete ? 8 : 0)
   if (trailer.length > 0) trailer.writeBigInt64BE(baseOffset)
   const end = from + trailer.length
@@ -52,7 +53,7 @@ export async function patchRange(
       if (!(error instanceof FileSystemError && error.isResourceExhausted)) throw error
     })
   if (lease === undefined) return
-  // The batches may be those of a lost successor, which even intact indexes do not cover.
+  // The segment grows if it takes the batches of a lost next segment, which its indexes lack.
   if (from > segment.sizeBytes) await log.storage.discardIndexes(log, segment)
   try {
     await lease.file.write([batches, trailer], position)
@@ -86,7 +87,7 @@ export async function recheckRange(log: Log, range: DamagedRange): Promise<void>
   if (survey?.damaged.length === 0 && log.damage.ranges.includes(range)) log.damage.replace(range)
 }
 
-/** Writes `content`, which is runs of batches, to the file `target` as a successor of `source`. */
+/** Writes the batches of `content` to the file `target`, which is to replace `source`. */
 export async function writeSegment(
   log: Log,
   source: Segment,

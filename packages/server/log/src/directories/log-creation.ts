@@ -1,3 +1,7 @@
+/**
+ * Creates the directories of logs. Each has an *identity* file (log-identity.ts), by which the
+ * broker recognizes it as its own. A *future* log is the copy that a move from another disk fills.
+ */
 import type { FileSystem } from '@naru/base'
 import { replaceFile } from '../atomic-file.ts'
 import type { DirectoryHealth } from '../directory-health.ts'
@@ -19,7 +23,7 @@ export interface NewLog extends Pick<LogOptions, 'name' | 'flushMode' | 'config'
   readonly firstOffset: bigint
 }
 
-/** What a checkpoint needs to adopt the files of a complete copy. */
+/** The state of a completely copied future log, from which it becomes an ordinary one. */
 export type SealedLog = Omit<LogOptions, 'storage' | 'path'>
 
 /** Creates an empty log on disk, durably, and returns its initial state. */
@@ -53,7 +57,7 @@ export async function createEmptyLog(
   }
 }
 
-/** Creates the directory of a future log, durably. Its identity proves whose it is. */
+/** Creates the directory of a future log, with its identity, durably. */
 export async function createFutureDirectory(
   { fileSystem, path: parent, random }: LogDirectoryOptions,
   { name, topicId }: { name: string; topicId: string },

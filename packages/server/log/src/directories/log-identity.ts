@@ -1,7 +1,9 @@
 /**
- * The `partition.metadata` file: Kafka's two fields plus Naru's. The log id distinguishes this
- * log's journal entries from those of an earlier log with the same name. The file is checksummed
- * because a corrupt id would make recovery empty the log.
+ * The *identity* of a log: its `partition.metadata` file, with Kafka's two fields plus Naru's.
+ *
+ * All logs of a disk share a write-ahead journal, and a checkpoint file that lists their ends. Both
+ * refer to a log by its random log id, so that recovery cannot confuse it with an earlier log of
+ * the same name. The file is checksummed, because a corrupt id would make recovery empty the log.
  */
 import { verifiedText, withChecksum } from '../checksummed-text.ts'
 import type { FlushMode } from '../journal/checkpoint.ts'
@@ -14,11 +16,15 @@ export interface LogIdentity {
   readonly firstOffset: bigint
   readonly flushMode: FlushMode
   /**
-   * The name of the log, which tells its directory from a copy. Absent in logs that were
-   * created long before the baseline.
+   * The name of the log, such as `orders-3`. A directory that is not named after it is a copy, and
+   * is ignored. Absent in logs that early versions have created.
    */
   readonly name?: string | undefined
-  /** The journal run that created the log, in hex. Proves ownership until a checkpoint lists it. */
+  /**
+   * The random id of the broker startup in which the log was created, in hex. After a crash, a log
+   * that the checkpoint does not list is either new or was copied in by an operator. It is new if
+   * the checkpoint has the same run id. Otherwise recovery must scan it to find its end.
+   */
   readonly runId?: string | undefined
   /** The id of the log in another log directory of which this one began as a copy, in hex. */
   readonly movedFrom?: string | undefined
@@ -37,7 +43,7 @@ export function encodeIdentity(identity: LogIdentity): Buffer {
 /** Returns undefined if the file is incomplete or corrupt. */
 export function decodeIdentity(bytes: Buffer): LogIdentity | undefined {
   const text = bytes.toString('latin1')
-  // A log from before the baseline may have no checksum: an upgrade does not add one.
+  // A file without a checksum is accepted: early versions wrote none, and an upgrade adds none.
   if (/naru_crc: [^\n]*\n$/.test(text) && verifiedText(bytes) === undefined) return undefined
   const fields = new Map<string, string>()
   for (const line of text.split('\n')) {

@@ -1,4 +1,10 @@
-/** Decides which entries of a log directory are its logs. Everything else is left untouched. */
+/**
+ * Decides which entries of a log directory are its logs. Everything else is left untouched.
+ *
+ * A log needs a valid *identity* file (log-identity.ts), and either the directory's checkpoint or
+ * the cluster's metadata must know it. A *quarantined* directory was renamed with a suffix such as
+ * `-delete` or `-stray`.
+ */
 
 import { mapConcurrently } from '@naru/async'
 import { type FileSystem, FileSystemError } from '@naru/base'
@@ -104,7 +110,8 @@ function ownedLogs(
     if (identity.name === undefined) return isAssigned(name, identity.topicId)
     return isCheckpointed(identity.logId) || isAssigned(name, identity.topicId)
   })
-  // A restore by hand can fill both directories of one name. The checkpoint tells which is ours.
+  // A log has two possible directory names (directory-names.ts), and a restore by hand can leave
+  // both. The one that the checkpoint lists is used.
   const unrivaled = new Set(withUniqueKey(owned, ({ name }) => name))
   const current = owned.filter((log) => unrivaled.has(log) || isCheckpointed(log.identity.logId))
   // Journal entries address a log by its id, so an ambiguous id cannot be recovered.

@@ -5,7 +5,7 @@
  *     copy | one page of zeros | copy | CRC-32C of all that
  *
  * One rename replaces both, so no crash, restore or rollback can leave a stale copy, as it could in
- * a second file. The baseline verifies the last CRC, reads the first copy, and writes only one.
+ * a second file. Older versions verify the last CRC, read the first copy, and write only one.
  */
 import { ByteReader, ByteWriter, copyBytes, crc32c, DecodeError } from '@naru/base'
 import { pageBytes, type RoundLocation } from './journal-round.ts'
@@ -47,7 +47,7 @@ export interface LogCheckpoint extends LogEnd {
   readonly isResetting?: boolean
 }
 
-/** The journal rounds written by a previous run of the broker process. */
+/** The journal writes (rounds) of a previous run of the broker process. LSNs number them. */
 export interface PreviousRun {
   readonly runId: Buffer
   /** The first round to replay. */
@@ -168,7 +168,8 @@ export function isCheckpointDamaged(bytes: Buffer): boolean {
 export function decodeCheckpoint(bytes: Buffer): DirectoryCheckpoint | undefined {
   const first = decodeCopy(bytes)
   const second = decodeCopy(bytes.subarray((bytes.length - crcBytes + pageBytes) >> 1))
-  // A disk that drops a write can expose a block of an earlier checkpoint.
+  // Two intact copies can differ if the disk has dropped a write, and exposes a block of an earlier
+  // checkpoint. Neither is trusted then.
   if (first !== undefined && second !== undefined && first.crc !== second.crc) return undefined
   return (first ?? second)?.checkpoint
 }

@@ -1,7 +1,10 @@
 /**
- * Schedules segment flushes and checkpoints. Under load, logs are flushed incrementally, because
- * flushing all at once would stall the journal and every producer. All logs are flushed after one
- * idle second, or when the journal is full. See docs/internals/JOURNAL.md.
+ * Frees space in the journal. A journal write (a *round*, numbered by its LSN) is needed until its
+ * records are flushed in their segments, and the *checkpoint* file says so.
+ *
+ * Under load, logs are flushed incrementally, because flushing all at once would stall the journal
+ * and every producer. All logs are flushed after one idle second, or when the journal is full. See
+ * docs/internals/JOURNAL.md.
  */
 import { runSliced, type Slicer } from '@naru/async'
 import type { Clock, FileSystem, Timer } from '@naru/base'
@@ -185,7 +188,7 @@ export class Checkpointer {
     this.#idleTimer = clock.setTimer(idleFlushMs, () => {
       this.#idleTimer = undefined
       if (isOffline()) return
-      // Up to two more rounds are expected: the last data round and its witness.
+      // Two more rounds still count as idle: the last with data, and the empty one that follows it.
       if (journal.nextLsn > lsn + 2n) this.#armIdleTimer()
       else void this.#advance()
     })
@@ -204,7 +207,7 @@ export class Checkpointer {
     const { path, fileSystem, slicer, journal, isOffline, onError } = this.#options
     try {
       const encoded = await runSliced(this.#encode({ isClean }), slicer)
-      // After a failed flush, a log looks flushed, so its entry may claim data that was lost.
+      // A log looks flushed even if its flush has failed, so an offline directory writes nothing.
       if (encoded === undefined || isOffline()) return
       await replaceFile(fileSystem, join(path, checkpointName), encoded.content)
       journal.release(encoded.lsn)
@@ -226,7 +229,7 @@ export class Checkpointer {
     for (const entries of logs()) {
       for (const entry of entries) encoder.add(entry)
       yield
-      // A failed deletion leaves a log that the flusher no longer knows.
+      // The next entry may be unavailable, because a failed deletion unregisters its log's state.
       if (isOffline()) return undefined
     }
     const header = { ...journal.replayRangeFrom(lsn), isClean, hasMissingLogs: hasMissingLogs() }

@@ -85,7 +85,8 @@ export class InPlaceWrites {
 
   async #write(log: Log, runs: readonly LogRun[], isBackground: boolean): Promise<void> {
     const { storage, syncSegment, checkpointLog } = this.#options
-    // Otherwise recovery would overwrite this data with journal entries from before the truncation.
+    // After a truncation, a checkpoint must first retire the log's old journal entries. Recovery
+    // would otherwise replay them over this data, of which the journal has no copy.
     if (log.truncationCount !== (this.#checkpointedTruncations.get(log) ?? 0)) {
       this.#checkpointedTruncations.set(log, log.truncationCount)
       await checkpointLog(log)

@@ -3,7 +3,9 @@ import type { PreviousRun } from './checkpoint.ts'
 import type { RoundLocation } from './journal-round.ts'
 
 /**
- * Tracks the locations of the rounds that recovery would replay, including those of previous runs.
+ * Tracks where the journal has the writes (*rounds*) that recovery would still replay, so that
+ * their files are not reused. Rounds have consecutive log sequence numbers (LSNs). A *run* is one
+ * lifetime of the broker process. Rounds of previous runs stay until their logs are flushed.
  */
 export class RetainedRounds {
   #firstLsn: bigint

@@ -1,3 +1,10 @@
+/**
+ * Recovers one log at startup. The directory's *checkpoint* has the log's *recovery point*, up to
+ * which its segments were flushed. Later appends and truncations are *replayed* from the journal
+ * or, for a log that does not use the journal, found by a scan. Whatever follows is cut off. A log
+ * that may have lost acknowledged records is marked *corrupt*, which the broker reports to the
+ * controller. See "Recovery" in docs/internals/JOURNAL.md.
+ */
 import { type FileSystem, max, min } from '@naru/base'
 import { listLogFiles } from '../directories/log-files.ts'
 import type { LogIdentity } from '../directories/log-identity.ts'
@@ -30,7 +37,6 @@ export interface RecoveredLog {
   readonly isCorrupt: boolean
 }
 
-/** Recovers one log: replays its journal entries, then scans, truncates and fsyncs its files. */
 export class LogRecovery {
   readonly #fileSystem: FileSystem
   readonly #openFiles: OpenFiles
@@ -161,7 +167,7 @@ export class LogRecovery {
     await this.#writePendingAppends()
     const end = { endOffset: nextOffset, segmentBaseOffset, position }
     if (this.#isShort) {
-      // The gap remains unless this truncation goes below the unreachable end.
+      // A short file is no loss if the log was truncated to an end that the file does reach.
       if (nextOffset >= this.#end.endOffset) return
       this.#isShort = !(await this.#segmentCovers(end))
     }
@@ -246,7 +252,7 @@ export class LogRecovery {
         await this.#truncateSegment(baseOffset, position)
     }
     await this.#removeStaleFiles()
-    // Otherwise the first flush syncs the directory.
+    // If the flush is deferred, that flush also syncs the directory.
     if (this.#unflushed === undefined) {
       await this.#fileSystem.syncDirectory(this.#partition.path)
     }
@@ -414,7 +420,10 @@ export class LogRecovery {
     await this.#listSegments()
   }
 
-  /** Puts an empty segment in the place of lost first ones, so that their offsets are damage. */
+  /**
+   * Puts an empty segment in the place of lost first ones. Their offsets then count as damaged and
+   * are repaired from other replicas, instead of looking deleted.
+   */
   async #replaceLostStart(): Promise<void> {
     const start = this.#checkpointed?.logStartOffset
     const first = this.#segments[0]?.baseOffset ?? this.#end.segmentBaseOffset

@@ -1,7 +1,10 @@
 /**
- * Startup recovery of a log directory. The same steps handle a clean shutdown, a crash and a power
- * loss, and may be interrupted at any point. The journal is replayed even into segments that look
- * complete, because their data may exist only in the page cache.
+ * Startup recovery of a log directory: replays the journal's writes (*rounds*) from where the
+ * *checkpoint* file says, and writes a new checkpoint for this *run* of the broker process.
+ *
+ * The same steps handle a clean shutdown, a crash and a power loss, and may be interrupted at any
+ * point. The journal is replayed even into segments that look complete, because their data may
+ * exist only in the page cache. See "Recovery" in docs/internals/JOURNAL.md.
  */
 
 import { mapConcurrently } from '@naru/async'
@@ -119,7 +122,7 @@ async function findLogs(
   const hasMissingLogs = [...checkpointedLogs].some(
     ([id, log]) => !existingIds.has(id) && !log.isResetting,
   )
-  // The unreadable entry may be the missing log, whose journal entries recovery would discard.
+  // A log that seems missing may only be unreadable. Going on would discard its journal entries.
   if (hasMissingLogs && accessError !== undefined) throw accessError
   if (ignored.length > 0) logger.warn('log-unidentified', { directory: path, ignored })
   const owned = [...partitions]

@@ -1,4 +1,8 @@
-/** Admits the background work of one disk in arrival order, as its window allows. */
+/**
+ * Keeps *background* work on a disk, such as compaction and reads of old records, from delaying the
+ * *foreground* writes that producers wait for. Each background operation waits for a *turn*, in
+ * arrival order. The *window* (background-window.ts) limits the bytes of the turns in flight.
+ */
 import type { Clock } from '@naru/base'
 import { BackgroundWindow } from './background-window.ts'
 

@@ -1,15 +1,19 @@
 /**
- * Decides how much background work a disk may have in flight. The device serves requests in arrival
- * order, so a journal write waits for all of it. The window is therefore what the disk transfers in
- * a few milliseconds. See decision record 0016.
+ * Decides how many bytes of background work, such as compaction, a disk may have in flight: the
+ * *window*. The device serves requests in arrival order, so a producer's (*foreground*) write waits
+ * for all of them. The window is therefore what the disk transfers in the *target* time: a few
+ * milliseconds, or more if its *probes* (disk-probe.ts) are slow. See
+ * docs/internals/decisions/0016-background-io.md.
  */
 
 const minBytes = 64 << 10
 const maxBytes = 8 << 20
-/** With a window of this size, a default fetch is not split. */
+/** A disk with a window of this size serves a default fetch in one read, and need not yield. */
 const keepsUpBytes = 1 << 20
 const minTargetMs = 4
-/** A disk with a high latency, or few IOPS, spends a third of the target on the fixed cost. */
+/**
+ * The target is at least this many latencies, so that a slow disk spends most of it on transfers.
+ */
 const latenciesPerTarget = 3
 /** The fastest of this many probes has probably waited for nothing else. */
 const latencySamples = 60
@@ -39,8 +43,8 @@ export class BackgroundWindow {
   }
 
   /**
-   * How long the next operation stands back. A durable write takes several trips to the device, and
-   * would otherwise wait for a full window on each.
+   * How long the next background operation waits while a foreground write is in flight. Such a
+   * write takes several trips to the device, and would otherwise wait for a full window on each.
    */
   get yieldMs(): number {
     return this.foregroundBytes > 0 && this.#bytesPerTarget < keepsUpBytes ? this.#targetMs : 0

@@ -1,7 +1,9 @@
 /**
- * Measures a disk with small durable writes. Unlike the writes of logs, they are the same on every
- * broker and continue without load, so the controller can compare them. See decision record 0013.
- * The results exclude the wait behind the broker's own work: see decision record 0016.
+ * Measures a disk with a small durable write, a *probe*, every second. Unlike the writes of logs,
+ * probes are the same on every broker and continue without load. The controller compares them, and
+ * *demotes* a slow or hung disk by moving its leaderships away. A disk that is merely busy must not
+ * be demoted, so the results exclude the wait behind the broker's own work. See records 0013 and
+ * 0016 in docs/internals/decisions.
  */
 import { type Clock, type FileSystem, FileSystemError, type Logger, type Timer } from '@naru/base'
 import { join } from '../paths.ts'
@@ -204,8 +206,9 @@ export class DiskProbe implements Disposable {
 }
 
 /**
- * How long a probe may wait behind flushes before it counts as stalled. Short waits matter too: a
- * stalled disk is no faster peer, so it would restart the diagnosis of another broker's slow disk.
+ * How long a probe may wait behind flushes before it counts as stalled. Even a short false stall
+ * does harm: the controller finds a slow disk by comparing it with faster ones that are not
+ * stalled, and would have to start that diagnosis again.
  */
 function expectedWaitMs(bytes: number): number {
   return Math.max(Math.min(bytes / slowBytesPerMs, maxBusyWaitMs), bytes / stalledBytesPerMs)

@@ -1,6 +1,10 @@
 /**
- * Keeps part of a directory's disk free of records, because freeing space itself takes space:
- * a deletion writes metadata and a checkpoint first. See docs/reference/BROKER-RESOURCES.md.
+ * Keeps part of a directory's disk, the *reserve*, free of records, because freeing space itself
+ * takes space: a deletion writes metadata and a checkpoint first.
+ *
+ * Every append must be *admitted*, and the disk counts as *full* once only the reserve is left. If
+ * another process uses that up, the broker shrinks its *ballast*, a file that exists only to occupy
+ * space. See docs/reference/BROKER-RESOURCES.md.
  */
 import {
   type Clock,
@@ -87,7 +91,7 @@ export class DiskReserve {
     return this.#unreservedBytes - this.#admittedBytes
   }
 
-  /** The space above the reserve that should stay free, if there are cached records to evict. */
+  /** The space above the reserve that tiered topics keep free by deleting uploaded segments. */
   get marginBytes(): number {
     return this.#marginBytes
   }
