@@ -1,4 +1,8 @@
-/** Asks the leaders for the backlogs of positions, and remembers the timestamps. */
+/**
+ * Gathers what the lag metrics need from partition leaders. A *position* is a group's offset in a
+ * partition. Its *backlog* is the high watermark, and the timestamp of the next unread batch.
+ * Looking up that timestamp costs the leader a read, so it is reused until the position moves.
+ */
 import type { NodeId, TopicId } from '@naru/model'
 import { type Backlog, type BacklogQuery, noRecords, unknown } from './backlog-protocol.ts'
 
@@ -48,7 +52,8 @@ export class BacklogLookups<B extends Backlog> {
   }
 
   async #query(leader: NodeId, positions: Position<B>[]): Promise<void> {
-    // A leader reads a limited amount per request, so the oldest lookups go first.
+    // A leader reads a limited amount per request, so the least recently updated positions go
+    // first.
     positions.sort((a, b) => (a.lookup?.round ?? 0) - (b.lookup?.round ?? 0))
     const queries = positions.map(({ topicId, partition, offset, lookup }) => {
       const isKnown = lookup?.offset === offset && lookup.timestamp !== noRecords

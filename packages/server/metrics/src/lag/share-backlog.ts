@@ -1,6 +1,7 @@
 /**
- * The depth and age of share groups. They come from the state coordinator, because a leader
- * unloads a group that has no workers.
+ * The metrics of share groups: the number of unfinished records (the *depth*), the age of the
+ * oldest, and how many were deleted unfinished. They come from the coordinator that stores a
+ * group's state, because a partition's leader unloads a group that has no workers.
  */
 import { type Clock, max, min, type TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
@@ -95,7 +96,8 @@ export function collectShareBacklog(samples: Samples, report: ShareReport): void
     const unfinished = BigInt(unfinishedCount)
     const depth = min(retainedFrom(endOffset) + unfinished, retainedFrom(startOffset))
     samples.add('naru_share_group_depth', labels, depth)
-    // Which records between the two offsets are unfinished is not known, but the first one is.
+    // Adds the deleted records that the stored state has not counted yet. If the log starts between
+    // `startOffset` and `endOffset`, only the record at `startOffset` is known to be unfinished.
     const uncounted =
       logStartOffset >= endOffset
         ? logStartOffset - endOffset + unfinished
