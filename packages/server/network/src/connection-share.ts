@@ -2,8 +2,9 @@ import type { ConnectionQuota } from '@naru/base'
 import type { Authenticator, Principal } from '@naru/pipeline'
 
 /**
- * Counts a connection toward the share of its principal. A broker has no share, but its connection
- * counts toward that of the gRPC caller for which it forwards requests.
+ * Counts a connection toward its principal's *share* of the connection limit, which keeps one user
+ * from taking all of it. Brokers are exempt, but a connection on which one forwards a gRPC client's
+ * requests counts toward that client's share.
  */
 export class ConnectionShare {
   readonly #quota: ConnectionQuota
@@ -19,7 +20,7 @@ export class ConnectionShare {
   /** Replaces an earlier claim. False if the principal has used up its share. */
   readonly claim = (principal: Principal): boolean => {
     this.#lease?.[Symbol.dispose]()
-    // The writes that a client has queued are still run after it has disconnected.
+    // Queued requests still run after a disconnect. A claim made then would never be released.
     if (this.#isReleased || this.#authenticator?.isBroker(principal)) return true
     this.#lease = this.#quota.claim(principal)
     return this.#lease !== undefined
