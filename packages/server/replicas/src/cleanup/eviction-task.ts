@@ -1,7 +1,11 @@
 /**
- * Rule T4: deletes uploaded segments from a disk that is short of space, whatever their local
- * retention. Only a leader knows the manifest, so a follower asks it to advance the local log start
- * offset, which all replicas then adopt.
+ * Frees a disk that is short of space by *evicting* segments of tiered topics: deleting local
+ * copies of uploaded records before their local retention ends. Only a leader knows what is
+ * uploaded, so a follower asks it to advance the local log start offset, which all replicas then
+ * adopt.
+ *
+ * The *margin* is the space that should stay free above the level at which writes are rejected. The
+ * *shortfall* is how much of the margin is in use. See `DiskReserve`.
  */
 import { mapConcurrently, runSliced } from '@naru/async'
 import { type Clock, type Logger, min, sleep, TimeSlicer } from '@naru/base'
@@ -36,7 +40,10 @@ const retryBackoffMs = 1_000
 const extraShare = 1 / 4
 /** A shortfall of this part of the margin is urgent: writes will soon be refused. */
 const urgentShare = 3 / 4
-/** An active segment of this part of the margin is worth the requests of a remote segment. */
+/**
+ * The part of the margin from which an active segment is rolled in order to be evicted. A smaller
+ * one frees too little to be worth its upload.
+ */
 const rolledShares = { normal: 1 / 64, urgent: 1 / 4_096 }
 
 export interface EvictionTaskOptions {
@@ -110,7 +117,7 @@ export class EvictionTask implements Disposable {
     const { partitions, logger } = this.#options
     const replicas = await runSliced(tieredReplicas(partitions, directory), this.#slicer)
     if (replicas.length === 0 || this.#isClosed) return false
-    // The files of earlier deletions may suffice.
+    // Removing the files of earlier deletions without their delay may free enough.
     await directory.reclaimSpace()
     await reserve.refresh()
     const { shortfallBytes, marginBytes } = reserve
@@ -125,7 +132,7 @@ export class EvictionTask implements Disposable {
       const { log, isRemoved, isOnline } = candidate.replica
       const { baseOffset, sizeBytes } = log.activeSegment
       const isEvicted = baseOffset < (startOffsets.get(candidate) ?? 0n)
-      // An active segment is seldom fully uploaded. Once rolled, it soon is.
+      // An active segment is seldom fully uploaded. Rolling it gets it uploaded for a later pass.
       const isNext =
         !isEnough &&
         sizeBytes >= marginBytes * rolledShares[urgency] &&
@@ -183,7 +190,10 @@ function* tieredReplicas(partitions: Pick<Partitions, 'all'>, directory: LogDire
   return replicas
 }
 
-/** The end of the closed segments of each log that has any. Leaders do not see followers roll. */
+/**
+ * The end of the closed segments of each log that has any. The leaders are asked to upload that
+ * far, because they do not notice when a follower rolls its segment.
+ */
 function closedEnds(candidates: readonly Candidate[]): Map<Candidate, bigint> {
   const ends = candidates.map((it) => [it, it.replica.log.activeSegment.baseOffset] as const)
   return new Map(ends.filter(([{ replica }, offset]) => offset > replica.log.logStartOffset))

@@ -1,4 +1,8 @@
-/** Derives the assignments of local replicas from the metadata. */
+/**
+ * Derives the *assignment* of a local replica from the metadata: the partition's leader and ISR,
+ * any truncation that a mirror reversal has ordered (reversal.ts), and whether the cluster is
+ * *held*, which keeps all replicas from leading after a restore.
+ */
 import { configKey, type MetadataImage, type PartitionImage, type TopicImage } from '@naru/metadata'
 import { mirrorTruncationConfig, parseMirrorTruncations, resourceTypes } from '@naru/model'
 import type { PartitionAssignment, ReplicaOwner } from './replica-roles.ts'
@@ -10,8 +14,9 @@ interface Broker {
 }
 
 /**
- * Must be called when the topic's partitions are read, because truncations and the hold belong to
- * their leader epochs. `replica.config` may be older, and the image newer by the time of use.
+ * Call this in the same synchronous step that reads the topic's partitions, because the truncations
+ * and the hold must be from the same moment as the leader epochs. `replica.config` may be older,
+ * and the image may be newer by the time that the returned function runs.
  */
 export function assignmentsOf(
   { image, deps, isRegistered }: Broker,
@@ -21,10 +26,11 @@ export function assignmentsOf(
   const truncations = parseMirrorTruncations(overrides?.get(mirrorTruncationConfig) ?? '')
   const isHeld = deps.isHeld?.() ?? false
   return (partition) => {
-    // Until this process is registered, a leadership is that of the previous incarnation.
+    // Until this process has registered with the controller, a leadership in the metadata belongs
+    // to the broker's previous process, so the partition is treated as leaderless.
     const isApplicable = partition.leader !== deps.nodeId || isRegistered()
     const truncation = truncations[partition.partition]
-    // Sharing the image's object spares a copy for each partition of a failed broker.
+    // Returning the image's own object avoids a copy for every partition that a failover changes.
     if (isApplicable && truncation === undefined && !isHeld) return partition
     return { ...partition, leader: isApplicable ? partition.leader : -1, truncation, isHeld }
   }

@@ -1,4 +1,8 @@
-/** What a replica knows to be committed, across its roles and across restarts of the broker. */
+/**
+ * Remembers how much of a replica's log is committed, while the replica changes between leader and
+ * follower and across restarts (see high-watermarks.ts). A follower needs this in order to notice
+ * that a leader asks it to truncate committed records.
+ */
 import { type Clock, min } from '@naru/base'
 import type { Log } from '@naru/log'
 import type { PartitionLeader } from '@naru/partition'

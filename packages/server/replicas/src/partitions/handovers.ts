@@ -1,10 +1,18 @@
-/** The request with which the controller prepares a planned leader change (rule D23). */
+/**
+ * The request with which the controller prepares a planned change of leader, a *handover*. Even an
+ * in-sync successor may lack records that were acknowledged with acks=1. The controller therefore
+ * names the successor to the leader, which responds with the number of such records (the lag), and
+ * asks again until that is 0. See "Handovers" in docs/internals/REPLICATION.md.
+ */
 import { type PrepareHandovers, unknownLag } from '@naru/metadata'
 import { array, int32, int64, struct, uuid } from '@naru/protocol'
 import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
 import type { Partitions } from './partitions.ts'
 
-/** Needs no feature level: a broker of the baseline refuses it, and is replaced without a wait. */
+/**
+ * An older broker rejects this request, and the controller then changes the leader without waiting.
+ * The request therefore needs no feature level.
+ */
 const prepareHandovers = defineOperation({
   name: 'prepareHandovers',
   request: struct({

@@ -120,7 +120,7 @@ export class HighWatermarkCheckpoint implements AsyncDisposable {
   }
 }
 
-/** The baseline writes no checksum. Undefined unless every line is well-formed. */
+/** Older versions write no checksum. Undefined unless every line is well-formed. */
 function baselineText(content: Buffer): string | undefined {
   const text = content.toString()
   const lines = text.split('\n')

@@ -1,4 +1,11 @@
-/** Appends to the log of a partition that this broker leads. */
+/**
+ * Appends to the log of a partition that this broker leads.
+ *
+ * A client's batch is accepted if enough replicas are in sync (for acks=all), its sequence number
+ * continues those of its producer, and the disk has room. It then gets the next offsets and the
+ * leader epoch, and is queued for the disk and the followers. A retry gets the offsets of the
+ * original instead. All of this is synchronous, so no other append comes between check and write.
+ */
 
 import { crashOnAssertion } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
@@ -27,7 +34,10 @@ export interface AppendInfo {
 /** A producer waits for nothing (0), the leader's log (1) or all in-sync replicas (-1). */
 export type Acks = 0 | 1 | -1
 
-/** Appends one batch, unless it is a duplicate. The caller waits for `endOffset`. */
+/**
+ * Appends one batch, unless it is a duplicate. The batch is not durable yet, so the caller must
+ * wait until `endOffset` is acknowledged before it responds.
+ */
 export function appendFromClient(
   replica: LocalReplica,
   prepared: PreparedBatch,
@@ -36,7 +46,7 @@ export function appendFromClient(
   const leaderReplica = writableLeader(replica, acks)
   if (isError(leaderReplica)) return leaderReplica
   if (isError(prepared)) return prepared
-  // The topic may have been reversed while the batch was being validated.
+  // The topic may have become a read-only mirror topic while the batch was being validated.
   const readOnly = rejectIfMirrored(replica)
   if (readOnly !== undefined) return readOnly
   const sequenceCheck = replica.state.producers.check(prepared.header)
@@ -76,8 +86,8 @@ function checkPartitionCount(
 }
 
 /**
- * Appends coordinator records even below min ISR, since they are already applied in memory. Returns
- * undefined if this broker is not the leader.
+ * Appends a coordinator's records even if too few replicas are in sync, because the coordinator has
+ * already applied them in memory. Returns undefined if this broker is not the leader.
  */
 export function appendFromCoordinator(
   replica: LocalReplica,
@@ -86,16 +96,18 @@ export function appendFromCoordinator(
   const leaderReplica = replica.leaderReplica
   if (leaderReplica === undefined || !replica.isOnline || replica.directory.isClosing)
     return undefined
-  // Only accounted for: offset commits are rejected before they reach the coordinator.
+  // The bytes are counted, but written even if the disk is full. In that case, offset commits are
+  // rejected earlier, before they reach the coordinator.
   replica.directory.admit(replica.log, batch.length)
   return write(replica, leaderReplica, batch, replica.deps.clock.now())
 }
 
-/** Appends a marker, unless its producer or coordinator is fenced. */
+/** Appends the marker that ends a transaction, unless its producer or coordinator is fenced. */
 export function appendMarker(replica: LocalReplica, marker: TransactionMarker): Result<AppendInfo> {
   const leaderReplica = writableLeader(replica, -1)
   if (isError(leaderReplica)) return leaderReplica
-  // The transactions that were open when a reversal began may still end.
+  // A topic that is being turned into a mirror topic (`demoting`) takes no new records, but its
+  // open transactions must still be able to end.
   const readOnly = replica.config.mirrorState === 'demoting' ? undefined : rejectIfMirrored(replica)
   const rejection = readOnly ?? replica.state.producers.checkMarker(marker)
   if (rejection !== undefined) return rejection
@@ -131,7 +143,10 @@ export function diskFull({ directory, log }: LocalReplica): KafkaError {
   return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(message)
 }
 
-/** Rule D20. */
+/**
+ * Returns a retriable error if an earlier batch of the producer was rejected, or may have been by
+ * the previous leader. See rejections.ts.
+ */
 function holdBack(
   replica: LocalReplica,
   { core: { leaderEpoch, epochStartOffset } }: LeaderReplica,

@@ -1,6 +1,8 @@
 /**
- * The replica of one partition on this broker. It moves through the phases of `replica-phase.ts`
- * as the metadata dictates. Writes are in `leader-append.ts`.
+ * The replica of one partition on this broker: its log, and its current *role* as leader or
+ * follower. Each *assignment* (the partition's state in the metadata) with a new leader epoch ends
+ * the role. The next role begins once the log is loaded and any truncation or repair is done.
+ * replica-phase.ts explains the phases in between. Writes are in leader-append.ts.
  */
 
 import { runSliced } from '@naru/async'
@@ -65,7 +67,7 @@ export class LocalReplica {
   #phase: ReplicaPhase = { name: 'unloaded' }
   #assignment: PartitionAssignment | undefined
   #verifications: Verifications | undefined
-  /** No role begins during the handover to another log directory. */
+  /** Set during the last step of a move to another log directory, in which no role may begin. */
   #isPaused = false
   readonly #remote = new RemoteLogHandle(this, {
     onClaimed: () => this.#transition(),
@@ -197,7 +199,9 @@ export class LocalReplica {
     return clientView(this, readableFollower(phase.role, this.state.producers, endOfEpoch))
   }
 
-  /** Takes up a role that has waited for the repair. A leader replays in its next epoch. */
+  /**
+   * Begins a role that waited for a repair. A leader replays the repaired log in its next epoch.
+   */
   onRepairAttempted(): void {
     if (this.log.damage.needsReplay) this.#stopFollowing()
     this.#transition()
@@ -416,7 +420,7 @@ export class LocalReplica {
     else if (assignment.leader >= 0) this.#makeFollower(start)
   }
 
-  /** Producers and epochs that were replayed around damage are used only as a last resort. */
+  /** Producer state that was rebuilt without damaged batches is used only if their repair fails. */
   #awaitsRepair(): boolean {
     const { needsReplay, isStateIncomplete, isUnrepairable } = this.log.damage
     if (!needsReplay) return isStateIncomplete && !isUnrepairable
@@ -430,11 +434,12 @@ export class LocalReplica {
   #beginReversal(assignment: PartitionAssignment): boolean {
     const endOffset = reversedEndOffset(this.state, assignment)
     if (endOffset === undefined) return false
-    // A compacted replica restarts empty, so the new epoch must establish what is committed.
+    // The truncation may empty a compacted log, so the old high watermark no longer applies.
     this.#commits.highWatermark = 0n
     this.#commits.discardPrefix()
     const { logStartOffset, logEndOffset } = this.log
-    // An empty log has no epoch, even if it is recent. The barrier leaves no older one empty.
+    // An empty log has no epoch that would show its age. It must be newer than the reversal, whose
+    // barrier appends a batch to an emptied log (mirror-append.ts), so it is not truncated.
     if (logEndOffset <= endOffset || logEndOffset === logStartOffset) return false
     this.#transitionAfter('truncating', truncateReversed(this, endOffset))
     return true

@@ -1,4 +1,10 @@
-/** Appends of an offset-preserving mirror. See docs/internals/MIRRORING.md. */
+/**
+ * The writes to a *mirror topic*, a read-only copy of another cluster's topic with the same
+ * offsets. Its state is `mirroring` while a worker copies batches into it, and `promoting` while it
+ * is being made writable. A *reversal* (state `demoting`) goes the other way: it stops the writes
+ * to an ordinary topic (state `none`), truncates the records that the other cluster lacks, and
+ * makes it a mirror topic. See docs/internals/MIRRORING.md.
+ */
 import { DecodeError } from '@naru/base'
 import { isError, kafkaErrors, type MirrorState, mirrorStateConfig, type Result } from '@naru/model'
 import {
@@ -82,8 +88,8 @@ export function appendPromotionMarkers(replica: LocalReplica): Result<AppendInfo
 }
 
 /**
- * Appends a barrier. Once it is acknowledged, every record that the partition will ever accept is
- * committed.
+ * Serves a *barrier*, by which a reversal learns that the partition has stopped taking records.
+ * Once the barrier is acknowledged, every record that the partition has accepted is committed.
  */
 function appendBarrier(replica: LocalReplica, leaderReplica: LeaderReplica): Result<AppendInfo> {
   const { mirrorState } = replica.config
@@ -94,7 +100,8 @@ function appendBarrier(replica: LocalReplica, leaderReplica: LeaderReplica): Res
     return error.withMessage(unexpectedState(replica, 'demoting'))
   }
   const { logStartOffset, logEndOffset: baseOffset } = replica.log
-  // Without a batch, a replica could not tell whether its log predates the truncation.
+  // A replica tells by its last leader epoch whether it has yet to apply the reversal's truncation.
+  // A log whose records were all deleted has no epoch, so it gets an empty batch.
   const needsBatch = baseOffset > 0n && baseOffset === logStartOffset
   const filler = fillerBatch({ baseOffset, lastOffsetDelta: 0, leaderEpoch: -1 })
   return appendAll(replica, leaderReplica, needsBatch ? [filler] : [])

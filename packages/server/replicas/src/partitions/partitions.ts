@@ -1,4 +1,12 @@
-/** Looks up local replicas for requests, and applies metadata changes to them in order. */
+/**
+ * Keeps this broker's replicas in step with the cluster's metadata, and looks them up for requests.
+ *
+ * Committed metadata records first update the *image*, the metadata in memory, and then arrive at
+ * `applyRecords`. A new leader or ISR, as in a failover, goes straight to the existing
+ * `LocalReplica`, which changes its role. Other changes *reconcile* the topic: replica-set.ts
+ * creates and deletes logs until they match the image. Changes run one at a time and may wait for a
+ * disk, so the replicas can be behind the image, and lookups check both.
+ */
 
 import { SerialQueue } from '@naru/async'
 import { TimeSlicer } from '@naru/base'
@@ -35,7 +43,7 @@ export class Partitions {
   readonly #slicer: TimeSlicer
   /** Serializes changes to the set of local replicas. */
   readonly #changes = new SerialQueue()
-  /** Topics whose overdue disk work has ended, until they are reconciled again. */
+  /** Topics to reconcile again, because a stalled disk has finished their work (log-changes.ts). */
   readonly #resumed = new Set<string>()
 
   constructor(options: PartitionsOptions) {
@@ -102,8 +110,8 @@ export class Partitions {
   }
 
   /**
-   * Like `getLeader`, for requests that require no replication. Fails if this leader may have been
-   * deposed.
+   * Like `getLeader`, but fails if this broker may have been replaced as leader without knowing it.
+   * This is for requests that do not wait for followers, and so would not notice the replacement.
    */
   getTrustedLeader(topic: string, partition: number): Result<LocalReplica> {
     if (!this.#options.deps.isTrusted()) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
@@ -133,7 +141,7 @@ export class Partitions {
     return this.#options.image.topicsById.get(topicId)?.name
   }
 
-  /** At startup, opens the replicas whose logs are on disk and quarantines stray logs. */
+  /** At startup, opens the replicas whose logs are on disk, and renames unknown (stray) logs. */
   async initialize(): Promise<void> {
     const { image, deps } = this.#options
     deps.onBrokerSettings()
@@ -176,7 +184,8 @@ export class Partitions {
     for (const topicId of removed) changed.add(this.#replicas.nameOf(topicId))
     await this.#inSlices(reconfigured, (names) => this.#replicas.configure(names))
     const { image, deps } = this.#options
-    // The record may begin or end a hold, which concerns every replica.
+    // No replica leads while a restored cluster is held. A `clusterRestore` record may begin or end
+    // that hold, so every replica reconsiders its role.
     if (records.some(({ type }) => type === 'clusterRestore'))
       for (const topic of image.topics.values()) states.push({ ...topic, type: 'partitionStates' })
     const context = { replicas: this.#replicas, image, clock: deps.clock }
@@ -235,7 +244,7 @@ export class Partitions {
     return this.#changes.run(() => this.#replicas.settleDirectories())
   }
 
-  /** Known once the directories are settled. */
+  /** The moves between log directories that a restart interrupted. Set by `settleDirectories`. */
   get uncommittedMoves(): readonly UncommittedMove[] {
     return this.#replicas.uncommittedMoves
   }

@@ -1,6 +1,10 @@
 /**
- * Rule T5: a replica of a tiered partition starts at its leader's local log start offset, and
- * obtains the producer state at that offset, and the preceding record's epoch, from the leader.
+ * Transfers producer state from a leader to a follower of a tiered partition.
+ *
+ * A new follower copies only the leader's local log, not the older records in the object store. It
+ * cannot derive the producers' sequence numbers from those records, and as a leader would not
+ * recognize their retries. It therefore asks for the producer state at the start of the local log,
+ * and for the epoch of the preceding record. See rule T5 in docs/internals/TIERED-STORAGE.md.
  */
 import { runSliced } from '@naru/async'
 import { DecodeError, type TimeSlicer } from '@naru/base'
@@ -81,7 +85,7 @@ export function serveProducerSnapshots(
   slicer: TimeSlicer,
   leaderOf: (topicId: TopicId, partition: number) => Leader | undefined,
 ): void {
-  // A replay may outlast a request, so a retry must find its result.
+  // Building a snapshot may take longer than the request's timeout, so it is kept for the retry.
   const latest = new WeakMap<Leader, ServedSnapshot>()
   let nextVersion = 0
   operations.register(producerSnapshot, async (request) => {
@@ -113,7 +117,10 @@ function partAt(chunks: readonly Buffer[], position: number): Buffer {
   return Buffer.concat(parts)
 }
 
-/** The state after the batches that end at or below `offset`. Usually a snapshot is exact. */
+/**
+ * Encodes the producer state after the batches that end at or below `offset`. Usually a stored
+ * snapshot has exactly that offset, and nothing needs to be replayed.
+ */
 async function snapshotAt(log: Log, offset: bigint, slicer: TimeSlicer) {
   const target = { producers: new ProducerState(), slicer }
   try {

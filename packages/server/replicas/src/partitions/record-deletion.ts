@@ -23,20 +23,21 @@ export async function deleteRecordsBefore(
   const target = leader.deletionTarget(offset)
   if (isError(target)) return target
   const { remoteLog } = replica
-  // Rule T4: the remote log goes first, or the records below the local log would reappear.
+  // A tiered partition first deletes from its remote log, in the object store. If only the local
+  // deletion took effect, the records would be served again from there.
   if (remoteLog !== undefined) {
     const error = await remoteLog.deleteRecords(target)
     if (error !== undefined) return error
     if (replica.remoteLog !== remoteLog) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
   }
-  // Only a leader deletes, so a former one must not report `target`.
+  // `advanceStartOffset` does nothing on a former leader, which must not report a success.
   if (replica.leader !== leader) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-  // Without the manifest, only a lower bound is known.
+  // While the range of the remote log is unknown, the result is only a lower bound.
   const remoteStartOffset =
     remoteLog && max(remoteLog.range?.startOffset ?? remoteLog.recordedStartOffset, target)
   await advanceStartOffset(replica, target)
   replica.deps.queues?.()?.review(replica).catch(crashOnAssertion)
-  // If its epoch has ended meanwhile, `leader` has the previous offset.
+  // If the leadership has ended during the wait, `leader.logStartOffset` was not updated.
   const localStartOffset = max(target, leader.logStartOffset)
   return min(remoteStartOffset ?? localStartOffset, localStartOffset)
 }

@@ -3,7 +3,12 @@ import type { KafkaError, TopicId, TopicPartition } from '@naru/model'
 import { type Leadership, RejectedBatches } from '@naru/partition'
 import { type BatchHeader, batchHeaderBytes, readBatchHeader } from '@naru/records'
 
-/** Applies {@link RejectedBatches} to the writes that this broker receives (rule D20). */
+/**
+ * Remembers the batches that this broker has rejected with a retriable error. A producer may have
+ * further batches in flight, and the cause may clear before they arrive. They are then *held back*
+ * with a retriable error too, so that they do not overtake the rejected one. {@link
+ * RejectedBatches} makes the decisions. See rule D20 in docs/internals/REPLICATION.md.
+ */
 export class Rejections {
   readonly #clock: Clock
   readonly #batches = new RejectedBatches()

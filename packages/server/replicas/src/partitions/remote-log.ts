@@ -1,4 +1,11 @@
-/** What a replica needs from tiered storage. See docs/internals/TIERED-STORAGE.md. */
+/**
+ * The interfaces through which a replica uses tiered storage, which `@naru/tiering` implements.
+ *
+ * A tiered partition has its newest records in the local log, and its older ones in a *remote log*
+ * in an object store (the bucket). One object, the *manifest*, lists the remote segments and has
+ * the partition's log start offset. Only the leader opens the remote log. The numbered rules are
+ * those of docs/internals/TIERED-STORAGE.md.
+ */
 import { sleep } from '@naru/base'
 import { type Log, type LogDirectory, LogDirectoryError, type ReadRequest } from '@naru/log'
 import type { KafkaError, Result, TopicConfig, TopicId } from '@naru/model'
@@ -50,19 +57,25 @@ export interface RemoteLog {
    * have. Undefined while they are unknown, as after a failover during an outage.
    */
   readonly range: RemoteRange | undefined
-  /** Rule T4: a log start offset that the metadata has in place of the manifest, or 0. */
+  /**
+   * A log start offset that was stored in the cluster's metadata because the manifest could not be
+   * written (rule T4), or 0.
+   */
   readonly recordedStartOffset: bigint
-  /** The end of `range`, or 0 while the store is known to lack some of it, or may be another. */
+  /**
+   * The offset below which local records may be deleted: the end of `range`. It is 0 while the
+   * store is known to have lost some of that range, or may not be this cluster's store.
+   */
   readonly evictableEndOffset: bigint
   readonly reader: RemoteReader
   /**
-   * Rule T6: whether an uncleanly elected replica may lead. An offset means that its log must first
-   * restart there.
+   * Whether an uncleanly elected replica may lead (rule T6). An offset means that its log lacks
+   * records of the remote log, and must first be emptied and restart at that offset.
    */
   recovery(): 'pending' | 'complete' | bigint
   /** Schedules the deletion of the records that exceed `retention.ms` or `retention.bytes`. */
   applyRetention(): void
-  /** Schedules a segment for the records below `offset`, which a shared object may have. */
+  /** Schedules the upload of a segment with the records below `offset`, so they can be evicted. */
   requestSegment(offset: bigint): void
   /** Durably advances the log start offset to `offset`, which must be committed. */
   deleteRecords(offset: bigint): Promise<KafkaError | undefined>
@@ -171,7 +184,10 @@ export class RemoteLogHandle {
 
 const retryBackoffMs = 1_000
 
-/** Rule T6. After an I/O error, resolves when it is time for another attempt. */
+/**
+ * Empties a log that lacks records of the remote log, and restarts it at `offset` (rule T6). After
+ * an I/O error, resolves when it is time for another attempt.
+ */
 export async function restartLog(
   { log, directory, deps }: TieredReplica,
   offset: bigint,

@@ -1,4 +1,8 @@
-/** Matches the logs on disk with the replicas that the metadata assigns to this broker. */
+/**
+ * Matches the logs on disk with the replicas that the metadata assigns to this broker. A log is
+ * deleted only with proof that it is obsolete. Any other unexpected log is *stray*: it may be the
+ * last copy of its records, so it is renamed and left to the operator.
+ */
 
 import { mapConcurrently } from '@naru/async'
 import type { Logger } from '@naru/base'
@@ -44,7 +48,7 @@ export async function openLog(
   return existing
 }
 
-/** A log of the same name belongs to another topic, and is renamed. */
+/** If a log of the same name exists, it belongs to another topic, and is renamed as stray. */
 export async function createLog(
   directory: LogDirectory,
   { name, topicId, config }: LogRequest,
@@ -72,9 +76,11 @@ export async function removeUnassignedLogs(local: LocalLogs): Promise<void> {
 }
 
 /**
- * Removes the logs of replicas that are assigned to another log directory. An older image could
- * name the wrong side of a move, so this must follow the registration, which also fences the
- * assignments that the previous process left in flight. Returns the moves that were not committed.
+ * Removes the logs of replicas that are assigned to another log directory, such as the second log
+ * that an interrupted move leaves. Returns the moves that the controller has not committed.
+ *
+ * Call this only after the broker has registered. Before that, the image may name an outdated
+ * directory, or a request of the previous process may still change it, and the wrong log would go.
  */
 export async function removeMisplacedLogs(local: LocalLogs): Promise<UncommittedMove[]> {
   const { image, nodeId, directories, logger } = local

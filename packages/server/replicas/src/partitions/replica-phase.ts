@@ -19,9 +19,16 @@ export type ReplicaPhase = Readonly<
   | { name: 'loading'; work: Promise<void> }
   /** The partition has no leader, or the replica is paused, offline or awaits a repair. */
   | { name: 'idle' }
-  /** Assigned to lead, but held, or waiting for the store's manifest (T6) or backup (B4). */
+  /**
+   * The replica is assigned to lead, but may not begin yet. Either the cluster is held after a
+   * restore, or the election was unclean and the replica needs the object store first: to compare
+   * its log with the uploaded records, or to load the partition's backup.
+   */
   | { name: 'waiting'; work?: Promise<void> }
-  /** A log is cut back by a mirror reversal, restarts after the remote log (T6), or is replayed. */
+  /**
+   * The log is being prepared for the next role. It is truncated for a mirror reversal, restarted
+   * at the end of its records in the object store, or replayed after a repair.
+   */
   | { name: 'truncating'; work: Promise<void> }
   | { name: 'leader'; role: LeaderReplica }
   | { name: 'follower'; role: FollowerReplica }

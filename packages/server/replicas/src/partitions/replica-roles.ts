@@ -1,4 +1,7 @@
-/** Creates the leader or follower of a local replica for one leader epoch. */
+/**
+ * Creates the *role* of a local replica for one leader epoch: a leader or a follower, each made of
+ * a state machine (`core`) and the object that performs its I/O.
+ */
 
 import { type Clock, clamp, type Logger, max } from '@naru/base'
 import type { DamagedRange, Log, LogDirectory } from '@naru/log'
@@ -38,7 +41,10 @@ export interface PartitionAssignment extends PartitionRegistration {
   readonly addingReplicas?: readonly NodeId[]
   /** Set if the topic has become a mirror topic through `naru mirror reverse`. */
   readonly truncation?: MirrorTruncation | undefined
-  /** The cluster was held in this state, which must not be acted on once the hold has ended. */
+  /**
+   * Whether this assignment was read while the cluster was held. If so, the replica must not lead
+   * under it even after the hold has ended, and waits for the next one.
+   */
   readonly isHeld?: boolean
 }
 
@@ -80,8 +86,9 @@ export interface ReplicaOwner<R> extends RoleDependencies, BatchDependencies {
   /** False while this broker may have been fenced and replaced without knowing it. */
   isTrusted(): boolean
   /**
-   * While true, no replica leads or opens its remote log. A leader epoch that was led before a hold
-   * must end with it, because its leader has forgotten its followers and ISR proposals.
+   * Whether the cluster is *held*: it was restored, and has yet to take over its object store. No
+   * replica leads or opens its remote log meanwhile. A replica that led before the hold needs a new
+   * leader epoch afterwards, because it has forgotten its followers and ISR proposals.
    */
   isHeld?(): boolean
   follow(replica: FollowerReplica): void
@@ -144,8 +151,9 @@ export function createLeader(
 }
 
 /**
- * Whether a disaster has made this log the only eligible one. Every later leader then has all that
- * it has confirmed, so that is readable at once, although the ISR is below the minimum (D9).
+ * Whether a restore or a quorum recovery has left this replica as the only one that may lead. Every
+ * later leader will have copied its log, so the whole log counts as committed at once, although the
+ * ISR is below the minimum. See rule D9 in docs/internals/REPLICATION.md.
  */
 function isRecoveredLog({ electionCause, isr, elr = [] }: PartitionAssignment): boolean {
   return isDisaster(electionCause) && isr.length <= 1 && elr.length === 0

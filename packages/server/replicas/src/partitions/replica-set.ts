@@ -1,3 +1,11 @@
+/**
+ * Creates and deletes this broker's replicas and their logs, to match the metadata (the image).
+ *
+ * Two things wait after a startup. A missing log is not created until its loss has been *reported*
+ * to the controller (lost-replicas.ts), which might otherwise elect the empty replica. And a log in
+ * another directory than the assigned one stays until the directories are *settled*, which follows
+ * the broker's registration. replica-logs.ts explains *stray* logs.
+ */
 import { mapConcurrently } from '@naru/async'
 import { type Logger, TimeSlicer } from '@naru/base'
 import {
@@ -62,14 +70,14 @@ export interface CompleteCopy {
   readonly sealed: SealedLog
 }
 
-/** `unknown`: the previous incarnation did not have the log either. */
+/** `lost` is `unknown` if the broker's previous process did not have the log either. */
 export interface MissingReplica {
   readonly topicId: TopicId
   readonly partition: number
   readonly lost: 'everything' | 'unknown'
 }
 
-/** Creates, updates and removes the local replicas. The caller serializes all changes. */
+/** The caller must run one change at a time. */
 export class ReplicaSet {
   readonly active: ActivePartitions
   readonly #options: PartitionsOptions
@@ -84,7 +92,7 @@ export class ReplicaSet {
   #isReported = false
   /** Whether the image is known to have every directory assignment of earlier processes. */
   #isSettled = false
-  /** The second log of each replica whose handover awaits the controller. */
+  /** The finished copies of replicas that are moving, until the controller has decided the move. */
   readonly #copies = new Map<LocalReplica, { directory: LogDirectory; log: Log }>()
   /** The partitions whose logs failed with LOG_UNIDENTIFIED, by log name. */
   readonly #unidentified = new Map<string, PartitionImage>()
@@ -201,11 +209,11 @@ export class ReplicaSet {
     const topic = this.#options.image.topicsById.get(paused.topicId)
     const partition = topic?.partitions[paused.partition]
     const assigned = partition && this.#directoryOf(partition)
-    // Otherwise the metadata has changed again, and its reconciliation removes the replica.
+    // If the replica is no longer assigned, the reconciliation of that change removes it.
     if (paused.isRemoved || topic === undefined || partition === undefined) return
     if (assigned !== undefined && assigned === this.#copies.get(paused)?.directory) {
       this.#copies.delete(paused)
-      // If the target has just failed, the source may be the last copy. The next startup decides.
+      // If the target cannot be opened, the source may be the last copy, and stays until a restart.
       if (await this.#reopen(paused, topic, partition)) await this.#deleteLogs(paused, 'delete')
     } else if (assigned === paused.directory) {
       paused.resume(assignmentsOf(this.#options, topic)(partition))
@@ -407,7 +415,7 @@ export class ReplicaSet {
     const { image, deps, configOf, logger, isRegistered } = this.#options
     const offline = { topic: topic.name, partition: partition.partition }
     const directory = this.#directoryOf(partition)
-    // Until the registration reassigns them, the partitions of an emptied disk name its former id.
+    // An emptied disk has a new directory id, which its partitions get when the broker registers.
     if (directory === undefined && !isRegistered()) return undefined
     if (directory === undefined || directory.offline !== undefined) {
       logger.error('replica-offline', { ...offline, reason: 'its log directory is offline' })
@@ -427,7 +435,7 @@ export class ReplicaSet {
           const created = await createLog(directory, { name, topicId, config })
           const current = image.topicsById.get(topicId)?.partitions[partition.partition]
           if (current !== undefined && this.#directoryOf(current) === directory) return created
-          // No replica will own the log, so no later change would delete it.
+          // The assignment has changed meanwhile. No later change would delete this unused log.
           return void (await directory.deleteLog(created))
         }))
       if (log === undefined) return undefined

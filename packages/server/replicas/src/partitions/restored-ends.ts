@@ -1,4 +1,11 @@
-/** Queries where a restore or a quorum recovery has ended partitions. */
+/**
+ * Asks leaders at which offset a restore or a quorum recovery has cut off their partitions.
+ *
+ * Such an event takes the cluster back in time and begins a new *history*, in which new records
+ * reuse the lost offsets. A group that had committed offset 120 of a log that was restored to 100
+ * must continue at 100, or it would skip 20 new records. Each history has higher leader epochs than
+ * the one before, so the cut is where the epochs below its `firstLeaderEpoch` end.
+ */
 import type { MetadataImage } from '@naru/metadata'
 import { isError, LEADER_EPOCHS_PER_HISTORY, type TopicPartition } from '@naru/model'
 import { array, int32, int64, string, struct } from '@naru/protocol'
@@ -44,13 +51,13 @@ export function serveRestoredEnds(
 
 /** A partition as it was in an earlier history. */
 export interface EarlierPartition extends TopicPartition {
-  /** An epoch that any partition had in that history, or -1 for the parent of the current one. */
+  /** Any leader epoch of that history, or -1 for the history before the current one. */
   readonly leaderEpoch: number
 }
 
 /**
- * The first offsets of the histories that followed, however far the logs have grown since. The
- * result is in order, and undefined where no leader has responded.
+ * Resolves with the offset at which the next history began in each partition, in request order. An
+ * entry is undefined if no leader has responded.
  */
 export async function fetchRestoredEnds(
   operations: Pick<BrokerOperations, 'call'>,

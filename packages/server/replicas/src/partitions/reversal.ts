@@ -1,5 +1,8 @@
 /**
- * A replica's part in a reversal, which turns an ordinary topic into a mirror topic. See
+ * A replica's part in a *reversal*, which turns an ordinary topic into a mirror of another
+ * cluster's topic, and removes the records that the other cluster lacks. Those records are
+ * committed, so a follower would not truncate them at its leader's request. The metadata therefore
+ * names an offset and a leader epoch, and every replica truncates its own log. See
  * docs/internals/MIRRORING.md.
  */
 import { sleep } from '@naru/base'
@@ -10,8 +13,8 @@ import type { PartitionAssignment, RoleDependencies } from './replica-roles.ts'
 const retryBackoffMs = 1000
 
 /**
- * The offset to which a reversal has truncated the partition, if the replica has no later leader
- * epoch. A replica truncates its log before it enters that epoch.
+ * The offset to which this replica has yet to truncate, if any. A replica truncates before it
+ * enters the reversal's leader epoch, so a log with that epoch or a later one is done.
  */
 export function reversedEndOffset(
   state: PartitionState,

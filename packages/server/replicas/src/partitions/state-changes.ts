@@ -1,4 +1,8 @@
-/** Applies new leaders and ISRs to the local replicas. A broker failure changes thousands. */
+/**
+ * Applies new leaders and ISRs to the local replicas. A broker failure changes thousands, so the
+ * work is spread over event-loop ticks. *Active* replicas, which have recently committed records,
+ * go first, because producers are probably waiting for them.
+ */
 import type { Clock } from '@naru/base'
 import type { MetadataImage, MetadataRecord, PartitionImage } from '@naru/metadata'
 import type { TopicId } from '@naru/model'
@@ -60,7 +64,7 @@ class ActiveReplicas {
     }
   }
 
-  /** Replicas that need more than a new state are left to the records that changed them. */
+  /** Skips replicas that must be moved or removed, which happens when their records are applied. */
   update(): void {
     const { replicas, image } = this.#context
     const changed: PartitionImage[] = []
@@ -70,7 +74,7 @@ class ActiveReplicas {
       this.#states.set(replica, state)
       changed.push(state)
     }
-    // By topic, because each call parses the truncations of all its partitions.
+    // `applyStates` parses a config of the whole topic, so it is called once per topic.
     for (const [topicId, states] of Map.groupBy(changed, (state) => state.topicId))
       replicas.applyStates(topicId, states)
   }

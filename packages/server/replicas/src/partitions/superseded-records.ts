@@ -1,6 +1,10 @@
 /**
- * Saves the records that a replica must truncate because a new history went on without them. The
- * abandoned one may have acknowledged them, and this may be their last copy.
+ * Copies records to the directory `superseded` before a follower truncates them.
+ *
+ * A restore or a quorum recovery takes the cluster back in time, and begins a new *history* with
+ * higher leader epochs. A follower may still have records of the old history that its leader lacks.
+ * Unlike in an ordinary truncation, they may have been acknowledged, and this may be their last
+ * copy.
  */
 import { escapeFileName, type FileSystem, FileSystemError, type Logger } from '@naru/base'
 import { copyLogTail, type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
@@ -20,7 +24,10 @@ interface SaveOptions {
   readonly fileSystem: FileSystem
   readonly logger: Logger
   readonly image: Pick<MetadataImage, 'history'>
-  /** Saves every truncation: a rival recovery may have used later epochs than this history. */
+  /**
+   * If set, every truncation is saved. A broker that rejoins may come from a competing quorum
+   * recovery with even higher leader epochs, so its epochs do not show which records are old.
+   */
   readonly isRejoining: boolean
 }
 

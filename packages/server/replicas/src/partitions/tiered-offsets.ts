@@ -1,4 +1,9 @@
-/** The offsets and leader epochs that clients see, which reach below the local log (rule T8). */
+/**
+ * The offsets and leader epochs of a partition as clients see them. A tiered partition begins
+ * before its local log, in a remote log (see remote-log.ts). A client that was given the start of
+ * the local log would skip the older records. The true start is in the remote log's *manifest*, so
+ * it may be unknown on a follower, and on a leader that has yet to read the manifest.
+ */
 import { max, min } from '@naru/base'
 import { kafkaErrors, type Result } from '@naru/model'
 import type { RemoteLog, TieredReplica } from './remote-log.ts'
@@ -15,7 +20,7 @@ export interface ReplicaTiers extends Pick<TieredReplica, 'log' | 'state' | 'lea
   endOfEpoch(leaderEpoch: number): EpochEnd
 }
 
-/** In place of a log start offset that only the manifest has. */
+/** Stands for a log start offset that cannot be known without the manifest. */
 export const unknownOffset = -1n
 
 export const manifestUnknown = kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(
@@ -27,7 +32,8 @@ export function logStartOffsetOf(replica: ReplicaTiers): bigint {
   const localStartOffset = replica.leader?.logStartOffset ?? replica.log.logStartOffset
   if (!replica.isTiered) return localStartOffset
   const { range, recordedStartOffset = 0n } = replica.remoteLog ?? {}
-  // A new leader may not have deleted the local records below the recorded offset yet.
+  // The recorded offset is a deletion that is stored in the metadata instead of the manifest. It
+  // applies even if a new leader has not deleted its local records below it yet.
   if (recordedStartOffset >= localStartOffset)
     return min(recordedStartOffset, replica.leader?.highWatermark ?? localStartOffset)
   return range === undefined ? unknownOffset : min(range.startOffset, localStartOffset)
@@ -59,7 +65,7 @@ export function endOfLeaderEpoch(replica: ReplicaTiers, leaderEpoch: number): Re
   }
 }
 
-/** Whether the local log has only an upper bound for the end of an epoch. */
+/** Whether the epoch is older than all local ones, so that only the manifest knows its end. */
 export function predatesLocalLog({ isTiered, state }: ReplicaTiers, leaderEpoch: number): boolean {
   const [first] = state.epochs.entries
   if (!isTiered || first === undefined || first.startOffset === 0n) return false

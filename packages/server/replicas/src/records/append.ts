@@ -97,7 +97,10 @@ function mustWait(replica: LocalReplica, request: AppendRequest): boolean {
   return replica.leader === undefined || isPaced(replica, request) || slicer.shouldYield()
 }
 
-/** Rule D18. As in Kafka, only acks=all waits for followers. */
+/**
+ * Whether the append must wait until the followers have caught up: see `AppendWindow`. As in Kafka,
+ * only acks=all waits for followers.
+ */
 function isPaced(replica: LocalReplica, { acks }: AppendRequest): boolean {
   return acks === -1 && replica.leaderReplica?.isBacklogged === true
 }
@@ -128,7 +131,8 @@ async function appendAfter(
     const message = `Cannot open the log of ${replica.log.name}`
     return acknowledge(replica, storageError(error).withMessage(message), original, done)
   }
-  // A batch that times out here is still appended, so that later batches leave no gap.
+  // The batch is appended even if this wait times out. Dropping it would leave a gap before the
+  // producer's later batches, which are queued behind it.
   if (isPaced(replica, original)) await replica.leaderReplica?.window.wait(remainingMs())
   if (slicer.shouldYield()) await slicer.yield()
   const request = { ...original, timeoutMs: remainingMs(), queuedMs }
@@ -216,7 +220,8 @@ function acknowledge(
       replica.whenAcknowledged(endOffset, untilWritten, request.retain())
     }
     if (error !== undefined) {
-      // The batch may yet be truncated, which leaves the same gap as a rejection.
+      // A batch that was not acknowledged may yet be truncated. That would leave the same gap in
+      // the producer's sequence numbers as a rejection, so it is recorded as one.
       replica.deps.rejections.record(replica, request.bytes, error)
       done(produceError(error))
       return

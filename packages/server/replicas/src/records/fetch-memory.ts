@@ -1,8 +1,15 @@
+/**
+ * Charges the records of a fetch response to the broker's memory pool, which bounds the memory of
+ * all requests and responses. A *lease* is a reservation in that pool.
+ */
 import type { BufferPool, MemoryLease, MemoryPool } from '@naru/base'
 
 const largeBufferBytes = 4 << 20
 
-/** A broker copies the records that it relays, and large copies linger until a full collection. */
+/**
+ * The memory to reserve for records that a broker relays to a gRPC client. Relaying copies them,
+ * and large copies stay in memory until a full garbage collection.
+ */
 export function relayFootprint(bytes: number): number {
   return bytes > largeBufferBytes ? 4 * bytes : bytes
 }
@@ -67,8 +74,9 @@ export class FetchMemory {
   }
 
   /**
-   * Extends the reservation for a read of up to `bytes`, and returns how many may be read.
-   * A response leaves as much to others as it takes.
+   * Extends the reservation for a read of up to `bytes`, and returns how many may be read. A
+   * response grows to at most half of the memory that it could take, and leaves the rest to other
+   * responses.
    */
   extend(bytes: number): number {
     const reservedBytes = this.#reservedBytes

@@ -1,6 +1,9 @@
 /**
- * Multi-partition fetch. The response is delayed until `minBytes` are available or `maxWaitMs`
- * expires.
+ * Serves a consumer's fetch of several partitions. If fewer than `minBytes` are available, the
+ * fetch *parks*: it waits until a replica changes or `maxWaitMs` expires, and then reads again.
+ *
+ * Old records of a tiered partition are only in its *remote log*, in an object store (the bucket).
+ * Reading them returns nothing at first and starts a download, whose end wakes the fetch.
  */
 import { type Clock, TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
@@ -63,7 +66,10 @@ export interface FetchedPartition {
   readonly divergingEpoch: { epoch: number; endOffset: bigint } | null
   /** The replica that the client should fetch from instead. */
   readonly preferredReplica?: NodeId | undefined
-  /** Set while the records are awaited from the bucket: the version of the partition's reader. */
+  /**
+   * Set while the records are awaited from the bucket, to the `version` of the partition's
+   * `RemoteReader`. A change of that version means that the read is worth repeating.
+   */
   readonly remoteVersion?: number | undefined
   /** Whether the read began in the remote log. */
   readonly isRemote?: boolean
@@ -147,7 +153,7 @@ export async function fetch(
     // Waiting does not help if the size limits already excluded records.
     if (bytes > 0 && results.some((result, i) => isSizeLimited(result, request, i)))
       return recordReads(request, results)
-    // A parked fetch holds no records.
+    // The records read so far are dropped, so that a parked fetch occupies no memory of the pool.
     watch = watchSince(request, results.splice(0))
     request.memory.release()
     await watch.wait(clock, remainingMs)
@@ -258,7 +264,7 @@ function readPartition(
     return isEarly ? { ...base, error: divergence } : fetchError(divergence)
   }
   if (divergence !== undefined) return { ...base, divergingEpoch: divergence }
-  // Followers adopt the leader's local start offset, and never read the remote log.
+  // Only the leader reads the remote log, so a fetch of a remote offset is not sent to a follower.
   if (replica.leader !== undefined && !isRemoteOffset(replica, fetchOffset)) {
     const preferredReplica = followers?.selectReadReplica(replica.leader, fetchOffset)
     if (preferredReplica !== undefined) return { ...base, preferredReplica }

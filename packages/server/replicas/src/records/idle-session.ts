@@ -3,15 +3,16 @@ import { ReplicaWatch, type WatchedPartition } from './replica-watch.ts'
 /** What a fetch's result depends on, besides its partitions and their replicas. */
 export interface FetchConditions {
   readonly nowMs: number
-  /** Covers ACLs, leaders and the existence of topics. */
+  /** The position in the metadata log, which any change of ACLs, leaders or topics advances. */
   readonly metadataIndex: bigint
   readonly isReadCommitted: boolean
   readonly rack: string
 }
 
 /**
- * Bounds the delay of news that no watch reports: a follower that has become the preferred read
- * replica, or a permission that was lost with a group of the principal. Neither concerns records.
+ * An idle session is read in full at least this often, because two changes do not end its watch: a
+ * follower becoming the preferred read replica, and the user losing a permission by leaving a
+ * group. New records always end the watch, so they are never delayed.
  */
 const maxIdleMs = 30_000
 

@@ -1,4 +1,8 @@
-/** The entry point of every write by a client, over Kafka or gRPC. */
+/**
+ * The entry point of every write by a client, over Kafka or gRPC. Finds the partition's leader on
+ * this broker, and passes the batch to append.ts, which validates it, has leader-append.ts append
+ * it, and waits for its acknowledgement.
+ */
 import { isError, kafkaErrors, type Result, type TopicPartition } from '@naru/model'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import type { Partitions } from '../partitions/partitions.ts'
@@ -33,7 +37,11 @@ export function canProduce(partitions: Leaders, target: TopicPartition, acks: nu
   return !isError(replica) && replica.leader !== undefined
 }
 
-/** Only acks=all is safe on a leader that may be deposed, since followers would not acknowledge. */
+/**
+ * A broker that has lost contact with the controller may have been replaced as leader without
+ * knowing it. It must then reject acks=0 and acks=1 writes, which it would later have to truncate.
+ * An acks=all write is safe, because it cannot succeed once the followers have another leader.
+ */
 function findLeader(
   partitions: Leaders,
   { topic, partition }: TopicPartition,

@@ -1,4 +1,7 @@
-/** Keeps a read from a stalled disk from holding up the other partitions of its fetch. */
+/**
+ * Keeps a read from a stalled disk from holding up the other partitions of its fetch. A disk read
+ * cannot be cancelled, so the fetch *abandons* it: the read goes on, and its result is ignored.
+ */
 import { crashOnAssertion } from '@naru/base'
 import type { Log, LogDirectory } from '@naru/log'
 import type { FetchMemory } from './fetch-memory.ts'
@@ -6,7 +9,10 @@ import type { FetchMemory } from './fetch-memory.ts'
 /** A disk whose writes are stalled may still serve reads. */
 const readGraceMs = 100
 
-/** Abandoned reads hold memory outside of the pool, so their directory starts no others. */
+/**
+ * The number of abandoned reads that are still running. Their buffers no longer count against the
+ * memory pool, so no fetch reads from their directory until they have ended.
+ */
 const abandonedReads = new WeakMap<LogDirectory, number>()
 
 /**

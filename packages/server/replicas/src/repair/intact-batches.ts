@@ -1,4 +1,10 @@
-/** The operation by which any replica, leader or follower, supplies batches for a repair. */
+/**
+ * Fetches the batches that a damaged log has lost from another replica, leader or follower.
+ *
+ * That replica may have diverged, so a batch is accepted only if it has the leader epoch that the
+ * local log expects at its offset. If the damage has made that epoch unknown, both replicas compare
+ * the epoch of the nearest known offset instead, the *witness*.
+ */
 import { max, min } from '@naru/base'
 import { firstRetainedOffset, type Log, type OffsetRange, segmentOf } from '@naru/log'
 import type { NodeId, TopicId } from '@naru/model'
@@ -155,8 +161,9 @@ export class RepairSource {
       if (witnessOf(log, offset) !== witnessOffset) return false
       const epoch = replica.epochOf(witnessOffset)
       if (witnessOffset > offset) return epoch === piece.witnessEpoch || epoch === leaderEpoch
-      // If the end of the log was committed, a complete replica has it. Otherwise any
-      // continuation of the same prefix will do.
+      // The damage reaches the end of the log, so the witness precedes it. If the lost records were
+      // committed, a complete replica has the same ones. If not, any records may replace them,
+      // provided that both logs agree up to the witness.
       const hasSamePrefix = witnessOffset < log.logStartOffset || epoch === piece.witnessEpoch
       return this.peer.isComplete && hasSamePrefix
     })
@@ -169,7 +176,10 @@ function witnessOf({ damage, logEndOffset }: Log, offset: bigint): bigint {
   return endOffset < logEndOffset ? endOffset : baseOffset - 1n
 }
 
-/** Compaction merges dropped batches into one filler, which is cut to the range. */
+/**
+ * Returns the leading batches that are valid and fit `range`. An empty batch (a filler), which
+ * compaction leaves in place of removed ones, may reach beyond the range and is cut to fit.
+ */
 function verifiedPrefix(
   batches: Buffer,
   range: OffsetRange,

@@ -1,4 +1,9 @@
-/** Repairs one damaged range. See docs/internals/decisions/0017-repair-damaged-ranges.md. */
+/**
+ * Repairs one damaged range of a log with the batches of other replicas (the *sources*). Normally
+ * those have the same bytes, which are written over the damage as a *patch*. If the replicas have
+ * compacted differently, whole segments are replaced instead: see `adoptPrefix`, and
+ * docs/internals/decisions/0017-repair-damaged-ranges.md.
+ */
 import { max, min } from '@naru/base'
 import {
   type DamagedRange,
@@ -15,7 +20,7 @@ import { compactedOffsetOf, maxPieceBytes, type RepairSource } from './intact-ba
 /** Bounds the memory of one write. */
 const maxPatchBytes = 8 << 20
 
-/** Repairs `range`, or a part, or nothing. The log's list of damage shows which. */
+/** Repairs as much of `range` as it can. `log.damage` shows afterwards what remains. */
 export async function repairRange(
   replica: LocalReplica,
   range: DamagedRange,
@@ -93,7 +98,10 @@ async function collect(range: OffsetRange, sources: readonly RepairSource[]): Pr
   return Buffer.concat(pieces)
 }
 
-/** An operator may delete a segment to free a full disk. Its repair must spare the reserve. */
+/**
+ * Throws unless the log can grow without using the disk's reserve. An operator may have deleted a
+ * segment to free a full disk, and the repair of that segment must not fill the disk again.
+ */
 function requireSpace({ log, directory }: LocalReplica, bytes: number): void {
   const availableBytes = directory.reserve?.availableBytes ?? Number.POSITIVE_INFINITY
   if (bytes <= 0 || (bytes <= availableBytes && directory.admit(log, bytes))) return
@@ -101,7 +109,10 @@ function requireSpace({ log, directory }: LocalReplica, bytes: number): void {
   throw new LogDirectoryError('LOG_DIRECTORY_FULL', directory.path, message)
 }
 
-/** The peers count too, because this replica may have fetched what they had compacted. */
+/**
+ * The offset up to which any replica has compacted. The peers count too, because this replica may
+ * have copied their batches after they were compacted.
+ */
 function mostCompacted(log: Log, sources: readonly RepairSource[]): bigint {
   return sources
     .map(({ state }) => state?.compactedOffset ?? 0n)

@@ -141,7 +141,9 @@ export class ReplicaRepairs implements Disposable {
     if (state === undefined || brokerEpoch === undefined) return
     if (leader?.leaderEpoch !== state.leaderEpoch || replica.isPaused) return
     if (log.damage.needsReplay) {
-      // A replay runs between two roles, and naming the current directory ends the leader epoch.
+      // The producer state must be rebuilt from the repaired log, which cannot happen while the
+      // replica leads. Assigning it the directory that it already has makes the controller start a
+      // new leader epoch, and the replay runs between the two epochs.
       const directoryId = directoryOf(state, nodeId) ?? ''
       const { partitionEpoch } = state
       const request = { nodeId, brokerEpoch, topicId, partition, partitionEpoch, directoryId }
@@ -173,7 +175,8 @@ export class ReplicaRepairs implements Disposable {
 
 /**
  * Whether a leader has lost records before it could replicate them, so that it can never commit
- * again. A complete replica that ends at the damage proves them uncommitted, and can take over.
+ * again. If a replica with all committed records ends within the damage, the records from there on
+ * were never committed, and that replica can take over.
  */
 function blocksCommits({ log }: LocalReplica, sources: readonly RepairSource[]): boolean {
   return sources.some(
