@@ -1,4 +1,12 @@
-/** The leader's send state for one follower's subscription to a partition. */
+/**
+ * Decides which batches a leader sends next to one follower of a partition.
+ *
+ * Unlike in Kafka, followers do not poll. A follower *subscribes* once, and the leader pushes
+ * batches to it. The *feed* is the leader's side of that subscription. It signals `ready` when it
+ * has something to send, and serving-stream.ts then calls `take` and sends the result. Recent
+ * batches come from memory, even before the leader has written them, and older ones from the log.
+ * The feed pauses while the follower has too many unacknowledged bytes.
+ */
 
 import { assert } from '@naru/base'
 import { LogDirectoryError } from '@naru/log'
@@ -10,7 +18,10 @@ import type { Feed, LeaderReplica } from './leader-replica.ts'
 
 /** Unacknowledged byte limit for a follower that the high watermark depends on. */
 const maxInSyncBytes = 4 << 20
-/** The limit during catch-up, where large writes are cheapest: see docs/internals/JOURNAL.md. */
+/**
+ * The limit for a follower that is catching up. It is higher, because large appends bypass the
+ * follower's journal and are written only once: see docs/internals/JOURNAL.md.
+ */
 const maxCatchUpBytes = 16 << 20
 const readBytes = 1 << 20
 
@@ -171,7 +182,7 @@ export class FollowerFeed implements Feed {
     return isDeleted ? kafkaErrors.OFFSET_OUT_OF_RANGE : kafkaErrors.KAFKA_STORAGE_ERROR
   }
 
-  /** Reads up to the confirmed offset. Later batches are read once they have been written. */
+  /** Reads only what the leader's log has finished writing. Later batches wait for their write. */
   async #readNext(maxBytes: number): Promise<void> {
     const { log } = this.leaderReplica
     const upTo = log.confirmedOffset

@@ -1,4 +1,14 @@
-/** A follower for one leader epoch. Appends the leader's batches and truncates divergent ones. */
+/**
+ * A follower of one partition, for one leader epoch. `core` decides, and this class does the I/O.
+ *
+ * The follower *subscribes* with the end offset and the last epoch of its log. If that log is a
+ * prefix of the leader's, the leader accepts and pushes batches. `handleBatches` appends them, and
+ * `onLogConfirmed` acknowledges them once they are written (by default, durably). Otherwise the
+ * follower truncates its divergent records, or *resets* its log to the leader's log start offset,
+ * and subscribes again. Each subscription has a new id, by which late messages are ignored.
+ *
+ * Rules D1… are in docs/internals/REPLICATION.md, and T1… in TIERED-STORAGE.md next to it.
+ */
 
 import { assert, type Clock } from '@naru/base'
 import { type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
@@ -60,7 +70,8 @@ export interface FollowerReplicaOptions {
   /** Called when the readable end offset changes. */
   readonly onMoved: () => void
   /**
-   * Awaited before the records from `endOffset` on are discarded. LogDirectoryError defers that.
+   * Awaited before the records from `endOffset` on are discarded. If it rejects with
+   * LogDirectoryError, the records stay, and the follower subscribes again later.
    */
   readonly beforeTruncation?: (endOffset: bigint) => Promise<void> | undefined
   /**
@@ -160,7 +171,10 @@ export class FollowerReplica {
     return this.#options.directory
   }
 
-  /** False for a full disk, whose replicas must go on learning what the leader has deleted. */
+  /**
+   * A full disk does not count as stalled. Its replicas must keep subscribing, because they free
+   * space by learning which records the leader has deleted.
+   */
   get isDiskStalled(): boolean {
     const { disk, reserve } = this.#options.directory
     return disk.isStalled && reserve?.isFull !== true
@@ -234,7 +248,10 @@ export class FollowerReplica {
     else this.#resubscribeLater()
   }
 
-  /** Nothing changes until the producer snapshot has arrived, so no election waits for it. */
+  /**
+   * Restarts the log at the leader's log start offset. The wait for the leader's producer snapshot
+   * is not part of `pendingChange`, so it does not delay this replica if it is elected meanwhile.
+   */
   async #restart(response: Rejection): Promise<void> {
     const { id, logStartOffset } = response
     const request = this.#options.fetchProducers?.(logStartOffset)
@@ -278,17 +295,22 @@ export class FollowerReplica {
     }
     if (lastEpoch < 0) return
     derived.epochs.assign(lastEpoch, startOffset - 1n)
-    // No record can restore this entry after a crash.
+    // This epoch belongs to a record before the log, so a replay after a crash could not restore
+    // it.
     const { storage } = this.#log
     storage.persistEpochs(this.#log, encodeLeaderEpochs(derived.epochs.entries))
     await storage.waitForIdle(this.#log)
   }
 
-  /** Rule T5: the records that remain below the log end may differ from the leader's. */
+  /**
+   * Replaces the producer state with the leader's (rule T5). The local state was derived from
+   * records that may differ from the leader's.
+   */
   async #adoptProducers(): Promise<void> {
     if (this.#startProducers === undefined) return
     await this.#options.derived.restoreProducers(this.#startProducers)
-    // Only a snapshot at the start of a segment is kept. `whileIdle` makes it durable.
+    // The snapshot at the start of a segment is kept, so the log rolls in order to store the new
+    // state. `whileIdle` waits until that snapshot is durable.
     this.#log.roll()
     await this.#options.directory.whileIdle(this.#log, async () => {})
   }

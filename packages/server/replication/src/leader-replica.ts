@@ -1,6 +1,11 @@
 /**
- * A partition leader for one leader epoch. Feeds local and follower progress into the state
- * machine, and completes delayed requests.
+ * Connects a leader's state machine (`core`, a `PartitionLeader`) to its log, its followers and its
+ * waiting producers, for one leader epoch.
+ *
+ * `onAppend` offers a new batch to the followers. `onLogConfirmed` reports that the local log has
+ * written it, and `onAcknowledgement` that a follower has. Either may let `core` raise the high
+ * watermark, and `#afterUpdate` then completes the requests that wait in `whenCommitted`. The
+ * numbered rules are those of docs/internals/REPLICATION.md.
  */
 import { assert, type Clock, min } from '@naru/base'
 import type { Log, ReadRequest } from '@naru/log'
@@ -127,7 +132,10 @@ export class LeaderReplica {
     else this.#commitWaiters.wait(endOffset, timeoutMs, done)
   }
 
-  /** Like `whenCommitted`, but waits only for the leader's log and any successor (acks=1). */
+  /**
+   * Like `whenCommitted`, but for acks=1, which waits only for the leader's log. During a planned
+   * change of leader it also waits for the successor, so that the change loses no records.
+   */
   whenWritten(endOffset: bigint, timeoutMs: number, done: WaitCallback): void {
     this.#acks.onRequest(endOffset)
     if (this.#acks.acknowledge(this.log.confirmedOffset) >= endOffset) done(undefined)
@@ -221,7 +229,10 @@ export class LeaderReplica {
     this.recent.clear()
   }
 
-  /** A deletion that began in an earlier role may be ahead of this epoch's high watermark. */
+  /**
+   * Passes a deletion on to `core`, but only up to the high watermark. A deletion that began before
+   * this leader epoch may reach further, and the rest is applied as the high watermark rises.
+   */
   #advanceStartOffset(): void {
     if (this.#deletedOffset > this.core.logStartOffset)
       this.core.advanceLogStartOffset(min(this.#deletedOffset, this.core.highWatermark))
@@ -230,7 +241,8 @@ export class LeaderReplica {
   #afterUpdate(hasAdvanced: boolean): void {
     this.#writeWaiters.completeUpTo(this.#acks.acknowledge(this.log.confirmedOffset))
     if (hasAdvanced) {
-      // Rule D9. The log of a former leader may have been truncated.
+      // The leader must have written all committed records (rule D9). A former leader is exempt,
+      // because its log may have been truncated since.
       assert(
         this.#isClosed || this.core.highWatermark <= this.log.confirmedOffset,
         () =>

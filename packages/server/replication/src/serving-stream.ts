@@ -1,4 +1,9 @@
-/** The leader's end of a replication stream, which multiplexes all partitions for one follower. */
+/**
+ * The leader's end of a replication stream, which carries all partitions that one other broker
+ * follows. That broker *subscribes* to each partition, which creates a *feed* (follower-feed.ts).
+ * This class collects the batches of the feeds into messages (*frames*), and passes the follower's
+ * acknowledgements back to them.
+ */
 import { type Clock, type MessageStream, type Timer, TransientSet } from '@naru/base'
 import { isError, type KafkaError, type TopicId } from '@naru/model'
 import type {
@@ -30,7 +35,10 @@ export interface LeaderLookup {
 const frameBytes = 1 << 20
 /** Per-stream limit on unacknowledged bytes, which the follower may have to buffer. */
 const maxUnacknowledgedBytes = 32 << 20
-/** Copies are written in the background, so they must leave room for the in-sync followers. */
+/**
+ * Replicas that are catching up write at a low priority and acknowledge late. They get a lower
+ * limit, so that they leave room for the in-sync ones.
+ */
 const maxCatchUpBytes = 24 << 20
 /** Maximum number of concurrent disk reads. */
 const maxReads = 8
@@ -39,8 +47,9 @@ const watermarkLingerMs = 10
 /** How long a disconnected follower has to reconnect before the leader shrinks the ISR. */
 const reconnectGraceMs = 500
 /**
- * Batches that arrive in bursts must wait for the end of the tick. Sending the first at once would
- * cost each follower a second frame and a second journal round.
+ * A stream sends a batch at once only after this many frames with a single batch each. If batches
+ * arrive in bursts, sending the first at once would cost the follower a second frame and a second
+ * disk write, so they wait for the end of the event-loop tick.
  */
 const minSingleBatchFrames = 8
 
