@@ -1,4 +1,12 @@
-/** Rule T1: establishes that the store is this history's, and keeps checking that it still is. */
+/**
+ * Keeps a broker from writing to an object store that its cluster does not own.
+ *
+ * The store's *marker* must name this cluster and its current *history* (see marker.ts). The marker
+ * is read again periodically, because a restored cluster may take the store over at any time. The
+ * store can also be *ahead*: it has writes that the metadata does not know, so this cluster was
+ * replaced or its disks went back in time. Reporting that *holds* the cluster, which then serves no
+ * records until a restore is decided. See rule T1 in docs/internals/TIERED-STORAGE.md.
+ */
 import { backoffMs, max, type ObjectStore, ObjectStoreError, randomId, sleep } from '@naru/base'
 import { historyIdOf, isHeld, isRestoring, type MetadataImage } from '@naru/metadata'
 import { isError } from '@naru/model'
@@ -91,12 +99,15 @@ export class ClusterBucket implements Bucket, Disposable {
     this.#closing.abort()
   }
 
-  /** A restore takes over a store that an earlier check has found to be another cluster's. */
+  /** Ignores a failure from before the restore advanced, which may have taken the store over. */
   get #currentFailure(): ObjectStoreError | undefined {
     return this.#checkedRestore === this.#options.metadata.image.restore ? this.#failure : undefined
   }
 
-  /** A replaced store may return, and must not receive the records of its successor. */
+  /**
+   * Undefined unless the last marker still matches the metadata. After `naru storage replace`, the
+   * old store may become reachable again, and must not receive further records.
+   */
   get #ownEpoch(): number | undefined {
     const marker = this.#marker
     const { image } = this.#options.metadata
@@ -104,11 +115,12 @@ export class ClusterBucket implements Bucket, Disposable {
     return isOurs ? marker.ownerEpoch : undefined
   }
 
-  /** Resolves with the marker, or with undefined while it is being compared with the cluster. */
+  /** Resolves with the marker, or with undefined while a restore compares the store and disks. */
   async #check(): Promise<StoredMarker | undefined> {
     const { store, metadata } = this.#options
     const { image } = metadata
-    // An id is recorded after its marker is written, so it must be read before the marker.
+    // The metadata gets the store's id after the marker is written. Reading them in the opposite
+    // order keeps a marker that another broker is just creating from looking lost.
     const knownId = image.remoteStoreId
     const found = (await readMarker(store)) ?? (await this.#createMarker(knownId))
     if (found.clusterId !== image.clusterId && found.storeId !== knownId) throw this.#notOurs(found)
@@ -129,8 +141,9 @@ export class ClusterBucket implements Bucket, Disposable {
   }
 
   /**
-   * Rule H3. The metadata can go back only while this broker is stopped, so one comparison is
-   * enough. It precedes all writes, because an outdated retention would delete remote records.
+   * Rejects if the store's backup of the metadata is newer than the metadata. This precedes all
+   * writes, because an outdated retention config would delete remote records. The metadata can go
+   * back in time only while this broker is stopped, so one comparison is enough.
    */
   async #compareMetadata(): Promise<void> {
     const { store, metadata } = this.#options
@@ -142,7 +155,11 @@ export class ClusterBucket implements Bucket, Disposable {
     throw new ObjectStoreError('MISCONFIGURED', message)
   }
 
-  /** Rule S5. The manifests cannot show that the disks lack the records of the last hours. */
+  /**
+   * Rejects if the metadata lacks the stamp of the newest shared object (shared/shared-uploads.ts).
+   * The records of the last hours may be only in such objects, so the partitions' manifests would
+   * not reveal that the disks have lost them.
+   */
   async #compareSharedObjects({ ownerEpoch }: StoredMarker): Promise<void> {
     const { store, metadata } = this.#options
     const objects = await listSharedObjects(store)
@@ -162,7 +179,10 @@ export class ClusterBucket implements Bucket, Disposable {
     })
   }
 
-  /** A past downgrade may have erased the cluster's stamp. Its own backup would seem ahead. */
+  /**
+   * The stamp to record along with the store's id (see backup/stored-metadata.ts). A past downgrade
+   * may have erased it from the metadata, and the cluster's own backup would then seem to be ahead.
+   */
   async #lastStamp(): Promise<bigint> {
     const { metadata } = this.#options
     const stored = metadata.image.history === undefined ? await this.#readBackup() : undefined

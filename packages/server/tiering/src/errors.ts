@@ -43,7 +43,10 @@ export function toTieringError(error: unknown): TieringError {
 
 const maxRaceAttempts = 20
 
-/** Another broker, or in a restore the old cluster, may replace and delete objects meanwhile. */
+/**
+ * Repeats `attempt` after a conflicting write or a missing object. Another broker, or in a restore
+ * the old cluster, may have replaced or deleted the object meanwhile.
+ */
 export async function retryOnRace<T>(attempt: () => Promise<T>): Promise<T> {
   for (let count = 1; ; count++) {
     try {

@@ -1,3 +1,7 @@
+/**
+ * Runs a `LeaderRemoteLog`, which maintains a partition's records in the object store, for each
+ * tiered partition that this broker leads. All of them share one read cache and the limits below.
+ */
 import { Semaphore, type Slicer } from '@naru/async'
 import type { Clock, Logger, Random } from '@naru/base'
 import type { TopicId } from '@naru/model'
@@ -25,7 +29,7 @@ const maxConcurrentRequests = 16
 const maxConcurrentMerges = 1
 /** Up to this many partitions are checked in every task interval. */
 const maxPunctualLogs = 1_000
-/** Well below the lag at which a partition is reported. */
+/** This is well below the upload lag at which a partition is reported as lagging. */
 const maxJitterMs = 30_000
 
 export interface LeaderRemoteLogsOptions {
@@ -33,7 +37,7 @@ export interface LeaderRemoteLogsOptions {
   readonly manifests: ManifestRegistry
   readonly startOffsets: StartOffsetRegistry
   readonly leadership: Leadership
-  /** Without it, every upload is a segment. */
+  /** Combines small uploads into shared objects. If absent, every upload is a segment. */
   readonly shared?: SharedUploads
   readonly settings: TieringSettings
   readonly clock: Clock
@@ -46,7 +50,6 @@ export interface LeaderRemoteLogsOptions {
   readonly onFatal: (error: unknown) => void
 }
 
-/** The remote logs of the tiered partitions that this broker leads. */
 export class LeaderRemoteLogs implements RemoteLogs, Disposable {
   readonly cache: ReadCache
   readonly #readers: Readers
@@ -108,7 +111,10 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
     return totals
   }
 
-  /** Does not wait for requests in flight, which the next leader's first write fences. */
+  /**
+   * Does not wait for requests in flight. A late manifest write is conditional, so it fails once
+   * the next leader has written.
+   */
   [Symbol.dispose](): void {
     this.#disposal.abort()
     for (const remoteLog of this.#running.keys()) remoteLog.close()

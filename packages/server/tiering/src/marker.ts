@@ -1,4 +1,11 @@
-/** The object that names the owner of a store (rule T1). It is JSON, for operators to read. */
+/**
+ * The *marker*: the object that names the owner of a store. It is JSON, for operators to read.
+ *
+ * The owner is one *history* of a cluster: its life since it last went back in time, by a restore
+ * or a quorum recovery. A new history *takes the store over* by writing the marker with a higher
+ * *owner epoch*. The previous owner, which may still be running, stops writing when it finds that
+ * epoch. See rule T1 in docs/internals/TIERED-STORAGE.md.
+ */
 import { type ObjectStore, ObjectStoreError } from '@naru/base'
 import { historyIdOf, isRestoring, type MetadataImage } from '@naru/metadata'
 
@@ -35,13 +42,14 @@ export function ownMarker(image: MetadataImage, storeId: string): Marker {
 export function isOwnMarker(marker: Marker, image: MetadataImage): boolean {
   const own = ownMarker(image, marker.storeId)
   if (marker.clusterId !== own.clusterId || marker.historyId !== own.historyId) return false
-  // Before histories, the metadata did not always have the owner epoch.
+  // Versions without histories did not always store the owner epoch in the metadata, so it is not
+  // compared for history 0.
   return own.historyId === 0n || marker.ownerEpoch === own.ownerEpoch
 }
 
 /**
- * Replaces the marker of an earlier owner, once the history has begun its takeover. That also
- * happens if the store was rolled back to before it. Resolves with the current marker.
+ * Replaces the marker of an earlier owner, once this history has begun its takeover. The marker is
+ * replaced again if the store is rolled back to an older state. Resolves with the current marker.
  */
 export async function takeMarker(
   store: ObjectStore,
@@ -129,7 +137,10 @@ export function encodeMarker({ storeId, clusterId, historyId, ownerEpoch }: Mark
   return Buffer.from(`${json}\n`)
 }
 
-/** Takes the marker's place during a copy (rule B7). Without a format, every version rejects it. */
+/**
+ * Takes the marker's place while `naru storage copy` fills a store. It has no `format` field, so
+ * brokers of every version reject the unfinished store.
+ */
 export function unfinishedCopyMarker(sourceId: string, attempt: string): Buffer {
   return Buffer.from(`${JSON.stringify({ unfinishedCopyOf: sourceId, attempt })}\n`)
 }

@@ -1,3 +1,9 @@
+/**
+ * Accesses one partition's objects in the store. *Segments* contain the records, and the *manifest*
+ * lists them. To keep the manifest small, older segments are listed in *pages*, and the manifest
+ * lists the page instead. An *extent* is an entry of such a list: a segment or a page, with its
+ * offsets. Only the manifest is ever replaced.
+ */
 import { DecodeError, type ListedObject, max, min, type ObjectStore } from '@naru/base'
 import {
   backupsRoot,
@@ -26,7 +32,7 @@ export interface StoredManifest {
   readonly version: string
 }
 
-/** The objects of one partition. Methods throw ObjectStoreError and RemoteLogError. */
+/** Methods throw ObjectStoreError and RemoteLogError. */
 export class PartitionObjects {
   readonly store: ObjectStore
   readonly #prefix: string
@@ -49,7 +55,8 @@ export class PartitionObjects {
     const stored = await this.store.get(this.keyOf(manifestName))
     if (stored === undefined) return undefined
     const manifest = this.decode(manifestName, manifestCodec, stored.bytes)
-    // Anyone who can write to the store can compute a checksum, and must not fail an assertion.
+    // Anyone who can write to the store can compute a valid checksum. The content is therefore
+    // validated here, so that it cannot crash the broker at a later assertion.
     const inconsistency = findInconsistency(manifest)
     if (inconsistency !== undefined) throw this.corrupt(manifestName, inconsistency)
     return { manifest, version: stored.version }
@@ -88,7 +95,8 @@ export class PartitionObjects {
       return (await this.segmentsOf(extent)).some((segment) => segment.name === name)
     } catch (error) {
       if (!(error instanceof RemoteLogError)) throw error
-      // Unless the page is lost, retention has just moved its segments into the manifest.
+      // The page is unreadable. If the manifest no longer lists it, its segments have just moved
+      // into the manifest, so the lookup is repeated.
       return !(await this.isListed(extent)) && this.isListed({ name, endOffset })
     }
   }
@@ -98,7 +106,7 @@ export class PartitionObjects {
     let highest = 0n
     for await (const objects of this.list())
       for (const { name } of objects) highest = max(highest, parseObjectName(name)?.endOffset ?? 0n)
-    // A name has room for more than an int64.
+    // The offset in an object's name can exceed an int64.
     return min(highest, 2n ** 63n - 1n)
   }
 

@@ -1,3 +1,8 @@
+/**
+ * What tiered storage needs from its broker. For the terms, see marker.ts (owner epoch, history),
+ * partition-objects.ts (manifest, page) and shared/shared-uploads.ts (shared object, run). The
+ * numbered rules are those of docs/internals/TIERED-STORAGE.md.
+ */
 import type { Clock, Logger, ObjectStore, ObjectStoreError, Random } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { MetadataImage, StartOffsetUpdate } from '@naru/metadata'
@@ -18,8 +23,9 @@ export interface Bucket {
   /** Repeats the check now, and rejects with ObjectStoreError if it fails. */
   verify(): Promise<void>
   /**
-   * Rule H3: starts a new history, which holds the cluster, if `isProven` finds that the store is
-   * ahead of the latest metadata. Does nothing while no controller responds.
+   * Reports that the store has writes which the cluster lacks, if `isProven` confirms that with the
+   * latest metadata. The cluster then starts a new history, and is held: it serves no records until
+   * a restore is decided. Does nothing while no controller responds.
    */
   reportAhead(isProven: (image: MetadataImage) => boolean): Promise<void>
 }
@@ -28,7 +34,7 @@ export interface Bucket {
 export interface TieringSettings {
   /** The size at which a segment is uploaded. It exceeds this by at most one chunk. */
   readonly segmentBytes: number
-  /** The size of a chunk, unless one batch is larger. */
+  /** The size of a chunk, the part of a segment that one checksum covers. A batch is not split. */
   readonly chunkBytes: number
   /** The number of segments in a page. */
   readonly pageSize: number
@@ -40,7 +46,7 @@ export interface TieringSettings {
   readonly sweepIntervalMs: number
   /** The upload intervals after which a quiet partition gets a segment. Default: 720. */
   readonly uploadsPerSegment?: number
-  /** With fewer partitions to upload, each gets a segment. Default: 2. */
+  /** The fewest partitions in a shared object. If fewer upload, each gets a segment. Default: 2. */
   readonly minRunsPerObject?: number
   /** The fewest segments that are merged. Default: 8. */
   readonly mergeFanIn?: number
@@ -98,7 +104,10 @@ export interface ManifestKey {
   readonly partition: number
 }
 
-/** Rule T2: a leader's successor may not have fenced it, so deletions ask the metadata. */
+/**
+ * Tells a leader whether it still leads, before it deletes records. The store cannot tell it,
+ * because a successor leaves the manifest unchanged until it has something to write (rule T2).
+ */
 export interface Leadership {
   /** False if this broker may have been replaced without learning of it. */
   hasValidLease(): boolean
@@ -106,14 +115,17 @@ export interface Leadership {
   isCurrent(): Promise<boolean>
 }
 
-/** What the metadata knows about manifests. The store may lose all objects of a partition. */
+/**
+ * Records in the metadata which partitions have a manifest. Otherwise a partition whose objects are
+ * all lost would look like a new one.
+ */
 export interface ManifestRegistry {
   has(key: ManifestKey): boolean
   /** Resolves when the attempt has ended, even if it failed. */
   add(key: ManifestKey): Promise<unknown>
 }
 
-/** The log start offsets that the metadata has in place of the manifests (rule T4). */
+/** The log start offsets that leaders could not write to their manifests (rule T4). */
 export interface StartOffsetRegistry {
   /** 0 if there is none. */
   get(key: ManifestKey): bigint

@@ -1,4 +1,7 @@
-/** Rule T4: keeps log start offsets in the metadata while the store does not take them. */
+/**
+ * Stores the log start offsets of tiered partitions in the cluster's metadata while the object
+ * store is unavailable. leader/recorded-start.ts explains why.
+ */
 import { remoteStartOffsetOf, type StartOffsetUpdate } from '@naru/metadata'
 import { isError, type KafkaError, topicPartitionKey } from '@naru/model'
 import type { ClusterPorts, ManifestKey, StartOffsetRegistry } from './ports.ts'

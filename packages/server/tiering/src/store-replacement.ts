@@ -1,4 +1,8 @@
-/** Rule T1: an operator gives up the cluster's store for an empty one. */
+/**
+ * `naru storage replace`: an operator gives up the cluster's object store for an empty one. Brokers
+ * accept only the store whose id is in the metadata. This writes a new id into the empty store's
+ * marker (see marker.ts), and then into the metadata.
+ */
 import { ObjectStoreError, randomId } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { markerKey, ownMarker, probeConditionalWrites, readMarker, writeMarker } from './marker.ts'
@@ -7,7 +11,7 @@ import type { ClusterPorts } from './ports.ts'
 const { INVALID_REQUEST, KAFKA_STORAGE_ERROR } = kafkaErrors
 
 export interface StoreReplacement {
-  /** Must be that of this broker's store, so that a mistyped config is never adopted. */
+  /** Must equal the URL that this broker is configured with, so that a typo is never adopted. */
   readonly url: string
   readonly validateOnly: boolean
 }

@@ -1,4 +1,11 @@
-/** A broker's backups, and its deletions. See docs/internals/CLUSTER-RESTORE.md. */
+/**
+ * Runs the background tasks that keep the object store a backup of the whole cluster.
+ *
+ * Every broker backs up the compacted partitions that it leads. One broker is also *responsible*
+ * for the cluster-wide work: it backs up the metadata, deletes the objects of deleted topics, and
+ * drives a restore. A *condition* is the health of a task, as the storage status reports it. See
+ * docs/internals/CLUSTER-RESTORE.md.
+ */
 import { Semaphore } from '@naru/async'
 import { pluralize, sleep, TimeSlicer } from '@naru/base'
 import { isActive, isHeld, isRestoring, loadingPartitions } from '@naru/metadata'
@@ -104,7 +111,7 @@ export class Backups {
     return { ...first, reason: `${first.reason} (and ${pluralize(others.length, 'other backup')})` }
   }
 
-  /** Why this broker cannot delete the objects of a deleted topic (T9). */
+  /** Why this broker cannot delete the objects of a deleted topic. */
   deletionCondition(): Condition {
     if (!this.#isResponsible) return conditionOf(undefined)
     const { deletedRemoteLogs } = this.#ports.metadata.image
@@ -128,7 +135,7 @@ export class Backups {
       const { state, reason } = conditionOf(failure)
       return { state, reason: `The restore cannot load ${replica.log.name}: ${reason}` }
     }
-    // The status of the cluster has a sentence for the hold.
+    // The cluster's status already says that it is held for a restore, so only a failure is added.
     if (isHeld(this.#ports.metadata.image)) {
       const reason = this.#isResponsible ? this.#restoreTask?.failure : undefined
       return reason === undefined ? conditionOf(undefined) : { state: 'recovering', reason }
@@ -147,7 +154,7 @@ export class Backups {
     return { state: 'lagging', reason: `The backup of ${replica.log.name} is ${lagMs} ms behind` }
   }
 
-  /** Rule B1: a cluster that is being restored has less than its backups. */
+  /** False during a restore, because the incomplete cluster would overwrite complete backups. */
   get #isReady(): boolean {
     const { bucket, metadata } = this.#ports
     const { image } = metadata
@@ -155,8 +162,8 @@ export class Backups {
   }
 
   /**
-   * The active broker with the lowest id looks after the objects that belong to no partition. While
-   * the store fails it, the next one does so too.
+   * The active broker with the lowest id is responsible. While its requests to the store fail, the
+   * next broker is responsible as well.
    */
   get #isResponsible(): boolean {
     const { nodeId } = this.#ports
@@ -199,7 +206,7 @@ export class Backups {
   }
 }
 
-/** An empty partition has a manifest too, so that a restore notices the loss of all objects. */
+/** An empty partition is backed up too, so that a restore can tell it from a lost backup. */
 function needsBackup({ config, isLeading, topic }: LocalReplica): boolean {
   if (config.compaction === undefined || config.tiering.isCopyDisabled) return false
   return isLeading && topic !== transactionStateTopic

@@ -1,3 +1,8 @@
+/**
+ * Converts the batches of a compacted partition into the form in which its backup stores them. A
+ * restore does not bring back the state of transactions, so a backup has only committed records,
+ * without producer ids. Empty batches (fillers) take the place of the rest, and keep the offsets.
+ */
 import { AbortedBatches, readConsistently } from '@naru/log'
 import {
   type BatchHeader,
@@ -16,7 +21,7 @@ export interface CommittedChunk {
   readonly bytes: Buffer
   /** Whether compaction has removed records from it. */
   readonly isCompacted: boolean
-  /** The fingerprint of the last batch, in the form that the log has. */
+  /** A checksum of the last batch before its conversion, for comparing the backup with the log. */
   readonly lastFingerprint: bigint
 }
 
@@ -36,7 +41,7 @@ export function readCommittedChunk(
     const bytes = await log.read({ ...request, minOneBatch: true })
     log.damage.checkTransactionsKnown(bytes)
     const { aborted } = await state.aborted.overlapping(offset, endOffsetOf(bytes) ?? offset)
-    // A deletion also removes entries from the abort index.
+    // If records were deleted during the read, `aborted` may lack their transactions.
     if (bytes.length === 0 || offset < log.logStartOffset) return undefined
     const transactions = new AbortedBatches(aborted)
     let isCompacted = false

@@ -1,3 +1,7 @@
+/**
+ * Copies the cluster's metadata to the object store whenever it has changed. stored-metadata.ts
+ * describes the object, and the *stamp* that each write announces.
+ */
 import { TimeSlicer } from '@naru/base'
 import { backUpInSteps, historyIdOf, type MetadataBackup } from '@naru/metadata'
 import { RemoteLogError, retryOnRace, withRemedy } from '../errors.ts'
@@ -43,7 +47,10 @@ export class MetadataBackupWriter {
     return this.#confirmed?.backup
   }
 
-  /** The backup of an earlier history may list the deletion of a topic that has been restored. */
+  /**
+   * Ignores an update from before a restore. It may list a restored topic as deleted, and the
+   * objects of that topic would then be erased.
+   */
   get #confirmed(): Update | undefined {
     const update = this.#lastUpdate
     return update?.historyId === historyIdOf(this.#ports.metadata.image) ? update : undefined
@@ -53,7 +60,8 @@ export class MetadataBackupWriter {
     const { metadata, topicDefault, settings, clock, signal } = this.#ports
     const nowMs = clock.monotonic()
     const intervalMs = Number(topicDefault('naru.remote.upload.interval.ms'))
-    // Another broker, or a write of this one that timed out, may have replaced the object.
+    // The object is read again once per interval even without a change, because another broker, or
+    // a write of this one that timed out, may have replaced it.
     const confirmed = nowMs < this.#nextReadMs ? this.#confirmed : undefined
     const index = metadata.lastIndex
     if (nowMs < this.#nextUpdateMs || confirmed?.index === index) return
@@ -81,7 +89,8 @@ export class MetadataBackupWriter {
     if (isCurrent && (stored.stamp >= 0n || stored.index > index)) return
     if (isOurs && stored.index > index)
       throw fenced(`it has index ${stored.index}, expected <= ${index}`)
-    // Writing without an announcement saves the last changes before the loss of a quorum.
+    // A change is written even if no controller records the stamp (which is then negative). That
+    // saves the last changes before the loss of a quorum.
     const stamp = await announceStamp(this.#ports)
     if (isCurrent && stamp < 0n) return
     const timestampMs = BigInt(Math.floor(clock.now()))
@@ -97,7 +106,7 @@ export class MetadataBackupWriter {
     const stored = await readMetadataBackup(bucket.store).catch((error: unknown) => {
       throw withRemedy(error, `To replace it, delete ${bucket.store.location}/${metadataKey}`)
     })
-    // Rule T1: a directory that was unmounted since the last check has no backup either.
+    // The backup also seems missing if the store is a directory that has just been unmounted.
     if (stored === undefined) await bucket.verify()
     else if (stored.ownerEpoch > ownerEpoch) throw fenced('a restored cluster has taken it over')
     else if (isAhead(stored, metadata)) {

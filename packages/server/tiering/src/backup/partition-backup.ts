@@ -1,4 +1,11 @@
-/** The backup of a compacted partition, during one leader epoch. */
+/**
+ * Keeps a copy of a compacted partition in the object store, during one leader epoch. Only a
+ * restore reads it. See docs/internals/CLUSTER-RESTORE.md.
+ *
+ * The backup consists of segments and a *manifest* that lists them, which the leader must *claim*
+ * before it writes (leader/manifest-writer.ts). Small updates first go into *shared objects*, as
+ * *runs* (shared/shared-uploads.ts). A *sweep* deletes unlisted objects and finds lost ones.
+ */
 import type { Semaphore } from '@naru/async'
 import { mirrorTruncationOf } from '@naru/metadata'
 import { schemasTopic } from '@naru/model'
@@ -45,7 +52,7 @@ export interface PartitionBackupOptions extends ClusterPorts {
   readonly leader: Leader
   /** Bounds the requests of all backups, and the segments that they hold in memory. */
   readonly slots: Semaphore
-  /** Without it, every update is a segment. */
+  /** If absent, every update is uploaded as a segment. */
   readonly shared?: SharedUploads | undefined
 }
 
@@ -65,7 +72,7 @@ export class PartitionBackup {
   readonly #runs: PartitionRuns
   #writer: ManifestWriter
   #hasFolded = false
-  /** Rule S3: runs must wait for a write that voids those of earlier leaders. */
+  /** This leader uploads no runs until its first manifest write has invalidated earlier ones. */
   #hasWritten = false
   #isRunning = false
   /** Monotonic. When the last update began, if it succeeded and the backup has records. */
@@ -98,7 +105,8 @@ export class PartitionBackup {
     const state = options.metadata.image.topicsById.get(replica.topicId)?.partitions[
       replica.partition
     ]
-    // Rule T2: the deposed leader must not add records that this one lacks.
+    // After an unclean election, the claim must write at once. Otherwise the previous leader could
+    // still add records that this one lacks.
     if (state?.electionCause !== 'clean') this.#writer.release()
   }
 
@@ -116,7 +124,7 @@ export class PartitionBackup {
     return this.#writer.manifest !== undefined || this.status.failure !== undefined
   }
 
-  /** Has the findings of a verification repaired, without waiting for the upload interval. */
+  /** Reports lost objects, so that the backup is rewritten before the next upload interval. */
   reportLosses(losses: readonly Loss[]): void {
     this.#losses.addVerified(losses)
   }
@@ -135,14 +143,14 @@ export class PartitionBackup {
     const isBehind = manifest === undefined || this.#isBehind(manifest)
     this.#pendingSinceMs = isBehind ? (this.#pendingSinceMs ?? startedMs) : undefined
     this.#runs.observe(manifest)
-    // Until then, a new leader does not know what is committed (KIP-207).
+    // A new leader knows what is committed only once the high watermark is in its epoch (KIP-207).
     const isReadable = this.leader.highWatermark >= this.leader.epochStartOffset
     const { known, schedule } = this.#losses
     const isSuspect = known.length > 0 || schedule.isRequested
     const isUrgent = isSuspect && this.status.failure === undefined
     if (this.#isRunning || (startedMs < this.#nextUpdateMs && !isUrgent) || !isReadable) return
     if (known.length > 0) schedule.request()
-    // A new claim notices a lost manifest.
+    // A sweep begins with a new claim, which also notices if the manifest itself is lost.
     if (this.#losses.isSweepDue(0n)) this.#writer.release()
     else if (!isBehind && !this.#runs.isSegmentDue(manifest)) return
     this.#isRunning = true
@@ -153,7 +161,7 @@ export class PartitionBackup {
     if (isDone) return
     const { uploadIntervalMs } = replica.config.tiering
     this.#retryMs = clock.monotonic() + Math.min(uploadIntervalMs, maxBackoffMs)
-    // Also starts afresh after an operator has deleted the backup.
+    // A new writer has no memory of the manifest, so it can replace one that an operator deleted.
     this.#writer = this.#newWriter()
     schedule.request()
   }
@@ -162,12 +170,12 @@ export class PartitionBackup {
   get #nextUpdateMs(): number {
     const { replica, settings } = this.#options
     if (this.#updatedMs === undefined || this.#isSharing) return this.#retryMs
-    // A schema must not wait longer than the records of other topics that carry its id.
+    // Schemas are backed up at once, so that restored records do not refer to a missing schema.
     const intervalMs = replica.topic === schemasTopic ? 0 : replica.config.tiering.uploadIntervalMs
     return this.#updatedMs + intervalMs - settings.taskIntervalMs
   }
 
-  /** The runs then decide when an update is due. */
+  /** Whether new records go into shared objects. `PartitionRuns` then decides when they are due. */
   get #isSharing(): boolean {
     const { shared, replica } = this.#options
     return shared !== undefined && this.#hasWritten && replica.topic !== schemasTopic
@@ -211,8 +219,9 @@ export class PartitionBackup {
   }
 
   /**
-   * Rule B2: returns the claimed manifest, provided that the log has all its records. A backup is
-   * not extensible if its last batch can no longer be compared with the log's.
+   * Returns the claimed manifest. Rejects if the log lacks records of the backup, which may be
+   * their last copy. A backup is not extensible if its last batch can no longer be compared with
+   * the log.
    */
   async #claim(): Promise<{ claimed: Manifest; isExtensible: boolean }> {
     const { replica } = this.#options
@@ -242,7 +251,10 @@ export class PartitionBackup {
     return append({ ...retained, sequence: manifest.sequence }, segments)
   }
 
-  /** Two compactions during the copy could remove a tombstone whose record was already copied. */
+  /**
+   * Pauses compaction during the copy. Two compactions could otherwise remove a tombstone whose
+   * record was already copied, and a restore would bring the deleted key back.
+   */
   #rewrite(manifest: Manifest): Promise<Manifest> {
     const { log } = this.#options.replica
     log.compactionPauses++
@@ -255,7 +267,8 @@ export class PartitionBackup {
     this.#losses.schedule.request()
     const segments: UploadedSegment[] = []
     let endOffset = logStartOffset
-    // A record may have been removed in favor of a later one, up to `compactedOffset`.
+    // The copy must reach `compactedOffset`. A shorter one could lack a key altogether, if
+    // compaction has removed its early record in favor of a later one.
     do {
       const more = await this.#upload(manifest, endOffset, { allowsCompacted: true })
       if (more === undefined || (more.length === 0 && segments.length > 0)) throw this.#changed()

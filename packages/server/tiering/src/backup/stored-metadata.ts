@@ -1,4 +1,11 @@
-/** The object that holds the backup of the metadata. */
+/**
+ * The object that holds the backup of the cluster's metadata.
+ *
+ * A cluster that starts on old copies of its disks must not overwrite a newer backup. Before each
+ * write, a broker therefore *announces* a rising number, the *stamp*, in the metadata log, and then
+ * stores it with the backup. A backup whose stamp the log lacks is *ahead* of the cluster.
+ * marker.ts explains owner epochs, histories and takeovers.
+ */
 import { DecodeError, max, type ObjectStore } from '@naru/base'
 import { type MetadataBackup, metadataBackup } from '@naru/metadata'
 import { boolean, int32, int64, struct, tagged } from '@naru/protocol'
@@ -20,7 +27,7 @@ export interface StoredMetadata {
    * controller confirmed it, in which case the log may have it or not.
    */
   readonly stamp: bigint
-  /** Set by a takeover that has kept the metadata of its cluster. */
+  /** Set by a takeover that has kept the metadata on the disks instead of restoring the backup. */
   readonly isFromDisks: boolean
   readonly timestampMs: bigint
   readonly backup: MetadataBackup
@@ -47,14 +54,15 @@ export function readMetadataBackup(store: ObjectStore) {
 }
 
 /**
- * Rule B2: whether the metadata log lacks the state in `stored`. A restored log soon reaches any
- * index again, but lacks the stamps that were announced for the later backups.
+ * Whether the metadata log lacks the state in `stored`. The index is only a fallback, because a
+ * restored log soon reaches any index again, but never regains the stamps of later backups.
  */
 export function isAhead(
   { ownerEpoch, stamp, index }: StoredMetadata,
   { image, lastIndex }: Pick<ClusterPorts['metadata'], 'image' | 'lastIndex'>,
 ): boolean {
-  // The store was rolled back to a history that this one has already been compared with.
+  // The backup of an earlier owner reappears if the store is rolled back. The takeover has already
+  // compared the cluster with that owner's state.
   if (ownerEpoch < (image.restore?.ownerEpoch ?? 0)) return false
   return stamp >= 0n && image.backupStamp >= 0n ? stamp > image.backupStamp : index > lastIndex
 }

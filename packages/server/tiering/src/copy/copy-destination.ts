@@ -10,8 +10,9 @@ import {
 import { rejection } from './source-store.ts'
 
 /**
- * The store that one attempt of a copy writes. Until `commit`, its marker names that attempt, so no
- * cluster adopts it, and a later attempt can prove that the objects are its own.
+ * The store that one attempt of `naru storage copy` writes. Until `commit`, the *marker*, which
+ * normally names a store's cluster, names that attempt. No cluster then uses the unfinished copy,
+ * and a later attempt knows that it may replace the objects.
  */
 export class CopyDestination {
   readonly store: ObjectStore
@@ -80,7 +81,10 @@ export class CopyDestination {
   }
 }
 
-/** A conditional write that tolerates the CONFLICT of its own repetition. */
+/**
+ * A conditional write. If its response is lost, its retry conflicts with the first attempt, so a
+ * CONFLICT counts as success if the object has the intended bytes.
+ */
 async function settle(store: ObjectStore, key: string, bytes: Buffer, version: string | undefined) {
   try {
     return await store.replace(key, bytes, version)

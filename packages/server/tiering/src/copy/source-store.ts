@@ -17,7 +17,10 @@ export function withRetries(store: ObjectStore, clock: Clock): ObjectStore {
   return retryingStore({ bucket: { store }, clock, signal: new AbortController().signal })
 }
 
-/** A write could hold the cluster that owns the store, so any is a failed assertion. */
+/**
+ * Makes every write a failed assertion. The cluster that owns the store could take a foreign write
+ * as proof that it has been replaced, and would stop serving records.
+ */
 export function readOnly(store: ObjectStore, clock: Clock): ObjectStore {
   const refuse = () => Promise.reject(new AssertionError(`${store.location} must only be read`))
   return { ...withRetries(store, clock), put: refuse, replace: refuse, delete: refuse }

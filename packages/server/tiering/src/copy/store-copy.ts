@@ -1,4 +1,11 @@
-/** Rule B7: copies a store that is in use, for a restore that leaves its cluster alone. */
+/**
+ * `naru storage copy`: copies an object store while its cluster is using it. A restore takes its
+ * store away from the running cluster, so one that must leave that cluster alone needs a copy.
+ *
+ * The source keeps changing. Each partition is copied as one version of its *manifest* lists it,
+ * and starts over if the source deletes one of those objects meanwhile. See rule B7 in
+ * docs/internals/CLUSTER-RESTORE.md.
+ */
 import { mapConcurrently, pLimit } from '@naru/async'
 import { type Clock, type ObjectStore, type Random, randomId } from '@naru/base'
 import { type BackupTopic, type MetadataBackup, recordSourceOf } from '@naru/metadata'
@@ -99,8 +106,10 @@ class StoreCopier {
   }
 
   /**
-   * Shared objects go first: one that vanishes has its records in the manifests by then (rule S3).
-   * What is copied later is newer, so positions precede other topics, and schemas follow them.
+   * What is copied later is newer, which determines the order. Shared objects, which have the
+   * latest records of many partitions, go first: if one is deleted meanwhile, the manifests have
+   * its records by then. The positions of groups precede the records that they point to, and the
+   * schemas follow the records that use them.
    */
   async run(state: SourceState, selected: readonly BackupTopic[]): Promise<StoreCopy> {
     const stored = selected.filter((topic) => recordSourceOf(state.backup, topic) !== 'none')
@@ -110,7 +119,8 @@ class StoreCopier {
     await this.#copyTopics(stored.filter(({ name }) => name === schemasTopic))
     const latest = await readSourceState(this.#source)
     if (latest.marker.ownerEpoch !== state.marker.ownerEpoch) throw supersededError()
-    // Rule T9: objects are deleted only after the backup of the metadata has dropped their id.
+    // A topic's objects are deleted only after the backup of the metadata has dropped it. A topic
+    // that the latest backup still has was therefore not being deleted during the copy.
     const remainingIds = new Set(latest.backup.topics.flatMap((it) => [it.topicId, it.remoteLogId]))
     const isRemaining = (topic: BackupTopic) => remainingIds.has(placeOf(topic).id)
     const topics = selected.filter(isRemaining)
@@ -138,7 +148,7 @@ class StoreCopier {
     }
   }
 
-  /** With an id of its own, the copy is refused by the brokers of the source (rule T1). */
+  /** Gives the copy a store id of its own, so that the brokers of the source never use it. */
   async #commit(state: SourceState, backup: MetadataBackup): Promise<void> {
     const prefixes = new Set(
       backup.topics.map(placeOf).map((it) => remoteLogPrefix(it.id, it.root)),
@@ -190,7 +200,8 @@ class StoreCopier {
     const keys = extents.map(({ name }) => objects.keyOf(name))
     const present = await this.#destination.keys(objects.keyOf(''))
     const absent = new Set(await this.#copyObjects(keys.filter((key) => !present.has(key))))
-    // A segment that the source has lost stays lost, so that the restore reports it (rule B6).
+    // An absent segment that the source still lists is lost. It stays in the copy's manifest, so
+    // that a restore reports it. Any other was deleted meanwhile, and the pass starts over.
     for (const extent of extents.filter(({ name }) => absent.has(objects.keyOf(name))))
       if (!(await objects.isListed(extent))) throw objects.missing(extent.name)
     return keys

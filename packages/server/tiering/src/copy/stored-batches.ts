@@ -1,3 +1,8 @@
+/**
+ * Reads one partition from an object store, to restore a single topic. The older records are in the
+ * `original` store, as `manifest` lists them. stored-topic.ts has copied the newest ones into
+ * segments of a scratch store (`copy`), and `folded` lists both.
+ */
 import { DecodeError, max } from '@naru/base'
 import { AbortedBatches } from '@naru/log'
 import { batchesOf, fillerBatch, readBatchHeader } from '@naru/records'
@@ -12,7 +17,7 @@ import { rejection } from './source-store.ts'
 export interface PartitionSource {
   readonly original: PartitionObjects
   readonly manifest: Manifest
-  /** Has the segments by which `folded` extends `manifest`. */
+  /** The scratch store, with the segments by which `folded` extends `manifest`. */
   readonly copy: PartitionObjects
   readonly folded: Manifest
   readonly isBackup: boolean
@@ -85,7 +90,7 @@ async function* readSegment(
       const header = readBatchHeader(batch)
       if (header.lastOffset < startOffset || header.baseOffset >= endOffset) return []
       if (header.lastOffset < endOffset) return committedForm(batch, header, transactions)
-      // A mirror reversal has cut the segment short.
+      // The batch straddles the offset at which a mirror reversal has truncated the partition.
       return fillerBatch({ ...header, lastOffsetDelta: Number(endOffset - 1n - header.baseOffset) })
     }
     try {

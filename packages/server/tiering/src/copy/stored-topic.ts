@@ -1,4 +1,11 @@
-/** Rule B8: one topic of a store, as the configs and the batches of a new topic. */
+/**
+ * Reads one topic from an object store, as the configs and batches from which `naru topic restore`
+ * creates a new topic. See rule B8 in docs/internals/CLUSTER-RESTORE.md.
+ *
+ * A partition's *manifest* lists its segments, but its newest records may be only in shared
+ * objects. A *fold* (shared/fold.ts) turns those into segments. The source must not be changed, so
+ * the fold writes to a scratch store.
+ */
 import { mapConcurrently } from '@naru/async'
 import { type Clock, crc32c, type ObjectStore, type Random } from '@naru/base'
 import { type BackupTopic, recordSourceOf, retentionOf } from '@naru/metadata'
@@ -40,7 +47,7 @@ export interface StoredTopicPorts {
 }
 
 export interface StoredTopic {
-  /** Stays the same for as long as a copy of a prefix of each partition can be continued. */
+  /** Identifies the source's records. An interrupted restore may resume only if it is unchanged. */
   readonly origin: string
   /** Undefined unless the source is a deleted topic. */
   readonly deletedAtMs: number | undefined
@@ -83,7 +90,7 @@ export async function openStoredTopic(
   )
   const truncations = configs[mirrorTruncationConfig] ?? ''
   const sources = await foldedSources({ ...ports, source }, state, topic)
-  // Metadata from restored disks may still retain a log that was erased after their backup.
+  // Metadata from restored disks may still list a deleted topic whose objects were erased since.
   if (deletedAtMs !== undefined && sources.every(({ manifest }) => manifest.sequence === 0n))
     throw rejection(`The store has no objects of the deleted topic ${name}`)
   const changes = Object.entries(overrides).map(([name, text]) => {
@@ -104,7 +111,8 @@ export async function openStoredTopic(
       read: (offset: bigint) => readCommitted({ ...it, folded }, offset),
     }
   })
-  // A rewritten backup lacks the tombstones that a copy of the previous one still needs.
+  // The origin changes when the backup of a compacted topic is rewritten. The new backup may lack
+  // the tombstones for records that an interrupted restore has already copied.
   const starts = sources.map(({ isBackup, manifest }) =>
     isBackup ? `${manifest.startOffset}/${manifest.extents[0]?.name}` : '',
   )
@@ -194,7 +202,7 @@ async function readUsableManifest(
     return emptyManifest({ startOffset: 0n, endOffset: 0n })
   }
   if (manifest.isDeleted) throw rejection(`The objects of topic ${name} are being deleted`)
-  // Rule B5.
+  // A manifest that the last cluster restore did not take over has records of the replaced cluster.
   if (isLeftover(manifest, { ownerEpoch: authorEpoch, hadManifest: remoteLogId !== null }))
     throw objects.corrupt(manifestName, 'A fenced cluster has written it')
   return manifest

@@ -8,8 +8,9 @@ import type { Bucket } from '../ports.ts'
 const maxConcurrentPartitions = 8
 
 /**
- * Rule T9: deletes a remote log or a backup, but no foreign object below its prefix. Resolves with
- * false if it had no objects.
+ * Deletes the objects of a tiered topic or of a topic's backup. Each partition's manifest, which
+ * lists its segments, is first marked as deleted and is removed last, so that a leader that still
+ * runs cannot add to it. Objects with foreign names stay. Resolves with false if there were none.
  */
 export async function purge(bucket: Bucket, id: string, root: Root): Promise<boolean> {
   const { store } = bucket

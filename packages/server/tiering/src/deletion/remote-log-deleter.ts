@@ -1,3 +1,11 @@
+/**
+ * Erases the objects of deleted topics from the object store.
+ *
+ * The uploaded records of a tiered topic (its *remote log*) are *retained* for a while after the
+ * deletion, so that the topic can be restored, and are then *released*. They are erased only once
+ * the backup of the metadata shows the release too. Otherwise a cluster restore would bring back a
+ * topic without its records. See rules T9 and T13 in docs/internals/TIERED-STORAGE.md.
+ */
 import { type MetadataBackup, retainedLogs, unfinishedRestores } from '@naru/metadata'
 import { isError } from '@naru/model'
 import { backupsRoot, logsRoot } from '@naru/remote-log'
@@ -17,7 +25,6 @@ interface Deletion {
   nextCheckMs: number
 }
 
-/** Rule T9: deletes the remote logs and the backups that the metadata has given up. */
 export class RemoteLogDeleter {
   readonly #ports: ClusterPorts
   /** By remote log id. */
@@ -55,7 +62,7 @@ export class RemoteLogDeleter {
     await this.#releaseExpired()
   }
 
-  /** Rule T13. Sends no request, to the controller or the store, until a log can be released. */
+  /** Releases the retained logs that have expired, unless a restore is still reading them. */
   async #releaseExpired(): Promise<void> {
     const { metadata, clock, signal } = this.#ports
     const nowMs = clock.now()
@@ -86,7 +93,8 @@ export class RemoteLogDeleter {
         deletion.nextCheckMs = 0
         return
       }
-      // An upload of a deposed leader may land late. The checks thin out as that gets less likely.
+      // An upload of a former leader may arrive late, so the prefix must stay empty for a sweep
+      // interval. The time between two checks doubles meanwhile.
       const emptySinceMs = previousMs ?? clock.monotonic()
       const graceEndMs = emptySinceMs + settings.sweepIntervalMs
       deletion.emptySinceMs = emptySinceMs
@@ -96,13 +104,13 @@ export class RemoteLogDeleter {
     }, signal)
   }
 
-  /** A topic that is merely absent from the metadata keeps its backup, as it keeps its logs. */
+  /** Erases the backups of deleted compacted topics. */
   async #deleteBackups(backup: MetadataBackup): Promise<void> {
     const { bucket, settings, clock, signal } = this.#ports
     const latest = backup.deletedTopicIds.at(-1)
     if (clock.monotonic() < this.#nextSweepMs && this.#sweptTopicId === latest) return
     this.#sweptTopicId = latest
-    // `backup` may predate a topic that the bucket now lists, so it must name the deletion.
+    // Absence from `backup` does not prove a deletion, because the topic may be newer than it.
     const deletedIds = new Set(backup.deletedTopicIds)
     const isDone = await this.#backupStatus.attempt(async () => {
       for (const topicId of await listDirectories(bucket.store, backupsRoot)) {

@@ -1,12 +1,18 @@
-/** Deletes the objects that rule T7 proves to be garbage. */
+/**
+ * Deletes the objects that a partition's manifest no longer lists (see partition-objects.ts).
+ *
+ * An unlisted object may also be an upload that is about to be added. Its name therefore has the
+ * sequence number of the only manifest write that may add it. It is *garbage* once the manifest has
+ * reached that number without listing it. See rule T7 in docs/internals/TIERED-STORAGE.md.
+ */
 import { maxKeysPerRequest } from '@naru/base'
 import { type Extent, isGarbage, isPage, type Manifest } from '@naru/remote-log'
 import type { PartitionObjects } from '../partition-objects.ts'
 import { ignoreLoss } from '../status/damage.ts'
 
 /**
- * Deletes those of `candidates`, and of the segments in their pages, that `manifest` no longer
- * needs. Lists nothing. What a lost page hides is left to a sweep.
+ * Deletes the `candidates`, and the segments in their pages, that `manifest` no longer needs. Does
+ * not list the store, so the segments of an unreadable page remain until the next {@link sweep}.
  */
 export async function deleteDropped(
   objects: PartitionObjects,

@@ -8,8 +8,12 @@ import type { Losses } from './losses.ts'
 import type { SweepTarget } from './sweeper.ts'
 
 /**
- * Rule T10: decides from the broker's listing whether a partition needs a sweep of its own. A
- * review deletes nothing, because only a claim proves that the store has not been rolled back.
+ * Compares a partition's manifest with its part of the broker's listing of the store (sweeper.ts).
+ * If they differ, it requests a *sweep* of that partition, which deletes unlisted objects and
+ * confirms lost ones. An unchanged partition thus causes no requests of its own.
+ *
+ * A review itself deletes nothing. The store may have been rolled back, so the manifest in memory
+ * can be trusted only after the leader has written it again, which precedes the sweep.
  */
 export class ListingReview {
   readonly #objects: PartitionObjects
@@ -52,7 +56,7 @@ export class ListingReview {
       const isPresent = sizes.get(extent.name) === Number(extent.sizeBytes) + extent.indexBytes
       if (!isPresent && !isNew && !isPage(extent)) return false
     }
-    // Until a leader's first write, its predecessor may have replaced the manifest (T2).
+    // The store may have another manifest, since a former leader can write until this one does.
     const stored = sizes.has(manifestName) ? await objects.readManifest() : undefined
     const sequences = [manifest.sequence, this.#currentManifest()?.sequence]
     if (stored === undefined || !sequences.includes(stored.manifest.sequence)) return false

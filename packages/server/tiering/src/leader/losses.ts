@@ -1,4 +1,10 @@
-/** Rule T10: what the leader of a partition knows to be missing or corrupt. */
+/**
+ * Tracks a partition's *losses*: objects that its manifest lists, but that are missing or corrupt.
+ *
+ * Reads and `naru storage verify` report losses. A *sweep* lists the partition's objects, deletes
+ * the unneeded ones, checks whether the known losses persist, and looks for a new one. See rule T10
+ * in docs/internals/TIERED-STORAGE.md.
+ */
 import {
   type Extent,
   isPage,
@@ -50,12 +56,12 @@ export class Losses {
 
   /** Adds the findings of a read or of an earlier leader. Requests a sweep if one is new. */
   add(losses: readonly Loss[]): void {
-    // The claim that precedes a sweep examines the manifest.
+    // A lost manifest is not remembered, because the leader reads it again before each sweep.
     if (this.#remember(losses) || losses.some(({ name }) => name === manifestName))
       this.schedule.request()
   }
 
-  /** Adds the findings of a verification, which may follow the repair of a known loss. */
+  /** Like `add`, but also checks the known losses again, which may have been repaired since. */
   addVerified(losses: readonly Loss[]): void {
     this.add(losses)
     if (this.#known.length > 0) this.schedule.request()
@@ -93,7 +99,10 @@ export class Losses {
     }
   }
 
-  /** A listing proves nothing: it may be incomplete, and a later leader may delete the object. */
+  /**
+   * Returns a loss only if a read fails and the store's current manifest still lists the object. A
+   * listing may be incomplete, and a later leader may have deleted the object on purpose.
+   */
   async #confirm(extent: Extent, options: VerificationOptions) {
     try {
       // The sweep has read the pages.

@@ -1,3 +1,12 @@
+/**
+ * Writes the *manifest*, the object that lists a partition's segments in the store.
+ *
+ * A former leader may still be writing, so each write is conditional on the version last seen, and
+ * a leader first *claims* the manifest by storing its epochs in it. The store's *owner epoch*
+ * (marker.ts) shuts out a replaced cluster as the leader epoch does a replaced leader. A *fold*
+ * adds the *runs* of records that are only in shared objects (shared/fold.ts). The numbered rules
+ * are in TIERED-STORAGE.md and CLUSTER-RESTORE.md in docs/internals.
+ */
 import { assert } from '@naru/base'
 import { LogDirectoryError } from '@naru/log'
 import {
@@ -33,7 +42,7 @@ export interface ManifestWriterOptions extends Pick<Claimant, 'leaderEpoch' | 't
   readonly isUnclean?: boolean
   /** Set for the backup of a compacted partition. */
   readonly backup?: {
-    /** The takeover has settled a divergence that was marked before this epoch. */
+    /** The first epoch since the last restore, which has resolved any divergence before it. */
     readonly firstLeaderEpoch: number
     /** Whether earlier leaders may have runs that the manifest has yet to receive. */
     readonly mayHaveRuns: boolean
@@ -49,10 +58,7 @@ const fenceReasons: Record<Fence, string> = {
   'later-leader': 'it has a later leader epoch',
 }
 
-/**
- * One leader's right to replace the manifest of a remote log or a backup. The caller runs one
- * method at a time.
- */
+/** Serves one leader epoch. The caller runs one method at a time. */
 export class ManifestWriter {
   readonly #options: ManifestWriterOptions
   #manifest: Manifest | undefined
@@ -98,7 +104,8 @@ export class ManifestWriter {
       const claimant = this.#claimant(found, { ownerEpoch, hadManifest })
       const claimed = decideClaim(found, claimant)
       if (typeof claimed === 'string') return claimed
-      // Rule B5: after a rollback of the store, a leftover is the only backup of this very log.
+      // A leftover is a manifest that the last restore did not take over. If the store was rolled
+      // back, it may be this log's only backup, so it stays until a full one replaces it (rule B5).
       if (stored !== undefined && backup !== undefined && isLeftover(found, claimant)) {
         const manifest = { ...claimed, sequence: found.sequence, isReplaceable: true }
         return this.#confirm({ ...stored, manifest })
@@ -112,7 +119,7 @@ export class ManifestWriter {
       return this.claim(hadManifest, true)
     }
     if (typeof outcome !== 'string') return outcome
-    // If this leader has no successor, the later epoch is from a future that the disks have lost.
+    // If the metadata has no later leader either, the cluster's disks have gone back in time.
     if (outcome === 'later-leader') await this.reportAhead()
     throw new RemoteLogError('FENCED', `Cannot claim the remote log: ${fenceReasons[outcome]}`)
   }
@@ -132,7 +139,7 @@ export class ManifestWriter {
     return lineage
   }
 
-  /** Rule H3: holds the cluster, provided that this leader's epoch is the current one. */
+  /** Reports that the store is ahead of the cluster, unless this leader has been replaced. */
   reportAhead(): Promise<void> {
     const { bucket, replica, leaderEpoch } = this.#options
     return bucket.reportAhead(
@@ -145,7 +152,8 @@ export class ManifestWriter {
   async write(manifest: Manifest): Promise<Manifest> {
     const key = this.#options.objects.keyOf(manifestName)
     assert(this.isClaimed, `Manifest ${key} is not claimed`)
-    // Rule T7 deletes the objects of a sequence number that was skipped or used twice.
+    // Garbage is recognized by sequence numbers (garbage.ts), so skipping or repeating one could
+    // get needed objects deleted.
     const sequence = (this.#manifest as Manifest).sequence + 1n
     assert(manifest.sequence === sequence, `sequence must be ${sequence}, got ${manifest.sequence}`)
     await this.#write(manifest, this.#version)
@@ -159,7 +167,11 @@ export class ManifestWriter {
     this.#mayDeferClaim = false
   }
 
-  /** Rule S3. A later owner epoch voids all runs, and a rollback may have undone their fold. */
+  /**
+   * Whether the claim would invalidate runs, which must then be folded first (rule S3). That
+   * includes a claim with a later owner epoch: the restore has folded those runs, but a rollback of
+   * the store may have undone that.
+   */
   #needsFold(found: Manifest, ownerEpoch: number): boolean {
     const { shared, isUnclean, backup } = this.#options
     const isFirst = this.#manifest === undefined && (isUnclean || backup?.mayHaveRuns)
@@ -176,7 +188,8 @@ export class ManifestWriter {
       truncation,
       local: localLogOf(replica),
       forgetsDivergence: isSettled || isFirstUnclean,
-      // A backup does not delay its leader, so the metadata may have forgotten an unclean election.
+      // The runs of earlier leaders are invalid after an unclean election. A backup always assumes
+      // one, because it may be claimed only after the metadata has forgotten the election's cause.
       voidsRuns: isFirstUnclean || backup !== undefined,
     }
   }
@@ -192,10 +205,13 @@ export class ManifestWriter {
     return manifest
   }
 
-  /** A manifest precedes every other object. Replacing a lost one would make them all garbage. */
+  /**
+   * Returns an empty manifest, or rejects if the partition has had one, which any other object
+   * proves. An empty manifest in place of a lost one would turn all segments into garbage.
+   */
   async #firstManifest(hadManifest: boolean): Promise<Manifest> {
     const { objects, bucket, replica } = this.#options
-    // Rule T1: a directory that was unmounted since the last check has no manifest either.
+    // The manifest also seems missing if the store is a directory that has just been unmounted.
     await bucket.verify()
     if (this.#manifest !== undefined || hadManifest) throw objects.missing(manifestName)
     await assertManifestNotLost(objects)

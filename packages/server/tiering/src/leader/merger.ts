@@ -1,4 +1,11 @@
-/** Rule T12: replaces runs of small segments by larger ones, beside the leader's other work. */
+/**
+ * Merges a partition's adjacent small segments in the object store, in the background.
+ *
+ * A merge downloads its *sources*, uploads one segment with the same batches, and swaps it in with
+ * one write of the manifest (partition-objects.ts explains manifests, pages and extents). It never
+ * crosses a *barrier*: an offset next to an unreadable segment, or between two that disagree about
+ * an aborted transaction. See "Merges" in docs/internals/TIERED-STORAGE.md.
+ */
 import { mapConcurrently, type Semaphore } from '@naru/async'
 import { backoffMs, DecodeError, type Logger, max, TimeSlicer } from '@naru/base'
 import {
@@ -56,9 +63,9 @@ export interface MergerOptions
 
 interface Merge {
   readonly sources: readonly Extent[]
-  /** The extents of the manifest that give way: the sources, or their page. */
+  /** The extents that the merge removes from the manifest: the sources, or their page. */
   readonly replaced: readonly Extent[]
-  /** The segments that those stand for. */
+  /** All segments of `replaced`, including those of a page that are not merged. */
   readonly segments: readonly Extent[]
 }
 
@@ -79,7 +86,7 @@ export class Merger {
     this.#status = new TaskStatus(options.logger, 'remote-merge', { log: options.replica.log.name })
   }
 
-  /** Starts the merges that are due, in the background. Is free while the manifest is unchanged. */
+  /** Starts the merges that are due. Sends no request while the manifest is unchanged. */
   wake(): void {
     const { clock, onFatal } = this.#options
     if (this.#isRunning || !this.#mayHaveWork || clock.monotonic() < this.#retryMs) return
@@ -114,7 +121,8 @@ export class Merger {
     const { source, bucket, objects } = this.#options
     const merge = this.#mayHaveWork ? await this.#plan(source.manifest as Manifest) : undefined
     if (merge === undefined) return
-    // Rule T1: a backlog of merges must not keep a restored cluster from taking the manifest over.
+    // Rejects once a restored cluster owns the store. The writes of further merges would keep
+    // conflicting with its attempts to take the manifest over.
     await bucket.ownerEpoch()
     const contents = await this.#download(merge.sources)
     const merged = contents && (await this.#upload(merge, contents))
@@ -148,7 +156,7 @@ export class Merger {
     return sources && { sources, replaced: [page], segments }
   }
 
-  /** Retention deletes whole segments, so a merged one has at most half of what it keeps. */
+  /** Retention deletes whole segments, so a merged one spans at most half of a retention limit. */
   #policyOf(manifest: Manifest): MergePolicy {
     const { replica, settings, clock } = this.#options
     const { segmentBytes, segmentMs, retentionBytes, retentionMs } = replica.config
@@ -197,7 +205,7 @@ export class Merger {
     } catch (error) {
       if (!(error instanceof RemoteLogError) || error.loss === undefined) throw error
       if (await objects.isListed(segment)) losses.add([error.loss])
-      // Retention or an earlier leader has replaced the manifest. The sweep begins with a claim.
+      // The segment was removed by retention or a former leader. A sweep reads the manifest again.
       else losses.schedule.request()
       return undefined
     }

@@ -1,4 +1,11 @@
-/** Rule T4: the log start offset that a leader records in the metadata during an outage. */
+/**
+ * Lets a tiered partition delete records while the object store is unavailable.
+ *
+ * The log start offset is normally stored in the *manifest*, in the object store, before any local
+ * record is deleted. In an outage, retention would stop and the disks would fill. The leader then
+ * *records* the offset in the cluster's metadata instead, where every later leader finds it, until
+ * the manifest has caught up. See "Outages and full disks" in docs/internals/TIERED-STORAGE.md.
+ */
 import { type Clock, max, min, sleep } from '@naru/base'
 import { LogDirectoryError } from '@naru/log'
 import { type KafkaError, kafkaErrors } from '@naru/model'
@@ -35,7 +42,7 @@ export class RecordedStart {
     return startOffsets.get(key)
   }
 
-  /** The offsets of `manifest` once it has the recorded one. */
+  /** The range that `manifest` will have once the recorded offset is written to it. */
   rangeOf(manifest: Manifest): RemoteRange {
     const { offset } = this
     if (offset <= manifest.startOffset) return manifest
@@ -47,7 +54,7 @@ export class RecordedStart {
   async advance(offset: bigint): Promise<KafkaError | undefined> {
     const error = offset > this.offset ? await this.#update(offset, false) : undefined
     if (offset <= this.offset) return undefined
-    // The controller ignores a deposed leader.
+    // The controller accepted the command but ignored the offset, so this leader was replaced.
     if (error === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
     const message = `Neither the store nor the metadata has taken the log start offset: ${error.message}`
     return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(message)
@@ -60,7 +67,7 @@ export class RecordedStart {
       const offset = await (manifest === undefined
         ? provenStartOffset(replica, this.offset)
         : retainedStartOffset(replica, advanceStart(manifest, this.offset)))
-      // Records that occupy no disk can wait for the store.
+      // The offset is recorded only if that frees local records. Remote ones can wait.
       if (offset > replica.log.logStartOffset && !signal.aborted) await this.advance(offset)
       this.trimLog()
     })

@@ -1,3 +1,7 @@
+/**
+ * Applies retention to a whole tiered partition: first the segments in the object store, which its
+ * *manifest* lists, and then the *local tail* of records that are not uploaded yet.
+ */
 import { max } from '@naru/base'
 import {
   bytesFrom,
@@ -53,7 +57,10 @@ async function applyRetention(
   return startFor(await queues.unfinishedOffset(replica, expired))
 }
 
-/** A lower bound for a log without a local tail, since a page counts as one segment. */
+/**
+ * Applies retention to the manifest alone. The result is a lower bound, because a page of segments
+ * expires only as a whole here.
+ */
 export function retainedRemoteOffset(
   { extents, startOffset, endOffset }: Manifest,
   policy: RetentionPolicy,

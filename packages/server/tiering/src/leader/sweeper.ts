@@ -1,4 +1,8 @@
-/** Rules T7 and T10: one listing for all partitions that a broker leads. */
+/**
+ * Periodically lists the object store, to find unneeded and lost objects. Listing each partition
+ * separately would cost a request per partition, so one listing covers all that this broker leads.
+ * Each of these *targets* then reviews its own part (listing-review.ts).
+ */
 import { mapConcurrently } from '@naru/async'
 import { type ListedObject, sleep } from '@naru/base'
 import type { Root } from '@naru/remote-log'
@@ -7,7 +11,7 @@ import { TaskStatus } from '../task-status.ts'
 
 const maxConcurrentReviews = 8
 const maxBackoffMs = 5_000
-/** A broker that restarts more often than the sweep interval must sweep too. */
+/** The first sweep comes early, or a broker that restarts often would never sweep. */
 const firstIntervalFraction = 0.1
 
 /** The part of one partition in one sweep. */

@@ -1,3 +1,10 @@
+/**
+ * Uploads the new records of a tiered partition, once in each *round* of its leader's loop.
+ *
+ * Records become *segments*, which count once the partition's *manifest* lists them. Until a
+ * segment is due, a quiet partition instead adds them as a *run* to an object that it shares with
+ * other partitions (shared/shared-uploads.ts).
+ */
 import type { Semaphore } from '@naru/async'
 import type { Clock, Random } from '@naru/base'
 import { bytesFrom, readConsistently } from '@naru/log'
@@ -34,7 +41,6 @@ export interface UploaderOptions extends Pick<RemoteLogStart, 'id' | 'assignment
   readonly signal: AbortSignal
 }
 
-/** Copies the records after the manifest's end offset to the store, as segments or as runs. */
 export class Uploader {
   readonly runs: PartitionRuns
   readonly #options: UploaderOptions
@@ -67,7 +73,8 @@ export class Uploader {
   ): Promise<boolean> {
     const { replica, clock } = this.#options
     const startedMs = clock.monotonic()
-    // Rule T3: an open transaction may still be aborted, and a segment never changes.
+    // Uploads stop before any open transaction. A segment lists its aborted transactions and never
+    // changes, so their outcomes must be known.
     const upTo = replica.lastStableOffset
     const previousEnd = this.runs.endOffset(manifest)
     const count = await this.#dueCount(manifest, upTo)
@@ -80,7 +87,10 @@ export class Uploader {
     return true
   }
 
-  /** Full segments are due at once. A smaller one is due after its period or a roll. */
+  /**
+   * The number of segments to upload. Full ones are due at once, and a smaller one when the local
+   * log has rolled or `PartitionRuns` asks for it.
+   */
   async #dueCount(manifest: Manifest, upTo: bigint): Promise<number> {
     const { replica, settings } = this.#options
     const { log } = replica
@@ -145,7 +155,7 @@ export class Uploader {
         builder.addChunk(bytes)
       }
       const { aborted } = await state.aborted.overlapping(from, builder.endOffset)
-      // A deletion or a change of role also removes entries from the abort index.
+      // If records were deleted or the leadership ended meanwhile, `aborted` may be incomplete.
       return from < log.logStartOffset || signal.aborted ? undefined : { builder, aborted }
     })
   }

@@ -2,8 +2,9 @@ import type { ObjectStore } from '@naru/base'
 import type { RemoteQuota } from './remote-quota.ts'
 
 /**
- * Delays each upload of records until `quota` admits it. The store's timeout starts only then.
- * Pages and conditional writes have no records, and never wait: a new leader depends on its claim.
+ * Delays each upload of records until `quota` admits it. The store's timeout starts only then. The
+ * lists of segments (pages and manifests) never wait. They have no records, and a new leader may
+ * have to write its manifest before it can lead.
  */
 export function throttleUploads(store: ObjectStore, quota: RemoteQuota): ObjectStore {
   const upload = (key: string, parts: readonly Buffer[]) =>

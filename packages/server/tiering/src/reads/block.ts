@@ -1,3 +1,7 @@
+/**
+ * A segment in the object store consists of *chunks*, which are batches under one checksum, and an
+ * index of them. A *block* is a range of chunks that is downloaded and cached as a unit.
+ */
 import { firstIndexWhere, min } from '@naru/base'
 import type { ReadRequest } from '@naru/log'
 import { baseOffsetAt, batchSizeAt, lastOffsetAt, type TransactionRange } from '@naru/records'
@@ -5,9 +9,9 @@ import { type Chunk, type Extent, isChunkIntact, type SegmentIndex } from '@naru
 
 /** The heap size of a decoded extent, chunk or transaction. */
 export const decodedItemBytes = 200
-/** A smaller buffer may be part of a pool. */
+/** A smaller buffer is not freed early, because it may share its memory with other buffers. */
 const minFreedBytes = 64 << 10
-/** The encoded size of a transaction, which is less than that of a chunk. */
+/** The smallest entry of an encoded index: an aborted transaction. That of a chunk is larger. */
 const encodedItemBytes = 24
 
 /** An upper bound for the heap size of a segment's index. */

@@ -1,3 +1,9 @@
+/**
+ * Downloads and caches what a read of one partition needs from the object store. The manifest leads
+ * to a segment, possibly through a *page* (partition-objects.ts), and the segment's index to a
+ * *block* of batches (block.ts). Each download waits for its turn with a *ticket* (ticket.ts). A
+ * *pinned* block cannot be evicted from the cache.
+ */
 import { firstIndexWhere, max, min, ObjectStoreError } from '@naru/base'
 import {
   type Extent,
@@ -156,7 +162,7 @@ export class CachedObjects {
     return Math.max(maxBytes, this.#cache.limits.minBlockBytes)
   }
 
-  /** The extent has all that this download needs, so those of many segments can run at once. */
+  /** Downloads batches and index together. No index is awaited first, so many can run at once. */
   #wholeSegment(segment: Extent, onIndex?: (index: SegmentIndex) => void): BlockDownload {
     const { name, baseOffset, endOffset, indexBytes } = segment
     const batchBytes = Number(segment.sizeBytes)
@@ -171,7 +177,10 @@ export class CachedObjects {
     return { baseOffset, endOffset, sizeBytes, run: () => this.#confirmingLoss(segment, download) }
   }
 
-  /** Pins the block that `planned` describes, or the one that has taken its place in the queue. */
+  /**
+   * Waits for the ticket's turn, downloads the block, and pins it until the ticket closes. If
+   * another reader has begun a block with that offset meanwhile, that one is pinned instead.
+   */
   #hold(planned: BlockDownload | BlockSlot, request: BlockRequest): Promise<bigint> {
     const { offset, ticket, onPlanned } = request
     return ticket.download(planned.sizeBytes, async (keep) => {
@@ -183,7 +192,8 @@ export class CachedObjects {
       keep(() => this.#cache.unpin(slot))
       onPlanned?.(slot)
       await slot.downloaded.catch((error: unknown) => {
-        // The damaged chunk, or the outdated manifest, may be another reader's problem.
+        // The failure of another reader's download may not apply to this offset or manifest, so
+        // this reader tries again.
         if (joined === undefined || !isAboutOneRead(error)) throw error
       })
       return slot.block === undefined ? offset : max(offset, slot.endOffset)
@@ -275,7 +285,10 @@ export class CachedObjects {
     return source.ticket.download(extent.indexBytes, () => (values.get(name) ?? begin()).value)
   }
 
-  /** Garbage is deleted at once (T7), so an object is lost only if the bucket still lists it. */
+  /**
+   * Reports an object as lost only if the store's current manifest still lists it. Otherwise a
+   * merge or retention has just deleted it, and the read is retried.
+   */
   async #confirmingLoss<T>(extent: Extent, download: () => Promise<T>): Promise<T> {
     try {
       return await download().catch((error: unknown) => {

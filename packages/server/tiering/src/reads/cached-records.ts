@@ -1,3 +1,4 @@
+/** Serves a fetch from the cached *blocks*, the downloaded parts of remote segments (block.ts). */
 import { min } from '@naru/base'
 import type { ReadRequest } from '@naru/log'
 import { endOffsetOf } from '@naru/records'
@@ -8,7 +9,7 @@ import type { ReadLimits } from './read-limits.ts'
 export interface CachedRecords extends RemoteRecords {
   /** The offset of the reader's next fetch. */
   readonly endOffset: bigint
-  /** The bytes of the records, in which a small block counts as a lease does. */
+  /** The demand that sizes the read-ahead: the bytes read, with a minimum for each whole block. */
   readonly costBytes: number
 }
 
@@ -38,8 +39,8 @@ export function readCachedRecords(
     sizeBytes += batches.length
     costBytes += Math.max(batches.length, isComplete ? minLeaseBytes : 0)
     const next = isComplete && offset < upTo ? objects.blockAt(offset) : undefined
-    // After a repair, the marker of an aborted transaction may be gone. A consumer would then
-    // discard the producer's later transactions in the same response.
+    // A block with aborted transactions is never joined with another. A repair may have lost the
+    // abort marker, and the consumer would then discard the producer's later transactions too.
     if (next === undefined || block.aborted.length + next.aborted.length > 0) break
     block = next
   }

@@ -1,4 +1,12 @@
-/** Decides what to read ahead. See "Reads" in docs/internals/TIERED-STORAGE.md. */
+/**
+ * Downloads records from the object store before a consumer asks for them.
+ *
+ * A *reader* is one client, and has a *stream* for each partition that it reads. Every attempt of a
+ * fetch is a *poll*, which hits or misses the cache. The stream keeps a *window* of *blocks*
+ * (ranges of a segment) ahead of the reader, about as large as what it has consumed in the last
+ * second. A block is *planned* once its end offset is known, and only then can the next one be
+ * requested. See "Reads" in docs/internals/TIERED-STORAGE.md.
+ */
 import type { Clock, Timer } from '@naru/base'
 import type { ReadLimits } from './read-limits.ts'
 import type { Reader } from './readers.ts'
@@ -10,7 +18,7 @@ export const readTimeoutMs = 5_000
 const demandHorizonMs = 1_000
 /** Exceeds the time for which a slow consumer processes the records of one fetch. */
 export const streamIdleMs = 60_000
-/** A reader that gets nothing for this long, and in this many polls, has left its unread blocks. */
+/** A reader that gets nothing for this long, and in this many polls, gives up its unread blocks. */
 const stallMs = 1_000
 const stallPolls = 3
 
@@ -100,7 +108,7 @@ export class ReadStream {
     this.#onPoll(offset)
     this.#options.reader.progressMs = this.#polledMs
     this.#wait = undefined
-    // Without this fetch, or a reader that pauses after each one would look fast.
+    // The window excludes this fetch. Otherwise a reader that pauses after each would look fast.
     this.#windowBytes = this.#demandBytes
     this.#demandBytes += costBytes
     if (endOffset > this.#position) this.#moveTo(endOffset)
@@ -161,8 +169,9 @@ export class ReadStream {
   }
 
   /**
-   * Whether the next block is queued behind the reader's own unread ones, which is no failure. A
-   * reader that has paused or lost their partitions would wait forever, so it gives them up.
+   * Whether the next block is queued because the reader's unread blocks of other partitions fill
+   * its share of the cache, which is no failure. If the consumer has paused or lost those
+   * partitions, it would wait forever, so their blocks are released after a stall.
    */
   #isAwaitingReader(wait: Wait): boolean {
     const { reader } = this.#options
@@ -202,7 +211,7 @@ export class ReadStream {
     const freeBytes = (this.#windowBytes ?? 0) - this.#loadedBytes
     if (!isUrgent) {
       if (this.#windowBytes === undefined || !source.canReadAhead(offset)) return
-      // The rest of a block that another read has downloaded must not be evicted either.
+      // A cached block at the position is loaded whatever the window, which prevents its eviction.
       const isAtHand = last === undefined && source.isCached(offset)
       if (!isAtHand && freeBytes <= this.#nextBlockBytes) return
     }

@@ -1,4 +1,11 @@
-/** Reads the records below the local log. See "Reads" in docs/internals/TIERED-STORAGE.md. */
+/**
+ * Reads the records of a tiered partition that are only in the object store.
+ *
+ * A fetch calls `poll`, which never waits: it returns cached records, or starts a download whose
+ * end wakes the fetch. `read` and `search` serve occasional lookups, and wait for a limited time.
+ * All find their objects through the partition's *manifest*. See read-stream.ts for *streams* and
+ * *blocks*, ticket.ts for *tickets*, and "Reads" in docs/internals/TIERED-STORAGE.md.
+ */
 import type { Clock, Logger } from '@naru/base'
 import type { ReadRequest } from '@naru/log'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
@@ -26,7 +33,7 @@ const maxRememberedFailures = 64
 /** For how long a failed download that is not retried counts as the reader's `failure`. */
 const failureTtlMs = 60_000
 const logIntervalMs = 60_000
-/** Fairness between principals covers the broker's own reads as those of one more. */
+/** The broker's own reads get a share of the cache as if they came from one more principal. */
 const brokerPrincipal = ''
 
 const timedOut = kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(
@@ -166,7 +173,7 @@ export class RemoteLogReader implements RemoteReader {
     if (!this.#isClosed) this.#options.onReadable()
   }
 
-  /** Must be called before the first read of a repaired manifest, which has given up records. */
+  /** Empties the cache. Must precede any read after a repair, which may have given up records. */
   reset(): void {
     this.#streams.clear()
     this.#objects.close()
@@ -279,7 +286,7 @@ export class RemoteLogReader implements RemoteReader {
     // A read that has raced with a merge or a deletion is not a fault.
     if (error.code === 'CONFLICT') {
       if (source.manifest !== manifest) return superseded
-      // The store has another manifest than this leader, whose own may be outdated.
+      // This leader's manifest is not the store's. Reporting it makes the leader read it again.
       if (offset >= manifest.startOffset) onLoss({ name: manifestName, isMissing: true })
       return toKafkaError(error)
     }

@@ -9,7 +9,10 @@ export interface StreamTableOptions extends Pick<ReadStreamOptions, 'source' | '
   readonly readers: Readers
 }
 
-/** The streams of one partition. Fetches do not name theirs, so it is found by its offset. */
+/**
+ * The *streams* of one partition, each of which reads ahead for a client (read-stream.ts). A fetch
+ * does not say which stream it continues, so that is found by its client and offset.
+ */
 export class StreamTable {
   readonly #options: StreamTableOptions
   /** From oldest to newest. */
@@ -25,7 +28,7 @@ export class StreamTable {
     const siblings = [...((reader && this.#streams.get(reader)) ?? [])]
     const stream = siblings.findLast((it) => it.continuesAt(offset))
     if (stream !== undefined) return stream
-    // Most likely the reader has sought, and the blocks at its old position only fill its share.
+    // The reader has probably moved to another offset, so what was read ahead for it is released.
     for (const sibling of siblings) sibling.suspend()
     if (siblings.length >= maxStreamsPerReader) siblings[0]?.close()
     return this.#open(client, offset)

@@ -1,3 +1,9 @@
+/**
+ * One read's place in the queue of the `ReadBudget`, which limits downloads from the object store.
+ * Reaching a block of records may take several downloads: a list of segments, an index, and the
+ * block. The ticket obtains a *lease* (reserved memory) for each in turn, and can keep the last one
+ * until the block has been read.
+ */
 import type { Account, Claim, Lease, ReadBudget } from './read-budget.ts'
 import { entryOverheadBytes } from './read-limits.ts'
 
@@ -18,7 +24,6 @@ export interface TicketOptions {
 /** Keeps the lease of a download until its ticket closes, and then calls `onReleased`. */
 type Keep = (onReleased: () => void) => void
 
-/** Takes the downloads that lead to one block through the budget, one at a time. */
 export class Ticket {
   readonly #budget: ReadBudget
   readonly #account: Account
@@ -88,7 +93,7 @@ export class Ticket {
 
   #acquire(sizeBytes: number): Promise<Lease> {
     if (this.#isClosed) throw new TicketClosedError()
-    // A ticket that waited with a lease could wait for its own room.
+    // The previous lease is released first, or the ticket could wait for memory that it occupies.
     this.#release?.()
     this.#release = undefined
     const { promise, resolve, reject } = Promise.withResolvers<Lease>()

@@ -1,3 +1,8 @@
+/**
+ * Finds a batch by timestamp in the object store. A partition's manifest lists pages and segments
+ * (partition-objects.ts), and a segment's index lists chunks of batches. Each of these *spans* is
+ * listed with its largest timestamp, so the older ones are skipped without a download.
+ */
 import { max, min } from '@naru/base'
 import { batchesOf, noTimestamp, readBatchHeader } from '@naru/records'
 import type { Extent, Manifest } from '@naru/remote-log'
@@ -9,7 +14,7 @@ import type { Ticket } from './ticket.ts'
 /** A page, a segment, a chunk or a batch. */
 type Span = Pick<Extent, 'baseOffset' | 'endOffset' | 'maxTimestamp'>
 
-/** Whether the manifest alone leaves it open that a search finds a batch. */
+/** False if the manifest alone shows that the search would find nothing. */
 export function mayMatch({ extents }: Manifest, request: RemoteSearch): boolean {
   return extents.some((span) => overlaps(span, request) && span.maxTimestamp >= request.timestamp)
 }
@@ -34,7 +39,8 @@ export class TimestampSearch {
 
   async run(): Promise<Buffer | undefined> {
     if (!this.#request.isNewest) return this.#firstBatch()
-    // The largest timestamp of a span may belong to a record outside the searched offsets.
+    // Finds the newest batch by trying the spans' timestamps in descending order. The largest may
+    // find nothing, because it can belong to a record outside the searched offsets.
     for (this.#timestamp = 1n << 63n; this.#timestamp >= this.#request.timestamp; ) {
       this.#runnerUp = noTimestamp
       const batch = await this.#firstBatch()

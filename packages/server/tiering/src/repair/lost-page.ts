@@ -1,4 +1,10 @@
-/** Rule T11: finds the segments of a lost page, from the listing and their own content. */
+/**
+ * Reconstructs a lost *page*, an object that lists older segments of a partition's remote log.
+ *
+ * Its segments are probably intact, but are now *orphans*, which nothing lists. So are the remains
+ * of failed uploads and of truncations, which may have other records at the same offsets. They are
+ * distinguished by their names, their indexes and the leader epochs of their batches.
+ */
 import { mapConcurrently } from '@naru/async'
 import { DecodeError, max, min } from '@naru/base'
 import { type BatchHeader, batchesOf, noTimestamp, readBatchHeader } from '@naru/records'
@@ -51,7 +57,7 @@ export async function recoverPage(
   orphans: readonly Orphan[],
 ): Promise<RecoveredSegment[]> {
   const from = max(page.baseOffset, manifest.startOffset)
-  // Rule T7: a page lists no segment that a later write has added.
+  // A name has the number of the manifest write that added it. No segment is newer than its page.
   const maxSequence = parseObjectName(page.name)?.sequence ?? 0n
   // The latest come first, because they may be the replacements of earlier ones.
   const candidates = orphans
@@ -60,7 +66,8 @@ export async function recoverPage(
   const found = await mapConcurrently(candidates, maxConcurrentSegments, (candidate) =>
     describe(objects, manifest, page, candidate),
   )
-  // Failed uploads overlap the listed segments. A segment can lose its end, but not its beginning.
+  // Candidates may overlap. A list can omit the end of a segment but not its beginning, so the
+  // chain is built backwards, and each segment is cut off where the next one begins.
   const ascending = found
     .filter((segment) => segment !== undefined)
     .sort((a, b) => Number(a.extent.endOffset - b.extent.endOffset))

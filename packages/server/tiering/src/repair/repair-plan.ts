@@ -1,4 +1,8 @@
-/** Rule T11: decides where each offset of a damaged remote log comes from. Never writes. */
+/**
+ * Plans the repair of a partition that has missing or corrupt objects in the store. The plan
+ * divides its offsets into *pieces*, by where their records can still be found. Writes nothing.
+ * partition-objects.ts explains manifests, pages and extents.
+ */
 import { max, min } from '@naru/base'
 import type { Log } from '@naru/log'
 import { type Extent, isPage, type Manifest } from '@naru/remote-log'
@@ -8,8 +12,8 @@ import { listOrphans, type Orphan, recoverPage } from './lost-page.ts'
 
 export interface Piece extends OffsetRange {
   /**
-   * `kept`: `extent` is intact. `copied`: these chunks of it are. `local`: the leader's log has the
-   * records. `skipped`: they are lost.
+   * `kept`: `extent` is intact. `copied`: `extent` is damaged, but this part can be copied from it.
+   * `local`: the leader's log still has the records. `skipped`: the records are lost.
    */
   readonly source: 'kept' | 'copied' | 'local' | 'skipped'
   /** The object that has held these offsets. */
@@ -110,7 +114,7 @@ function retained({ manifest }: PlanOptions, piece: Piece): Piece[] {
   return startOffset < piece.endOffset ? [{ ...piece, startOffset }] : []
 }
 
-/** One object then replaces any number of lost ones. */
+/** Joins adjacent lost pieces, so that one object can replace any number of lost ones. */
 function joinSkipped(pieces: readonly Piece[]): Piece[] {
   const joined: Piece[] = []
   for (const piece of pieces) {

@@ -1,4 +1,8 @@
-/** Rule T11: uploads the objects of a repair. Only the caller's manifest write makes them count. */
+/**
+ * Uploads new segments for the *pieces* of a repair plan (repair-plan.ts). Lost records become
+ * empty batches (fillers), which consumers pass over. The uploads take effect only when the caller
+ * lists them in the partition's manifest.
+ */
 import type { Semaphore } from '@naru/async'
 import { DecodeError, min, type Random } from '@naru/base'
 import { fillerBatch, type TransactionRange } from '@naru/records'
@@ -102,7 +106,10 @@ export class RepairWriter {
     return this.#finish(builder, piece, index.aborted.filter(overlaps))
   }
 
-  /** Consumers validate their position by its leader epoch (KIP-320), so each keeps its own. */
+  /**
+   * Builds the fillers for lost offsets. Each offset keeps its leader epoch, by which consumers
+   * validate their positions (KIP-320).
+   */
   #fill(piece: Piece): BuiltSegment {
     const { epochs } = this.#options.manifest
     const batches: Buffer[] = []

@@ -1,4 +1,9 @@
-/** Rule T11: `naru storage repair`, on the leader of a partition. */
+/**
+ * `naru storage repair`, on the leader of a partition: replaces missing and corrupt objects in the
+ * store with what can still be read from them or from the local log. The other offsets are given
+ * up, but only if the request names them. One write of the *manifest*, the list of the partition's
+ * objects, commits the repair.
+ */
 import type { Logger } from '@naru/base'
 import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { type Manifest, replaceExtents } from '@naru/remote-log'
@@ -28,7 +33,10 @@ export interface RepairOptions extends PlanOptions, RepairWriterOptions {
   readonly commit: (repaired: Manifest, lost: readonly string[]) => Promise<void>
 }
 
-/** No other manifest may be written meanwhile (T7). Rejects with a TieringError. */
+/**
+ * The caller must not write the manifest meanwhile, which would turn the repair's uploads into
+ * garbage (leader/garbage.ts). Rejects with a TieringError.
+ */
 export async function repairRemoteLog(
   options: RepairOptions,
   { skip, validateOnly }: RepairRequest,

@@ -1,4 +1,9 @@
-/** Changes the metadata as the report of a takeover says, and ends the hold. */
+/**
+ * Changes the cluster's metadata as the report of a restore says (see cluster-restorer.ts). Deletes
+ * the topics that the store replaces or has deleted, restores the settings and the topics, and lets
+ * replicas lead again. A replaced topic keeps its id, so it is created only after every broker has
+ * deleted its old logs.
+ */
 import { mapConcurrently } from '@naru/async'
 import { sleep } from '@naru/base'
 import {
@@ -14,7 +19,7 @@ import type { RestorePorts } from '../ports.ts'
 import type { RestoreReport } from './restore-report.ts'
 
 const maxConcurrentCommands = 16
-/** A retained log has the configs of its topic, and a log entry has a size limit. */
+/** Each deleted log may carry its topic's configs, and a metadata log entry has a size limit. */
 const deletedLogsPerCommand = 100
 const pollIntervalMs = 100
 /** After this long, the controller's rejection names the broker that has not deleted its logs. */

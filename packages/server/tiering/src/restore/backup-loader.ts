@@ -20,8 +20,9 @@ interface Load {
 }
 
 /**
- * Rule B4: copies the backups of compacted partitions into the logs of their first leaders. A log
- * is always a prefix of its backup, so a load continues after a crash or on another replica.
+ * During a cluster restore, copies the backup of a compacted partition from the object store into
+ * the log of its first leader, one segment per step. The replica leads only afterwards. Its log is
+ * always a prefix of the backup, so a load can continue after a crash or on another replica.
  */
 export class BackupLoader {
   readonly #ports: ClusterPorts
@@ -37,7 +38,7 @@ export class BackupLoader {
   step(replica: LocalReplica): Promise<void> | undefined {
     const { metadata, logger } = this.#ports
     const { log, config } = replica
-    // A mirror reversal suspends the cleanup policy.
+    // A compacted topic has no compaction config while it is being turned into a mirror topic.
     const mayHaveBackup = config.compaction !== undefined || config.mirrorState === 'demoting'
     if (!isRestoring(metadata.image) || !mayHaveBackup || replica.isTiered) return undefined
     const state = metadata.image.topicsById.get(replica.topicId)?.partitions[replica.partition]
@@ -74,7 +75,7 @@ export class BackupLoader {
     const isDone = await load.status
       .attempt(async () => {
         await bucket.ownerEpoch()
-        // An operator may have given the backup up.
+        // If an operator has removed the backup to give it up, the partition starts empty.
         load.manifest ??=
           (await objects.readManifest())?.manifest ??
           emptyManifest({ startOffset: 0n, endOffset: 0n })
@@ -85,7 +86,7 @@ export class BackupLoader {
     else this.#failures.set(replica, load.status.failure)
     if (!isDone) load.manifest = undefined
     if (!isDone) await sleep(clock, retryBackoffMs, signal)
-    // The replica would ask again at once, although its broker has stopped.
+    // Never resolves once the broker has stopped, or the replica would call `step` in a busy loop.
     if (signal.aborted) await new Promise(() => {})
   }
 
@@ -107,7 +108,8 @@ export class BackupLoader {
     if (this.#isStopped(replica)) return
     const baseOffset = baseOffsetAt(batches[0] as Buffer, 0)
     if (baseOffset !== log.logEndOffset) {
-      // Only the first batch may begin elsewhere. Otherwise the log is no prefix, and starts over.
+      // Only a load's first batch may start elsewhere than at the log end. A later mismatch means
+      // that the log is not a prefix of the backup, so the load starts over.
       await directory.truncateFullyAndStartAt(log, isStarted ? 0n : baseOffset)
       if (isStarted) return
     }

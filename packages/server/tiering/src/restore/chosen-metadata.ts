@@ -1,3 +1,8 @@
+/**
+ * Decides whether a restore uses the metadata on the brokers' disks, or its backup in the object
+ * store. See cluster-restorer.ts for the *choice* and the *takeover*, and backup/stored-metadata.ts
+ * for *stamps*.
+ */
 import { max } from '@naru/base'
 import { backUpMetadata, type ClusterRestore, type MetadataBackup, wasEmpty } from '@naru/metadata'
 import { metadataKey, readMetadataBackup, type StoredMetadata } from '../backup/stored-metadata.ts'
@@ -32,18 +37,19 @@ export async function chooseMetadata(
     return { ...stored, isFromDisks: isTaken && stored.isFromDisks, conflicts: [] }
   if (wasEmpty(image)) throw missingError(store, metadataKey)
   const own = backUpMetadata(image, topicDefault)
-  // Only its contents can show whether the disks have a backup whose announcement they lack.
+  // If the disks have the backup's stamp, they have all its changes. If not, the contents decide.
   const isKnown =
     stored === undefined ||
     (stored.stamp !== -1n && max(stored.stamp, -stored.stamp) <= backupStamp)
   const conflicts = isKnown ? [] : metadataConflicts(own, stored.backup)
   if (stored !== undefined && conflicts.length > 0 && choice !== 'disks')
     return { ...stored, isFromDisks: false, conflicts }
-  // The bounds remain those of the store, which the new history must exceed.
+  // The highest leader epoch and producer id come from the store, so that neither is used again.
   const { leaderEpoch = 0, nextProducerId = 0n } = stored?.backup ?? {}
-  // A deletion that no manifest has yet needs a choice too, which its partition then asks for.
+  // The backup may have deletions of records that happened during an outage, and that no manifest
+  // shows. They are kept, so that the comparison of their partitions reports them as conflicts.
   const deletions = isKnown || choice === 'disks' ? [] : (stored?.backup.remoteStartOffsets ?? [])
-  // The last entry of a partition counts.
+  // The last entry of a partition applies, so sorting makes its highest start offset win.
   const remoteStartOffsets = [...own.remoteStartOffsets, ...deletions].sort((a, b) =>
     Number(a.startOffset - b.startOffset),
   )
@@ -58,8 +64,8 @@ export async function chooseMetadata(
 }
 
 /**
- * Rule T13: adds the deleted topics that the disks have never known, whose objects could otherwise
- * be neither restored nor erased. A log that either side has released stays released.
+ * Adds the deleted topics that the disks have never known, whose objects could otherwise be neither
+ * restored nor erased. If either side has released a log for erasure, it stays released.
  */
 function inheritDeletedLogs(own: MetadataBackup, stored: MetadataBackup) {
   const existingIds = new Set([...own.topics, ...stored.topics].map(({ topicId }) => topicId))

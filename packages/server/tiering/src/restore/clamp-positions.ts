@@ -1,6 +1,10 @@
 /**
- * Rule B3: a group may have consumed records that were never uploaded. New records take their
- * offsets, so a position beyond the restored end would skip those.
+ * Moves the positions of groups back to where a restore ends their partitions.
+ *
+ * A group may have committed offset 120 of a partition that was uploaded only up to 100. New
+ * records reuse the offsets from 100 on, and the group would skip 20 of them. The restore therefore
+ * appends *corrections* to the backups of the topics that store committed offsets and the state of
+ * share groups, before any coordinator loads them.
  */
 import { copyBytes, DecodeError } from '@naru/base'
 import { groupRecordCodec } from '@naru/group-coordinator'
@@ -58,7 +62,7 @@ interface PositionBackup {
   readonly objects: PartitionObjects
   readonly manifest: Manifest
   readonly ends: ReadonlyMap<string, RestoredEnds>
-  /** The first leader epoch of the restoring history. */
+  /** The first leader epoch after the restore. */
   readonly firstLeaderEpoch: number
 }
 
@@ -84,7 +88,7 @@ export async function clampBackup(
   const records = corrections.map(({ key, value }) => ({ key, value, headers: [], timestamp }))
   if (records.length === 0) return manifest
   const builder = new SegmentBuilder(manifest.endOffset)
-  // An epoch of their own tells the corrections from what the old disks have at these offsets.
+  // Old disks may have other records at these offsets. A new leader epoch tells the two apart.
   const leaderEpoch = Math.max(firstLeaderEpoch - 1, manifest.epochs.at(-1)?.epoch ?? 0)
   for (let from = 0; from < records.length; from += correctionsPerBatch) {
     const options = { baseOffset: builder.endOffset, leaderEpoch }
@@ -97,7 +101,7 @@ export async function clampBackup(
   return { ...append(manifest, [segment]), sequence, lostEndOffset }
 }
 
-/** Replays a partition, and retains only the corrections of offsets, and the state of shares. */
+/** Replays the backup of one partition, and computes its corrections. */
 class PositionClamp {
   readonly #topic: string
   readonly #ends: ReadonlyMap<string, RestoredEnds>

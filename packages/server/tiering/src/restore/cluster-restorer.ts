@@ -1,6 +1,11 @@
 /**
- * Gives the store to a new history: by itself if the store has nothing that the disks lack, and
- * otherwise on `naru cluster restore`. See docs/internals/CLUSTER-RESTORE.md.
+ * Restores a cluster that has started on empty or outdated disks, using its object store.
+ *
+ * A *survey* first compares the store with the disks, and writes nothing. If the store has
+ * something that outdated disks lack, an operator must make the *choice* of which side prevails.
+ * The *takeover* then writes a higher owner epoch (marker.ts) into the store, which shuts out the
+ * old cluster, and stores a *report* of what to restore. The cluster is *held*, and serves no
+ * records, until that report is applied to the metadata. See docs/internals/CLUSTER-RESTORE.md.
  */
 import { sleep } from '@naru/base'
 import {
@@ -47,7 +52,7 @@ export interface RestoreStatus {
   readonly report: RestoreReport | undefined
   /** The partitions whose leaders have yet to obtain their records from the bucket. */
   readonly loadingPartitions: readonly string[]
-  /** Whether the restore has ended. The report of a dry run is then a record, and no plan. */
+  /** Whether the restore has ended. A dry run then reports what was done, rather than a plan. */
   readonly isComplete: boolean
 }
 
@@ -98,7 +103,8 @@ export class ClusterRestorer {
     if (restore.choice !== 'none' && restore.choice !== (request.source ?? restore.choice))
       return INVALID_REQUEST.withMessage(`The cluster is restored from its ${restore.choice}`)
     const written = await readSealed(store, reportKey(restore.ownerEpoch), reportCodec)
-    // The store may have been replaced, and another takeover would fence this cluster's leaders.
+    // A finished restore has no report if the store was replaced since. The takeover must not run
+    // again, because it would shut out this cluster's own leaders.
     if (written === undefined && !isHeld(image))
       return INVALID_REQUEST.withMessage(
         `The restore is complete, and the store has no report of it at ${store.location}/${reportKey(restore.ownerEpoch)}`,
@@ -192,8 +198,9 @@ export class ClusterRestorer {
   }
 
   /**
-   * The metadata goes first: the old cluster deletes only what its last backup does not need. That
-   * cluster may have written since the comparison, so without a choice, it is repeated here.
+   * Takes over the backup of the metadata first. The old cluster erases a topic only after it has
+   * backed up the deletion, which it then no longer can. That cluster may also have written since
+   * the survey, so if no choice was needed then, the comparison is repeated here.
    */
   async #takeOver(writer: ClusterRestore): Promise<Result<RestoreReport>> {
     const { metadata, store } = this.#ports
@@ -203,7 +210,8 @@ export class ClusterRestorer {
       if (current.ownerEpoch > ownerEpoch) throw supersededError()
       if (choice === 'none' && current.conflicts.length > 0) return current
       if (current.ownerEpoch === ownerEpoch) return current
-      // If this cluster is lost before its first backup, the next one must still skip its ids.
+      // If this cluster is lost before its first backup, the next restore must still skip the
+      // producer ids and leader epochs that it has used.
       const { nextProducerId } = metadata.image
       const backup = { ...current.backup, nextProducerId, leaderEpoch }
       const taken = { ...current, ownerEpoch, index: 0n, stamp: -1n, backup }

@@ -1,4 +1,8 @@
-/** Asks the leader of a partition how its log relates to a manifest, while it may not lead. */
+/**
+ * Lets a restore find out whether the object store has records that the disks lack. It sends a
+ * partition's *manifest*, the list of its uploaded records, to the assigned leader, which compares
+ * it with its log. That replica serves no clients yet, because the cluster is held for the restore.
+ */
 import { max, min } from '@naru/base'
 import { batchForTimestamp, bytesFrom } from '@naru/log'
 import { array, boolean, bytes, int32, int64, string, struct, tagged, uuid } from '@naru/protocol'
@@ -37,11 +41,12 @@ export async function compareReplica(
   const { startOffset, endOffset } = local
   const lineage = compareLog(manifest, local, await readFingerprint(replica, manifest))
   const hasRecords = manifest.extents.length > 0
-  // Neither can continue the other across a gap, which a later history may have cut and refilled.
+  // If the log starts after the manifest ends, nothing proves that the two belong together: after
+  // another restore, the same offsets may have been given to other records.
   const hasDiverged = lineage === 'diverged' || (lineage === 'gap' && hasRecords)
   const openOffset = replica.state.producers.unstable.firstOpenOffset(startOffset)
   const stableEndOffset = max(openOffset ?? endOffset, startOffset)
-  // Only decided records are uploaded, so the store has an outcome that the log lacks.
+  // Only finished transactions are uploaded. If one is open here, the log has lost its outcome.
   const lacksOutcome = hasRecords && stableEndOffset < manifest.endOffset
   return {
     startOffset,
@@ -71,7 +76,7 @@ async function isExpiredBelow(replica: LocalReplica, offset: bigint) {
 export function serveLogComparisons(operations: Operations, replicas: Pick<Partitions, 'get'>) {
   operations.register(compareLogOperation, async ({ topic, topicId, partition, manifest }) => {
     const replica = replicas.get(topic, partition)
-    // Until its broker has registered, a replica does not lead, and may yet prove to be restored.
+    // A replica leads only once its broker has registered, which may reveal an outdated disk.
     if (replica?.topicId !== topicId || !replica.isLeading) return { logs: [] }
     const result = await compareReplica(replica, manifestCodec.decode(manifest)).catch(
       toTieringError,
@@ -92,7 +97,8 @@ export function logComparer(
     const request = { topic, topicId, partition, manifest: manifestCodec.encode(manifest) }
     const local = (await operations.call(leader, compareLogOperation, request))?.logs[0]
     if (!local?.isBehind || image.history?.cause !== 'store-ahead') return local
-    // Undeclared snapshots use leader epochs again, so equal epochs do not prove equal records.
+    // The disks went back in time unnoticed, so the cluster may have used leader epochs twice.
+    // Equal epochs then do not prove equal records, and none of the local log counts as shared.
     return { ...local, sharedEndOffset: min(local.sharedEndOffset, local.startOffset) }
   }
 }

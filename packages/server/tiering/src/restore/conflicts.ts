@@ -1,4 +1,9 @@
-/** Describes what each choice between the disks and the store loses (rule H2). */
+/**
+ * When a restore finds that the brokers' disks and the object store differ, an operator chooses
+ * which side prevails. A *conflict* describes something that one choice loses: `lostBy: 'disks'`
+ * means that it is lost by choosing the disks. Only a conflict of that kind makes the restore wait
+ * for a choice. A partition's *manifest* lists what the store has of it.
+ */
 import { min, pluralize } from '@naru/base'
 import { countOwnSettings, isRetained, type MetadataBackup, topicDifferences } from '@naru/metadata'
 import type { TopicPartition } from '@naru/model'
@@ -14,7 +19,7 @@ export function conflictOver(lostBy: Source, topic: string, description: string)
   return { lostBy, topic, ...noRecords, description, isUncertain: false }
 }
 
-/** For a backup of the metadata that has changes which the disks may lack. Empty if it has none. */
+/** Compares the metadata on the disks with a newer backup. Empty if they do not differ. */
 export function metadataConflicts(disks: MetadataBackup, store: MetadataBackup): Conflict[] {
   const sides = [
     { lostBy: 'disks', lost: store, kept: disks, place: 'in the store' },
@@ -41,13 +46,16 @@ export function metadataConflicts(disks: MetadataBackup, store: MetadataBackup):
     const settings = `${pluralize(count, 'setting')} (ACLs, users, quotas, configs) as ${place}`
     return count === 0 ? topics : [...topics, conflictOver(lostBy, '', settings)]
   })
-  // Whatever only the disks have was deleted since, which is a change too.
+  // What only the disks have was deleted later. Choosing them would undo that, so a choice is due.
   if (conflicts.length > 0 && conflicts.every(({ lostBy }) => lostBy === 'store'))
     conflicts.unshift(conflictOver('disks', '', 'the deletions since the backup'))
   return conflicts
 }
 
-/** The disks bring the topic back, which cuts its retained log back to them like any other. */
+/**
+ * The conflicts of a deleted topic whose objects the store still keeps. Choosing the disks brings
+ * the topic back, and drops the uploaded records that are newer than the disks.
+ */
 function retainedConflicts(topic: string): Conflict[] {
   return [
     conflictOver(
@@ -77,8 +85,9 @@ export function hasDeletedRecords(manifest: Manifest, local: LocalState): local 
 }
 
 /**
- * The deletion may be the mistake that the restore is to undo, so it needs a choice too, unless the
- * disks would repeat it. Retention trims the remote log first, so even a clean stop can intervene.
+ * The conflicts over records that the store has deleted and the disks still have. The deletion may
+ * be the mistake that the restore is to undo, so it needs a choice, unless retention would delete
+ * them from the disks too. That case is normal, because retention deletes from the store first.
  */
 export function deletionConflicts(
   subject: TopicPartition,

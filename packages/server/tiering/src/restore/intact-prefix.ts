@@ -1,4 +1,8 @@
-/** Rule B6: a restore compares each remote log with its objects. */
+/**
+ * Keeps a restore from trusting a manifest whose objects are missing or corrupt. Lost records at
+ * the end of a partition are cut off, and earlier losses are recorded for a repair.
+ * partition-objects.ts explains manifests and pages.
+ */
 import { max } from '@naru/base'
 import { isPage, type Manifest, truncateEnd } from '@naru/remote-log'
 import { maxLosses } from '../leader/losses.ts'

@@ -1,3 +1,8 @@
+/**
+ * The *report* of a cluster restore: what becomes of each topic, and what is lost. It is shown to
+ * the operator, and kept in the object store so that an interrupted restore continues with the same
+ * plan. cluster-restorer.ts explains the takeover, and the choice between disks and store.
+ */
 import { max } from '@naru/base'
 import type { RetentionPolicy } from '@naru/log'
 import { type MetadataBackup, settingsOf } from '@naru/metadata'
@@ -79,7 +84,7 @@ const report = struct({
   unknownRemoteLogIds: array(string),
   /** The ids of the compacted topics that were created after that. Their backups stay too. */
   unknownBackupIds: tagged(0, 0, array(string), []),
-  /** Without the defaults for cleanup, which the topics keep. */
+  /** Topic defaults that differ on the new brokers, except those for cleanup, which topics keep. */
   changedTopicDefaults: tagged(1, 0, array(changedDefault), []),
   /** The restored ACLs, if the broker has no authorizer. */
   unenforcedAclCount: tagged(2, 0, int32, 0),

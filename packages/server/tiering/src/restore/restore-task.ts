@@ -9,9 +9,12 @@ import type { ClusterRestorer } from './cluster-restorer.ts'
 /** An attempt reads every manifest, so it is rare unless the metadata has changed. */
 const tasksPerAttempt = 30
 
-/** A broker's periodic part in a restore, which thus needs no caller once the choice is clear. */
+/**
+ * Advances a cluster restore in the background (see cluster-restorer.ts). A restore thus needs no
+ * command unless an operator must choose between the disks and the object store.
+ */
 export class RestoreTask {
-  /** Why this broker's last attempt has not ended the hold. */
+  /** Why the cluster is still held, and serves no records, after this broker's last attempt. */
   failure: string | undefined
   readonly #ports: ClusterPorts
   readonly #restorer: Pick<ClusterRestorer, 'run'>
@@ -22,7 +25,7 @@ export class RestoreTask {
     this.#restorer = restorer
   }
 
-  /** For the broker that looks after the store. Resolves when the restore ends or is stuck. */
+  /** Runs on the broker that backs up the metadata. Resolves when the restore ends or is stuck. */
   async attempt(): Promise<void> {
     const { metadata, settings, clock, logger } = this.#ports
     const { lastIndex: index } = metadata
@@ -37,13 +40,13 @@ export class RestoreTask {
     this.failure = reason
   }
 
-  /** For every broker. */
+  /** Runs on every broker. Opens the restored replicas, and ends the restore once all are ready. */
   async load(partitions: Pick<Partitions, 'get'>, slicer: Slicer): Promise<void> {
     const { metadata, signal } = this.#ports
     const { image } = metadata
     const isDue = () => isRestoring(image) && !isHeld(image)
     if (!isDue()) return
-    // A sole replica is otherwise loaded on first use, and only its leader can end its recovery.
+    // An unreplicated log is otherwise opened on first use, and the restore would wait for that.
     for (const topic of image.topics.values()) {
       for (const state of topic.partitions) {
         if (slicer.shouldYield()) await slicer.yield()

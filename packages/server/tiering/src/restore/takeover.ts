@@ -1,4 +1,8 @@
-/** Takes over all topics of a backup, and reports the result. */
+/**
+ * Runs topic-takeover.ts for every topic of a cluster restore, and builds the restore's report. The
+ * topics that store the positions of groups come last, because those positions are moved back to
+ * the restored ends of the others.
+ */
 
 import { mapConcurrently, Semaphore } from '@naru/async'
 import type { ObjectStore } from '@naru/base'
@@ -63,8 +67,9 @@ export async function takeOver(
 }
 
 /**
- * The logs that the metadata does not know, which stay in the store. Either choice loses the
- * records of one that is newer than the metadata, while an earlier restore has given up the others.
+ * Finds the logs in the store that the metadata does not know. They are neither restored nor
+ * deleted. One that is newer than the metadata is reported as lost by either choice. The others are
+ * leftovers, which an earlier restore has already given up.
  */
 async function findUnknown(
   store: ObjectStore,

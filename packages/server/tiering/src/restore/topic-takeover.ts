@@ -1,4 +1,12 @@
-/** Compares what the store has of one topic with the disks, and fences its writers (rule B3). */
+/**
+ * One topic's part in a cluster restore, whose terms cluster-restorer.ts explains.
+ *
+ * The store has a *remote log* of a tiered topic, a *backup* of a compacted one, and nothing of
+ * others. Each partition's *manifest*, the list of its objects, is compared with the leader's log,
+ * *amended* to fit the operator's choice of disks or store, and *fenced*: written with the new
+ * owner epoch, so that the old cluster can no longer change it. A *replaced* topic is later deleted
+ * from the disks and recreated from the store. See rule B3 in docs/internals/CLUSTER-RESTORE.md.
+ */
 import { mapConcurrently, type Semaphore } from '@naru/async'
 import { min, ObjectStoreError } from '@naru/base'
 import {
@@ -73,7 +81,7 @@ export interface TakeoverPlan {
 }
 
 interface TopicPlan extends TakeoverPlan {
-  /** Set for a topic that holds positions: the ends of all other topics. */
+  /** Set for a topic that stores the positions of groups: the ends of all other topics. */
   readonly ends: ReadonlyMap<string, RestoredEnds> | undefined
   readonly shared: SharedRecords
   readonly queueTopics: ReadonlySet<string>
@@ -87,8 +95,9 @@ interface Partition {
   /** The highest end offset of its objects, if the disks have no log of it. */
   readonly storedEndOffset: bigint
   /**
-   * The disks have other records where the manifest ends. A follower finds those by their leader
-   * epochs, which undeclared snapshots use again, so only the deletion of its log is certain.
+   * The disks have other records where the manifest ends. Disks that went back in time unnoticed
+   * reuse leader epochs, so followers might not truncate those records. Restoring from the store
+   * therefore replaces the whole topic.
    */
   readonly isOverwritten: boolean
 }
@@ -103,7 +112,7 @@ export class TopicTakeover {
   readonly #source: RecordSource
   readonly #id: string
   readonly #root: Root
-  /** By partition, the deletions that the chosen metadata has in place of the manifests. */
+  /** By partition, the deletions that an outage has left in the metadata but not the manifest. */
   readonly #startOffsets: ReadonlyMap<number, RecordedDeletion>
 
   constructor(ports: RestorePorts, plan: TopicPlan, topic: BackupTopic) {
@@ -123,8 +132,9 @@ export class TopicTakeover {
     const { topicId, name, replicationFactor } = this.#topic
     const count = await this.#countPartitions()
     const found = await this.#forEach(count, (partition) => this.#takeOver(partition))
-    // A backup lacks the tombstones that compaction has removed, so it cannot continue a log, and
-    // the topic is restored as a whole. Positions must match the ends that the store supplies.
+    // A backup lacks the tombstones that compaction has removed, so it cannot be appended to an
+    // older log, and replaces the whole topic. Choosing the store always replaces the positions of
+    // groups, because they must match the restored ends.
     const isReplaced =
       this.#source === 'backup'
         ? holdsPositions(name) || found.some((it) => isStoreAhead(it.manifest, it.local))
@@ -181,7 +191,8 @@ export class TopicTakeover {
       return { manifest, local: await compare(manifest), storedEndOffset: 0n, isOverwritten: false }
     }
     const objects = this.#objectsOf(partition)
-    // Listed first, so that the manifest has whatever a running cluster has completed.
+    // The listing precedes the read of the manifest. Otherwise an upload that a running cluster
+    // completes in between would look like records that the manifest has lost.
     const storedEndOffset = isAbsent ? await objects.highestEndOffset() : 0n
     const stored = await objects.readManifest()
     this.leaderEpoch = Math.max(this.leaderEpoch, stored?.manifest.leaderEpoch ?? 0)
@@ -229,8 +240,9 @@ export class TopicTakeover {
     const { leader, replicas, isr, elr } = state
     const isElectable = isr.length + elr.length > 0 || awaitsAllReplicas(state)
     const areRunning = replicas.flatMap((id) => brokers.get(id) ?? []).every(isActive)
-    // A restore from the store needs every broker, so one that is down will return. A remote log
-    // that was not cut back would replace the records of the disks, although those were chosen.
+    // Stopped brokers are awaited in two cases. Choosing the store needs every broker anyway. And
+    // if the disks were chosen, a remote log must be cut back to the leader's log, or it would
+    // later replace that log.
     const awaitsBrokers = this.#plan.choice === 'store' || this.#source === 'remote-log'
     return leader >= 0 || (isElectable && (areRunning || awaitsBrokers))
   }
@@ -269,11 +281,13 @@ export class TopicTakeover {
       const backup = { objects, manifest, topic: this.#topic.name, ends }
       return clampBackup(this.#ports, { ...backup, firstLeaderEpoch: writer.leaderEpoch })
     }
-    // The leader would delete its log up to the start of the remote one.
+    // The store has deleted records that the chosen disks still have. The leader would repeat that
+    // deletion, so the remote log starts afresh.
     if (source === 'remote-log' && hasDeletedRecords(manifest, local) && !local.isPrefixExpired)
       return discard(manifest, local)
     if (!isStoreAhead(manifest, local)) return manifest
-    // A backup has no consistent prefix: it lacks the records that later ones have superseded.
+    // A backup cannot be cut back, because it lacks the records that later ones have superseded. It
+    // stays until the leader has rewritten it.
     if (source === 'backup') return { ...manifest, isReplaceable: true }
     if (typeof local !== 'object') return manifest
     if (local.sharedEndOffset < local.startOffset) return discard(manifest, local)
@@ -282,7 +296,10 @@ export class TopicTakeover {
     return { ...truncateEnd(manifest, endOffset), sequence: manifest.sequence, hasDiverged: false }
   }
 
-  /** Keeps the leader epoch, by which a slow run can tell that the partition is in use again. */
+  /**
+   * Writes the manifest with the new owner epoch. Its leader epoch stays, so that a slow concurrent
+   * restore can tell from a higher one that the partition is in use again.
+   */
   async #fence(
     objects: PartitionObjects,
     { manifest: amended, isOverwritten }: Partition,
@@ -298,7 +315,7 @@ export class TopicTakeover {
       if (isInUse || isDone) return stored.manifest
     }
     const claimed = claim(amended, { ownerEpoch: writer.ownerEpoch, leaderEpoch })
-    // A claim drops the fingerprint, without which a rerun would miss the divergence.
+    // `claim` drops the checksum that has revealed the divergence, so a flag keeps it for a rerun.
     const marked = isOverwritten ? { ...claimed, hasDiverged: true } : claimed
     return (await objects.writeManifest(marked, stored?.version)).manifest
   }
@@ -320,7 +337,7 @@ export class TopicTakeover {
     const isChecked = !isKept && source === 'remote-log'
     const nowMs = clock.now()
     const retention = retentionOf(stored.backup, this.#topic)
-    // The positions of the queues are not restored yet, so age proves nothing.
+    // A queue keeps unfinished jobs at any age, and its progress is not restored yet.
     if (this.#plan.queueTopics.has(this.#topic.name)) retention.retentionMs = -1
     const described = describePartition(manifest, {
       retention,
@@ -343,8 +360,8 @@ export class TopicTakeover {
   }
 
   /**
-   * A leader that cannot load its backup would stall the restore, after the logs that it replaces
-   * are gone. Only a writer downloads the segments.
+   * Rejects if the backup is damaged. Its leader would otherwise get stuck loading it, after the
+   * logs that it replaces are deleted. A survey checks only that the segments exist.
    */
   async #verifyBackup(objects: PartitionObjects): Promise<void> {
     const { manifest } = (await objects.readManifest()) ?? {}

@@ -1,4 +1,11 @@
-/** Rule S2: copies the runs of shared objects into segments, and adds those to the manifests. */
+/**
+ * Moves records from shared objects into the segments of their partitions, which is a *fold*.
+ *
+ * A shared object has a *run* of new batches for each of many partitions (shared-uploads.ts). A
+ * leader normally uploads those records again from its own log. A fold needs only the store, and so
+ * works for an offline partition and in a restore. It copies the runs that continue a partition's
+ * *manifest*, the list of its segments, and reports the others as a *remainder*.
+ */
 import { mapConcurrently } from '@naru/async'
 import { DecodeError, type ObjectStore } from '@naru/base'
 import {
@@ -34,9 +41,9 @@ interface FoldPorts extends Pick<ClusterPorts, 'clock' | 'random' | 'signal'> {
 }
 
 export interface FoldRequest {
-  /** Is only read, unless a target is in it. */
+  /** The store with the shared objects. The fold writes only to the results of `targetOf`. */
   readonly source: ObjectStore
-  /** In the order of their stamps. Default: all. */
+  /** The objects to fold, oldest first. Default: all. */
   readonly objects?: readonly SharedObject[]
   /** Without it, the fold rejects at an object whose index is corrupt. */
   readonly onCorrupt?: (object: SharedObject, error: RemoteLogError) => void
@@ -66,9 +73,9 @@ interface PendingRun extends Span, LoadedRun {
 }
 
 /**
- * Needs no claim: a run has committed records of the manifest's own history, so the fold only
- * completes an upload. Resolves with the remainders, by their prefixes. Rejects with
- * ObjectStoreError, and with FENCED once `signal` aborts.
+ * Any broker may fold, not only the leader: runs have committed records, so a fold only completes
+ * an upload. Resolves with the remainders, by their prefixes. Rejects with ObjectStoreError, and
+ * with FENCED once `signal` aborts.
  */
 export async function foldSharedObjects(
   ports: FoldPorts,

@@ -1,3 +1,11 @@
+/**
+ * Decides when one leader's new records are uploaded, and in which form.
+ *
+ * Records are *due* within the topic's upload interval. A small amount goes as a *run* into the
+ * broker's next shared object (shared-uploads.ts). The partition gets a segment of its own, which
+ * its *manifest* lists, if the amount is large, and at the end of each *period* of many intervals.
+ * The leader asks once in each *round* of its loop.
+ */
 import { type Clock, max, min } from '@naru/base'
 import { bytesFrom } from '@naru/log'
 import type { TransactionRange } from '@naru/records'
@@ -16,12 +24,15 @@ import { type TieringError, toTieringError } from '../errors.ts'
 import type { TieringSettings } from '../ports.ts'
 import type { RunSource, SharedUploads } from './shared-uploads.ts'
 
-/** A run of this share of a full segment is worth the two requests of a segment. */
+/** From this fraction of a full segment on, records are uploaded as a segment instead of a run. */
 const maxRunShare = 1 / 4
 /** Shared objects are uploaded one at a time. A partition waits this long for room in one. */
 const maxSharingDelayMs = 30_000
 
-/** Allowing for more jitter would make records due at once, each with an object of its own. */
+/**
+ * Records become due early by the jitter between rounds, but by at most this part of the upload
+ * interval. Otherwise they could be due on arrival, and each would get an object of its own.
+ */
 const maxJitterShare = 1 / 8
 
 /** Batches in the form that the store has. */
@@ -48,7 +59,10 @@ export interface PartitionRunsOptions {
   read(from: bigint, upTo: bigint, maxBytes: number): Promise<Batches | undefined>
 }
 
-/** What a leader's runs continue. They are of no use if the store loses part of it. */
+/**
+ * The manifest's end and the number of lost shared objects when a run was read. If the manifest
+ * gets shorter or another object is lost, the runs may have a gap, and are uploaded again.
+ */
 interface RunBase {
   readonly endOffset: bigint
   readonly lossCount: number
@@ -70,7 +84,7 @@ export class PartitionRuns implements RunSource {
   #obstacle: TieringError | 'gone' | undefined
   /** When `isSegmentDue` was last called. */
   #checkedMs: number | undefined
-  /** The records below this offset are older than the current period, or fill a disk. */
+  /** Records below this offset need a segment, because a period has ended or a disk is filling. */
   #dueOffset = 0n
 
   constructor(options: PartitionRunsOptions) {

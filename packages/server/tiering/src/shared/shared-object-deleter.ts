@@ -11,7 +11,10 @@ import { listSharedObjects } from './shared-objects.ts'
 /** The pause after a failure. A pass reads the manifest of each partition that has runs. */
 const tasksPerRetry = 10
 
-/** Rule S4: deletes the expired shared objects of all brokers, unless they are needed. */
+/**
+ * Deletes the expired shared objects of all brokers (see shared-uploads.ts). An object stays while
+ * an existing or restorable topic has records in it that could not be copied into segments.
+ */
 export class SharedObjectDeleter {
   readonly status: TaskStatus
   readonly #ports: ClusterPorts
@@ -35,7 +38,7 @@ export class SharedObjectDeleter {
     this.#nextPassMs = clock.monotonic() + Math.min(retryMs, settings.sweepIntervalMs)
   }
 
-  /** Leaders, or a takeover, have normally put the records into segments. A fold does the rest. */
+  /** The records are normally in segments by now. A fold (fold.ts) copies those that are not. */
   async #deleteExpired(): Promise<void> {
     const { bucket, metadata } = this.#ports
     const { store } = bucket
@@ -57,17 +60,20 @@ export class SharedObjectDeleter {
     const kept = [...remainders.values()].filter(({ id }) => logIds.has(id) || topicsById.has(id))
     const needed = new Set([...corrupt.keys(), ...kept.flatMap(({ keys }) => [...keys])])
     const keys = objects.map(({ key }) => key).filter((key) => !needed.has(key))
-    // Rule T1: a later owner may have a topic that this cluster has deleted.
+    // If a restored cluster now owns the store, it may need the records of a topic deleted here.
     await bucket.verify()
     for (let first = 0; first < keys.length; first += maxKeysPerRequest)
       await store.delete(keys.slice(first, first + maxKeysPerRequest))
-    // The leader reports a lost manifest.
+    // Only corruption is reported here. A missing manifest is reported by its partition's leader.
     const failures = [...corrupt.values(), ...kept.map(({ failure }) => failure)]
     const failure = failures.find((error) => error?.code === 'CORRUPT')
     if (failure !== undefined) throw failure
   }
 
-  /** A broker whose clock is ahead must not keep deleted records in the store for longer. */
+  /**
+   * An upload time in the future counts as the time at which the object was first listed. A broker
+   * whose clock is ahead would otherwise keep deleted records in the store for longer.
+   */
   #selectExpired(listed: readonly SharedObject[], ownerEpoch: number): SharedObject[] {
     const nowMs = this.#ports.clock.now()
     const previous = this.#uploadedMs

@@ -1,4 +1,8 @@
-/** What a takeover makes of the records that are only in shared objects. */
+/**
+ * Includes the newest records, which are only in shared objects, in a cluster restore. fold.ts
+ * explains *runs*, *folds* and *remainders*. If a shared object is lost, the later runs no longer
+ * continue their manifest. A *bridge* lists the gap as a missing segment, so that they are kept.
+ */
 import { mapConcurrently } from '@naru/async'
 import { wasEmpty } from '@naru/metadata'
 import {
@@ -24,11 +28,11 @@ const maxConcurrentWrites = 16
 export interface SharedRecords {
   /** The highest leader epoch of a run that no manifest has received. */
   readonly leaderEpoch: number
-  /** Amends a manifest that was read later. Throws CORRUPT if a run that it needs is. */
+  /** Amends a manifest that was read later. Throws CORRUPT if it needs a run that is corrupt. */
   complete(partition: PartitionObjects, manifest: Manifest): Manifest
 }
 
-/** For a survey: reads the indexes only, and writes nothing. */
+/** Computes the result of a fold from the indexes alone, and writes nothing. */
 export async function previewSharedRecords(ports: RestorePorts): Promise<SharedRecords> {
   const { store } = ports
   const spans = new Map<string, Span[]>()
@@ -56,7 +60,7 @@ export async function previewSharedRecords(ports: RestorePorts): Promise<SharedR
   }
 }
 
-/** Rule S3: the new owner epoch voids all runs, so the manifests must receive them first. */
+/** Must precede the takeover of the manifests, which then accept no runs of the old cluster. */
 export async function foldSharedRecords(ports: RestorePorts): Promise<SharedRecords> {
   const { store } = ports
   const objects = await listSharedObjects(store)
@@ -97,7 +101,7 @@ async function storeBridges(
     if (stored === undefined) return false
     const bridged = bridge(ports, { prefix: prefixOf(partition), ...stored, spans })
     if (bridged !== undefined) await objects.writeManifest(bridged, stored.version)
-    // Another run, or a write that has timed out, may have stored the bridge.
+    // A concurrent restore, or a write that has timed out, may have stored the bridge already.
     return continuing(bridged ?? stored.manifest, spans).length > 0
   }
   const results = await mapConcurrently(remainders, maxConcurrentWrites, (remainder) =>
@@ -107,8 +111,9 @@ async function storeBridges(
 }
 
 /**
- * Keeps the runs after a lost object, unless disks may still have its records. A backup ends there,
- * because its later records are no state without the lost ones.
+ * Bridges a gap only in a new cluster, because old disks may still have the lost records. The
+ * backup of a compacted topic ends at the gap instead: its later records without the lost ones
+ * would be a state that never existed.
  */
 function bridge(
   { metadata, clock, random }: RestorePorts,

@@ -1,4 +1,12 @@
-/** A broker's shared objects. See "Shared objects" in docs/internals/TIERED-STORAGE.md. */
+/**
+ * Uploads the newest records of many partitions as one *shared object*.
+ *
+ * A segment and the write of its partition's *manifest* cost two requests, too much for every quiet
+ * partition in every upload interval. A broker instead uploads one object with a *run* of batches
+ * from each. Consumers never read it: it only keeps the records restorable until their leaders
+ * upload them as segments, or a *fold* (fold.ts) does. marker.ts explains owner epochs, and
+ * backup/stored-metadata.ts stamps. See "Shared objects" in docs/internals/TIERED-STORAGE.md.
+ */
 import { sleep } from '@naru/base'
 import {
   buildSharedObject,
@@ -18,7 +26,7 @@ import { listSharedObjects } from './shared-objects.ts'
 
 /** With the default upload interval, a quiet partition gets two segments a day. */
 const defaultUploadsPerSegment = 720
-/** A single run would save one request, and its records would be uploaded twice. */
+/** An object with a single run would save only one request, and upload its records twice. */
 const defaultMinRuns = 2
 /** Bounds the time for which deleted records stay in the store, whatever the upload interval. */
 const maxLifetimeMs = 13 * 3_600_000
@@ -26,7 +34,7 @@ const maxLifetimeMs = 13 * 3_600_000
 /** The leader of a partition that has records to upload. */
 export interface RunSource {
   readonly uploadIntervalMs: number
-  /** The time until it is due, so that its oldest record waits no longer than that. */
+  /** The time until its oldest waiting record must be uploaded. */
   readonly remainingMs: number
   /** Reads about `maxBytes`. Resolves with undefined if it has nothing for that owner epoch. */
   readRun(ownerEpoch: number, maxBytes: number): Promise<LoadedRun | undefined>
@@ -87,8 +95,9 @@ export class SharedUploads {
   }
 
   /**
-   * Rule S3: gives the manifest of `partition` the runs of its `ownerEpoch`. A corrupt object stops
-   * only a remote log, whose leader would assign its offsets again. A backup delays no leader.
+   * Folds the runs of `ownerEpoch` into the manifest of `partition`. A corrupt object fails this
+   * only for a tiered partition, whose new leader would otherwise assign the object's offsets
+   * again. The leader of a compacted partition does not wait for its backup in any case.
    */
   async fold(partition: PartitionObjects, ownerEpoch: number): Promise<void> {
     // A fold reads every index, so the partitions of one failover share it.
@@ -103,11 +112,11 @@ export class SharedUploads {
     const { remainders, corrupt } = await this.#nextFold.done
     const failure = remainders.get(prefix)?.failure ?? corrupt
     if (failure === undefined || !prefix.startsWith(logsRoot)) return
-    // The claim reports a lost manifest, with its remedy.
+    // A lost manifest is left to the caller, which reads it next and reports it with a remedy.
     if (failure.loss === undefined) throw failure
   }
 
-  /** Rule T10: keeps looking for lost objects, whose records the leaders still have. */
+  /** Keeps looking for lost objects, whose records the leaders still have. */
   async run(): Promise<void> {
     const { clock, settings, signal } = this.#ports
     for (;;) {
@@ -124,7 +133,7 @@ export class SharedUploads {
   async replaceLost(corrupt: ReadonlySet<string> = new Set()): Promise<string[]> {
     const { bucket, metadata, clock, logger } = this.#ports
     if (this.#uploaded.length === 0) return []
-    // A takeover has folded the earlier ones, which are then deleted.
+    // Objects of earlier owner epochs do not count. A restore has folded them, so they get deleted.
     const ownerEpoch = await bucket.ownerEpoch()
     const uploaded = this.#uploaded.filter((object) => object.ownerEpoch === ownerEpoch)
     const listed = new Set((await listSharedObjects(bucket.store)).map(({ key }) => key))
@@ -136,25 +145,26 @@ export class SharedUploads {
     if (lost === undefined) return []
     this.lossCount++
     logger.error('remote-object-lost', { key: lost.key })
-    // A replacement is not expected to have the objects of the store that was given up.
+    // Objects that went to a store which an operator has replaced since are not reported.
     const { remoteStoreId } = metadata.image
     return missing.filter(({ storeId }) => storeId === remoteStoreId).map(({ key }) => key)
   }
 
   async #uploadObject(intervalMs: number): Promise<boolean> {
     const { bucket, metadata, clock, random, settings, signal } = this.#ports
-    // After an election, partitions become due one after the other.
+    // After an election, partitions become due one by one. The pause lets them share an object.
     await sleep(clock, Math.max(0, this.#nextUploadMs - clock.monotonic()), signal)
     this.#nextUploadMs = clock.monotonic() + settings.taskIntervalMs
     // Leaves out the sources that can wait for the next object of a topic with that interval.
     const sources = [...this.#sources].filter(({ remainingMs }) => remainingMs <= intervalMs)
     if (sources.length < (settings.minRunsPerObject ?? defaultMinRuns)) return false
-    // No manifest fences a shared object, so only the marker stops a cluster that was replaced.
+    // This upload is unconditional, so only this check stops a cluster that has lost its store.
     const ownerEpoch = await bucket.ownerEpoch()
     await bucket.verify()
     const { runs, isFull } = await this.#readRuns(sources, ownerEpoch)
     if (runs.size === 0 || signal.aborted) return true
-    // Rule S5: every copy of the disks that has the stamp then has these records too.
+    // The stamp is announced after the runs are read, so any copy of the disks that has the stamp
+    // has these records too. A cluster that starts on older copies notices the missing stamp.
     const stamp = (await metadata.isCurrent()) ? await announceStamp(this.#ports) : -1n
     if (stamp < 0n) return false
     const longestMs = runs.keys().reduce((ms, source) => Math.max(ms, source.uploadIntervalMs), 0)

@@ -1,4 +1,8 @@
-/** Rule T10: finds the offsets that a remote log has lost. Never writes or deletes. */
+/**
+ * Finds the offsets of a partition that can no longer be read from the object store, for a repair
+ * or a restore. Each *chunk* of a segment has its own checksum, so a corrupt segment may have lost
+ * only a part. Never writes or deletes. partition-objects.ts explains manifests, pages and extents.
+ */
 import { mapConcurrently } from '@naru/async'
 import { max, min } from '@naru/base'
 import {
@@ -75,7 +79,10 @@ export function mergeRanges(ranges: readonly OffsetRange[], from = 0n): OffsetRa
   return merged
 }
 
-/** Yields spans that cover `segment`. Without the index, no batch is known to be committed. */
+/**
+ * Yields spans that cover `segment`. Without the index, all batches count as lost, because only the
+ * index says which of them were aborted.
+ */
 export async function* readSpans(
   objects: PartitionObjects,
   segment: Extent,
@@ -130,7 +137,7 @@ export async function examine(
   options: VerificationOptions,
 ): Promise<Damage | undefined> {
   const loss = await verifySegment(objects, extent, options).then(() => undefined, lossOf)
-  // An aborted verification has passed without reading everything.
+  // An interrupted `verifySegment` resolves early, which must not count as an intact segment.
   if (options.signal.aborted) throw new RemoteLogError('FENCED', 'The check has been interrupted')
   if (loss === undefined) return undefined
   const index = await readSegmentIndex(objects, extent).catch(ignoreLoss)
@@ -140,7 +147,7 @@ export async function examine(
   return { extent, loss, ranges: mergeRanges(ranges) }
 }
 
-/** A leader that still runs deletes an object as soon as its manifest no longer lists it. */
+/** Omits the objects that a running leader has meanwhile dropped from the manifest and deleted. */
 async function stillListed(objects: PartitionObjects, { sequence }: Manifest, found: Damage[]) {
   if (found.length === 0 || (await objects.readManifest())?.manifest.sequence === sequence)
     return found

@@ -1,4 +1,9 @@
-/** Checks the objects of a remote log against its manifest. Never writes or deletes. */
+/**
+ * Checks one partition's objects in the store against the *manifest* that lists them, for `naru
+ * storage verify`. The leader keeps merging and deleting segments meanwhile, so an unreadable
+ * object is reported only if the latest manifest still lists it. Never writes or deletes.
+ * partition-objects.ts explains pages and extents.
+ */
 import { max } from '@naru/base'
 import {
   type Extent,
@@ -47,7 +52,7 @@ export function verifyRemoteLog(
 
 /** What a partition's leader knows to be in the store. An unknown offset is -1. */
 export interface UploadedOffsets {
-  /** Rule T4: the records below this have left the disk of a tiered partition's leader. */
+  /** The leader of a tiered partition has deleted its local records below this offset. */
   readonly localStartOffset: bigint
   /** The end of the last manifest that the store has confirmed. */
   readonly uploadedEndOffset: bigint
@@ -79,7 +84,10 @@ class Verifier {
   readonly #objects: PartitionObjects
   readonly #options: VerificationOptions
   readonly #result = emptyVerification()
-  /** A recorded loss is checked deeply, so that the result agrees with the status. */
+  /**
+   * The objects that the manifest marks as lost. These are always read in full, or a quick check
+   * would pass a corrupt segment that the storage status reports.
+   */
   #recordedLosses: ReadonlySet<string> = new Set()
   #hasLostPage = false
 
@@ -161,12 +169,12 @@ class Verifier {
     return verifySegment(this.#objects, segment, { ...this.#options, isDeep })
   }
 
-  /** An upload in progress is not garbage (T7), so it is not reported. */
+  /** Reports foreign objects, and those that await deletion, but no upload in progress. */
   async #findUnreferenced(attempt = 1): Promise<void> {
     const manifest = await this.#readManifest()
     if (manifest.isDeleted || this.#options.signal.aborted) return
     const listed = await listedExtents(this.#objects, manifest).catch((error: unknown) => {
-      // No page was lost before, so the leader has replaced one, as a backlog of merges does.
+      // All pages were readable just now, so the leader has replaced one, for example in a merge.
       if (!(error instanceof RemoteLogError)) throw error
     })
     if (listed === undefined)

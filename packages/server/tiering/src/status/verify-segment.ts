@@ -1,3 +1,8 @@
+/**
+ * Reads and checks a segment in the object store. It consists of *chunks* of batches, followed by
+ * an index with the checksum of each. Its *extent* is its entry in the partition's list of
+ * segments.
+ */
 import {
   type Chunk,
   type Extent,
@@ -96,7 +101,7 @@ function findMismatch(segment: Extent, { name, chunks }: SegmentIndex): string |
     position += chunk.sizeBytes
     offset = chunk.endOffset
   }
-  // A truncation may have cut the extent short.
+  // The chunks may reach beyond the extent, because a truncation shortens only the extent.
   if (offset >= segment.endOffset && position === Number(segment.sizeBytes)) return undefined
   return `Its index must reach offset ${segment.endOffset} in ${segment.sizeBytes} bytes, got ${offset} in ${position}`
 }
