@@ -2,7 +2,8 @@ import type { Clock } from '@naru/base'
 import { type Client, NaruError } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { expect, it } from 'vitest'
-import { fetchStorage, listSettledTopics } from './cluster-state.ts'
+import { fetchClusterState, fetchStorage, listSettledTopics } from './cluster-state.ts'
+import { healthChecks, healthSummary } from './health-checks.ts'
 
 const kafka = kafkaErrors.CLUSTER_AUTHORIZATION_FAILED
 
@@ -32,4 +33,28 @@ it.each([
   expect(await listSettledTopics(client, { setTimer } as Clock)).toMatchObject([
     { partitions: [{ leader }] },
   ])
+})
+
+it.each([
+  ['is unhealthy until it registers', 'naru.version', [], /^Unhealthy: .*not registered yet: 3\)$/],
+  ['is healthy as a dedicated controller', 'naru.version', [3], /^Healthy/],
+  ['is healthy in Apache Kafka', 'metadata.version', [], /^Healthy/],
+])('a voter that is not a listed broker %s', async (_, feature, controllerIds, summary) => {
+  const progress = { logEnd: 1n, lastContactMs: 1_000, caughtUpMs: 1_000 }
+  const cluster = {
+    quorum: async () => ({
+      leader: 1,
+      highWatermark: 1n,
+      voters: [1, 2, 3].map((nodeId) => ({ nodeId, ...progress })),
+      observers: [],
+      impairedVoters: [],
+      soleRoles: controllerIds.map((nodeId) => ({ nodeId, role: 'controller' })),
+      nodes: [],
+    }),
+    describe: async () => ({ brokers: [1, 2].map((nodeId) => ({ nodeId, isFenced: false })) }),
+    features: async () => [{ feature }],
+  }
+  const admin = { cluster, listTopics: async () => [], partitions: { withAdding: async () => [] } }
+  const state = await fetchClusterState({ admin } as unknown as Client)
+  expect(healthSummary(healthChecks(state))).toMatch(summary)
 })

@@ -22,7 +22,25 @@ export async function fetchClusterState(
   const isControllerDown = 'reason' in quorum && quorum.isFailure
   const topics = isControllerDown ? listed : await client.admin.partitions.withAdding(listed)
   const storage = cluster.usesTieredStorage && { storage: await fetchStorage(client) }
-  return { quorum, cluster, topics, ...storage, nowMs: clock.now() }
+  const unregisteredVoters = await findUnregisteredVoters(client, { quorum, cluster })
+  return { quorum, cluster, topics, ...storage, unregisteredVoters, nowMs: clock.now() }
+}
+
+/**
+ * A node of a new cluster votes before it registers. Until then the list of brokers lacks the node,
+ * so a cluster of three would look complete with two brokers.
+ */
+async function findUnregisteredVoters(
+  { admin }: Client,
+  { quorum, cluster }: Pick<ClusterState, 'quorum' | 'cluster'>,
+): Promise<number[]> {
+  if ('reason' in quorum) return []
+  const registered = new Set([...cluster.brokers, ...quorum.soleRoles].map(({ nodeId }) => nodeId))
+  const missing = quorum.voters.map(({ nodeId }) => nodeId).filter((id) => !registered.has(id))
+  if (missing.length === 0) return []
+  // Apache Kafka does not report its dedicated controllers, so they would always seem missing.
+  const features = await admin.cluster.features()
+  return features.some(({ feature }) => feature === 'naru.version') ? missing : []
 }
 
 /**

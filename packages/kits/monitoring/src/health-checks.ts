@@ -46,6 +46,8 @@ export interface ClusterState {
   readonly quorum: QuorumView | Unavailable
   /** Likewise for tiered storage. Absent unless the cluster uses it. */
   readonly storage?: Pick<StorageStatus, 'partitions' | 'problems'> | Unavailable
+  /** The voters that have registered as neither a broker nor a dedicated controller. */
+  readonly unregisteredVoters?: readonly number[]
   readonly nowMs: number
 }
 
@@ -123,7 +125,8 @@ export function healthSummary(checks: readonly HealthCheck[]): string {
   return `${headlines[overall]}: ${details.join('; ')}`
 }
 
-function quorumCheck({ cluster, quorum, nowMs }: ClusterState): HealthCheck {
+function quorumCheck(state: ClusterState): HealthCheck {
+  const { cluster, quorum, unregisteredVoters = [], nowMs } = state
   const check = 'quorum'
   if ('reason' in quorum) {
     return { check, status: quorum.isFailure ? 'failing' : 'unknown', detail: quorum.reason }
@@ -139,7 +142,10 @@ function quorumCheck({ cluster, quorum, nowMs }: ClusterState): HealthCheck {
   const detail = `leader ${leader}, ${votersText(rows)}`
   const impaired = impairedText(quorum)
   if (impaired !== undefined) return { check, status: 'failing', detail: `${detail}, ${impaired}` }
-  return { check, status: hasLaggingVoter ? 'failing' : 'ok', detail }
+  if (hasLaggingVoter) return { check, status: 'failing', detail }
+  if (unregisteredVoters.length === 0) return { check, status: 'ok', detail }
+  const ids = unregisteredVoters.join(', ')
+  return { check, status: 'failing', detail: `${detail} (not registered yet: ${ids})` }
 }
 
 function brokersCheck({ cluster, topics }: ClusterState): HealthCheck {

@@ -15,7 +15,13 @@ function clusterWith(topic: string) {
     partitions: { progress, withAdding: async (topics: unknown) => topics },
     cluster: {
       logDirectories,
-      quorum: async () => ({ leader: 1, voters: [], observers: [], impairedVoters: [] }),
+      quorum: async () => ({
+        leader: 1,
+        voters: [],
+        observers: [],
+        soleRoles: [],
+        impairedVoters: [],
+      }),
       describe: async () => ({ brokers: [{ nodeId: 1 }] }),
       unreachableBrokers: async () => [],
     },
