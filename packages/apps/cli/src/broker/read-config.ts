@@ -17,7 +17,12 @@ import { ConfigError, type Setting } from '@naru/model'
 import type { PropertiesFile } from '@naru/platform/config-providers'
 
 /** Environment variables used only by client commands. */
-const clientVariables: readonly string[] = ['NARU_BOOTSTRAP', 'KAFKA_BOOTSTRAP_SERVERS']
+const clientVariables: readonly string[] = [
+  'NARU_BOOTSTRAP',
+  'KAFKA_BOOTSTRAP_SERVERS',
+  'NARU_COMMAND_CONFIG',
+  'NARU_PROFILE',
+]
 
 /** Settings whose placeholders are not resolved yet. */
 export interface ConfigSource {
