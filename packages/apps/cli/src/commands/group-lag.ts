@@ -45,6 +45,7 @@ command.action((groups, options) => {
   })
 })
 
+/** Includes groups with an empty type, because brokers before Kafka 3.8 report no types. */
 async function consumerGroups({ admin }: Client): Promise<string[]> {
   const listed = await admin.groups.list()
   return listed.flatMap(({ groupId, type }) =>
