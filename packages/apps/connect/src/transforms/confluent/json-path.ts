@@ -1,6 +1,7 @@
 /**
- * The part of Jayway's JSONPath that conditions use. The libraries on npm either evaluate code or
- * have another syntax for regular expressions, and none compares bigints and decimals.
+ * A subset of Jayway's JSONPath, for the options `filter.condition` and `field` of Confluent's
+ * transformations Filter and ExtractTopic. The libraries on npm either evaluate code or have
+ * another syntax for regular expressions, and none compares bigints and decimals.
  */
 import { Decimal, isStruct, parseJson, type Value } from '@naru/data'
 import { getOwn } from '@naru/data/internal'
