@@ -49,7 +49,10 @@ export const definitionShape = Type.Object({
   mode: Type.Union([...modes, 'rollback' as const].map((mode) => Type.Literal(mode))),
   groups: Type.Array(Type.String()),
   excludedTopics: Type.Array(Type.String()),
-  /** Remembers a promotion when its topic, and with it the link, is removed from the mirror. */
+  /**
+   * Remembers a promotion after its topic has been removed from the mirror, which deletes the link
+   * (store.ts) that recorded it.
+   */
   hasPromoted: Type.Optional(Type.Boolean()),
 })
 

@@ -1,3 +1,4 @@
+/** A *mirror* copies topics from a source cluster to a target. definition.ts explains its modes. */
 import { type Client, connect } from '@naru/client'
 import { logErrors } from '@naru/client/internal'
 import type { CompressionType } from '@naru/records'

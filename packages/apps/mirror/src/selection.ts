@@ -1,4 +1,7 @@
-/** Finds where a selection of topics does less than it appears to. */
+/**
+ * Finds where a selection of topics does less than it appears to. A *link* pairs a source topic
+ * with its copy.
+ */
 import { HttpError } from '@naru/service-kit'
 import {
   type Definition,

@@ -1,3 +1,8 @@
+/**
+ * Configures and starts a *worker*, the process that runs the mirrors of one target cluster. A
+ * mirror in the mode `preserve` keeps topic names and offsets. One in the mode `prefixed` produces
+ * the records again, to topics whose names start with the name of the mirror.
+ */
 import { ConfigError } from '@naru/model'
 import { type CompressionType, compressionTypes } from '@naru/records'
 import {
@@ -82,7 +87,8 @@ export const mirrorWorker = defineService({
       await createMirror(store, initial)
     const worker = resources.use(new Worker(context, config['session.timeout.ms']))
     addRoutes(app, worker)
-    // A name needs DESCRIBE on the cluster, but `/metrics` needs no credentials.
+    // If the worker authenticates its callers, they need DESCRIBE on the cluster to see the names
+    // of mirrors. `/metrics` needs no credentials, so it then labels each mirror by its id.
     addMetrics(metrics, worker, clusterSecurity(config).callers === undefined ? 'name' : 'id')
     const isReady = () =>
       store.configs.isReadable && store.state.isReadable && worker.failure === undefined

@@ -1,3 +1,8 @@
+/**
+ * The interface between copier.ts and the two ways to write a copy: at the original offsets
+ * (preserving-copy.ts) or at new ones (transactional-copy.ts). A *link* pairs a source topic with
+ * its copy.
+ */
 import type { Client, IsolationLevel } from '@naru/client'
 import type { FetchedBatches } from '@naru/client/internal'
 import type { Link } from '../store.ts'

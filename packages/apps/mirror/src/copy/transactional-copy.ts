@@ -5,7 +5,8 @@
  *
  * Each record is copied exactly once, because one transaction writes both the records and the
  * partition's *checkpoint*: the next source offset, and a map of offsets (offset-runs.ts). The
- * partitions of a *shard* (shards.ts) share one transactional producer.
+ * partitions of a *shard* (shards.ts) share one transactional producer. store.ts defines links and
+ * promotions.
  */
 import { assert, isAssertionFailure, max, min } from '@naru/base'
 import {

@@ -5,7 +5,8 @@
  * and the stored plan record the progress, so every step can be repeated after a crash.
  *
  * A *barrier* is an empty append, which the leader acknowledges once it rejects writes and has
- * committed its whole log. See docs/internals/MIRRORING.md#reversal.
+ * committed its whole log. See docs/internals/MIRRORING.md#reversal. store.ts defines links, their
+ * epochs, and promotions.
  */
 
 import { sleep } from '@naru/base'

@@ -1,4 +1,7 @@
-/** Creates, changes and deletes mirrors. */
+/**
+ * Creates, changes and deletes mirrors. definition.ts explains their modes, and store.ts defines
+ * links, promotions and checkpoints.
+ */
 import { randomId } from '@naru/base'
 import { HttpError } from '@naru/service-kit'
 import {

@@ -1,4 +1,7 @@
-/** Fills a new topic from a source that is not a cluster, as a mirror would, and promotes it. */
+/**
+ * Fills a new topic from a source that is not a cluster, as a mirror would, and then *promotes* the
+ * topic, which opens it to ordinary producers.
+ */
 import { mapConcurrently, retry } from '@naru/async'
 import { max } from '@naru/base'
 import type { Client, TopicPartition } from '@naru/client'

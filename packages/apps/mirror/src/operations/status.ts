@@ -1,4 +1,8 @@
-/** Presents a comparison of a mirror's clusters, with the errors that its workers have stored. */
+/**
+ * Presents a comparison of a mirror's clusters, with the errors that its workers have stored.
+ * store.ts defines links, promotions and audits. A *pass* is one round of the periodic
+ * synchronization (sync/synchronizer.ts).
+ */
 import { pluralize } from '@naru/base'
 import { type Comparison, compareClusters } from '../comparison/comparison.ts'
 import type { GroupComparison } from '../comparison/group-comparison.ts'

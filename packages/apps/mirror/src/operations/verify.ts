@@ -1,4 +1,7 @@
-/** Compares the committed records of a partition in both clusters. */
+/**
+ * Compares the committed records of a partition in both clusters. definition.ts explains the modes
+ * of a mirror. store.ts defines links, promotions, reversals, checkpoints and runs.
+ */
 import { mapConcurrently, SerialQueue } from '@naru/async'
 import { max, min, sleep } from '@naru/base'
 import type { Client, TopicPartition } from '@naru/client'

@@ -2,7 +2,8 @@
  * Decides what happens to each consumer group in a *promotion*, which ends the mirroring of topics
  * and makes them writable on the target. An *obstacle*, such as consumers that still run on the
  * source, prevents the promotion unless it is forced. An *alignment* is the set of offset changes
- * with which a group continues on the target where it stopped on the source.
+ * with which a group continues on the target where it stopped on the source. store.ts defines
+ * links, rollbacks and forks.
  */
 import { min, pluralize } from '@naru/base'
 import { type CommittedOffset, formatPartition } from '@naru/client'

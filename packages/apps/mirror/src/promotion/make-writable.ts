@@ -3,7 +3,7 @@
  * write to them. All topics go together from the state `mirroring`, in which only the mirror
  * writes, through `promoting`, in which nothing does, to `none`. A rollback's topics on Apache
  * Kafka have no such states, so its producers are fenced instead. See
- * docs/internals/MIRRORING.md#promotion.
+ * docs/internals/MIRRORING.md#promotion. store.ts defines links, reversals and rollbacks.
  */
 
 import { isDeepStrictEqual } from 'node:util'

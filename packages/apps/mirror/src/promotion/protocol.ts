@@ -1,4 +1,8 @@
-/** The request and the responses of `POST /mirrors/NAME/promote`. */
+/**
+ * The request and the responses of `POST /mirrors/NAME/promote`. A *promotion* ends the copying of
+ * topics from the source cluster, and makes the copies on the target writable, so that applications
+ * can move there.
+ */
 import { type Static, Type } from '@naru/service-kit'
 import { topicPatterns } from '../definition.ts'
 import type { GroupReset } from '../sync/group-alignment.ts'
@@ -26,19 +30,35 @@ export type PromotionRequest = Static<typeof promotionRequest>
 export interface PromotedTopic {
   readonly topic: string
   readonly partitions: number
-  /** The offsets that groups had committed on the target, and that the source's replace. */
+  /**
+   * The offsets that groups had committed on the target, and that the promotion moves back or
+   * deletes to match the source.
+   */
   readonly resets: readonly GroupReset[]
 }
 
 export interface Promotion {
   readonly topics: readonly PromotedTopic[]
-  /** What stays behind on the source, and the checks that a forced promotion overrides. */
+  /**
+   * What the target will lack, such as topics that the mirror does not select or settings that it
+   * cannot copy, and the failed checks that a forced promotion overrides.
+   */
   readonly warnings: readonly string[]
-  /** Identifies the topics and, unless the promotion is forced, their ends on the source. */
+  /**
+   * A hash of the topics and, unless the promotion is forced, of their log end offsets on the
+   * source. Passing it from a dry run to the real request detects changes in between.
+   */
   readonly fingerprint: string
 }
 
-/** In their order. A promotion can be cancelled until the step `promoting` begins. */
+/**
+ * The steps in their order. A promotion can be cancelled until `promoting` begins.
+ * - `queued`: waits for an earlier request to end.
+ * - `comparing`: checks that the source has stopped growing and the copies have caught up.
+ * - `auditing`: looks for keys that a compacted copy keeps although the source has deleted them.
+ * - `preparing`: stores where each copy ends, and sets the offsets of groups on the target.
+ * - `promoting`: ends the copying, and makes the topics writable.
+ */
 export type PromotionStep = 'queued' | 'comparing' | 'auditing' | 'preparing' | 'promoting'
 
 /** Connects a running promotion to its caller. */

@@ -1,4 +1,8 @@
-/** Compares the records that a rollback has appended with their originals. */
+/**
+ * Compares the records that a rollback has appended with their originals. A *rollback* copies
+ * migrated topics from Naru back to Apache Kafka, from the *fork* at which their logs part
+ * (fork.ts). store.ts defines links, promotions and checkpoints.
+ */
 import type { Client } from '@naru/client'
 import type { StoredRecord } from '@naru/records'
 import type { Run } from '../copy/offset-runs.ts'

@@ -1,4 +1,7 @@
-/** Copies the configs of groups, such as the retries and the dead-letter topic of a queue. */
+/**
+ * Copies the configs of groups, such as the retries and the dead-letter topic of a queue. store.ts
+ * defines promotions and reversals.
+ */
 import { crc32 } from 'node:zlib'
 import { batchApi } from '@naru/client/internal'
 import { validateGroupConfig } from '@naru/model'

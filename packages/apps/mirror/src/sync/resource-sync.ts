@@ -1,3 +1,7 @@
+/**
+ * Copies what applications need besides topics and group offsets. definition.ts explains the modes
+ * of a mirror.
+ */
 import type { Comparison } from '../comparison/comparison.ts'
 import { type Definition, includes, type Resource, resources } from '../definition.ts'
 import type { Mirror } from '../mirror.ts'

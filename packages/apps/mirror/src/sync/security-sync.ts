@@ -1,4 +1,7 @@
-/** Copies ACLs and quotas. Each function returns warnings about what it cannot copy. */
+/**
+ * Copies ACLs and quotas. Each function returns warnings about what it cannot copy. A *promotion*
+ * ends the mirroring of a topic, and makes its copy writable.
+ */
 import { mapConcurrently } from '@naru/async'
 import { NaruError } from '@naru/client'
 import {

@@ -1,4 +1,7 @@
-/** Lists the connectors, SQL objects and schemas that only the source's services have. */
+/**
+ * Lists the connectors, SQL objects and schemas that only the source's services have. A *pass* is
+ * one round of the periodic synchronization (sync/synchronizer.ts).
+ */
 import type { Client } from '@naru/client'
 import type { Comparison } from '../comparison/comparison.ts'
 import { type Result, required, settle } from '../comparison/result.ts'

@@ -1,3 +1,8 @@
+/**
+ * The periodic synchronization of a mirror. Each round, called a *pass*, compares the two clusters,
+ * and updates the topics, settings and group offsets of the target. Records are copied separately,
+ * by copy/copier.ts.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { sleep } from '@naru/base'
 import { type Comparison, compareClusters } from '../comparison/comparison.ts'

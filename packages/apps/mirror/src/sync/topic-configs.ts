@@ -1,4 +1,8 @@
-/** Decides which topic configs a mirror copies. */
+/**
+ * Decides which topic configs a mirror copies. A *prefixed* copy has another name than its source,
+ * and is written by an ordinary producer. A *pass* is one round of the periodic synchronization
+ * (sync/synchronizer.ts).
+ */
 import type { Client, TopicConfigEntry } from '@naru/client'
 import { listOf, mirrorStateConfig, topicConfigKey, validateTopicConfig } from '@naru/model'
 import type { Definition } from '../definition.ts'

@@ -1,6 +1,7 @@
 /**
  * Creates a mirror's target topics, and updates their partitions, configs and log starts. A stored
  * *link* pairs each source topic with its copy, by topic id. definition.ts explains the modes.
+ * store.ts defines promotions and reversals.
  */
 import type { Client } from '@naru/client'
 import { asError, batchApi } from '@naru/client/internal'

@@ -1,6 +1,6 @@
 import { listNames } from '../selection.ts'
 
-/** All warnings of a pass are stored in one record. */
+/** All warnings of one round of synchronizer.ts are stored in one record. */
 const maxSubjects = 50
 
 /** One warning that lists `names`, or none if there are no names. */
