@@ -96,6 +96,10 @@ export function toDouble(value: Value): number | undefined {
   return decimal?.equals(decimal.toNumber()) ? decimal.toNumber() : undefined
 }
 
+/**
+ * Accepts a number that a float holds exactly, or that the nearest float prints as, such as 0.1. A
+ * safe integer must be held exactly, because rounding would store a different integer.
+ */
 export function toFloat(value: Value): number | undefined {
   const double = toDouble(value)
   if (double === undefined) return undefined
@@ -106,7 +110,10 @@ export function toFloat(value: Value): number | undefined {
     : undefined
 }
 
-/** A `float32` that was read from text is still the double that is nearest to that text. */
+/**
+ * Rounds a value that its schema declares as `float32`. Parsing text such as `0.1` yields a double,
+ * whose extra precision was never part of the value.
+ */
 function fromFloat32(value: Value): number | undefined {
   return typeof value === 'number' ? Math.fround(value) : undefined
 }
