@@ -89,7 +89,8 @@ export async function connect(
   }
   const query = options.toString().replaceAll('+', '%20')
   const client = new MongoClient(
-    // A key of type password keeps its surrounding whitespace, which Java removes.
+    // The URI is a config value of type `password`. Naru keeps the whitespace around such values,
+    // but Kafka Connect trims it, so a config that was written for Kafka Connect may have some.
     uri.trim().replace(/\?.*/, () => `?${query}`),
     { ...clientOptions, ...tls },
   )
