@@ -1,6 +1,8 @@
 /**
- * What the commit protocol needs from a store. Paths are relative and separated by slashes. Reads
- * and listings must reflect every completed write.
+ * What a sink needs from a store to write each record once. The sink uploads files invisibly,
+ * commits them by creating a log entry that names them, and then publishes them (commit-log.ts).
+ * Paths are relative and separated by slashes. Reads and listings must reflect every completed
+ * write.
  */
 export interface FileStore {
   /** The minimum size of each part of an upload, except the last. */
