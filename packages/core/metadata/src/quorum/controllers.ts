@@ -84,7 +84,10 @@ function countReplicas({ topics }: MetadataImage, nodeId: NodeId): number {
   return count
 }
 
-/** The lock on the directory proves that the broker has exited, even if it is not fenced yet. */
+/**
+ * A running node locks its metadata directory. The controller has registered with the broker's
+ * directory, so the broker must have exited, even if it is not fenced yet.
+ */
 function retireBroker(image: MetadataImage, nodeId: NodeId): MetadataRecord[] {
   const broker = image.brokers.get(nodeId)
   if (broker === undefined) return []
