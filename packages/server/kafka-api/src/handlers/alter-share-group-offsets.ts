@@ -29,7 +29,9 @@ export function alterShareGroupOffsets(ports: AlterPorts) {
         if (offsets.length === 0) return undefined
         const located = checked.filter(({ partitions }) => partitions.some((it) => !it.error))
         const topicNames = located.map(({ topicName }) => topicName)
+        // If the group is a queue, retention must now keep its unfinished records in these topics.
         await queueTopics.add(groupId, topicNames)
+        // `check` fails if the group has a new coordinator, which may have admitted members.
         return shareState.reset({ groupId, principal, offsets }, check)
       },
     )
@@ -62,7 +64,10 @@ async function locateOffsets(
   return results.flat()
 }
 
-/** Kafka consults no partition leader for this request, so clients expect no error of one. */
+/**
+ * Unlike Naru, Kafka does not contact partition leaders for this request, so clients do not expect
+ * errors such as NOT_LEADER_OR_FOLLOWER. A retriable error is reported as a coordinator error.
+ */
 function toPartitionError(error: KafkaError): KafkaError {
   return error.retriable ? kafkaErrors.COORDINATOR_NOT_AVAILABLE.withMessage(error.message) : error
 }
