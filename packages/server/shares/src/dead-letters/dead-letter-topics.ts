@@ -1,4 +1,8 @@
-/** Validates and creates dead-letter topics, and appends to their leaders on any broker. */
+/**
+ * Validates and creates dead-letter topics, and appends to their leaders on any broker. A *dead
+ * letter* is a record in a separate topic that reports a record which a share group has given up
+ * on.
+ */
 import { type Random, randomId } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import {

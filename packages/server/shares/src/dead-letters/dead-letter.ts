@@ -1,4 +1,7 @@
-/** The format of a dead letter (KIP-1191). */
+/**
+ * The format of a *dead letter* (KIP-1191): a record in a separate topic that reports a record
+ * which a share group has given up on.
+ */
 import { deadLetterErrorHeader } from '@naru/model'
 import type { Record, RecordHeader } from '@naru/records'
 import type { DeadLetterCause } from '@naru/share-partition'

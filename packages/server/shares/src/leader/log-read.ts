@@ -2,7 +2,8 @@
  * Converts record batches to the input of `SharePartition.acquire`: *runs* of consecutive offsets
  * that can be delivered. Transaction markers, aborted batches and the gaps left by compaction are
  * in no run. A batch is normally one run. Its records are scanned only if it has gaps, or if their
- * keys or delivery times are needed.
+ * keys or delivery times are needed. `partition.endOffset` is where the group's new records begin,
+ * and the `endOffset` of a read is the offset after the last one that it covers.
  */
 import { DecodeError, max } from '@naru/base'
 import { AbortedBatches } from '@naru/log'

@@ -1,3 +1,8 @@
+/**
+ * A *share-partition* is the delivery state of one share group for one partition. Its *snapshot*
+ * has an *end offset*, from which on no record has been delivered to the group. This is not the end
+ * of the log. Earlier records are finished unless the state lists them.
+ */
 import { assert, backoffMs, type Clock, sleep } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import type { EncodedPage, PageChanges, StoredSnapshot } from '@naru/share-partition'
@@ -88,8 +93,9 @@ export class StateWriter {
   }
 
   /**
-   * Asserts that the end offset never falls, which would deliver finished records again. Only a new
-   * load may lower it, after an unclean election.
+   * Asserts that the snapshot's end offset never falls, because finished records would then look
+   * new and be delivered again. An unclean election can truncate the log below that offset. The new
+   * leader then lowers it when it loads the state (initial-state.ts), before it has a writer.
    */
   #takeSnapshot(): StoredSnapshot {
     const { snapshot, pages } = this.#options.takeChanges()

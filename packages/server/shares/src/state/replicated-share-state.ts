@@ -1,4 +1,7 @@
-/** The `ShareStateStore` of a broker: sends each call to the share coordinator of its group. */
+/**
+ * The `ShareStateStore` of a broker: sends each call to the share coordinator of its group.
+ * ports.ts defines share-partitions, snapshots and pages.
+ */
 
 import { max } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
@@ -99,7 +102,7 @@ export class ReplicatedShareState implements ShareStateStore {
     return encodeSnapshot(isCounted ? snapshot : { ...snapshot, deletedCount: 0n })
   }
 
-  /** In several messages, because a large one would hold up the other traffic of its link. */
+  /** Uses several messages, because a large one would delay other traffic on the connection. */
   async #readPages(
     grant: Omit<PageRead, 'fromOffset' | 'maxBytes'>,
   ): Promise<Result<StoredPage[]>> {

@@ -1,4 +1,8 @@
-/** The inter-broker operations of the share coordinators. */
+/**
+ * The inter-broker operations of the share coordinators. ports.ts defines snapshots, their end
+ * offsets, and pages. A *lineage* lists the latest leader epochs below an offset, and so identifies
+ * the records there.
+ */
 import type { CoordinatorTopic, GroupCoordinators } from '@naru/coordinators'
 import { isError } from '@naru/model'
 import {
