@@ -18,6 +18,10 @@ export function statesOf(
   return partitionStates.filter((state) => applies[state])
 }
 
+/**
+ * `elr` lists the eligible leader replicas, which have left the ISR but have all committed records.
+ * Those in `lastKnownElr` were eligible, but may have lost records since (KIP-966).
+ */
 export function roleOf(
   { leader, isr, elr, lastKnownElr }: PartitionView,
   nodeId: number,

@@ -20,12 +20,15 @@ const synonyms = retentionKeys.map((name) => topicConfigKey(name)?.synonym ?? ''
 
 /**
  * The user may not read the configs of a hidden topic, so a changed default is tested against each
- * of these guesses. Each makes the topic depend on defaults that the other guesses do not.
+ * of these guesses. An override can make a default matter that is harmless to other topics.
  */
 const possibleOverrides: readonly Configs[] = [
   {},
+  // Depends on the defaults of both retention and compaction.
   { 'cleanup.policy': 'compact,delete' },
+  // Loses records if the default policy gains `delete`, even if the default retention is unlimited.
   { 'retention.ms': '1' },
+  // Depends on the defaults of local retention.
   {
     'cleanup.policy': 'delete',
     'remote.storage.enable': 'true',
