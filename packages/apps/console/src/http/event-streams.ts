@@ -55,7 +55,10 @@ export class EventStreams {
     }
   }
 
-  /** Counts as a stream until it is disposed of, for other requests that hold record batches. */
+  /**
+   * Takes one of the caller's stream slots until the result is disposed of. Ordinary requests that
+   * read records take one too, because they keep record batches in memory as a stream does.
+   */
   reserve(caller: Caller): DisposableStack {
     const resources = new DisposableStack()
     resources.use(this.#limit.acquire(caller))
