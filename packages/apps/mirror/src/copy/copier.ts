@@ -14,6 +14,9 @@
  * consumer and backs off, while the other partitions continue. It resumes at 150 if the target has
  * stored the write, and otherwise at 100. If the target has 150 but the source now ends at 120, the
  * source has lost records that the copy has, and the task stops with a `DivergenceError`.
+ *
+ * A *history* is the life of a cluster since it last went back in time, by a restore or a quorum
+ * recovery.
  */
 import { assert, backoffMs, isAssertionFailure, sleep } from '@naru/base'
 import { type Client, formatPartition, LogTruncationError, type TopicPartition } from '@naru/client'
