@@ -17,7 +17,10 @@ export class ContextIds {
    */
   readonly #owners = new Map<number, SchemaVersion>()
   #maxId = 0
-  /** The cluster's history when an id was last assigned. See `RegistryState.nextId`. */
+  /**
+   * The cluster's history when an id was last assigned. See `RegistryState.nextId`. A *history* is
+   * the life of a cluster since it last went back in time, by a restore or a quorum recovery.
+   */
   history = 0
 
   /** The highest id that was ever assigned. */

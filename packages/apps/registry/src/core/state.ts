@@ -122,7 +122,8 @@ export class RegistryState {
    * Reusing such an id would decode those records with the wrong schema, so the first id after a
    * restore (in a new history) leaves a gap. The gap is the distance between the leader epochs of
    * the two histories. A later restore starts at a higher epoch, so a second restore from the same
-   * backup also skips the ids that were assigned after the first.
+   * backup also skips the ids that were assigned after the first. A *history* is the life of a
+   * cluster since it last went back in time, by a restore or a quorum recovery.
    */
   nextId(scope: Scope): number {
     const { maxId, history } = this.idsOf(scope)
