@@ -1,6 +1,7 @@
 /**
  * Expires a connector's own snapshots (table spec, "Snapshot Retention Policy"). Only files that
- * the sink has written are ever deleted.
+ * the sink has written are ever deleted. In Iceberg, a *manifest* is a file that lists some of a
+ * table's data or delete files.
  */
 import { isAssertionFailure } from '@naru/base'
 import { readAvro } from '../spec/avro.ts'

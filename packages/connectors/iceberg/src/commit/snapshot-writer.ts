@@ -1,4 +1,7 @@
-/** Writes the manifests of one snapshot, and commits it. */
+/**
+ * Writes the manifests of one snapshot, and commits it. In Iceberg, a *manifest* is a file that
+ * lists some of a table's data or delete files.
+ */
 import { type LiveFile, liveEntries, manifestFormatOf } from '../read/live-files.ts'
 import {
   type DataFile,

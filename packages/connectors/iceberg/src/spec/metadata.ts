@@ -1,4 +1,7 @@
-/** Table metadata (table spec, "Table Metadata"), and the changes that a catalog accepts. */
+/**
+ * Table metadata (table spec, "Table Metadata"), and the changes that a catalog accepts. In
+ * Iceberg, a *manifest* is a file that lists some of a table's data or delete files.
+ */
 import { ConnectError } from '@naru/connect-api'
 import type { PartitionSpec } from './partitioning.ts'
 import type { Schema } from './schema.ts'
