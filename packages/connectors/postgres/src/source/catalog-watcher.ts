@@ -115,6 +115,9 @@ export class CatalogWatcher {
     if (facts === undefined) return { oid: name.oid, columns: [], columnCount: 0, parts: [] }
     if ((await this.#findLateArrivals([[table, facts]])).size > 0)
       return { ...facts, hasEarlierRows: true }
+    // These facts are newer than the event, and there are no earlier ones to compare with. A
+    // dropped column or a replaced data file suggests DDL. The columns that DDL may have changed
+    // since the event are then `doubtful`, which the next comparison treats as rewritten.
     const isAltered =
       facts.columnCount > facts.columns.length || facts.parts.some(({ oid, file }) => oid !== file)
     return isAltered && laterColumns.length > 0 ? { ...facts, doubtful: laterColumns } : facts
@@ -160,7 +163,9 @@ export class CatalogWatcher {
     const { versions } = this.#log
     const publication = await updatePublication(this.#context, this.#client)
     const readings = await this.#readAll(publication.tables)
-    // With a publication of all tables, nothing else shows that a table was unlogged until now.
+    // A table whose changes were not published, such as an UNLOGGED one, has rows that the log
+    // lacks. A publication FOR ALL TABLES has no catalog row that shows when a table joined it, so
+    // the only sign is that the table's problem has disappeared.
     for (const name of this.#unpublished.keys()) {
       if (readings.has(name) && !publication.problems.has(name)) this.#arrived.add(name)
     }
@@ -169,7 +174,9 @@ export class CatalogWatcher {
     for (const name of readings.keys()) await versions.load(name)
     const late = await this.#findLateArrivals([...readings].map(([name, it]) => [name, it.facts]))
     for (const [name, reading] of readings) {
-      // Stored at once, because `findLateArrivals` sees only DDL in the unread part of the log.
+      // `findLateArrivals` searches the catalog for DDL that ran after the replication slot's
+      // position. The finding is stored at once, because it cannot be repeated once the slot
+      // advances.
       if (late.has(reading.facts.oid)) {
         versions.update(name, { facts: { ...reading.facts, hasEarlierRows: true } })
       }
@@ -236,6 +243,8 @@ export class CatalogWatcher {
     for (const { oid } of before.oid === facts.oid ? attachedParts(before, facts) : []) {
       if (await this.#isEmpty(oid)) emptyParts.add(oid)
     }
+    // If partitions are published under their parent's name, the log omits a TRUNCATE of one of
+    // them.
     const hidesTruncations = listed.some(({ isPartitioned }) => isPartitioned)
     const truncatedBy = this.#truncatedBy.get(name) ?? before.truncatedBy
     const change = compareFacts(before, facts, { hidesTruncations, truncatedBy, emptyParts })

@@ -59,7 +59,8 @@ export class ReplicationStream {
 
   /**
    * Lets the server discard the transactions that committed before `lsn`. It must be exact: the
-   * next commit record can start at `lsn` itself.
+   * next commit record can start at `lsn` itself. An LSN (log sequence number) is a position in
+   * PostgreSQL's write-ahead log.
    */
   acknowledge(lsn: bigint): void {
     if (lsn > this.#acknowledged) this.#acknowledged = lsn
