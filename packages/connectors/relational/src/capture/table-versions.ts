@@ -5,6 +5,9 @@
  * is its columns and key, and the rows that are *due* to be read and sent again: all of them for a
  * reload, or one to announce a new version. A table is *undescribed* while no record has shown its
  * present columns. The *reader* is the database-specific code that follows the change log.
+ *
+ * A table is *set aside* when a problem stops its copying, while the other tables continue
+ * (docs/reference/connectors/table-states.md).
  */
 import { isDeepStrictEqual } from 'node:util'
 import {
