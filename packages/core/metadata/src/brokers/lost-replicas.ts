@@ -1,7 +1,8 @@
 /**
  * Handles a broker's report that some of its replicas have lost data. Such a replica is
  * *discarded*: it leaves the ISR and the eligible leader replicas (ELR), so that it is not elected
- * until it has copied the leader again. The best remaining copy may be kept; see `canDiscard`.
+ * until it has copied the leader again. The best remaining copy may be kept; see `canDiscard`. Rule
+ * T6 is in docs/internals/TIERED-STORAGE.md.
  */
 import { isError, type Result, type TopicId } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'

@@ -2,7 +2,8 @@
  * The controller commands of tiered storage. A *remote log* is a topic's data in the object store,
  * where each partition has a *manifest* that lists its objects. The metadata keeps what the store
  * cannot be relied on for: which store is ours, which manifests must exist, and pending deletions.
- * The rules are those of docs/internals/TIERED-STORAGE.md and CLUSTER-RESTORE.md.
+ * Rules with a T or an S are in docs/internals/TIERED-STORAGE.md, and those with a B are in
+ * docs/internals/CLUSTER-RESTORE.md.
  */
 import { max } from '@naru/base'
 import { isError, kafkaErrors } from '@naru/model'
@@ -16,9 +17,11 @@ import { defineCommand, rejectCommand } from './command-definition.ts'
 
 export const tieringCommands = {
   /**
-   * Binds the cluster to an object store, unless it has one. Responds with the one that it has. A
-   * broker also sends this with a new `backupStamp` before it uploads an object with that stamp.
-   * Metadata that lacks the stamp of a stored object has gone back in time (rules B2 and S5).
+   * Binds the cluster to an object store, unless it has one. Responds with the one that it has.
+   *
+   * Also records `backupStamp`, a rising number. A broker sends a new *stamp* before it uploads a
+   * metadata backup or an object that partitions share, and labels the upload with it. If the store
+   * has a stamp that the metadata lacks, the metadata has gone back in time (rules B2 and S5).
    */
   bindRemoteStore: defineCommand({
     request: struct({ storeId: string, backupStamp: tagged(0, 0, int64, 0n) }),
@@ -37,7 +40,7 @@ export const tieringCommands = {
       }
     },
   }),
-  /** Rule T13: allows a deleted topic's objects to be removed, on expiry or for an operator. */
+  /** Allows a deleted topic's objects to be removed, on expiry or for an operator (rule T13). */
   releaseRemoteLog: defineCommand({
     request: struct({ remoteLogId: string, isExpiry: boolean }),
     response: struct({}),
@@ -47,7 +50,7 @@ export const tieringCommands = {
       return isError(records) ? rejectCommand(records) : { records, response: {} }
     },
   }),
-  /** Rule T9: forgets a released remote log once its objects are gone. Ignores any other id. */
+  /** Forgets a released remote log once its objects are gone (rule T9). Ignores any other id. */
   confirmRemoteLogDeletion: defineCommand({
     request: struct({ remoteLogId: string }),
     response: struct({}),
@@ -72,6 +75,9 @@ export const tieringCommands = {
         (remoteLogId): MetadataRecord => ({ type: 'remoteLogDeletionConfirmed', remoteLogId }),
       )
       records.push({ type: 'remoteStore', storeId, backupStamp: image.backupStamp })
+      // A restore first compares the disks with the store and records which of them prevails
+      // (`choice`), and then takes the store over (`fencing`). That choice concerned the previous
+      // store, so the restore starts again.
       if (image.restore?.phase === 'fencing')
         records.push({
           type: 'clusterRestore',
@@ -82,7 +88,7 @@ export const tieringCommands = {
       return { records, response: {} }
     },
   }),
-  /** Rule T10: remembers that a partition has a manifest. Ignores a deleted remote log. */
+  /** Remembers that a partition has a manifest (rule T10). Ignores a deleted remote log. */
   recordManifest: defineCommand({
     request: struct({ remoteLogId: string, topicId: uuid, partition: int32 }),
     response: struct({}),
@@ -95,7 +101,7 @@ export const tieringCommands = {
       return { records: isNew ? [record] : [], response: {} }
     },
   }),
-  /** Rule T4: records log start offsets that the manifests lack, or removes those they have. */
+  /** Records log start offsets that the manifests lack, or removes those they have (rule T4). */
   updateStartOffsets: defineCommand({
     request: struct({
       updates: array(
@@ -113,6 +119,7 @@ export const tieringCommands = {
     isIdempotent: true,
     decide(image, { updates }) {
       // A restore compares these offsets with the store, so they must not change while it runs.
+      // The cluster is *held* during that time, which means that it serves no records.
       const held = validateNotHeld(image, 'delete records')
       if (held !== undefined) return rejectCommand(held)
       return { records: decideStartOffsets(image, updates), response: {} }

@@ -1,4 +1,7 @@
-/** Records which log directory of a broker holds its replica (KIP-858). */
+/**
+ * Records which log directory of a broker holds its replica (KIP-858). Rule D14 is in
+ * docs/internals/REPLICATION.md.
+ */
 import { isError, kafkaErrors, type Result, type TopicId } from '@naru/model'
 import { type BrokerKey, currentBroker } from '../brokers/brokers.ts'
 import { rejectCommand } from '../commands/command-definition.ts'

@@ -1,4 +1,7 @@
-/** Takes a partition offline if its leader lacks records that a follower knows are committed. */
+/**
+ * Takes a partition offline if its leader lacks records that a follower knows are committed. Rule
+ * D5 is in docs/internals/REPLICATION.md.
+ */
 import { isError, type Result, type TopicId } from '@naru/model'
 import { type BrokerKey, currentBroker } from '../brokers/brokers.ts'
 import type { Decision } from '../decision.ts'

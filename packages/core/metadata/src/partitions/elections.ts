@@ -1,4 +1,7 @@
-/** Preferred and unclean leader elections. */
+/**
+ * Preferred and unclean leader elections. Rule T6 is in docs/internals/TIERED-STORAGE.md. Rule B4
+ * is in docs/internals/CLUSTER-RESTORE.md.
+ */
 import { assert } from '@naru/base'
 import {
   impairments,

@@ -9,6 +9,8 @@
  *
  * The removal comes first, because a set with both directories would need a larger majority: the
  * loss of the new disk would then cost three voters their quorum for good.
+ *
+ * The numbered rules are in docs/internals/REPLICATION.md.
  */
 import {
   type ImpairedVoter,

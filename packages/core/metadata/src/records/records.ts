@@ -5,6 +5,9 @@
  * The *baseline* is the oldest version that this build upgrades from. For histories and the phases
  * of a restore see `../restore/cluster-restore.ts`, and for remote logs and their manifests see
  * docs/internals/TIERED-STORAGE.md.
+ *
+ * A *storage stamp* is a number that rises as a directory is written, and so reveals an older copy
+ * of it (docs/internals/RESTORED-STORAGE.md).
  */
 import { assert, ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import { electionCauses, zeroTopicId } from '@naru/model'

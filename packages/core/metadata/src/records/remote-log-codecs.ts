@@ -1,4 +1,7 @@
-/** The metadata that remains of a deleted tiered topic. See `../topics/retained-logs.ts`. */
+/**
+ * The metadata that remains of a deleted tiered topic. See `../topics/retained-logs.ts`. A
+ * partition's *manifest* is the object that lists its data in the object store.
+ */
 import {
   array,
   int16,

@@ -7,6 +7,8 @@
  * is ahead, an operator first makes the *choice* of whether the store or the disks prevail. The
  * phases are `comparing`, `fencing` the previous owner, `creating` topics, `loading` their records,
  * and `complete`. See docs/internals/CLUSTER-RESTORE.md.
+ *
+ * Rule H2 is in docs/internals/decisions/0015-one-history.md.
  */
 import {
   isError,

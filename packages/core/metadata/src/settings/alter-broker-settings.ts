@@ -1,4 +1,7 @@
-/** Validates changes of dynamic broker configs and applies them to partitions. */
+/**
+ * Validates changes of dynamic broker configs and applies them to partitions. The *baseline* is the
+ * oldest version of Naru from which this one can be upgraded.
+ */
 import {
   autoDemotionKey,
   cordonKey,

@@ -1,4 +1,7 @@
-/** Validates and applies feature level updates (KIP-584). */
+/**
+ * Validates and applies feature level updates (KIP-584). The *baseline* is the oldest version of
+ * Naru from which this one can be upgraded.
+ */
 
 import { kafkaErrors, type Result, upgradeTypes } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
