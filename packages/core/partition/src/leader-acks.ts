@@ -36,10 +36,14 @@ export class LeaderAcks {
     this.#requestedOffset = max(this.#requestedOffset, endOffset)
   }
 
-  /** Returns the offset up to which writes are acknowledged, at most `confirmedOffset`. */
+  /**
+   * Returns the offset up to which writes are acknowledged. That is at most `confirmedOffset`, the
+   * end of the records that the leader's own log has stored (by default, flushed).
+   */
   acknowledge(confirmedOffset: bigint): bigint {
     let offset = min(confirmedOffset, this.#requestedOffset)
     if (this.#successors !== undefined) {
+      // `maximal` is the ISR plus the replicas that the controller may already have added to it.
       for (const nodeId of this.#leader.isr.maximal)
         if (this.#successors.has(nodeId)) offset = min(offset, this.#endOffsetOf(nodeId))
     }
@@ -61,7 +65,10 @@ export class LeaderAcks {
       if (nowMs >= expiryMs) this.#successors.delete(nodeId)
   }
 
-  /** A member of the ISR has the committed records, even if it has not subscribed yet. */
+  /**
+   * A follower's end offset is unknown until it begins to replicate from this leader. A member of
+   * the ISR has at least the committed records, which end at the high watermark.
+   */
   #endOffsetOf(nodeId: NodeId): bigint {
     const { followers, highWatermark } = this.#leader
     return max(followers.get(nodeId)?.logEndOffset ?? 0n, highWatermark)

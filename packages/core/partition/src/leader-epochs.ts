@@ -1,5 +1,6 @@
 /**
  * The leader epoch cache: the start offset of each epoch, used to detect log divergence (KIP-101).
+ * The numbered rules are in docs/internals/REPLICATION.md.
  */
 import { assert, firstIndexWhere, min } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
