@@ -1,6 +1,6 @@
 /**
  * Messages between replicas. They may be lost, duplicated, delayed or reordered. See `replica.ts`
- * for recovering and restored replicas.
+ * for recovering and restored replicas. Rule R15 is in docs/internals/REPLICATION.md.
  */
 import type { Entry, ReplicaKey, Snapshot } from './entry.ts'
 

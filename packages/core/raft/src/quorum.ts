@@ -1,4 +1,4 @@
-/** Majority quorum arithmetic. */
+/** Majority quorum arithmetic. Rule R15 is in docs/internals/REPLICATION.md. */
 import type { ReplicaKey } from './entry.ts'
 
 export function majority(voterCount: number): number {

@@ -3,6 +3,8 @@
  * find the leader.
  *
  * See `../replica.ts` for recovering and restored replicas.
+ *
+ * The numbered rules are in docs/internals/REPLICATION.md.
  */
 import { assert, crc32c, max, min } from '@naru/base'
 import { preVoteTimeoutMs, rankDelayMs } from '../election-timeout.ts'
