@@ -4,6 +4,10 @@
  * A leader *claims* a manifest by writing its epochs into it. All writes are conditional on the
  * previous version, so the next write of a deposed leader fails, and it then finds the higher
  * epochs. A *takeover* does the same for all manifests when the cluster has gone back in time.
+ *
+ * A *history* is the life of a cluster since it last went back in time, by a restore or a quorum
+ * recovery. Rules S3, T2, T4 and T6 are in docs/internals/TIERED-STORAGE.md. Rules B2 and B5 are in
+ * docs/internals/CLUSTER-RESTORE.md.
  */
 import type { LocalLog } from './lineage.ts'
 import type { Manifest, WriterEpoch } from './manifest.ts'

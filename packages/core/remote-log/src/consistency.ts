@@ -1,4 +1,7 @@
-/** The invariants of a manifest. Transitions assert them, and readers reject a violation. */
+/**
+ * The invariants of a manifest. Transitions assert them, and readers reject a violation. A
+ * partition's *manifest* is the object that lists its data in the object store.
+ */
 import type { Extent, Manifest } from './manifest.ts'
 
 /** Why `manifest` is not a possible result of the transitions, if it is not. */

@@ -1,7 +1,8 @@
 /**
  * Compares the log on a replica's disk with the manifest of its remote log (`manifest.ts`). After
  * an unclean election or a restore, the two may have different records at the same offsets.
- * Uploading would then mix both, and deleting local segments would lose records.
+ * Uploading would then mix both, and deleting local segments would lose records. Rule T6 is in
+ * docs/internals/TIERED-STORAGE.md.
  */
 import { crc32c } from '@naru/base'
 import { batchHeaderBytes, hasDeleteHorizon, readBatchHeader } from '@naru/records'
@@ -16,7 +17,7 @@ export interface LocalLog {
 }
 
 /**
- * - `continues`: the local log has the same history, and every record after the remote log.
+ * - `continues`: the local log agrees with the remote log, and has every record after it.
  * - `expired`: plain retention deleted the records between the two before tiering began.
  * - `gap`: the local log starts after the remote one ends, so the store has lost records.
  * - `diverged`: the local log is shorter, or has other records, so the store is ahead.

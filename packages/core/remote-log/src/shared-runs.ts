@@ -6,6 +6,8 @@
  * records in a segment. If it cannot, as after the loss of the cluster, a *fold* copies the runs
  * into segments and appends those to the manifest. See rules S1 to S4 in
  * docs/internals/TIERED-STORAGE.md.
+ *
+ * Rule B6 is in docs/internals/CLUSTER-RESTORE.md.
  */
 import { crc32c, DecodeError, max, type Random } from '@naru/base'
 import { batchesOf, lastOffsetAt, type TransactionRange } from '@naru/records'
@@ -64,7 +66,7 @@ export function continuing<T extends Span>(manifest: Manifest, spans: readonly T
   })
 }
 
-/** Compares the leader epochs (KIP-101), so that two histories of a partition are never mixed. */
+/** Compares the leader epochs (KIP-101), so that diverged logs of a partition are never mixed. */
 function continues({ endOffset, lastEpoch }: LogEnd, span: Span): boolean {
   if (span.baseOffset > endOffset || span.endOffset <= endOffset) return false
   const before = span.epochs.findLast(({ startOffset }) => startOffset < endOffset)
