@@ -15,6 +15,7 @@ const blockSize = 8 * maxBrokers
 const blockCount = 15
 const maxAttempts = 1000
 
+/** The ports that are reserved for one local cluster, until this is disposed of. */
 export interface PortLease extends Disposable {
   /** Kafka port of broker 1. */
   readonly basePort: number
