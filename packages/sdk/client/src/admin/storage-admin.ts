@@ -76,7 +76,8 @@ export interface StorageStatus {
 
 /**
  * The objects of one remote log or backup, compared with its manifest. The backup of the metadata
- * has an empty topic, and partition -1.
+ * has an empty topic, and partition -1. A partition's *manifest* is the object that lists its data
+ * in the object store.
  */
 export interface StorageVerification extends TopicPartition {
   /** The segments that have passed the checks, and the size of their batches. */
