@@ -73,9 +73,9 @@ export class SchemaSerializer<T = unknown> implements Serializer<T> {
 
   /**
    * The codec for a topic's keys or values; a promise only on a cache miss. Await it at startup to
-   * detect errors early: `SchemaError` for a schema that is invalid or has write rules, and
-   * `SchemaRegistryError` if the registry is unavailable, lacks the schema or rejects it as
-   * incompatible.
+   * detect errors early: `SchemaError` for a schema that is invalid or has write rules (steps such
+   * as field encryption, which this library does not apply), and `SchemaRegistryError` if the
+   * registry is unavailable, lacks the schema or rejects it as incompatible.
    */
   codec(context: SerdeContext): RecordCodec | Promise<RecordCodec> {
     return this.#codecs.get(context.isKey ? `key:${context.topic}` : context.topic, async () => {
