@@ -69,6 +69,7 @@ export interface StreamsOptions extends ProcessingOptions, IdleOptions, Partial<
    * Returns the applications whose output reaches an input topic, directly or through each other.
    * The topic is not idle while one of them has a backlog, so none may depend on this one.
    * The client must be able to describe their groups and topics, and to read their manifests.
+   * manifest.ts explains an application's *manifest*.
    */
   readonly upstream?: ((topic: string) => readonly UpstreamApplication[]) | undefined
   /** Lets other instances query the stores of this one. */
