@@ -1,4 +1,7 @@
-/** The health of this broker, for orchestrators, load balancers and rolling restarts. */
+/**
+ * The health of this broker, for orchestrators, load balancers and rolling restarts. Rule D21 is in
+ * docs/internals/REPLICATION.md.
+ */
 import { type Clock, capitalize, sleep } from '@naru/base'
 import type { IsolationMonitor, MetadataRuntime } from '@naru/consensus'
 import type { RecoveryProgress } from '@naru/log'

@@ -1,4 +1,7 @@
-/** Reports and verifies the remote logs of tiered topics. */
+/**
+ * Reports and verifies the remote logs of tiered topics. The numbered rules are in
+ * docs/internals/TIERED-STORAGE.md.
+ */
 import { type Clock, ObjectStoreError, SharedLimit, TimeSlicer } from '@naru/base'
 import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 import type { Partitions } from '@naru/replicas'

@@ -1,4 +1,8 @@
-/** The state of tiered storage in the whole cluster, which any node gathers from the brokers. */
+/**
+ * The state of tiered storage in the whole cluster, which any node gathers from the brokers. A
+ * restored cluster is *held*, and serves no records, until it has taken over its object store
+ * (docs/internals/CLUSTER-RESTORE.md).
+ */
 import { pluralize } from '@naru/base'
 import { isHeld, type MetadataImage } from '@naru/metadata'
 import type { NodeId, TopicId, TopicPartition } from '@naru/model'
