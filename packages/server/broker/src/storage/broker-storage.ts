@@ -147,7 +147,10 @@ export class BrokerStorage implements AsyncDisposable {
     return new Map(usable.map(({ id, path }) => [id, path]))
   }
 
-  /** Lets the next startup do without a closed, empty log directory. It clears the mark. */
+  /**
+   * Sets `isDrained`, which lets the next startup do without a closed, empty log directory. That
+   * startup clears the flag.
+   */
   async markDrained(id: string, clusterId: string): Promise<void> {
     this.#entries = this.#entries.map((entry) =>
       entry.id === id ? { ...entry, isDrained: true } : entry,
