@@ -1,6 +1,6 @@
 /**
  * Composes this node's metadata log replica, state machine and, while it leads, the active
- * controller.
+ * controller. A broker's *lease* is the time for which it may assume that it has not been fenced.
  */
 import { type Address, randomId } from '@naru/base'
 import {

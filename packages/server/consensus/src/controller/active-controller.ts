@@ -1,7 +1,8 @@
 /**
  * The active controller, which runs while this node leads the quorum. Commands are decided against
  * an image that includes uncommitted records, so they can be pipelined; responses wait until the
- * records are applied. Each new leader starts from a copy of the committed image.
+ * records are applied. Each new leader starts from a copy of the committed image. Rule H1 is in
+ * docs/internals/decisions/0015-one-history.md.
  */
 import { TimeSlicer } from '@naru/base'
 import {

@@ -1,4 +1,7 @@
-/** Observes a replica's messages and roles, to adapt its election timeout and explain elections. */
+/**
+ * Observes a replica's messages and roles, to adapt its election timeout and explain elections.
+ * Rule R2 is in docs/internals/REPLICATION.md.
+ */
 import { AdaptiveTimeout, type Logger } from '@naru/base'
 import type { Message, Raft, RaftEvent, ReplicaKey } from '@naru/raft'
 import { nodeOf } from './replica-key.ts'

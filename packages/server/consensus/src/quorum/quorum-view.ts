@@ -32,6 +32,7 @@ export function quorumView(member: Member, image: MetadataImage, clock: Clock): 
     logEndOffset: (key === self ? log.lastIndex : (tracked?.matchIndex ?? -2n)) + 1n,
     lastFetchMs: wallMs(key === self ? nowMs : tracked?.lastContactMs),
     // A recovering voter does not count toward a majority (R12), however much it has replicated.
+    // Rule R12 is in docs/internals/REPLICATION.md.
     lastCaughtUpMs: tracked?.isRecovering
       ? -1n
       : wallMs(key === self ? nowMs : tracked?.caughtUpMs),

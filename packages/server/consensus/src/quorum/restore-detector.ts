@@ -6,6 +6,8 @@
  * controller. Every Raft message carries the latest stamp that the sender knows of its receiver. A
  * receiver with a lower stamp on disk has gone back in time. See
  * docs/internals/RESTORED-STORAGE.md.
+ *
+ * Rule R15 is in docs/internals/REPLICATION.md.
  */
 import { max } from '@naru/base'
 import { decodeMetadataRecords, type MetadataImage, reportedStamp } from '@naru/metadata'

@@ -1,4 +1,7 @@
-/** Reads and rewrites the metadata log of a stopped node, for the recovery of a quorum. */
+/**
+ * Reads and rewrites the metadata log of a stopped node, for the recovery of a quorum. The numbered
+ * rules are in docs/internals/REPLICATION.md.
+ */
 import { type FileSystem, max, silentLogger } from '@naru/base'
 import {
   decodeMetadataRecords,

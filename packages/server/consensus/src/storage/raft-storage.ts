@@ -1,6 +1,6 @@
 /**
  * Durable storage of a replica. An operation is durable once it resolves; any failure is fatal
- * (R13).
+ * (R13). The numbered rules are in docs/internals/REPLICATION.md.
  */
 import type { Persist, ReplicaKey, Snapshot, StoredState } from '@naru/raft'
 
