@@ -6,6 +6,8 @@
  * Group ids and transactional ids are therefore hashed into *buckets*. A bucket lists the checksum
  * of the state of each of its ids, and the *root* lists the checksum of each bucket. The root is
  * stored with the checkpoint's offset, which every read fetches too.
+ *
+ * Rule K4 is in docs/internals/decisions/0014-checkpoint-coordinator-state.md.
  */
 import { hash } from 'node:crypto'
 import { copyBytes } from '@naru/base'
