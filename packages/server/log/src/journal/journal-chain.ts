@@ -1,7 +1,12 @@
 /**
- * Replays the journal after a crash, up to the first missing or corrupt round. That round is either
- * an unacknowledged torn write or lost durable data. A witness proves the latter: a later round, or
- * the checkpoint, whose `durableLsn` covers the round.
+ * Replays the journal, a log directory's write-ahead log, after a crash. A *round* is one write to
+ * the journal, and has a consecutive log sequence number (LSN). The *checkpoint* is the saved state
+ * from which the replay starts. See docs/internals/JOURNAL.md.
+ *
+ * The replay ends at the first missing or corrupt round, which is either an unacknowledged torn
+ * write or lost durable data. Two rounds can be in flight, so a later round alone proves no loss.
+ * The proof is a *witness*: a later round, or the checkpoint, whose `durableLsn` says that the
+ * missing round had been flushed.
  */
 import type { File, FileSystem } from '@naru/base'
 import { join } from '../paths.ts'
@@ -19,7 +24,10 @@ import {
 } from './journal-round.ts'
 import { JournalWindow } from './journal-window.ts'
 
-/** Read-ahead for the witness search. Any witness is close to the missing round. */
+/**
+ * Read-ahead for the witness search. Only two rounds are in flight at a time, so the second round
+ * after the missing one is already a witness.
+ */
 const witnessReadAheadBytes = 4 << 20
 
 /** The starting point for replaying one run of the broker process. */

@@ -1,7 +1,10 @@
 import type { Log } from '../log.ts'
 import type { LogRun } from '../pending-runs.ts'
 
-/** The part of a round for one segment of one log. */
+/**
+ * The part of a round for one segment of one log. A *round* is one write to the journal
+ * (docs/internals/JOURNAL.md).
+ */
 export interface RoundRun {
   readonly log: Log
   readonly run: LogRun
