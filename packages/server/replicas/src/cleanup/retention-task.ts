@@ -241,7 +241,7 @@ export class RetentionTask {
       segments = await describeSegments(log, dating)
     }
     if (replica.isTiered !== isTiered || replica.leader !== leader) return
-    // The disk has the only copy of what is not uploaded (rule T4 of the tiered storage design).
+    // The disk has the only copy of what is not uploaded (T4, docs/internals/TIERED-STORAGE.md).
     const uploadedOffset = isTiered ? (replica.remoteLog?.range?.endOffset ?? 0n) : undefined
     const highWatermark = min(leader.highWatermark, uploadedOffset ?? leader.highWatermark)
     const startFor = (unfinishedOffset?: bigint) => {

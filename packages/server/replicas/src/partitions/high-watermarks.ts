@@ -1,6 +1,7 @@
 /**
  * Saves the high watermarks of the replicated partitions, so that a follower still refuses to
- * truncate committed records after a restart (rule D5). The file may be outdated or missing.
+ * truncate committed records after a restart (rule D5). The file may be outdated or missing. Rule
+ * D5 is in docs/internals/REPLICATION.md.
  */
 import {
   type Clock,

@@ -6,6 +6,9 @@
  * `LocalReplica`, which changes its role. Other changes *reconcile* the topic: replica-set.ts
  * creates and deletes logs until they match the image. Changes run one at a time and may wait for a
  * disk, so the replicas can be behind the image, and lookups check both.
+ *
+ * A restored cluster is *held*, and serves no records, until it has taken over its object store
+ * (docs/internals/CLUSTER-RESTORE.md).
  */
 
 import { SerialQueue } from '@naru/async'

@@ -5,6 +5,8 @@
  * The limit is shared among topics. Batches name no user, so the entries of a follower or of a
  * restarted broker have no other owner, and topics keep anonymous clients apart too. A user can
  * affect only the topics that it may write to, whose producers it could fence anyway.
+ *
+ * Rule D20 is in docs/internals/REPLICATION.md.
  */
 import { type Clock, type Logger, SharedLimit } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'

@@ -1,4 +1,9 @@
-/** The consumer-visible view of a replica, and validation of fetch positions against it. */
+/**
+ * The consumer-visible view of a replica, and validation of fetch positions against it.
+ *
+ * The older records of a tiered partition are in the object store. Their offsets and leader epochs
+ * are listed in an object, the *manifest*, which only the leader reads.
+ */
 import { clamp, min } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import type { PartitionLeader, ProducerState } from '@naru/partition'
@@ -13,7 +18,10 @@ import {
 
 export interface ReadableReplica {
   readonly isLeader: boolean
-  /** May be below the local log, or -1 if only an unread manifest has it. */
+  /**
+   * If the partition is tiered, this may precede the local log, and is -1 if the replica would need
+   * the manifest to know it but has not read it.
+   */
   readonly logStartOffset: bigint
   /** Exclusive upper bound of the offsets visible to consumers. */
   readonly highWatermark: bigint
@@ -29,7 +37,10 @@ export interface ReadableReplica {
    * -1 if unknown.
    */
   endOfEpoch(leaderEpoch: number): Result<EpochEnd>
-  /** Rejects the positions that a follower of a tiered partition cannot validate. */
+  /**
+   * On a follower of a tiered partition, rejects a position that only the manifest could validate,
+   * because its offset or epoch precedes the local log.
+   */
   checkPosition?(position: ReadPosition): KafkaError | undefined
 }
 
@@ -52,7 +63,10 @@ export function readableLeader(
   }
 }
 
-/** The log appears empty until the follower knows its readable end. */
+/**
+ * `readableEnd` is undefined while the follower must not serve reads, as when its log may diverge
+ * from the leader's. The log then appears empty.
+ */
 export function readableFollower(
   { core, isReconciled, readableEnd, logStartOffset, logEndOffset }: FollowerReplica,
   { unstable }: ProducerState,

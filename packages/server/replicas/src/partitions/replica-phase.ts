@@ -1,4 +1,8 @@
-/** The states of a `LocalReplica`, and the transitions between them. */
+/**
+ * The states of a `LocalReplica`, and the transitions between them. A restored cluster is *held*,
+ * and serves no records, until it has taken over its object store
+ * (docs/internals/CLUSTER-RESTORE.md).
+ */
 import { assert } from '@naru/base'
 import type { FollowerReplica, LeaderReplica } from '@naru/replication'
 
