@@ -5,6 +5,8 @@
  * can put the leader further ahead than slow followers replicate in `replica.lag.time.max.ms`. The
  * window limits uncommitted bytes to what was committed in a fraction of that time. A stuck
  * follower is still behind by a window, and leaves the ISR as usual.
+ *
+ * Rule D18 is in docs/internals/REPLICATION.md.
  */
 import { assert, type Clock } from '@naru/base'
 
