@@ -6,6 +6,9 @@
  * store can also be *ahead*: it has writes that the metadata does not know, so this cluster was
  * replaced or its disks went back in time. Reporting that *holds* the cluster, which then serves no
  * records until a restore is decided. See rule T1 in docs/internals/TIERED-STORAGE.md.
+ *
+ * A *stamp* is a rising number that a broker records in the metadata before an upload
+ * (docs/internals/CLUSTER-RESTORE.md).
  */
 import { backoffMs, max, type ObjectStore, ObjectStoreError, randomId, sleep } from '@naru/base'
 import { historyIdOf, isHeld, isRestoring, type MetadataImage } from '@naru/metadata'

@@ -13,7 +13,8 @@ import type { SweepTarget } from './sweeper.ts'
  * confirms lost ones. An unchanged partition thus causes no requests of its own.
  *
  * A review itself deletes nothing. The store may have been rolled back, so the manifest in memory
- * can be trusted only after the leader has written it again, which precedes the sweep.
+ * can be trusted only after the leader has written it again, which precedes the sweep. A
+ * partition's *manifest* is the object that lists its data in the object store.
  */
 export class ListingReview {
   readonly #objects: PartitionObjects

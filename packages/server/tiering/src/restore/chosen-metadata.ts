@@ -1,7 +1,7 @@
 /**
  * Decides whether a restore uses the metadata on the brokers' disks, or its backup in the object
  * store. See cluster-restorer.ts for the *choice* and the *takeover*, and backup/stored-metadata.ts
- * for *stamps*.
+ * for *stamps*. A partition's *manifest* is the object that lists its data in the object store.
  */
 import { max } from '@naru/base'
 import { backUpMetadata, type ClusterRestore, type MetadataBackup, wasEmpty } from '@naru/metadata'

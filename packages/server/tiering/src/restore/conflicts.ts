@@ -19,7 +19,7 @@ export function conflictOver(lostBy: Source, topic: string, description: string)
   return { lostBy, topic, ...noRecords, description, isUncertain: false }
 }
 
-/** Compares the metadata on the disks with a newer backup. Empty if they do not differ. */
+/** Compares the metadata on the disks with the store's newer copy. Empty if they are equal. */
 export function metadataConflicts(disks: MetadataBackup, store: MetadataBackup): Conflict[] {
   const sides = [
     { lostBy: 'disks', lost: store, kept: disks, place: 'in the store' },
@@ -47,6 +47,7 @@ export function metadataConflicts(disks: MetadataBackup, store: MetadataBackup):
     return count === 0 ? topics : [...topics, conflictOver(lostBy, '', settings)]
   })
   // What only the disks have was deleted later. Choosing them would undo that, so a choice is due.
+  // In the message, "the backup" is the one from which the operator restored the disks.
   if (conflicts.length > 0 && conflicts.every(({ lostBy }) => lostBy === 'store'))
     conflicts.unshift(conflictOver('disks', '', 'the deletions since the backup'))
   return conflicts
@@ -121,6 +122,8 @@ export function recordConflicts(
   const { startOffset, endOffset } = manifest
   if (typeof local === 'object') {
     const { sharedEndOffset: shared, stableEndOffset: stable } = local
+    // Choosing the disks cuts the store back to the records that both have (`shared`), or further,
+    // to the start of a transaction that is still open on the disks (`stable`).
     if (local.isBehind)
       add('disks', [stable < shared ? stable : shared, endOffset], ' in the store')
     if (isReplaced) add('store', [shared, local.endOffset], ' on the disks')

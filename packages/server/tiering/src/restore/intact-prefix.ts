@@ -1,7 +1,8 @@
 /**
  * Keeps a restore from trusting a manifest whose objects are missing or corrupt. Lost records at
  * the end of a partition are cut off, and earlier losses are recorded for a repair.
- * partition-objects.ts explains manifests and pages.
+ * partition-objects.ts explains manifests and pages. A partition's *manifest* is the object that
+ * lists its data in the object store. Rule T3 is in docs/internals/TIERED-STORAGE.md.
  */
 import { max } from '@naru/base'
 import { isPage, type Manifest, truncateEnd } from '@naru/remote-log'

@@ -6,7 +6,10 @@ import { toTieringError } from '../errors.ts'
 import type { ClusterPorts } from '../ports.ts'
 import type { ClusterRestorer } from './cluster-restorer.ts'
 
-/** An attempt reads every manifest, so it is rare unless the metadata has changed. */
+/**
+ * An attempt reads every manifest, so it is rare unless the metadata has changed. A partition's
+ * *manifest* is the object that lists its data in the object store.
+ */
 const tasksPerAttempt = 30
 
 /**
@@ -14,7 +17,11 @@ const tasksPerAttempt = 30
  * command unless an operator must choose between the disks and the object store.
  */
 export class RestoreTask {
-  /** Why the cluster is still held, and serves no records, after this broker's last attempt. */
+  /**
+   * Why the cluster is still held, and serves no records, after this broker's last attempt. A
+   * restored cluster is *held*, and serves no records, until it has taken over its object store
+   * (docs/internals/CLUSTER-RESTORE.md).
+   */
   failure: string | undefined
   readonly #ports: ClusterPorts
   readonly #restorer: Pick<ClusterRestorer, 'run'>

@@ -1,4 +1,7 @@
-/** Checks the objects under `backups/` that a restore needs. Never writes or deletes. */
+/**
+ * Checks the objects under `backups/` that a restore needs. Never writes or deletes. A partition's
+ * *manifest* is the object that lists its data in the object store.
+ */
 import { ObjectStoreError } from '@naru/base'
 import { isRestoring } from '@naru/metadata'
 import { manifestName, parseObjectName } from '@naru/remote-log'

@@ -1,4 +1,7 @@
-/** An object store in a directory, with one plain file per object. */
+/**
+ * An object store in a directory, with one plain file per object. A partition's *manifest* is the
+ * object that lists its data in the object store.
+ */
 import { hash } from 'node:crypto'
 import { dirname } from 'node:path/posix'
 import { pLimit } from '@naru/async'
