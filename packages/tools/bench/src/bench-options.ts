@@ -1,4 +1,7 @@
-/** The options that all benchmarks share. */
+/**
+ * The options that all benchmarks share. The *baseline* is the cluster with which the others are
+ * compared.
+ */
 
 import { usageError } from '@naru/cli-kit'
 import { bootstrapOf, type ConnectionOptions } from '@naru/cli-kit/client'

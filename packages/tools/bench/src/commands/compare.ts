@@ -9,7 +9,10 @@ import { workloads } from '../compare/workloads.ts'
 import { interrupted } from '../load.ts'
 
 const rowNames = [...workloads.map(({ name }) => name), failoverRow]
-/** A running baseline may be a JVM, which is up to six times slower in its first three minutes. */
+/**
+ * A running baseline may be a JVM, which is up to six times slower in its first three minutes. The
+ * *baseline* is the cluster with which the others are compared.
+ */
 const defaultWarmUpMs = { naru: 20_000, against: 180_000 }
 const timeout = 60_000
 

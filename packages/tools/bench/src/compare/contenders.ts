@@ -1,4 +1,7 @@
-/** Starts, or connects to, the two clusters of a comparison. */
+/**
+ * Starts, or connects to, the two clusters of a comparison. The *baseline* is the cluster with
+ * which the others are compared.
+ */
 import { withClient } from '@naru/cli-kit/client'
 import { connect } from '@naru/client'
 import { launchTemporaryCluster } from '@naru/launcher'

@@ -1,4 +1,7 @@
-/** Turns the samples of all rounds into the rows of a comparison. */
+/**
+ * Turns the samples of all rounds into the rows of a comparison. The *baseline* is the cluster with
+ * which the others are compared.
+ */
 import type { Pairing, PairingName } from './pairings.ts'
 import { type Summary, summarize } from './statistics.ts'
 import type { Metric, Sample } from './workloads.ts'
