@@ -1,4 +1,8 @@
-/** Partitions that a test can restore to earlier points, behind the port of a `HistoryGuard`. */
+/**
+ * Partitions that a test can restore to earlier points, behind the port of a `HistoryGuard`. A
+ * *history* is the life of a cluster since it last went back in time, by a restore or a quorum
+ * recovery.
+ */
 import { firstLeaderEpochOf, historyOf } from '@naru/model'
 import { assignOffset, encodeBatch, encodeMarker } from '@naru/records'
 
