@@ -1,4 +1,7 @@
-/** Adds flipped bits and power losses to the transaction workload. */
+/**
+ * Adds flipped bits and power losses to the transaction workload. A *round* is one write to the
+ * journal (docs/internals/JOURNAL.md).
+ */
 import type { SeededRandom, SimulatedFile } from '@naru/fakes'
 import { readableBytes } from '@naru/log'
 import { batchesOf, lastOffsetAt } from '@naru/records'

@@ -1,6 +1,6 @@
 /**
  * Intercepts outgoing Raft messages and checks that the state they report is already durable (R1,
- * R5).
+ * R5). The numbered rules are in docs/internals/REPLICATION.md.
  */
 import type { MessageNetwork, MessageStream } from '@naru/base'
 import { checkInvariant } from '../raft/raft-oracle.ts'

@@ -1,4 +1,7 @@
-/** Partition and broker invariants, checked after every committed metadata change. */
+/**
+ * Partition and broker invariants, checked after every committed metadata change. Rule D19 is in
+ * docs/internals/REPLICATION.md.
+ */
 import {
   awaitsAllReplicas,
   configKey,

@@ -1,4 +1,7 @@
-/** A cluster of brokers on simulated machines, with the cluster-wide invariant checks. */
+/**
+ * A cluster of brokers on simulated machines, with the cluster-wide invariant checks. The numbered
+ * rules are in docs/internals/REPLICATION.md.
+ */
 import { ConsensusError, type MetadataRuntime } from '@naru/consensus'
 import { SeededRandom, SimulatedClock, SimulatedNetwork } from '@naru/fakes'
 import type { Role } from '@naru/raft'

@@ -1,4 +1,7 @@
-/** Copies of machines, and the commands that an operator runs on a stopped one. */
+/**
+ * Copies of machines, and the commands that an operator runs on a stopped one. A *history* is the
+ * life of a cluster since it last went back in time, by a restore or a quorum recovery.
+ */
 import { assert, max, min } from '@naru/base'
 import { SimulatedDisk } from '@naru/fakes'
 import { readLogEnd } from '@naru/log'

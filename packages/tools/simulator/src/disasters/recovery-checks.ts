@@ -1,4 +1,7 @@
-/** What must hold once a history has recovered. */
+/**
+ * What must hold once a history has recovered. A *history* is the life of a cluster since it last
+ * went back in time, by a restore or a quorum recovery.
+ */
 import { max } from '@naru/base'
 import { remoteLogIdOf, type TopicImage } from '@naru/metadata'
 import { kafkaErrors, offsetsTopic } from '@naru/model'

@@ -1,4 +1,7 @@
-/** The store, the successive histories that use it, their clients, and the faults. */
+/**
+ * The store, the successive histories that use it, their clients, and the faults. A *history* is
+ * the life of a cluster since it last went back in time, by a restore or a quorum recovery.
+ */
 import {
   healthyObjectStore,
   randomObjectStoreFaults,

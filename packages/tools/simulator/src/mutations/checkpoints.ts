@@ -1,4 +1,7 @@
-/** Mutations of a coordinator's checkpoint, mostly of the rules K1 to K4. */
+/**
+ * Mutations of a coordinator's checkpoint, mostly of the rules K1 to K4. The numbered rules are in
+ * docs/internals/decisions/0014-checkpoint-coordinator-state.md.
+ */
 import type { Mutation } from './mutation.ts'
 
 const source = (name: string) => `packages/server/coordinators/src/${name}.ts`

@@ -1,4 +1,7 @@
-/** Mutations of the guards of a cluster that goes back in time (rules H1 to H3). */
+/**
+ * Mutations of the guards of a cluster that goes back in time (rules H1 to H3). The numbered rules
+ * are in docs/internals/decisions/0015-one-history.md.
+ */
 import type { Mutation } from './mutation.ts'
 
 const metadata = 'packages/core/metadata/src/restore'

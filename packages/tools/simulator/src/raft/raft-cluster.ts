@@ -1,6 +1,6 @@
 /**
  * Raft replicas on a network with message loss, duplication, delays and partitions, and clients
- * that propose and read.
+ * that propose and read. Rule R3 is in docs/internals/REPLICATION.md.
  */
 
 import { EventQueue, SeededRandom } from '@naru/fakes'

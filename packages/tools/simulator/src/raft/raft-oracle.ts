@@ -1,6 +1,6 @@
 /**
  * The global record of leaders and committed entries, which no single replica has. Throws when an
- * invariant is violated.
+ * invariant is violated. The numbered rules are in docs/internals/REPLICATION.md.
  */
 import { type Entry, type HardState, type Message, majority, type ReplicaKey } from '@naru/raft'
 

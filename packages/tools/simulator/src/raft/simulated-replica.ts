@@ -1,4 +1,7 @@
-/** A Raft core with a simulated disk and I/O delays. Only the disk survives a crash. */
+/**
+ * A Raft core with a simulated disk and I/O delays. Only the disk survives a crash. Rule R3 is in
+ * docs/internals/REPLICATION.md.
+ */
 
 import type { EventQueue, SeededRandom } from '@naru/fakes'
 import {

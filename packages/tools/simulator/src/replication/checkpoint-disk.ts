@@ -1,4 +1,7 @@
-/** The store of a machine's coordinator checkpoints, in place of LevelDB. It outlives processes. */
+/**
+ * The store of a machine's coordinator checkpoints, in place of LevelDB. It outlives processes.
+ * Rule K4 is in docs/internals/decisions/0014-checkpoint-coordinator-state.md.
+ */
 import { ChecksumError, type StateStore } from '@naru/coordinators'
 import { MemoryStateStore } from '@naru/coordinators/testing'
 import type { SeededRandom, SimulatedProcess } from '@naru/fakes'

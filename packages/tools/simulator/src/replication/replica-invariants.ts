@@ -1,4 +1,4 @@
-/** Checks every replica of every partition against the committed log. */
+/** Checks all replicas against the committed log and the rules of docs/internals/REPLICATION.md. */
 import type { Log } from '@naru/log'
 import type { MetadataImage, PartitionImage } from '@naru/metadata'
 import type { PartitionLeader } from '@naru/partition'

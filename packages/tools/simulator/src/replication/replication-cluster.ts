@@ -1,4 +1,7 @@
-/** A simulated cluster with replicated partitions, data disks and replica invariant checks. */
+/**
+ * A simulated cluster with replicated partitions, data disks and replica invariant checks. Rule D19
+ * is in docs/internals/REPLICATION.md.
+ */
 
 import { assert, type ByteTransport, max, randomId } from '@naru/base'
 import {

@@ -1,6 +1,7 @@
 /**
  * Simulates the loss of a cluster and its restore from the bucket, while brokers crash and the
- * store fails. See docs/internals/CLUSTER-RESTORE.md.
+ * store fails. See docs/internals/CLUSTER-RESTORE.md. Rules T9 and T13 are in
+ * docs/internals/TIERED-STORAGE.md.
  */
 import {
   healthyObjectStore,

@@ -1,4 +1,7 @@
-/** Compares what clients read from a restored cluster with what the lost one had committed. */
+/**
+ * Compares what clients read from a restored cluster with what the lost one had committed. Rule B3
+ * is in docs/internals/CLUSTER-RESTORE.md.
+ */
 import { min } from '@naru/base'
 import type { BackupTopic } from '@naru/metadata'
 import { offsetsTopic, transactionStateTopic } from '@naru/model'

@@ -1,4 +1,8 @@
-/** Checks every change of the bucket, and remembers what its manifests have listed. */
+/**
+ * Checks every change of the bucket, and remembers what its manifests have listed. A partition's
+ * *manifest* is the object that lists its data in the object store. The numbered rules are in
+ * docs/internals/TIERED-STORAGE.md.
+ */
 import { max } from '@naru/base'
 import type { ObjectChange, SimulatedObjectStore } from '@naru/fakes'
 import { remoteLogIdOf, type TopicImage } from '@naru/metadata'

@@ -1,4 +1,8 @@
-/** Rule T4: checks the deletions of tiered records, including those during an outage. */
+/**
+ * Rule T4: checks the deletions of tiered records, including those during an outage. A partition's
+ * *manifest* is the object that lists its data in the object store. Rule T4 is in
+ * docs/internals/TIERED-STORAGE.md.
+ */
 import { max, min } from '@naru/base'
 import { remoteLogIdOf, remoteStartOffsetOf, type StartOffsetUpdate } from '@naru/metadata'
 import { partitionPrefix } from '@naru/remote-log'

@@ -1,4 +1,8 @@
-/** Rules T7 and T12, checked against the objects of the store. */
+/**
+ * Rules T7 and T12, checked against the objects of the store. A partition's *manifest* is the
+ * object that lists its data in the object store. The numbered rules are in
+ * docs/internals/TIERED-STORAGE.md.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type { ObjectChange, SimulatedObjectStore } from '@naru/fakes'
 import type { MetadataImage } from '@naru/metadata'

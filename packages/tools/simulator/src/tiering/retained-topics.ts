@@ -1,4 +1,7 @@
-/** Exercises rule T13, under which the objects of a deleted topic expire or are erased. */
+/**
+ * Exercises rule T13, under which the objects of a deleted topic expire or are erased. Rule T13 is
+ * in docs/internals/TIERED-STORAGE.md.
+ */
 import type { SeededRandom } from '@naru/fakes'
 import { type Command, type MetadataImage, retainedLogs } from '@naru/metadata'
 import { deleteDelayKey } from '@naru/model'

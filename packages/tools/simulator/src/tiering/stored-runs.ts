@@ -1,4 +1,7 @@
-/** Reads the runs of shared objects straight from the store, without the code of a fold. */
+/**
+ * Reads the runs of shared objects straight from the store, without the code of a fold. A
+ * partition's *manifest* is the object that lists its data in the object store.
+ */
 import type { SimulatedObjectStore } from '@naru/fakes'
 import {
   type Manifest,

@@ -1,4 +1,7 @@
-/** Tiers the topics of a workload, makes the store fail, and rereads partitions from the start. */
+/**
+ * Tiers the topics of a workload, makes the store fail, and rereads partitions from the start. Rule
+ * T5 is in docs/internals/TIERED-STORAGE.md.
+ */
 import {
   healthyObjectStore,
   randomObjectStoreFaults,
