@@ -55,6 +55,8 @@ export async function servesGrpc(port: number, pki: TestPki | undefined): Promis
   const url = `${pki ? 'https' : 'http'}://127.0.0.1:${port}`
   const session = http2.connect(url, { ca: pki?.authority.cert }).on('error', () => {})
   const request = session.request({ 'content-type': 'application/grpc' })
-  const [headers] = await once(request, 'response').finally(() => session.destroy())
-  return headers[':status'] === 200
+  // If the server closes the connection, the request ends without a response or an error.
+  const outcome = Promise.race([once(request, 'response'), once(request, 'close')])
+  const [headers] = await outcome.finally(() => session.destroy())
+  return headers?.[':status'] === 200
 }

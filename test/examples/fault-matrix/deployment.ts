@@ -48,7 +48,8 @@ export async function deploy(route: Route, security: Security): Promise<Deployme
   const brokerRelays = await Promise.all(cluster.brokers.map(({ grpcPort }) => relayTo(grpcPort)))
   const ports = brokerRelays.map(({ port }) => port)
   // A broker loads gRPC on its first connection, and a new client waits for only ten seconds.
-  await Promise.all(ports.map((port) => servesGrpc(port, pki)))
+  for (const port of ports)
+    await eventually(`gRPC on port ${port}`, async () => (await servesGrpc(port, pki)) || undefined)
   const proxy = route === 'direct' ? undefined : stack.use(await startProxy(route, ports, pki))
   const proxyRelay = proxy && (await relayTo(proxy.port))
   const addresses = (proxyRelay ? [proxyRelay.port] : ports)
