@@ -1,7 +1,4 @@
-/**
- * The clients of one history, which write records, transactions and a group's position. A *history*
- * is the life of a cluster since it last went back in time, by a restore or a quorum recovery.
- */
+/** The clients of one history, which write records, transactions and a group's position. */
 import type { SeededRandom } from '@naru/fakes'
 import { isError } from '@naru/model'
 import { encodeBatch, type ProducerIdAndEpoch } from '@naru/records'

@@ -1,8 +1,4 @@
-/**
- * Takes copies of the disks and of the store, and strikes the last history with a disaster. A
- * *history* is the life of a cluster since it last went back in time, by a restore or a quorum
- * recovery.
- */
+/** Takes copies of the disks and of the store, and strikes the last history with a disaster. */
 import type { ClusterNode } from '../cluster/cluster-node.ts'
 import type { History } from './history.ts'
 import {

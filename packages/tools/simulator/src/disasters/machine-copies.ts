@@ -1,7 +1,4 @@
-/**
- * Copies of machines, and the commands that an operator runs on a stopped one. A *history* is the
- * life of a cluster since it last went back in time, by a restore or a quorum recovery.
- */
+/** Copies of machines, and the commands that an operator runs on a stopped one. */
 import { assert, max, min } from '@naru/base'
 import { SimulatedDisk } from '@naru/fakes'
 import { readLogEnd } from '@naru/log'

@@ -1,7 +1,4 @@
-/**
- * What must hold once a history has recovered. A *history* is the life of a cluster since it last
- * went back in time, by a restore or a quorum recovery.
- */
+/** What must hold once a history has recovered. */
 import { max } from '@naru/base'
 import { remoteLogIdOf, type TopicImage } from '@naru/metadata'
 import { kafkaErrors, offsetsTopic } from '@naru/model'

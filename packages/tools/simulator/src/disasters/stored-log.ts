@@ -1,7 +1,4 @@
-/**
- * Reads remote logs and backups straight from the objects of the store. A partition's *manifest* is
- * the object that lists its data in the object store.
- */
+/** Reads remote logs and backups straight from the objects of the store. */
 import type { SimulatedObjectStore } from '@naru/fakes'
 import { batchesOf, isControl, readBatchHeader, recordsOf } from '@naru/records'
 import { type Extent, isPage, manifestCodec, pageCodec } from '@naru/remote-log'

@@ -1,7 +1,4 @@
-/**
- * Creates, deletes and alters topics, one change at a time. A *history* is the life of a cluster
- * since it last went back in time, by a restore or a quorum recovery.
- */
+/** Creates, deletes and alters topics, one change at a time. */
 import { randomId } from '@naru/base'
 import type { SeededRandom } from '@naru/fakes'
 import { type Command, configKey, type MetadataImage } from '@naru/metadata'

@@ -1,7 +1,4 @@
-/**
- * The store, the successive histories that use it, their clients, and the faults. A *history* is
- * the life of a cluster since it last went back in time, by a restore or a quorum recovery.
- */
+/** The store, the successive histories that use it, their clients, and the faults. */
 import {
   healthyObjectStore,
   randomObjectStoreFaults,

@@ -1,8 +1,4 @@
-/**
- * The records of the workload. Each has a unique id, so no two histories write the same one. A
- * *history* is the life of a cluster since it last went back in time, by a restore or a quorum
- * recovery.
- */
+/** The records of the workload. Each has a unique id, so no two histories write the same one. */
 import type { StoredRecord } from '@naru/records'
 import type { TopicIdPartition } from '../replication/leader-cache.ts'
 
