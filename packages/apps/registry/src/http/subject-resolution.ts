@@ -12,7 +12,7 @@ import { parseContext, parseSubject } from './requests.ts'
 
 type Parameters = Record<string, unknown>
 
-/** The most contexts that one lookup tries, since it may parse the schema for each. */
+/** The most other contexts that a lookup tries after a miss. It may parse the schema for each. */
 const maxFallbacks = 32
 
 /**

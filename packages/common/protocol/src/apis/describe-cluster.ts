@@ -51,7 +51,7 @@ export const describeClusterApi = defineApi({
     /** The active controller if it is no broker, in which case `controllerId` is any broker. */
     dedicatedControllerId: s.tagged(dedicatedControllerIdTag, 2, s.int32, -1),
     usesTieredStorage: s.tagged(usesTieredStorageTag, 2, s.boolean, false),
-    /** Disk or network faults of brokers that have not been demoted for them. */
+    /** Faults of disks, networks, logs or coordinators for which no broker has been demoted. */
     symptoms: s.tagged(symptomsTag, 2, s.array(s.string), []),
     /** Set while a restored cluster serves no records, until it has taken its object store over. */
     isHeld: s.tagged(isHeldTag, 2, s.boolean, false),

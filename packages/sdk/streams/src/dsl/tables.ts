@@ -203,6 +203,7 @@ function mapRows<K, V>(
   /**
    * Maps the old value of a change. If the mapper throws, it also threw when that value was new,
    * and the record was skipped. The result is then undefined, so that this update does not fail.
+   * The error is rethrown if a later operator requires the old value (`isRetracted`).
    */
   const mapOld = (key: unknown, value: unknown) => {
     try {
