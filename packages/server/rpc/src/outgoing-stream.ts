@@ -125,6 +125,8 @@ export function openStream(
     const isGone = isClosedByPeer && !isAwaitingAcceptance
     const closure = isAwaitingAcceptance ? rejected : 'closed by the peer'
     const cause = failure ?? lastError ?? (isClosedByPeer ? closure : details)
+    // Callers take `refused` as evidence that the peer's process has exited, which can start a
+    // failover. `lost` leaves its state unknown, and so also covers a peer that has rejected us.
     const reason = code === statusCodes.UNAVAILABLE && isGone ? 'refused' : 'lost'
     stream.close(reason, step && `${step}: ${cause}`)
     client.close()

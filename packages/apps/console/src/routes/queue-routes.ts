@@ -1,4 +1,9 @@
-/** The routes that only queues (share groups) have. group-routes.ts describes and seeks them. */
+/**
+ * The routes that only queues (share groups) have. group-routes.ts describes and seeks them.
+ *
+ * A *redrive* sends failed jobs to their queue again. A route is `isRepeatable` if it is safe to
+ * retry, so that a large response may be replaced with an error when memory is short.
+ */
 import { type Clock, sleep } from '@naru/base'
 import type { FailedJob as DeadLetter } from '@naru/client'
 import { type Caller, HttpError, Type } from '@naru/service-kit'
@@ -15,6 +20,7 @@ const redriving = { limit: 10_000, timeoutMs: 20_000 }
 const maxTextLength = 1024
 
 const redriveShape = Type.Object({
+  /** Whether to pass over a failed job whose original record has been deleted. */
   skipsMissing: Type.Optional(Type.Boolean()),
   job: Type.Optional(Type.String({ minLength: 1, maxLength: maxTextLength })),
 })
@@ -41,7 +47,8 @@ export function addQueueRoutes(context: ConsoleContext, decoderFor: DecoderFor):
     { config: { ...config, isRepeatable: true }, schema: { params } },
     async ({ caller, params: { group } }): Promise<QueueCounts> => {
       using resources = streams.reserve(caller)
-      // Eviction needs no handler: no records are kept between reads, and later reads just fail.
+      // The callback must stop a reader whose memory is taken back. It has nothing to do here,
+      // because no records are kept between reads, and later reads just fail.
       const budget = resources.use(memory.budget(caller.principal, () => {}))
       return await countJobs(caller, group, { clock, budget })
     },

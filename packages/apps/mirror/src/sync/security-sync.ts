@@ -65,7 +65,8 @@ async function copyAcls(mirror: Mirror, { definition, source, target }: Comparis
       return []
     },
   })
-  // The ACLs of a topic that was removed from the mirror are no longer selected, but still equal.
+  // The ACLs of a topic that was removed from the mirror are no longer selected, so they seem to
+  // exist only on the target. They are not reported while the source has them too.
   const inSource = settingsOf(all)
   const differences = [...remaining.changes].filter(
     ([key, value]) => value !== null || !inSource.has(key),

@@ -1,4 +1,7 @@
-/** What both sources have in common: a copy of the existing documents, and the change stream. */
+/**
+ * What the connectors `MongoSource` and `MongoCdcSource` have in common: both can copy the existing
+ * documents, and then follow the change stream.
+ */
 import { ConnectError } from '@naru/connect-api'
 import { type ChangeStreamOptions, type Document, type MongoClient, Timestamp } from 'mongodb'
 import type { RawDocument } from '../bson/raw-document.ts'

@@ -37,6 +37,8 @@ export class Binlog implements BinlogFiles {
   }
 
   scan({ file, pos }: FilePosition): AsyncIterable<BinlogEvent[]> {
+    // With server id 0, the stream stops at the end of the log. The connector's own id would make
+    // MySQL close the stream of `follow`, because each replica may have only one.
     return decompress(this.#dump({ file, pos }, 0))
   }
 

@@ -32,6 +32,7 @@ export const postgresSink = defineSink({
     },
   },
   validate: (config) => validateSink(config, settingsOf),
+  // A *copy* is a table that must equal its source table, so a missed record would leave it wrong.
   requiresAllRecords: (config) => policyOf(config).keepsCopies,
   openTables: async (context) =>
     sinkCopies(context.config, await openCopyDatabase(context, settingsOf(context.config))),
@@ -61,7 +62,7 @@ export function settingsOf(
     'sslcert',
     'sslkey',
     'sslpassword',
-    // These tune the Java driver, which ignores the last three.
+    // The rest have no effect here. They are accepted so that URLs for the Java driver still work.
     'stringtype',
     'reWriteBatchedInserts',
     'ApplicationName',
@@ -106,7 +107,11 @@ function searchPathOf({ currentSchema, options }: Readonly<Record<string, string
   return currentSchema ?? path
 }
 
-/** Both ends of a foreign key have triggers. */
+/**
+ * Whether a table's rows are *independent*: only the last state of each matters, so the sink may
+ * omit a write that a later one overwrites. The test for triggers also rules out foreign keys,
+ * which PostgreSQL implements with triggers on both tables.
+ */
 const independenceQuery = `
   SELECT bool_and(relkind IN ('r', 'p') AND NOT relhastriggers AND NOT relhasrules AND 1 = (
     SELECT count(*) FROM pg_index WHERE indrelid = c.oid AND (indisunique OR indisexclusion)
@@ -121,6 +126,10 @@ const uniqueKeysQuery = `
   ) AS columns
   FROM pg_index JOIN pg_class ON oid = indexrelid WHERE indrelid = to_regclass($1) AND indisunique`
 
+/**
+ * The table's qualified name, but only if the source connector holds its advisory lock ($2) in this
+ * database. The sink uses it to detect that it would write to the source table itself.
+ */
 const sourceNameQuery = `
   SELECT nspname || '.' || relname AS name
   FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
@@ -128,7 +137,10 @@ const sourceNameQuery = `
     SELECT FROM pg_locks JOIN pg_database d ON d.oid = database AND datname = current_database()
     WHERE locktype = 'advisory' AND (classid::bigint << 32 | objid::bigint) = $2)`
 
-/** A session in the role of a replica runs no actions. */
+/**
+ * The foreign keys whose ON DELETE action deletes or changes rows of the table. PostgreSQL runs no
+ * such action if `session_replication_role` is `replica`.
+ */
 const cascadingKeysQuery = `
   SELECT conname AS name FROM pg_constraint
   WHERE conrelid = to_regclass($1) AND confdeltype IN ('c', 'n', 'd')

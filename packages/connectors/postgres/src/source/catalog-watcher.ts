@@ -98,8 +98,8 @@ export class CatalogWatcher {
   }
 
   /**
-   * Whether the log has shown a new version of a table. The catalog is then read at once, because a
-   * later reading could restart a reload that has already begun.
+   * Whether the log has shown a new version of a table. The catalog is then read at once, before a
+   * reload begins. A difference that was found during the reload could make it start over.
    */
   get #isUrgent(): boolean {
     return this.#log.versions.unchecked.size > 0

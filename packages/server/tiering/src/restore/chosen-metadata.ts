@@ -1,7 +1,10 @@
 /**
  * Decides whether a restore uses the metadata on the brokers' disks, or its backup in the object
- * store. See cluster-restorer.ts for the *choice* and the *takeover*, and backup/stored-metadata.ts
- * for *stamps*. A partition's *manifest* is the object that lists its data in the object store.
+ * store. If the backup has changes that the disks lack, an operator makes the *choice* between
+ * them. The *takeover* then shuts the old cluster out of the store (cluster-restorer.ts).
+ *
+ * A backup's *stamp* is a rising number that its writer first records in the metadata log. A
+ * partition's *manifest* is the object that lists its data in the object store.
  */
 import { max } from '@naru/base'
 import { backUpMetadata, type ClusterRestore, type MetadataBackup, wasEmpty } from '@naru/metadata'
@@ -21,8 +24,9 @@ export interface ChosenMetadata extends StoredMetadata {
 const noBackup = { ownerEpoch: -1, authorEpoch: 0, index: 0n, stamp: -1n, version: undefined }
 
 /**
- * The metadata that the cluster is to have: that of the store if it is ahead and not given up, and
- * otherwise its own. A takeover stores the result, so that every run continues from the same.
+ * Returns the backup if the disks were empty, or if it has changes that they lack and the operator
+ * has not chosen the disks. Otherwise returns the metadata on the disks. The takeover overwrites
+ * the backup with the result, so that an interrupted restore resumes with the same decision.
  */
 export async function chooseMetadata(
   { store, metadata: { image }, topicDefault, clock }: RestorePorts,
@@ -38,6 +42,7 @@ export async function chooseMetadata(
   if (wasEmpty(image)) throw missingError(store, metadataKey)
   const own = backUpMetadata(image, topicDefault)
   // If the disks have the backup's stamp, they have all its changes. If not, the contents decide.
+  // A stamp is -1 if there is none, and is negated if no controller confirmed it.
   const isKnown =
     stored === undefined ||
     (stored.stamp !== -1n && max(stored.stamp, -stored.stamp) <= backupStamp)
@@ -65,7 +70,8 @@ export async function chooseMetadata(
 
 /**
  * Adds the deleted topics that the disks have never known, whose objects could otherwise be neither
- * restored nor erased. If either side has released a log for erasure, it stays released.
+ * restored nor erased. If either side already allows a deleted topic's objects to be erased
+ * (`retained` is null), the result allows it too.
  */
 function inheritDeletedLogs(own: MetadataBackup, stored: MetadataBackup) {
   const existingIds = new Set([...own.topics, ...stored.topics].map(({ topicId }) => topicId))
