@@ -127,6 +127,22 @@ it.each(['current', 'nameless'])(
   },
 )
 
+it('replays a new log that neither the checkpoint nor the metadata lists', async () => {
+  const directory = await open()
+  copy('data/naru-checkpoint', 'checkpoint')
+  const log = await create(directory, 'events-0')
+  await directory.load(log, new PartitionState())
+  const records = batch(['a', 'b'], { leaderEpoch: 0 })
+  log.append(records, readBatchHeader(records))
+  await eventually('the records are durable', () => log.confirmedOffset === 2n || undefined)
+  // After a power loss, only the journal has the records.
+  copy('data/.journal', 'crashed/.journal')
+  copy('data/events-0/partition.metadata', 'crashed/events-0/partition.metadata')
+  copy('checkpoint', 'crashed/naru-checkpoint')
+  const recovered = (await open('crashed', [])).logs.get('events-0')
+  expect([recovered?.logEndOffset, recovered?.isCorrupt]).toEqual([2n, false])
+})
+
 it('ignores a log of another cluster, and renames it when its name is needed', async () => {
   await createCrashedDirectory()
   await createCrashedDirectory('other', 'events-0')

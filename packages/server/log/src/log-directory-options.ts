@@ -40,7 +40,7 @@ export interface LogDirectoryOptions {
   readonly configOf: (name: string) => LogConfig
   /**
    * Whether the cluster metadata places a log in this directory, or has its deletion pending.
-   * Decides the ownership of logs that the checkpoint does not list. Default: true.
+   * Decides the ownership of logs that the directory has no record of. Default: true.
    */
   readonly isAssigned?: (name: string, topicId: string) => boolean
   /** Called once recovery has counted the logs, and after each recovered log. */

@@ -6,7 +6,7 @@
  * the same name. The file is checksummed, because a corrupt id would make recovery empty the log.
  */
 import { verifiedText, withChecksum } from '../checksummed-text.ts'
-import type { FlushMode } from '../journal/checkpoint.ts'
+import type { DirectoryCheckpoint, FlushMode } from '../journal/checkpoint.ts'
 
 export interface LogIdentity {
   /** 22 characters of base64url. */
@@ -28,6 +28,14 @@ export interface LogIdentity {
   readonly runId?: string | undefined
   /** The id of the log in another log directory of which this one began as a copy, in hex. */
   readonly movedFrom?: string | undefined
+}
+
+/** Whether the log was created by the process that wrote this checkpoint and later crashed. */
+export function isFromCrashedRun(
+  { runId }: LogIdentity,
+  checkpoint: DirectoryCheckpoint | undefined,
+): boolean {
+  return checkpoint?.isClean === false && checkpoint.runId.toString('hex') === runId
 }
 
 export function encodeIdentity(identity: LogIdentity): Buffer {

@@ -8,7 +8,7 @@ import {
 import { join } from '../paths.ts'
 import { isPartitionDirectoryName, logNameOf } from './directory-names.ts'
 import { readIdentity } from './log-files.ts'
-import type { LogIdentity } from './log-identity.ts'
+import { isFromCrashedRun, type LogIdentity } from './log-identity.ts'
 
 interface MovedLog {
   readonly from: string
@@ -44,8 +44,7 @@ export async function findMovedLogs(
 function ownershipOf(checkpoint: DirectoryCheckpoint | undefined): (log: LogIdentity) => boolean {
   if (checkpoint === undefined) return () => false
   const logIds = new Set(checkpoint.logs.map(({ logId }) => logId.toString('hex')))
-  return ({ logId, runId }) =>
-    logIds.has(logId) || (!checkpoint.isClean && runId === checkpoint.runId.toString('hex'))
+  return (log) => logIds.has(log.logId) || isFromCrashedRun(log, checkpoint)
 }
 
 /** Recovery handles failed disks and foreign entries. */

@@ -1,9 +1,9 @@
 /**
  * Decides which entries of a log directory are its logs. Everything else is left untouched.
  *
- * A log needs a valid *identity* file (log-identity.ts), and either the directory's checkpoint or
- * the cluster's metadata must know it. A *quarantined* directory was renamed with a suffix such as
- * `-delete` or `-stray`.
+ * A log needs a valid *identity* file (log-identity.ts), and a proof that it belongs here
+ * ({@link Ownership}). A *quarantined* directory was renamed with a suffix such as `-delete` or
+ * `-stray`.
  */
 
 import { mapConcurrently } from '@naru/async'
@@ -44,9 +44,16 @@ export interface PartitionListing {
   readonly accessError: FileSystemError | undefined
 }
 
-/** The two sources that can prove ownership of a log. */
+/** The sources that can prove ownership of a log. */
 export interface Ownership {
   readonly isCheckpointed: (logId: string) => boolean
+  /**
+   * Whether the directory created the log in the run that has just crashed. The metadata may no
+   * longer place such a log here, for example after a reassignment while the broker was down. The
+   * log is then kept as stray, in case it is the last copy. If recovery ignored the log, it would
+   * discard the journal entries that may be all that this disk has of its records.
+   */
+  readonly isNew: (identity: LogIdentity) => boolean
   readonly isAssigned: (name: string, topicId: string) => boolean
 }
 
@@ -103,12 +110,12 @@ export async function listPartitions(
 
 function ownedLogs(
   candidates: readonly PartitionDirectory[],
-  { isCheckpointed, isAssigned }: Ownership,
+  { isCheckpointed, isNew, isAssigned }: Ownership,
 ): PartitionDirectory[] {
   const owned = candidates.filter(({ name, identity }) => {
     // Without a name in the identity, only cluster metadata distinguishes a log from its copy.
     if (identity.name === undefined) return isAssigned(name, identity.topicId)
-    return isCheckpointed(identity.logId) || isAssigned(name, identity.topicId)
+    return isCheckpointed(identity.logId) || isNew(identity) || isAssigned(name, identity.topicId)
   })
   // A log has two possible directory names (directory-names.ts), and a restore by hand can leave
   // both. The one that the checkpoint lists is used.

@@ -7,7 +7,7 @@
  */
 import { type FileSystem, max, min } from '@naru/base'
 import { listLogFiles } from '../directories/log-files.ts'
-import type { LogIdentity } from '../directories/log-identity.ts'
+import { isFromCrashedRun, type LogIdentity } from '../directories/log-identity.ts'
 import type { PartitionDirectory } from '../directories/partition-directories.ts'
 import { deletedSuffix, isSegmentFile, offsetOfFileName, segmentFileName } from '../file-names.ts'
 import type { UnflushedRounds } from '../flusher.ts'
@@ -97,9 +97,7 @@ export class LogRecovery {
   isImported(checkpoint: DirectoryCheckpoint | undefined): boolean {
     const { identity, fileNames } = this.#partition
     if (this.#checkpointed !== undefined || this.#firstLsn !== undefined) return false
-    const isNew =
-      checkpoint?.isClean === false && checkpoint.runId.toString('hex') === identity.runId
-    return !isNew && fileNames.some(isSegmentFile)
+    return !isFromCrashedRun(identity, checkpoint) && fileNames.some(isSegmentFile)
   }
 
   /** Checks that the files reach the checkpointed end, before the replay could hide a loss. */

@@ -11,6 +11,7 @@ import { mapConcurrently } from '@naru/async'
 import { type FileSystem, type Logger, max, min } from '@naru/base'
 import { readFileIfPresent, replaceFile } from '../atomic-file.ts'
 import { finishSwaps } from '../compaction/swap-names.ts'
+import { isFromCrashedRun } from '../directories/log-identity.ts'
 import {
   type FutureDirectory,
   listPartitions,
@@ -71,7 +72,11 @@ export async function recoverDirectory(options: RecoveryOptions): Promise<Recove
   const { fileSystem, path, journalPath, onRecovering = () => {} } = options
   const checkpoint = await readCheckpoint(options)
   const checkpointedLogs = new Map(checkpoint?.logs.map((log) => [log.logId.toString('hex'), log]))
-  const { partitions, deleted, futures, hasMissingLogs } = await findLogs(options, checkpointedLogs)
+  const { partitions, deleted, futures, hasMissingLogs } = await findLogs(
+    options,
+    checkpoint,
+    checkpointedLogs,
+  )
   const logs = new Map<string, LogRecovery>()
   for (const partition of partitions) {
     const checkpointed = checkpointedLogs.get(partition.identity.logId)
@@ -110,9 +115,14 @@ export async function recoverDirectory(options: RecoveryOptions): Promise<Recove
 /** Finds the logs that the directory owns, and completes their interrupted compactions. */
 async function findLogs(
   { fileSystem, path, logger, isAssigned = () => true }: RecoveryOptions,
+  checkpoint: DirectoryCheckpoint | undefined,
   checkpointedLogs: ReadonlyMap<string, LogCheckpoint>,
 ) {
-  const ownership = { isAssigned, isCheckpointed: (logId: string) => checkpointedLogs.has(logId) }
+  const ownership: Ownership = {
+    isCheckpointed: (logId) => checkpointedLogs.has(logId),
+    isNew: (identity) => isFromCrashedRun(identity, checkpoint),
+    isAssigned,
+  }
   const { partitions, futures, quarantined, deleted, ignored, accessError } = await listPartitions(
     fileSystem,
     path,
