@@ -5,8 +5,8 @@
  * smaller ISR leaves fewer replicas to replace the leader, and below `minIsr` members nothing is
  * committed. The policy therefore distinguishes two cases. A *lagging* follower has been behind for
  * `replica.lag.time.max.ms`, and is removed even if too few members remain. An *impaired* follower
- * is disconnected, or was demoted, for example for a slow disk. It is removed immediately, but only
- * if enough *fitter* (less impaired) members remain.
+ * is disconnected, or was demoted, for example for a slow disk. It is removed without that wait,
+ * but only if enough *fitter* (less impaired) members remain.
  *
  * Invariant: the leader never removes itself, even if it is the most impaired member. Only the
  * controller can move the leadership.

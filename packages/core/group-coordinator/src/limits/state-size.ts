@@ -1,7 +1,7 @@
 /**
  * Estimates the memory that a group holds, and how much a request would add. At the memory limit,
  * `state-quota.ts` admits only requests that add nothing. The routine requests of existing members
- * therefore count as 0, so that running groups keep working.
+ * therefore count as 0, except for transactional offset commits.
  */
 import type { ClassicGroup, JoinRequest, MemberProtocol, SyncRequest } from '../classic/index.ts'
 import { type ConsumerHeartbeat, type GroupTopics, toTopicList } from '../consumer/index.ts'

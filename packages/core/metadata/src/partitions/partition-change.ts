@@ -1,6 +1,6 @@
 /**
- * Computes a partition's next replicas, leader and epochs. The controller calls this for every
- * change to a partition, such as a broker failure, a leader's request or a reassignment.
+ * Computes a partition's next replicas, leader and epochs. The controller calls this for most
+ * changes to a partition, such as a broker failure, a leader's request or a reassignment.
  *
  * A new leader must have every committed record. The in-sync replicas (ISR) do, because a commit
  * waits for all of them. Nothing is committed while the ISR has fewer than `minIsr` members, so a

@@ -11,9 +11,9 @@
  * known to be in use, unless the int32 epochs are exhausted. Clients recognize a restore by that.
  *
  * Example: a backup has leader epochs up to 17, and the cluster reaches 25 before it is lost. It is
- * restored 600 seconds after its history began. 17 is rounded up to 1,000,000, one range is
- * skipped, and the age is added, so all partitions continue at epoch 2,000,600. A second restore
- * from the same backup, an hour later, knows nothing of the first, but starts at 2,004,200.
+ * restored 600 seconds after `originMs`. 17 is rounded up to 1,000,000, one range is skipped, and
+ * those seconds are added, so all partitions continue at epoch 2,000,600. A second restore from the
+ * same backup, an hour later, knows nothing of the first, but starts at 2,004,200.
  *
  * See docs/internals/decisions/0015-one-history.md.
  */

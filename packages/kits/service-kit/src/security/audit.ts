@@ -92,7 +92,7 @@ export class RequestAudit {
     this.#recordChange(request, { change, outcome: outcomeOf(status), status })
   }
 
-  /** Failed changes are logged at a limited rate, since any user can cause them. Others are not. */
+  /** Only failed changes are logged at a limited rate, since any user can cause them. */
   #recordChange(request: HttpRequest, details: AuditDetails): void {
     if (details['outcome'] === 'failed') this.#record('admin-change', request, details)
     else this.#log.recordChange(callerOf(request), { api: apiOf(request), ...details })
