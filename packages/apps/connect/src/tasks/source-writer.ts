@@ -190,7 +190,7 @@ export class SourceWriter {
         'Run naru topic set TOPIC max.message.bytes=BYTES, and restart the task. For new topics, set topic.creation.default.max.message.bytes'
       return new ConnectError(cause.message, { cause, hint })
     }
-    // A transaction timeout before the first offset must not be retried: a restart would read the
+    // A transaction timeout before the next offset must not be retried: a restart would read the
     // same records, such as a whole snapshot, and time out again.
     if (this.#transactions === undefined || this.#isAtOffset || !isTransient(cause)) return cause
     const { clock, timeoutMs } = this.#transactions

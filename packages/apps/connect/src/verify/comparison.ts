@@ -1,9 +1,9 @@
 /**
  * Compares a table with its copy in another database while both keep changing. Full scans find the
  * *suspects*: keys whose rows differ, possibly only because the copy lags. Each suspect is read
- * again after the connectors have caught up. It becomes a *finding* only if it still differs and
- * its source row has not changed meanwhile. A repair makes the source send such rows again. See
- * docs/internals/VERIFICATION.md.
+ * again after the connectors have caught up. It becomes a *finding* if it still differs and its
+ * source row has not changed meanwhile, or an undecided one if the row keeps changing. A repair
+ * makes the source send the differing rows again. See docs/internals/VERIFICATION.md.
  */
 import { digestOf, hashText, RangeChecksums, type Row } from './checksums.ts'
 import type { Difference, Progress } from './report.ts'

@@ -1,6 +1,6 @@
 /**
  * Copies the configs of groups, such as the retries and the dead-letter topic of a queue. store.ts
- * defines promotions and reversals.
+ * defines promotions.
  */
 import { crc32 } from 'node:zlib'
 import { batchApi } from '@naru/client/internal'

@@ -105,7 +105,8 @@ function keepsMeaning(old: Typed, next: Typed, retracts: boolean): boolean {
 function keepsAggregates(old: AggregateStep, next: AggregateStep, query: PersistentQuery): boolean {
   const argumentsOf = ({ calls }: AggregateStep) => calls.flatMap(({ operands }) => operands)
   if (every(argumentsOf(old), argumentsOf(next), (a, b) => sameType(a.type, b.type))) return true
-  // MIN, MAX and DISTINCT keep their arguments as store keys, whose encoding depends on the type.
+  // DISTINCT, and MIN and MAX over a table, keep their arguments as store keys, whose encoding
+  // depends on the type.
   if ((next.keepsRows && next.calls.some(extremeOf)) || next.calls.some(isDistinct)) return false
   const context = { properties: query.properties, isStored: true, now: () => 0, onError() {} }
   // The state of a sum is not limited to the precision of its type.

@@ -1,8 +1,8 @@
 /**
  * Brings the rows of a join's two sides that have equal join keys into the same task. A partition
  * is chosen by hashing the bytes of the key, so both sides must have the join key as their record
- * key, in the same encoding. If one side already has a suitable key, it is the *host*, and only the
- * other side is repartitioned, with the host's key format.
+ * key, in the same encoding. If one side already has a suitable key, it is the *host*, and the
+ * other side is repartitioned with the host's key format, unless it already matches.
  */
 import type { Typed } from '../analyzer/typed.ts'
 import { hashesAlike } from '../formats/capabilities.ts'

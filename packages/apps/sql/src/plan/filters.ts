@@ -1,6 +1,6 @@
 /**
- * Adds filters to a plan. A predicate is split at its ANDs, and each condition is pushed as close
- * to the source as gives the same result, so that fewer rows are repartitioned and stored.
+ * Adds filters to a plan. On a stream, conditions are pushed before repartitions, windows and joins
+ * where that gives the same result, so that fewer rows are repartitioned and stored.
  */
 import { findAll, type Typed } from '../analyzer/typed.ts'
 import { shifted } from './join-condition.ts'

@@ -1,7 +1,7 @@
 /**
  * Updates the state of a group for calls such as `COUNT(DISTINCT x)`. Such a call receives a value
- * only if it is new to the group's *set* of seen values. All calls share that set, which is in a
- * separate store (distinct-sets.ts).
+ * only if it has not seen that value in the group. One *set* per group has the seen values of all
+ * calls, each tagged with its call, in a separate store (distinct-sets.ts).
  */
 import type { TypedCall } from '../analyzer/typed.ts'
 import type { AggregateOverload, Aggregator } from '../functions/definition.ts'

@@ -43,8 +43,8 @@ export function accessPathOf(
     return { keys: keys.filter((key) => key.length > 1 || key[0] !== null), windows }
   if (properties['ksql.query.pull.range.scan.enabled'] && hasOrderedKeys(source)) {
     const { from, to } = bounds(positions[0] as number)
-    // The store compares UTF-8, and SQL UTF-16. Their orders differ only from U+D800 up, so a bound
-    // with such a character is left open.
+    // The store compares UTF-8, which cannot encode a lone surrogate. Any bound with a code unit
+    // from U+D800 up is left open.
     const bound = (value: unknown) =>
       typeof value === 'string' && !/[\ud800-\uffff]/.test(value) ? [value] : undefined
     const range = { from: bound(from), to: bound(to) }

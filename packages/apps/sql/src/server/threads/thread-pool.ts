@@ -7,7 +7,7 @@ import { QueryThread, type ThreadOptions } from './query-thread.ts'
 import { writeLine } from './thread-logger.ts'
 
 /**
- * Each group has its own threads, so that its jobs cannot delay those of another.
+ * Each group has its own threads, so that its jobs cannot block those of another.
  * - `persistent`: persistent queries, and cheap reads of their tables.
  * - `transient`: all other work that a client waits for, such as push queries and planning.
  * - `slow`: persistent queries that were moved away because they blocked their thread.
