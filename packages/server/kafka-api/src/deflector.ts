@@ -11,8 +11,8 @@
  * other brokers might also be dead, so `IsolationMonitor` alternates between periods of deflection
  * and periods of normal service.
  *
- * Invariant: a client is deflected only during a period of deflection. A broker that is in contact
- * with the controller never closes a connection here.
+ * Invariant: a client is deflected only during a period of deflection. Such a period ends at the
+ * monitor's next check once the broker is in contact with the controller again.
  *
  * Example: broker 1 is cut off with `orders-0` committed up to offset 500, and broker 2 becomes the
  * leader. A consumer fetches from offset 400 at broker 1 and receives 100 records, which are valid

@@ -409,7 +409,7 @@ export class LogDirectory implements AsyncDisposable {
     await result
   }
 
-  /** Serializes the creation and deletion of logs whose names differ only in case. */
+  /** Serializes the creation and deletion of logs whose names are equal, ignoring case. */
   #withNameLock<T>(name: string, change: () => Promise<T>): Promise<T> {
     return this.#nameChanges.run(name.toLowerCase(), () => {
       this.#health.assertOnline()

@@ -1,7 +1,6 @@
 /**
  * Truncates a follower's log where it diverges from the leader's (KIP-101), or *resets* it: empties
- * it and restarts it at a given offset. A truncation is recorded in the directory's journal or
- * checkpoint before any file changes. After a crash at any step, recovery finds the old log, a
+ * it and restarts it at a given offset. After a crash at any step, recovery finds the old log, a
  * prefix of it, or the new log, but never a truncated batch after a new one. See
  * docs/internals/JOURNAL.md.
  */

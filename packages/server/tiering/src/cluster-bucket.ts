@@ -7,8 +7,8 @@
  * replaced or its disks went back in time. Reporting that *holds* the cluster, which then serves no
  * records until a restore is decided. See rule T1 in docs/internals/TIERED-STORAGE.md.
  *
- * A *stamp* is a rising number that a broker records in the metadata before an upload
- * (docs/internals/CLUSTER-RESTORE.md).
+ * A *stamp* is a rising number that a broker records in the metadata before it uploads a shared
+ * object or a backup of the metadata (docs/internals/CLUSTER-RESTORE.md).
  */
 import { backoffMs, max, type ObjectStore, ObjectStoreError, randomId, sleep } from '@naru/base'
 import { historyIdOf, isHeld, isRestoring, type MetadataImage } from '@naru/metadata'

@@ -6,12 +6,13 @@
  * offset, which its followers adopt. The segment that receives appends (the active segment) cannot
  * be deleted, so the task *rolls* the log to a new segment when that one has expired.
  *
- * An expired record may still be needed. A tiered topic must first upload it to the object store. A
- * queue (a share group) keeps the records that it has not finished beyond the age limit, though not
- * beyond the size limit.
+ * An expired record may still be needed. A queue (a share group) keeps the records that it has not
+ * finished beyond the age limit, though not beyond the size limit. For a tiered topic, this task
+ * applies only `local.retention.*`, which waits for the upload to the object store. The remote log
+ * applies the total limits, which may also delete records that were never uploaded.
  *
- * Invariant: retention deletes only committed records (those below the high watermark), and from
- * the disk of a tiered topic only records whose upload is confirmed.
+ * Invariant: retention deletes only committed records (those below the high watermark), and local
+ * retention only records whose upload is confirmed.
  *
  * Example: segments start at the offsets 0, 100, 200 and 300, the first three are too old, and the
  * high watermark is 350. The log start offset normally becomes 300. It becomes 200 if the topic is

@@ -63,8 +63,8 @@ export interface RemoteLog {
    */
   readonly recordedStartOffset: bigint
   /**
-   * The offset below which local records may be deleted: the end of `range`. It is 0 while the
-   * store is known to have lost some of that range, or may not be this cluster's store.
+   * The offset below which a disk that is short of space may evict records: the end of `range`. It
+   * is 0 while the store is known to have lost some of that range, or may not be this cluster's.
    */
   readonly evictableEndOffset: bigint
   readonly reader: RemoteReader

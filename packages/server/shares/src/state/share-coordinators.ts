@@ -79,8 +79,8 @@ const maxConcurrentDeletions = 100
 const maxCountMs = 1_000
 const sweepIntervalMs = 60_000
 /**
- * State becomes orphaned only by a write that races with the deletion of its group. A group that
- * has left memory is therefore checked only for this long after its last write.
+ * Orphaned state is left by a write, such as one that races with the deletion of its group. A group
+ * that has left memory is therefore checked only for this long after its last write.
  */
 const orphanCheckMs = 10 * sweepIntervalMs
 

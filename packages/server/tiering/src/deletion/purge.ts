@@ -10,7 +10,7 @@ const maxConcurrentPartitions = 8
 /**
  * Deletes the objects of a tiered topic or of a topic's backup. Each partition's manifest, which
  * lists its segments, is first marked as deleted and is removed last, so that a leader that still
- * runs cannot add to it. Objects with foreign names stay. Resolves with false if there were none.
+ * runs cannot add to it. Objects with foreign names stay. Resolves with false if it deleted none.
  */
 export async function purge(bucket: Bucket, id: string, root: Root): Promise<boolean> {
   const { store } = bucket

@@ -17,11 +17,7 @@ const tasksPerAttempt = 30
  * command unless an operator must choose between the disks and the object store.
  */
 export class RestoreTask {
-  /**
-   * Why the cluster is still held, and serves no records, after this broker's last attempt. A
-   * restored cluster is *held*, and serves no records, until it has taken over its object store
-   * (docs/internals/CLUSTER-RESTORE.md).
-   */
+  /** Why the cluster is still held, and serves no records, after this broker's last attempt. */
   failure: string | undefined
   readonly #ports: ClusterPorts
   readonly #restorer: Pick<ClusterRestorer, 'run'>

@@ -1,7 +1,4 @@
-/**
- * An object store in a directory, with one plain file per object. A partition's *manifest* is the
- * object that lists its data in the object store.
- */
+/** An object store in a directory, with one plain file per object. */
 import { hash } from 'node:crypto'
 import { dirname } from 'node:path/posix'
 import { pLimit } from '@naru/async'
