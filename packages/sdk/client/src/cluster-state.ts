@@ -2,7 +2,7 @@
  * The connections and cached metadata of one client. Several `Cluster` objects, its *views*, share
  * them, each with its own abort signal or deadline.
  *
- * A request that any broker can serve is *hedged*: sent to a further broker if the first is slow.
+ * A repeatable request to any broker is *hedged*: sent to a further broker if the first is slow.
  * While a request to one particular broker is overdue, the client gets a *second opinion*: it asks
  * the other brokers whether that one has been replaced (failover-watch.ts).
  */

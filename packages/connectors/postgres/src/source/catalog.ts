@@ -1,7 +1,7 @@
 /**
- * Describes the columns and keys of captured tables. The replication log has only the names and
- * types of columns, so the rest comes from PostgreSQL's catalog. That shows the present, while *the
- * change* being decoded may be older than some DDL. For a column that a later transaction has
+ * Describes the columns and keys of captured tables. The replication log lacks the defaults and
+ * nullability of columns, so those come from PostgreSQL's catalog. That shows the present, while
+ * *the change* being decoded may be older than some DDL. For a column that a later transaction has
  * altered (`laterXid`), the task therefore prefers what it saw earlier.
  */
 import { CapturedTable, type Column, unavailableValue } from '@naru/relational'

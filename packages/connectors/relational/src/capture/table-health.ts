@@ -222,7 +222,7 @@ export class TableHealth {
     const records = omission.keys.length === 0 ? [] : await read(table, omission.keys)
     if (records === undefined) return false
     await this.screen(records)
-    // If a row is still invalid, `screen` has stored a new omission.
+    // If a row is still invalid, `read` or `screen` has stored a new omission.
     if (this.#omissions.get(table) !== omission) return false
     return records.length > 0 || !this.#recent.has(table)
   }

@@ -26,8 +26,8 @@ export interface Versions {
    */
   readonly replaced: number
   /**
-   * The last load that has ended. The source raises this number only when all records of that load
-   * are durable, so a sink that sees it knows that the topic has the whole load.
+   * The last load that has ended, or that a truncation has cut short. The source raises this number
+   * only when all records that it has sent for that load are durable.
    */
   readonly loaded: number
 }

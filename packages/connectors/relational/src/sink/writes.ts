@@ -39,7 +39,7 @@ export function headerOf({ record }: Write, name: 'oldkey' | 'newkey'): SchemaAn
 /**
  * Whether an incomplete row under a new key can be dropped. When a key changes, Naru's sources
  * query the table for the values that the log omits. If values are still missing, the row has since
- * been deleted or has changed its key again, and a later record says so.
+ * been deleted or has changed its key again, or the query has failed and a reload is needed.
  */
 export function isAbandoned(write: Write): boolean {
   return write.version !== undefined && headerOf(write, 'oldkey') !== undefined && isPartial(write)

@@ -204,8 +204,9 @@ function resolve<K, L, R>(
         if (replyTo !== replyToOf(row)) {
           if (context.emitsVersions && record.timestamp < changedAt)
             reportSkippedVersion(context, record.timestamp)
-          // A stale response is normally followed by a current one. But a row that is deleted, or
-          // has no foreign key, subscribes to nothing, so this response must delete its result.
+          // A stale response is normally followed by a current one. But in an inner join, a row
+          // that is deleted or has no foreign key sends no further request, so this response must
+          // delete its result.
           const isLast =
             action === actions.removeAndEmit &&
             (row === null || (foreignKeyOf(row as L, key) ?? null) === null)

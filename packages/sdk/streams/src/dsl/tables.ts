@@ -1,8 +1,8 @@
 /**
- * Creates tables, and derives tables from a single other one. A table gets a store only on demand:
- * when the application names one, or a later operator asks for lookups (`view`) or for the old
- * value of each change (`requestOldValues`). A filtered or mapped table passes such requests to its
- * parent, and applies its function again to what the parent returns.
+ * Creates tables, and derives tables from a single other one. A table of upserts gets a store only
+ * on demand: when the application names one, or a later operator asks for lookups (`view`) or for
+ * the old value of each change (`requestOldValues`). A filtered or mapped table passes such
+ * requests to its parent, and applies its function again to what the parent returns.
  */
 import { checkSynchronous } from '../processor/step-runner.ts'
 import { type StoreDefinition, stores } from '../state/store-definition.ts'

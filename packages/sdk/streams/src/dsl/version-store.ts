@@ -10,8 +10,8 @@
  *   order, so it never had the right value for that time.
  * - `alreadyJoined`: a version arrives after a stream record that may have needed it.
  *
- * Invariant: after a lookup, the time remembered for its key is at least the time of that lookup. A
- * version that could have changed the result is therefore reported when it arrives.
+ * Invariant: after a lookup that is not late, the time remembered for its key is at least the time
+ * of that lookup. A version that could have changed the result is thus reported when it arrives.
  *
  * For example, a price is 5 at time 10, and 7 at time 40. An order at 30 joins the price 5,
  * although the table already has 7. If a price for time 20 arrives next, it is stored for later

@@ -160,7 +160,7 @@ export class StreamTask {
 
   /**
    * Makes the next commit send this task's progress to the downstream tasks, even if it is
-   * unchanged. Call it after every rebalance: a task that has just started has not stored it.
+   * unchanged. Call it after every rebalance: a downstream task that has just started lacks it.
    */
   repeatProgress(): void {
     for (const writer of this.#graph.progressWriters) writer.repeat()

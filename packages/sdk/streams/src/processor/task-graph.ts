@@ -51,7 +51,7 @@ export class TaskGraph {
 
   /**
    * The event time up to which delayed results, such as those of final windows, have been written.
-   * Applications that read the output do not advance beyond it. -1 while a job is unfinished.
+   * Downstream applications read it as `Lookup.heldTime`. -1 while a job is unfinished.
    */
   get heldTime(): number {
     if (this.#scope.pendingWork.size > 0) return -1

@@ -2,7 +2,7 @@
  * Turns a declared topology into what an application runs. `planOf` splits the graph into
  * sub-topologies and names their internal topics. `resolvePartitions` then derives the number of
  * tasks and partitions from the topics in the cluster. reroutes.ts explains *regrouping* and
- * *gathering*, the two ways in which a plan changes when a topic gains partitions.
+ * *gathering*, the two ways in which a plan gains repartition topics at run time.
  */
 import { TopologyError } from '../errors.ts'
 import type { PlannedStore, StoreDefinition } from '../state/store-definition.ts'
