@@ -4,6 +4,7 @@
  * docs/internals/TIERED-STORAGE.md.
  */
 import { max, min } from '@naru/base'
+import type { Log } from '@naru/log'
 import { remoteLogIdOf, remoteStartOffsetOf, type StartOffsetUpdate } from '@naru/metadata'
 import { partitionPrefix } from '@naru/remote-log'
 import { type LocalReplica, logStartOffsetOf, unknownOffset } from '@naru/replicas'
@@ -24,6 +25,11 @@ export class DeletionOracle implements DeletionObserver {
   readonly #bucket: BucketOracle
   /** By prefix, the highest offset that DeleteRecords has acknowledged. */
   readonly #acknowledged = new Map<string, Deletion>()
+  /**
+   * The lowest `retention.bytes` of each log since its last recorded deletion. A deletion waits for
+   * the broker's previous command, and the limit that caused it may be raised meanwhile.
+   */
+  readonly #lowestLimits = new WeakMap<Log, number>()
 
   constructor(cluster: ReplicationCluster, bucket: BucketOracle) {
     this.#cluster = cluster
@@ -47,17 +53,28 @@ export class DeletionOracle implements DeletionObserver {
     if (isInManifest || startOffset <= committed.deletedBefore) return
     // A deposed leader may have truncated the records that it had counted.
     if (leader?.core.leaderEpoch === leaderEpoch) {
-      const { sizeBytes, segments, config } = leader.log
+      const { sizeBytes, segments } = leader.log
       const from = segments[0]?.baseOffset ?? 0n
       const keptBytes = committed.batches
         .filter(({ baseOffset, nextOffset }) => baseOffset >= from && nextOffset <= startOffset)
         .reduce((rest, { bytes }) => rest - bytes.length, sizeBytes)
-      if (config.retentionBytes < 0 || keptBytes < config.retentionBytes) return
+      if (keptBytes < this.#lowestLimitOf(leader.log)) return
+      this.#lowestLimits.delete(leader.log)
     }
     committed.deletedBefore = startOffset
   }
 
+  #lowestLimitOf(log: Log): number {
+    const { retentionBytes } = log.config
+    const earlier = this.#lowestLimits.get(log) ?? Infinity
+    return retentionBytes < 0 ? earlier : Math.min(earlier, retentionBytes)
+  }
+
   check(): void {
+    for (const { id } of this.#cluster.nodes) {
+      for (const { log } of this.#cluster.brokerOf(id)?.partitions?.all() ?? [])
+        this.#lowestLimits.set(log, this.#lowestLimitOf(log))
+    }
     const { image } = this.#cluster.committedMetadata
     for (const [prefix, deletion] of this.#acknowledged) {
       const { remoteLogId, topicId, partition, startOffset } = deletion
