@@ -15,11 +15,13 @@ export async function* committedIn(
       .fetch({ ...at, offset }, { isolationLevel: 'read_committed' })
       .catch(async (error: unknown) => {
         if (!hasKafkaError(error, kafkaErrors.OFFSET_OUT_OF_RANGE)) throw error
-        return { records: [], nextOffset: await offsetOf(client, at, 'earliest') }
+        return { records: [], nextOffset: offset }
       })
-    if (nextOffset <= offset)
+    // If the offset is deleted while the broker reads it, the fetch is empty instead of failing.
+    const next = nextOffset > offset ? nextOffset : await offsetOf(client, at, 'earliest')
+    if (next <= offset)
       throw new Error(`Partition ${formatPartition(at)} returned no batch at offset ${offset}`)
     yield* records.filter((record) => record.offset >= offset && record.offset < to)
-    offset = nextOffset
+    offset = next
   }
 }
