@@ -556,7 +556,7 @@ describe('persistent queries', () => {
     await client.admin.createTopic('tardy', { partitions: 1 })
     await executeSql(server, stream('timed'))
     await expect(executeSql(server, options('_schemas') + query)).rejects.toThrow('is internal')
-    await expect(executeSql(server, options('typo') + query)).rejects.toThrow('does not exist')
+    await expect(executeSql(server, options('tardi') + query)).rejects.toThrow('does not exist')
     const send = (timestamp: bigint) =>
       client.producer().send({ topic: 'timed', key: 'k', value: '{"v":7}', timestamp })
     const now = BigInt(Date.now())
