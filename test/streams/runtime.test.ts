@@ -104,12 +104,10 @@ describeOnNaruAndKafka((broker) => {
     child.stdout.on('data', (chunk) => {
       output += chunk
     })
-    await poll(() => output.trim().split('\n').sort()).toEqual([
-      'be: 2',
-      'not: 1',
-      'or: 1',
-      'to: 2',
-    ])
+    // A commit between two occurrences of a word also prints its earlier count.
+    const latestCounts = () =>
+      Object.fromEntries(output.matchAll(/^(\w+): (\d+)$/gm).map((match) => match.slice(1)))
+    await poll(latestCounts).toEqual({ be: '2', not: '1', or: '1', to: '2' })
     child.kill('SIGINT')
     expect(await once(child, 'exit')).toEqual([0, null])
   })
