@@ -18,7 +18,7 @@ const inlinedPackages = ['p-limit', 'temporal-polyfill']
 
 /** Entry points that load when first used, because only a client that logs in or uses TLS does. */
 const lazyImports =
-  /^let (\w+) = (require\("@naru\/internal\/(?:sasl|platform\/(?:config-providers|http|key-material))"\));$/gm
+  /^let (\w+) = (require\("@naru\/internal\/(?:sasl|platform\/(?:config-providers|http|key-material|trust))"\));$/gm
 
 const protosModule = 'schemas/src/protobuf/library-protos.js'
 
