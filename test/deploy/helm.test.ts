@@ -310,9 +310,10 @@ it('installs monitors, and rules that select only the jobs of their release', as
   expect(alerts).toHaveLength(
     readFileSync(join(chart, 'alerts.yml'), 'utf8').split('- alert:').length - 2,
   )
-  // Apart from label names in parentheses, an underscore or `up` marks a metric or function.
+  // Apart from the names and values of labels, an underscore or `up` marks a metric or function.
   const unselected = /\b(up|\w+_\w+)\b(?!\(|\{job=~"watched\/naru\(\/services\)\?")/
-  for (const { expr } of alerts) expect(expr.replace(/by \(.*?\)/g, '')).not.toMatch(unselected)
+  for (const { expr } of alerts)
+    expect(expr.replace(/by \(.*?\)|="\w+"/g, '')).not.toMatch(unselected)
   using directory = mkdtempDisposableSync(join(tmpdir(), 'naru-rules-'))
   const file = join(directory.path, 'rules.yml')
   writeFileSync(file, JSON.stringify(rules.spec))
