@@ -1,4 +1,5 @@
 import { normalize } from 'node:path/posix'
+import { checkPatternSize } from '@naru/base'
 import { type ConfigKeys, type ConfigOf, type ConfigProblem, ignoredKeys } from '@naru/connect-api'
 import { keyStoreKeys } from '@naru/connect-api/internal'
 import { RE2JS } from 're2js'
@@ -184,7 +185,7 @@ export function validateDirectory(config: DirectoryConfig): ConfigProblem[] {
     if (!isValid)
       problems.push({ key, message: `${key} must ${expectation}, got '${config[key]}'` })
   }
-  check('input.file.pattern', isPattern(config['input.file.pattern']), 'be an RE2 expression')
+  problems.push(...validatePattern(config['input.file.pattern']))
   check(
     'csv.separator.char',
     ![10, 13, 34].includes(config['csv.separator.char']),
@@ -233,11 +234,13 @@ export function validateSftp(config: ConfigOf<typeof sftpKeys>): ConfigProblem[]
   return problems
 }
 
-function isPattern(pattern: string): boolean {
+function validatePattern(pattern: string): ConfigProblem[] {
+  const key = 'input.file.pattern'
   try {
+    checkPatternSize(pattern)
     RE2JS.compile(pattern)
-    return true
-  } catch {
-    return false
+    return []
+  } catch (error) {
+    return [{ key, message: `${key} must be an RE2 expression: ${(error as Error).message}` }]
   }
 }

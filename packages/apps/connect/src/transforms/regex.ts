@@ -1,12 +1,17 @@
 /** Patterns come from users, so they run on RE2, which matches in linear time. */
+import { checkPatternSize } from '@naru/base'
 import { RE2JS } from 're2js'
 import { OptionError, parseOption } from './plugin.ts'
 
 const maxPatternLength = 2000
 
 export function compileRegex(key: string, pattern: string): RE2JS {
-  if (pattern.length <= maxPatternLength) return parseOption(key, () => RE2JS.compile(pattern))
-  throw new OptionError(key, `must have at most ${maxPatternLength} characters`)
+  if (pattern.length > maxPatternLength)
+    throw new OptionError(key, `must have at most ${maxPatternLength} characters`)
+  return parseOption(key, () => {
+    checkPatternSize(pattern)
+    return RE2JS.compile(pattern)
+  })
 }
 
 /**

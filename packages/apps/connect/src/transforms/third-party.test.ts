@@ -92,6 +92,7 @@ describe("Confluent's Filter", () => {
     '$[?(@.a === 1)]',
     '$[?(@.a[*] == 1)]',
     '$[?(@.a =~ /(?=a)/)]',
+    `$[?(@.a =~ /(${'a'.repeat(40)}){1000}/)]`,
     `$[?(${'('.repeat(40)}@.a${')'.repeat(40)})]`,
   ])('rejects %s', (condition) => {
     expect(build(type, filter(condition)).problems).toMatchObject([

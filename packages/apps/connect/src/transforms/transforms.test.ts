@@ -230,6 +230,7 @@ describe('validation', () => {
     ['Cast$Value', { spec: 'a:int' }, 'transforms.t.spec must have the types'],
     ['Flatten$Key', { delimeter: '_' }, 'did you mean transforms.t.delimiter?'],
     ['Filter', { predicate: 'p' }, 'must be listed in predicates'],
+    ['RegexRouter', { regex: 'a{1000}'.repeat(40), replacement: 'a' }, 'must expand to at most'],
     ['RegexRouter', { regex: '(', replacement: 'a' }, 'transforms.t.regex is invalid'],
     ['RegexRouter', { regex: 'a', replacement: '$1' }, 'must refer to a group'],
     ['ExtractField$Key', { field: 'a.`b', ...v2 }, 'must be a field path'],

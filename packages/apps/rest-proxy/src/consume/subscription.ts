@@ -1,4 +1,4 @@
-import { sleep } from '@naru/base'
+import { checkPatternSize, sleep } from '@naru/base'
 import type { ConsumerGroupMetadata, GroupConsumer } from '@naru/client'
 import { HttpError } from '@naru/service-kit'
 import type { CallerContext } from '../context.ts'
@@ -98,6 +98,7 @@ export class Subscription {
 export async function compileTopicPattern(source: string): Promise<RegExp> {
   const { RE2JS } = await import('re2js')
   try {
+    checkPatternSize(source)
     const pattern = RE2JS.compile(source)
     if (pattern.programSize() > maxPatternInstructions) throw new Error('too complex')
     // The client expects a RegExp. All its methods match through `exec`, so replacing that

@@ -56,6 +56,7 @@ returns NULL and writes to the processing log.
   As in Java 17, \`z\` parses a name as a region: \`EST\` is New York, also in summer. Abbreviations are
   ambiguous (\`BST\` is Bougainville), so prefer offsets. Unlike in Java, \`IST\` is India.
 - Regular expressions have the syntax of RE2 with lookbehind: no lookahead and no backreferences.
+  A pattern has at most 2000 characters, or 32768 with its repetitions written out.
 - A function builds strings of at most ${maxStringLength} characters and arrays of at most ${maxArrayLength}
   elements.
 `

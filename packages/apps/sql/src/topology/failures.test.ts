@@ -169,8 +169,11 @@ it.each([
   expect(await driver.output('OUT').read()).toMatchObject([{ key: '7', value: { N: 1 } }])
 })
 
-it('a literal pattern with a lookahead is rejected', async () => {
-  const select = "SELECT shop, REGEXP_EXTRACT('[a-z](?=b)', shop) FROM sales"
+it.each([
+  ['a lookahead', '[a-z](?=b)'],
+  ['too many repetitions', 'a{1000}'.repeat(40)],
+])('a literal pattern with %s is rejected', async (_, pattern) => {
+  const select = `SELECT shop, REGEXP_EXTRACT('${pattern}', shop) FROM sales`
   expect(await engine.rejection(`CREATE STREAM out AS ${select}`)).toMatchObject({
     code: 'INVALID_ARGUMENT',
   })

@@ -1,3 +1,4 @@
+import { checkPatternSize } from '@naru/base'
 import type { ConfigOf, ConfigProblem } from '@naru/connect-api'
 import { isStruct, Temporal } from '@naru/data'
 import { Timestamp } from 'mongodb'
@@ -123,10 +124,15 @@ export function parseStartTime(time: string): Timestamp {
   return new Timestamp({ t: Math.floor(seconds), i: 0 })
 }
 
+function parseNamespaceRegex(regex: string): RE2JS {
+  checkPatternSize(regex)
+  return RE2JS.compile(regex)
+}
+
 const parsers = {
   pipeline: parsePipeline,
   'startup.mode.copy.existing.pipeline': parsePipeline,
-  'startup.mode.copy.existing.namespace.regex': (regex: string) => RE2JS.compile(regex),
+  'startup.mode.copy.existing.namespace.regex': parseNamespaceRegex,
   'startup.mode.timestamp.start.at.operation.time': parseStartTime,
   'topic.namespace.map': parseNamespaceMap,
 } as const

@@ -1,4 +1,6 @@
 /** Parses Debezium's signals. Whoever can write one must not be able to stop the source. */
+
+import { checkPatternSize } from '@naru/base'
 import { DataError } from '@naru/connect-api'
 import { RE2JS } from 're2js'
 
@@ -23,8 +25,11 @@ type Data = Readonly<Record<string, unknown>>
 
 export const maxSignalLength = 16_384
 const maxEntries = 256
-/** Counted repetitions make a short pattern compile to a large program. */
-const maxRepetitions = 2
+/**
+ * The characters that counted repetitions, such as `\d{4}`, may add to a pattern. This is small
+ * because all the patterns of a signal are in memory at once.
+ */
+const maxPatternGrowth = 256
 
 /** Returns undefined for a watermark. @throws DataError if the signal is invalid. */
 export function parseSignal(type: unknown, data: unknown): Signal | undefined {
@@ -76,6 +81,7 @@ export function parseObject(name: string, value: unknown): Data {
  */
 export function tablePattern(pattern: string): (name: string) => boolean {
   const source = pattern.replace(/"([^"]*)"/g, (_, literal) => RE2JS.quote(literal))
+  checkPatternSize(source, source.length + maxPatternGrowth)
   const compiled = RE2JS.compile(source, RE2JS.CASE_INSENSITIVE)
   return (name) => compiled.matches(name)
 }
@@ -105,9 +111,6 @@ function conditionsOf(fields: Data): Condition[] {
 function patternOf(name: string, value: unknown): string {
   const pattern = stringOf(name, value)
   try {
-    if (/\{\d{3}|,\d{3}/.test(pattern) || pattern.split('{').length > maxRepetitions + 1) {
-      throw new Error('too many repetitions')
-    }
     tablePattern(pattern)
     return pattern
   } catch (cause) {

@@ -1,4 +1,6 @@
 /** The keys of Confluent's storage sources. */
+
+import { checkPatternSize } from '@naru/base'
 import type { ConfigKeys, ConfigOf, ConfigProblem } from '@naru/connect-api'
 import { RE2JS } from 're2js'
 import { storageKeys } from '../keys.ts'
@@ -51,9 +53,10 @@ export interface Route {
 /** @throws Error if an entry is malformed. */
 export function routesOf(config: RestoreConfig): Route[] {
   return config['topic.regex.list'].map((entry) => {
-    const [, topic, pattern] = /^([\w.-]+):(.*)$/.exec(entry) ?? []
+    const [, topic, pattern = ''] = /^([\w.-]+):(.*)$/.exec(entry) ?? []
     if (topic === undefined) throw new Error(`expected TOPIC:REGEX, got '${entry}'`)
-    return { topic, pattern: RE2JS.compile(pattern as string) }
+    checkPatternSize(pattern)
+    return { topic, pattern: RE2JS.compile(pattern) }
   })
 }
 

@@ -1,5 +1,6 @@
+import { expandedSize } from '@naru/base'
 import type { TopicId } from '@naru/model'
-import { compilePattern, expandedSize, type TopicPattern } from './topic-pattern.ts'
+import { compilePattern, type TopicPattern } from './topic-pattern.ts'
 
 /** The subset of topic metadata that the coordinator needs. */
 export interface GroupTopic {

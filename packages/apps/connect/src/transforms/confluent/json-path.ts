@@ -3,6 +3,8 @@
  * transformations Filter and ExtractTopic. The libraries on npm either evaluate code or have
  * another syntax for regular expressions, and none compares bigints and decimals.
  */
+
+import { checkPatternSize } from '@naru/base'
 import { Decimal, isStruct, parseJson, type Value } from '@naru/data'
 import { getOwn } from '@naru/data/internal'
 import { RE2JS } from 're2js'
@@ -232,7 +234,9 @@ class Parser {
       (all, flag) => all | (regexFlags[flag] ?? 0),
       0,
     )
-    return RE2JS.compile(literal.slice(1, end), flags)
+    const pattern = literal.slice(1, end)
+    checkPatternSize(pattern)
+    return RE2JS.compile(pattern, flags)
   }
 
   /** Returns the first group of a sticky pattern, or else its match. Skips spaces before it. */

@@ -1,4 +1,5 @@
 /** RE2 matches in linear time. A backtracking engine would let a pattern block the server. */
+import { checkPatternSize } from '@naru/base'
 import { type Matcher, RE2JS } from 're2js'
 import { EvaluationError, SqlError } from '../../errors.ts'
 import { arrayOf, INTEGER, STRING } from '../../types/sql-type.ts'
@@ -13,6 +14,7 @@ const maxSteps = 200_000_000
 
 function compile(pattern: string): RE2JS {
   checkPatternLength(pattern)
+  checkPatternSize(pattern)
   return RE2JS.compile(pattern, RE2JS.LOOKBEHINDS)
 }
 
