@@ -1,7 +1,11 @@
 /**
  * Rebuilds the unfinished records of a share-partition from their stored form (`snapshot.ts`), and
- * cuts that form short if the log no longer has its last records. A stored lock becomes an
- * *inherited* one, which its member must renew with the new leader.
+ * cuts that form short if the log no longer has its last records. The stored form has pages of
+ * older ranges, followed by the *tail*: the newest ranges, which the snapshot itself contains.
+ *
+ * A stored lock becomes an *inherited* one. The previous leader may have failed before it sent the
+ * records, so the member must renew the lock with the new leader. Otherwise the lock expires, and
+ * the records are delivered again.
  */
 import { DecodeError, min } from '@naru/base'
 import { beginAttempt, type Range, restoredRange } from './range.ts'
@@ -49,7 +53,8 @@ export function* restoreRecords(
     const last = ranges.at(-1)
     if (last === undefined) throw new DecodeError(`The share page at ${page.offset} is empty`)
     count += countOf(ranges)
-    records.restore(page, ranges.flatMap(restore), last.lastOffset >= endOffset)
+    const isTruncated = last.lastOffset >= endOffset
+    records.restore(page, ranges.flatMap(restore), isTruncated)
     yield
   }
   checkCount(count, totalsOf(snapshot))

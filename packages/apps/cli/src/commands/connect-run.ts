@@ -12,6 +12,7 @@ export const command = new Command('run')
   .addHelpText('after', examples('naru connect run orders.json'))
 
 command.action(async (file, options) => {
+  // A fresh checkout lacks the connectors' dependencies. This blocks until npm has installed them.
   installOptionalPackages()
   const { runConnector } = await import('../connect/run-connector.ts')
   await runConnector(file, options)

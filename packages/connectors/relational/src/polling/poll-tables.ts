@@ -75,8 +75,12 @@ class Poller {
   }
 
   /**
-   * The cutoff has no effect on a column that is written in a zone west of `db.timezone`, so a
-   * limit can be from the current second, in which more rows may follow.
+   * Waits until no new row can get the timestamp of one of the limits. The next poll starts after
+   * the limit, and would miss such a row. A column may store whole seconds, so a row that is
+   * written at 12:00:00.4 can have the same timestamp as one that was read at 12:00:00.1.
+   *
+   * The cutoff normally keeps the limits far enough in the past. But if an application writes the
+   * local time of a zone west of `db.timezone`, even its newest row seems hours old.
    */
   async #awaitSecond(limits: Iterable<string | undefined>): Promise<void> {
     const { clock, signal } = this.#context

@@ -8,8 +8,8 @@ const backoff = { initialMs: 100, maxMs: 1_000 }
 type Ports = Pick<ClusterPorts, 'clock' | 'signal'> & { readonly bucket: Pick<Bucket, 'store'> }
 
 /**
- * Repeats each request that finds the store unavailable. A `replace` that has taken effect
- * nevertheless then rejects with CONFLICT.
+ * Repeats each request that finds the store unavailable. If a `replace` succeeded but its response
+ * was lost, the retry conflicts with that first write, and rejects with CONFLICT.
  */
 export function retryingStore({ bucket: { store }, clock, signal }: Ports): ObjectStore {
   const isRetriable = (error: unknown) =>
@@ -20,7 +20,7 @@ export function retryingStore({ bucket: { store }, clock, signal }: Ports): Obje
     location: store.location,
     get: (key) => repeat(() => store.get(key)),
     getRange: (key, range) => repeat(() => store.getRange(key, range)),
-    // The store may take over the memory of what it writes.
+    // Unlike `replace`, `put` may detach the buffers that it is given, so each try needs a copy.
     put: (key, parts) => repeat(() => store.put(key, parts.map(copyBytes))),
     replace: (key, bytes, version) => repeat(() => store.replace(key, bytes, version)),
     list: (prefix, startAfter) => repeat(() => store.list(prefix, startAfter)),

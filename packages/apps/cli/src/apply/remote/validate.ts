@@ -73,6 +73,8 @@ async function askRegistry(session: Session, { request, name }: Change, all: rea
       return [`${name || 'The registry'} is in the mode ${mode}`]
     if (!isRegistration || dependsOnPlan(request.registration, all)) return []
     const { messages } = await registry.checkCompatibility(name, request.registration.schema)
+    // The plan may suspend the subject's compatibility level for this registration. An
+    // incompatibility is then intended, and only an error of the call above is a problem.
     return request.suspendedConfig === undefined ? messages : []
   })
 }
@@ -81,6 +83,7 @@ async function askRegistry(session: Session, { request, name }: Change, all: rea
 function dependsOnPlan(registration: Registration, changes: readonly Change[]): boolean {
   const { subject, schema } = registration
   for (const { request, name } of changes) {
+    // An empty name is the whole registry, and a name that ends with a colon is a context.
     if (request.type === 'configureRegistry' && (name === subject || /^$|:$/.test(name)))
       return true
     if (request.type !== 'registerSchema') continue
