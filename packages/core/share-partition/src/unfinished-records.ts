@@ -24,10 +24,15 @@ const maxIndexedRanges = 4_096
 /**
  * The unfinished records of a share-partition, as ranges in pages. Finished records take no space:
  * they are the gaps between ranges. An operation decodes, changes and stores only the pages that it
- * concerns, so its cost does not depend on how many records wait.
+ * concerns, which keeps it cheap even if many records wait. Some operations also scan or shift the
+ * list of all pages, but do not decode the other pages.
  *
  * The last page, the tail, takes the new records. It is always open, and is stored in the snapshot
  * itself, so a queue without waiting records has no other page.
+ *
+ * With `naru.share.ordering=key`, only the oldest unfinished record of each key can be delivered. A
+ * `KeyOrder` tracks those records. That index is not stored, so `orderKeys` builds it in steps
+ * after the share-partition is loaded or ordering is turned on.
  *
  * The caller changes the ranges that `isolate` returns, and then calls `settle`.
  */
@@ -85,7 +90,10 @@ export class UnfinishedRecords {
     return size / (maxOpenPages * this.pageSize) + this.#removed.length / maxRemovedPages
   }
 
-  /** With order per key, the first offset whose key is yet to be added to that order. */
+  /**
+   * The first unfinished offset that the `KeyOrder` lacks. No record from there on can be delivered
+   * yet. Undefined if the `KeyOrder` is complete, or if records are not ordered by key.
+   */
   get unorderedOffset(): bigint | undefined {
     const from = this.#order?.endOffset
     if (from === undefined) return undefined
@@ -180,10 +188,14 @@ export class UnfinishedRecords {
     }
   }
 
-  /** The first page's available ranges that begin before `endOffset`, or none. */
+  /**
+   * The available ranges that begin before `endOffset`, from the first page that has any. Returns
+   * one page at a time, so that the caller can check `saturation` in between.
+   */
   availableBefore(endOffset: bigint): Range[] {
     for (const page of this.#pages) {
       if (page.offset >= endOffset) break
+      // An infinite `dueAtMs` means that the page has no available range.
       if (page.dueAtMs === Number.POSITIVE_INFINITY) continue
       return page.ranges.filter((range) => {
         return range.state === 'available' && range.firstOffset < endOffset
@@ -206,7 +218,11 @@ export class UnfinishedRecords {
     })
   }
 
-  /** Adds known keys to the order, up to the first unknown one. Returns whether it added any. */
+  /**
+   * Adds the next ranges to the `KeyOrder`, and returns whether it added any. Stops at a range
+   * whose key is unknown, as it can be if the range was admitted while ordering was off. The caller
+   * must read that key from the log first.
+   */
   orderKeys(): boolean {
     const order = this.#order
     if (order === undefined) return false

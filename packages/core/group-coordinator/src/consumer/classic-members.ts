@@ -1,7 +1,14 @@
 /**
- * Classic-protocol members of a consumer group (KIP-848 online upgrade). They always act as
- * followers. Each reconciliation step appears to them as a new generation, triggered by a heartbeat
- * response.
+ * Lets clients of the classic protocol (JoinGroup and SyncGroup) be members of a KIP-848 consumer
+ * group, so that a group can change its protocol while it runs.
+ *
+ * In a classic group, one member is the leader and assigns the partitions. Here the coordinator
+ * assigns them, so no member is ever named the leader.
+ *
+ * A member reaches its target assignment in steps: it first gives up partitions, and then gains
+ * those that other members have released (reconcile.ts). A classic client receives an assignment
+ * only after a join, so its heartbeat returns REBALANCE_IN_PROGRESS whenever a step is due. The
+ * member epoch serves as the generation id, and can stay the same from one step to the next.
  */
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { consumerAssignment, consumerSubscription } from '@naru/protocol'

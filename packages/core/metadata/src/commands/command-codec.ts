@@ -1,6 +1,7 @@
 /**
- * Encodes commands and their results with a name and version. New fields that older controllers may
- * ignore are tagged. Other changes need a new version, which older controllers reject.
+ * Encodes commands with their name and version, and results with only the version. New fields that
+ * older controllers may ignore are tagged. Other changes need a new version, which older
+ * controllers reject.
  */
 import { assert, type ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import { isError, kafkaErrorByCode, kafkaErrors, type Result } from '@naru/model'

@@ -20,9 +20,13 @@ export function workerConfigsOf(options: WorkerConfigOptions): Record<string, st
 }
 
 /**
- * Sets the configs that differ from the options, and reports a value that was set before. The
- * worker must have joined: that makes a new group a queue, whose bounds are wider than Kafka's. The
- * requests go to the coordinator, because another broker may not have that change yet.
+ * Writes all given options to the group's configs if any of them differs, and reports each
+ * explicitly set value that this changes.
+ *
+ * The worker must have joined first, because joining sets `naru.share.defaults=queue` on a new
+ * group. That setting widens the range of values that the brokers accept: by default 1 to 100
+ * attempts, for example, instead of Kafka's 2 to 10. The requests go to the coordinator, because
+ * another broker may not have that setting yet.
  */
 export async function applyWorkerConfigs(cluster: Cluster, options: WorkerConfigOptions) {
   const { groupId } = options

@@ -4,7 +4,9 @@
  *
  * If an *upstream* application writes a topic, the topic's end proves nothing while that
  * application has a backlog of its own. Such a topic gets a separate `Lookup`, which completes in
- * the background once the application has caught up (upstream.ts).
+ * the background once the application has caught up (upstream.ts). A completed lookup means that
+ * the application has processed all input that it had when the lookup began. The next `request`
+ * returns that lookup together with new end offsets, which therefore include the resulting output.
  */
 import { sleep } from '@naru/base'
 import { type Client, NaruError } from '@naru/client'
@@ -23,18 +25,22 @@ interface DerivedInput {
 
 interface ProbeOptions {
   readonly signal: AbortSignal
-  /** Called when `hasNews` becomes true. */
+  /** Called when a background lookup has ended, so that the caller checks `hasNews`. */
   readonly wake: () => void
   readonly fail: (error: unknown) => void
 }
 
 export class EndOffsetProbe {
   isBusy = false
-  /** Whether a lookup that waited for upstream applications has ended since the last request. */
+  /**
+   * Whether the caller should call `request` even if no task needs end offsets, because a
+   * background lookup has ended, or a failed request did not deliver the lookups.
+   */
   hasNews = false
   readonly #client: Client
   /** The source topics of the tasks that merge by event time. */
   readonly #topics: readonly string[]
+  /** The subset of `#topics` that are input topics, as opposed to repartition topics. */
   readonly #inputs = new Map<string, DerivedInput>()
   readonly #config: StreamsConfig
   readonly #options: ProbeOptions
@@ -55,9 +61,12 @@ export class EndOffsetProbe {
   }
 
   /**
-   * Resolves with undefined, after a delay, if the cluster does not respond.
-   * @param isNeeded Whether a task has asked. Lookups for upstream applications then start too, in
-   * the background, because they take as long as a backlog there.
+   * Returns the current end offsets of the input topics, with the latest background lookups.
+   * Resolves with undefined, after a delay, if the request to the cluster fails.
+   *
+   * @param isNeeded True if a task needs newer end offsets, and false if the call is only due to
+   * `hasNews`. If true, new lookups start too. The request does not wait for them, because an
+   * upstream application can take a long time to catch up.
    */
   async request(isNeeded: boolean): Promise<EndOffsets | undefined> {
     const { clock } = this.#config
@@ -75,6 +84,8 @@ export class EndOffsetProbe {
       return { requestedAt, wallClockTime, endOf, lookups }
     } catch (error) {
       await this.#backOff(error)
+      // The tasks have not received the lookups, so ask for another request. `wake` is not needed,
+      // because the caller wakes itself after every request.
       this.hasNews = lookups.size > 0
       return undefined
     } finally {
@@ -89,9 +100,13 @@ export class EndOffsetProbe {
     const previous = input.lookup
     input.lookup = { ...previous, isPending: true }
     try {
+      // The end offsets at the start of the lookup. A record below them existed before the wait, so
+      // this lookup covers it even if a task fetches it later (`precedes` in idleness.ts). Such a
+      // record can be in any source topic, including a repartition topic.
       const startOf = await this.#endsOf(this.#topics)
       const progress = await input.upstream.drain(signal)
       if (signal.aborted) return
+      // The event time since which the upstream applications have written every table update.
       const { versionsSince } = input.upstream
       input.lookup = { ...progress, requestedAt, wallClockTime, startOf, versionsSince }
     } catch (error) {

@@ -1,4 +1,9 @@
-/** Codecs for quorum administration requests and responses. */
+/**
+ * Codecs for quorum administration requests and responses.
+ *
+ * `tagged(tag, firstVersion, type, default)` declares an optional field. A node that does not know
+ * the tag skips the field, so such a field can be added without breaking a rolling upgrade.
+ */
 import {
   array,
   boolean,
@@ -29,6 +34,10 @@ const status = struct({
       lastCaughtUpMs: int64,
     }),
   ),
+  /**
+   * The nodes that should have a vote but cannot use it, for example because their disk was
+   * replaced. `ImpairedVoter` in `@naru/model` lists the reasons.
+   */
   impairedVoters: tagged(
     0,
     0,
@@ -65,6 +74,7 @@ export type QuorumRejection = RejectionReason | 'brokerOnly' | 'sharedHost'
 
 /** The rejection reason; empty on success. */
 const response = bufferCodec(struct({ reason: string }))
+/** The former name of `transferInProgress`, kept on the wire for compatibility with older nodes. */
 const transferWireName = 'handingOver'
 
 export function encodeRejection(reason: QuorumRejection | undefined): Buffer {
