@@ -302,7 +302,7 @@ describe('STATE_TTL separates the rows of a key at each gap', () => {
       `CREATE TABLE ${ttl}`,
       'SELECT a, SUM(n) total FROM clicks GROUP BY a HAVING MAX(n) > 195',
       `SELECT a, SUM(n) total FROM clicks c
-         WHERE n >= (SELECT MAX(n) FROM ${gaps} g WHERE gap AND g.a = c.a)
+         WHERE n >= (SELECT MAX(n) FROM ${gaps} g WHERE gap AND g.a IS NOT DISTINCT FROM c.a)
          GROUP BY a HAVING MAX(n) > 195`,
     ))
 })

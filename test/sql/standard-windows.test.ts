@@ -251,7 +251,12 @@ async function compare({ query, oracle = query, kind, ttl }: Case, round: number
   })
   simulator.produce(records)
   await simulator.run()
-  if (kind === undefined) await simulator.advanceWallClockTime(dayMs)
+  if (kind === undefined) {
+    await simulator.advanceWallClockTime(dayMs)
+    // A task that was killed meanwhile measures the silence of its input from its restart.
+    simulator.stopKills()
+    await simulator.advanceWallClockTime(dayMs)
+  }
   expect(engine.log).toEqual([])
   await database.run(script)
   const expected = await database.runAndReadAll(forDuckDb(oracle))
