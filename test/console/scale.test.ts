@@ -59,7 +59,13 @@ it(`renders one page of ${topicCount} topics, their flow, and the beginning of a
   await see('topic created')
   await report('timeline')
   await page.goto(`/#/topics/${last}?tab=throughput`)
-  await page.getByRole('img', { name: new RegExp(`^Records per second: ${last} \\d`) }).waitFor()
+  // Beyond 2,000 topics, the console records only those that grow between two of its samples.
+  const chart = page.getByRole('img', { name: new RegExp(`^Records per second: ${last} \\d`) })
+  const isChartedAfterWrite = async () => {
+    await producer.send({ topic: last, value: 'more' })
+    return chart.isVisible()
+  }
+  await expect.poll(isChartedAfterWrite, { interval: 1000, timeout: 180_000 }).toBe(true)
   await page.goto('/#/?range=24h')
   await page.getByRole('img', { name: /^Records per second: Broker 1 \d/ }).waitFor()
   await report('overview')
