@@ -171,7 +171,7 @@ it.each([
       const references: SchemaReference[] = []
       for (const { name, schema } of source.references ?? []) {
         const subject = `${topic}-${index}-${references.length}`
-        await registry.register(subject, { schemaType: type, schema })
+        await registry.register(subject, { schemaType: type, schema, references: [...references] })
         references.push({ name, subject, version: 1 })
       }
       const schema = { schemaType: type, schema: source.schema, references }

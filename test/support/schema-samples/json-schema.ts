@@ -71,7 +71,9 @@ export function jsonSchemaSample(seed: string): Sample {
     if (kind === 4) return [{ type: 'array', items: schema }, () => listOf([input(), input()])]
     if (kind === 5) {
       const name = `${choices.pick(['', '../', 'urn:x:'])}file${references.length}.json`
-      references.push({ name, schema: JSON.stringify(schema) })
+      // A registry also parses this document on its own, where `id` works only in draft 4.
+      const document = idKey === 'id' ? { $schema, ...schema } : schema
+      references.push({ name, schema: JSON.stringify(document) })
       return [{ $ref: name }, input]
     }
     // Inlined fragments repeat their identifier.
