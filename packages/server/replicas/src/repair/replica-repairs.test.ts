@@ -114,6 +114,16 @@ it.each([0, 140, 150])('restores a closed segment that was cut to %i bytes', asy
   expect(await logs[0].clock.drive(batchAt(logs[0].log, 5n))).toHaveLength(batchBytes)
 })
 
+it('repairs a batch that only one intact batch separates from deleted damage', async () => {
+  const [damaged, intact] = (await setup()).logs
+  await damaged.clock.drive(damaged.directory.advanceStartOffset(damaged.log, 2n))
+  fileOf(damaged).flipBit(batchBytes + 65)
+  fileOf(damaged).flipBit(3 * batchBytes)
+  await scrub(damaged)
+  const retained = (test: TestLog) => fileOf(test).cached.subarray(2 * batchBytes)
+  expect(retained(damaged)).toEqual(retained(intact))
+})
+
 it('overwrites what the disk cannot read', async () => {
   const [damaged, intact] = (await setup()).logs
   let isBad = true
@@ -179,6 +189,15 @@ describe('damage without an intact copy', () => {
     down.clear()
     await absent.advance(30_000)
     expect(fileOf(logs[0]).cached).toEqual(fileOf(absent).cached)
+  })
+
+  it('does not hide later damage to the next batch', async () => {
+    const { logs } = await setup()
+    for (const test of logs) fileOf(test).flipBit(batchBytes + 65)
+    await scrub(logs[0])
+    fileOf(logs[0]).flipBit(2 * batchBytes + 65)
+    await scrub(logs[0])
+    expect(fileOf(logs[0]).cached).toEqual(fileOf(logs[1]).cached)
   })
 
   it('does not block the rest of a closed segment that has lost its end', async () => {

@@ -8,10 +8,12 @@ import {
   batchAt,
   type Log,
   type LogDirectory,
+  type OffsetRange,
   readConsistently,
   segmentOf,
   surveySegment,
 } from '@naru/log'
+import { endOffsetOf } from '@naru/records'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import { storageError } from '../storage-error.ts'
 
@@ -109,8 +111,8 @@ export class Scrubber implements Disposable {
       const survey = await readConsistently(log, async () =>
         log.segments.includes(segment) ? surveySegment(log, segment, { start, visit }) : undefined,
       )
-      for (const { baseOffset, endOffset } of survey?.damaged.slice(0, maxDamagedRanges) ?? [])
-        if (endOffset > log.logStartOffset) await this.#report(log, baseOffset).catch(storageError)
+      for (const range of survey?.damaged.slice(0, maxDamagedRanges) ?? [])
+        if (range.endOffset > log.logStartOffset) await this.#report(log, range).catch(storageError)
       return survey?.next
     } catch (error) {
       return void storageError(error)
@@ -120,10 +122,20 @@ export class Scrubber implements Disposable {
     }
   }
 
-  /** Only a damaged log is loaded. An ordinary read then confirms the damage, and records it. */
-  async #report(log: Log, offset: bigint): Promise<void> {
+  /**
+   * Only a damaged log is loaded. Ordinary reads then confirm the damage, and record it.
+   *
+   * One read is not enough, because the range may begin with known damage or with a readable batch.
+   * For example, a survey rejects an intact batch between a corrupt one and a wrong base offset. If
+   * the log starts at that batch, only the second read fails.
+   */
+  async #report(log: Log, { baseOffset, endOffset }: OffsetRange): Promise<void> {
     await this.#options.replicaOf(log)?.open()
-    if (log.isLoaded && !this.#isStopped) await batchAt(log, max(offset, log.logStartOffset))
+    let offset = max(baseOffset, log.logStartOffset)
+    while (offset < endOffset && log.isLoaded && !this.#isStopped) {
+      const batch = await batchAt(log, offset).catch((error: unknown) => void storageError(error))
+      offset = (batch ? endOffsetOf(batch) : log.damage.at(offset)?.endOffset) ?? endOffset
+    }
   }
 
   #pause(ms: number): Promise<void> {
