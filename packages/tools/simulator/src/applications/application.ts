@@ -19,6 +19,12 @@ export interface Environment {
 /** The deadline of a call, and its last attempt: a backoff, a lookup and the request itself. */
 export const callLimitMs = timeouts.retryMs + 3 * timeouts.requestMs
 
+/**
+ * The extra time of a call that overlaps with delayed traffic. For example, the last attempt of a
+ * send may also have to connect and negotiate versions, and each step may almost time out.
+ */
+export const delayGraceMs = 3 * timeouts.requestMs
+
 /** Ample for an undisturbed client, but shorter than a stuck handler. */
 export const closeTimeoutMs = 9_000
 
@@ -87,13 +93,16 @@ export class Application {
   ): Promise<T> {
     const startMs = this.nowMs
     const graceBeforeMs = this.#graceMs
+    const { transport, dataOptions } = this.#environment.cluster
+    const isDelayed = transport.maxLatencyMs > dataOptions.maxClientLatencyMs
+    const allowedMs = limitMs + (isDelayed ? delayGraceMs : 0)
     const watch = () => {
-      const deadlineMs = Math.max(startMs, advancedMs()) + limitMs + this.#graceMs - graceBeforeMs
+      const deadlineMs = Math.max(startMs, advancedMs()) + allowedMs + this.#graceMs - graceBeforeMs
       const remainingMs = deadlineMs - this.nowMs
       if (remainingMs >= 1) timer = this.clock.setTimer(remainingMs, watch)
       else this.check(false, 'a call settles by its deadline', `${name} from ${startMs} ms`)
     }
-    let timer = this.clock.setTimer(limitMs, watch)
+    let timer = this.clock.setTimer(allowedMs, watch)
     this.#calls++
     try {
       return await run()

@@ -2,7 +2,7 @@
 import type { SeededRandom } from '@naru/fakes'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
-import type { Application } from './application.ts'
+import { type Application, delayGraceMs } from './application.ts'
 import { timeouts } from './application-options.ts'
 
 export interface FaultTarget {
@@ -90,12 +90,9 @@ const loseWrites: Fault = ({ cluster: { transport }, random }) => {
   }
 }
 
-const delayTraffic: Fault = ({ cluster: { transport }, random, applications }) => {
-  // The last attempt of a call may open connections, and each step may almost time out.
-  const extendDeadlines = () => {
-    for (const application of applications) application.extendDeadlines(3 * timeouts.requestMs)
-  }
-  extendDeadlines()
+export const delayTraffic: Fault = ({ cluster: { transport }, random, applications }) => {
+  // `Application.call` grants the same time to the calls that start during the fault.
+  for (const application of applications) application.extendDeadlines(delayGraceMs)
   const { maxLatencyMs } = transport
   transport.maxLatencyMs = random.pick([0.3, 1, 2]) * timeouts.requestMs
   return {
@@ -103,7 +100,6 @@ const delayTraffic: Fault = ({ cluster: { transport }, random, applications }) =
     durationMs: random.pick(durationsMs),
     heal: () => {
       transport.maxLatencyMs = maxLatencyMs
-      extendDeadlines()
     },
   }
 }
