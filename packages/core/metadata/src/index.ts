@@ -14,7 +14,7 @@ export {
 } from './brokers/demotions.ts'
 export { hungDiskMs } from './brokers/diagnosis.ts'
 export type { DiskReport, HealthReport } from './brokers/health-report.ts'
-export { hostHasOtherVoter, siblingsOf } from './brokers/hosts.ts'
+export { hostHasOtherVoter, shareHost, siblingsOf } from './brokers/hosts.ts'
 export type { RegisteredDirectory, ShutdownKind } from './brokers/registration.ts'
 export { validateFeatureLevels } from './brokers/registration.ts'
 export { metadataStorageId, reportedStamp } from './brokers/storage-stamps.ts'

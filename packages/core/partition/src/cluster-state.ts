@@ -28,6 +28,8 @@ export interface BrokersView {
   isActive(nodeId: NodeId): boolean
   /** Whether records pass between this broker and the other, as far as is known. */
   isReachable(nodeId: NodeId): boolean
+  /** Whether two different brokers are shards of one host. */
+  shareHost(a: NodeId, b: NodeId): boolean
   /** The impairment for which a directory or its broker is demoted. */
   impairmentOf(nodeId: NodeId, directoryId: string | undefined): Impairment
 }

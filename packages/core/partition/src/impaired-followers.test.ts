@@ -89,6 +89,25 @@ describe('impaired followers (D21)', () => {
   })
 })
 
+describe('a move between two shards of a host', () => {
+  /** The ISR that is proposed when broker 3 can take over from broker 1, and broker 2 is lost. */
+  function proposedIsr(minIsr: number, siblings: readonly number[]) {
+    const { test } = caughtUp({ isr: [1, 2], removingReplicas: [1], minIsr })
+    for (const id of siblings) test.siblings.add(id)
+    test.leader.markDisconnected(2)
+    return test.propose()?.members
+  }
+
+  it('keeps an impaired follower that is needed for minIsr (D21)', () => {
+    expect(proposedIsr(2, [1, 3])).toEqual([1, 2, 3])
+    expect(proposedIsr(2, [])).toEqual([1, 3])
+  })
+
+  it('keeps the last follower on another host (D22)', () => {
+    expect(proposedIsr(1, [1, 3])).toEqual([1, 2, 3])
+  })
+})
+
 describe('the last follower (D22)', () => {
   it('stays although the leader reaches neither follower and minIsr is 1', () => {
     const { test } = caughtUp({ minIsr: 1 })

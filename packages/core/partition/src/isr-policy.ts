@@ -183,10 +183,21 @@ export class IsrPolicy {
   #withoutImpaired(members: readonly NodeId[]): readonly NodeId[] {
     const minSize = Math.max(this.#leader.registration.minIsr, this.#mayBeAtFault ? 2 : 1)
     for (const impairment of [impairments.degraded, impairments.readOnly, impairments.stalled]) {
-      if (this.#fitterThan(impairment, members).length >= minSize)
+      if (this.#countHosts(this.#fitterThan(impairment, members)) >= minSize)
         return members.filter((id) => id === this.#nodeId || this.#impairmentOf(id) < impairment)
     }
     return members
+  }
+
+  /**
+   * The number of `members` that the controller would keep. A replica that moves between two shards
+   * of a host replaces its predecessor as it joins the ISR. For example, if broker 3 takes over
+   * from broker 1 on the same host, a proposal of {1, 3} results in the ISR {3}.
+   */
+  #countHosts(members: readonly NodeId[]): number {
+    const isFirstOnHost = (id: NodeId) =>
+      !members.some((other) => other < id && this.#brokers.shareHost(id, other))
+    return members.filter(isFirstOnHost).length
   }
 
   /**

@@ -23,6 +23,7 @@ it.each([true, false])(
         epochOf: () => 1n,
         isActive: () => true,
         isReachable: () => true,
+        shareHost: () => false,
         impairmentOf: () => 0,
       },
       maxLagMs: 5_000,

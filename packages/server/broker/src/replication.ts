@@ -10,7 +10,13 @@ import {
   TimeSlicer,
 } from '@naru/base'
 import { type MetadataRuntime, registeredAddressOf } from '@naru/consensus'
-import { brokerSetting, impairmentOf, isActive, type MetadataImage } from '@naru/metadata'
+import {
+  brokerSetting,
+  impairmentOf,
+  isActive,
+  type MetadataImage,
+  shareHost,
+} from '@naru/metadata'
 import {
   type DynamicOnlyKeyName,
   type NodeId,
@@ -187,6 +193,7 @@ function brokersOf({ image, membership }: MetadataRuntime): ReplicaDependencies[
   const { brokers } = image
   return {
     isReachable: (id) => !membership.unreachablePeers.includes(id),
+    shareHost: (a, b) => shareHost(image, a, b),
     impairmentOf: (id, directoryId) => impairmentOf(image, id, directoryId),
     epochOf: (id) => brokers.get(id)?.brokerEpoch,
     isActive: (id) => {

@@ -32,6 +32,7 @@ function createLeader(): LeaderReplica {
         epochOf: () => 1n,
         isActive: () => true,
         isReachable: () => true,
+        shareHost: () => false,
         impairmentOf: () => 0,
       },
     }),

@@ -34,6 +34,8 @@ export class TestLeader {
   ])
   readonly inactive = new Set<NodeId>()
   readonly unreachable = new Set<NodeId>()
+  /** The brokers that are shards of one host. */
+  readonly siblings = new Set<NodeId>()
   readonly demoted = new Map<NodeId, Impairment>()
   nowMs: number
 
@@ -54,6 +56,7 @@ export class TestLeader {
         epochOf: (nodeId) => this.brokerEpochs.get(nodeId),
         isActive: (nodeId) => this.brokerEpochs.has(nodeId) && !this.inactive.has(nodeId),
         isReachable: (nodeId) => !this.unreachable.has(nodeId),
+        shareHost: (a, b) => a !== b && this.siblings.has(a) && this.siblings.has(b),
         impairmentOf: (nodeId) => this.demoted.get(nodeId) ?? impairments.none,
       },
       maxLagMs,

@@ -100,6 +100,7 @@ class TestEnvironment {
           epochOf: () => 1n,
           isActive: () => this.isActive,
           isReachable: () => true,
+          shareHost: () => false,
           impairmentOf: () => 0,
         },
         maxLagMs: 5_000,

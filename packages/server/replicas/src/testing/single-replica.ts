@@ -87,6 +87,7 @@ export async function startReplica(
       epochOf: () => 1n,
       isActive: () => true,
       isReachable: () => true,
+      shareHost: () => false,
       impairmentOf: () => 0 as const,
     },
     recentBytes: new BatchCacheBudget(),

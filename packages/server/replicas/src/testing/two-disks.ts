@@ -278,6 +278,7 @@ export class TwoDisks {
         epochOf: () => 1n,
         isActive: () => true,
         isReachable: () => true,
+        shareHost: () => false,
         impairmentOf: () => 0 as const,
       },
       recentBytes: new BatchCacheBudget(),

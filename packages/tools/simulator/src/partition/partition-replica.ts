@@ -146,6 +146,7 @@ export class PartitionReplica {
           return broker !== undefined && isActive(broker)
         },
         isReachable: () => true,
+        shareHost: () => false,
         impairmentOf: () => 0,
       },
       maxLagMs: this.#deps.maxLagMs,
