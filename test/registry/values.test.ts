@@ -49,11 +49,19 @@ it.each(schemaTypes)(
 )
 
 it(`JSON Schema validation agrees with Ajv on generated keywords (seed ${seed})`, async () => {
-  const options = { strict: false, validateSchema: false, code: { optimize: false } }
+  // Without `allErrors`, Ajv skips `contains` for an array that is shorter than its tuple.
+  const options = {
+    allErrors: true,
+    strict: false,
+    validateSchema: false,
+    code: { optimize: false },
+  }
   const dialects = [
     ['http://json-schema.org/draft-07/schema#', new Ajv(options)],
     ['https://json-schema.org/draft/2020-12/schema', new Ajv2020(options)],
   ] as const
+  // Ajv's tracking of evaluated properties can throw, and no generated keyword needs it.
+  for (const [, ajv] of dialects) ajv.opts.unevaluated = false
   for (const sampleSeed of seeds) {
     const choices = new Choices(sampleSeed)
     const [$schema, ajv] = choices.pick(dialects)
@@ -72,7 +80,9 @@ it(`JSON Schema validation agrees with Ajv on generated keywords (seed ${seed})`
 
 it.skipIf(!hasJavaTools())(`Avro JSON agrees with Apache Avro's (seed ${seed})`, async () => {
   const cases = []
-  for (const { source, value } of seeds.map(sampleOf.AVRO).filter(({ isValid }) => isValid)) {
+  for (const { source, value, json, isValid } of seeds.map(sampleOf.AVRO)) {
+    // Java's JsonEncoder adds 0 to a float, which drops the sign of -0.
+    if (!isValid || (source.schema.includes('"float"') && /-0\.0\b/.test(json))) continue
     const codec = await registered(source)
     cases.push({ schema: source.schema, codec, data: codec.encode(value) })
   }
