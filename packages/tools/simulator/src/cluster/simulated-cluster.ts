@@ -23,6 +23,8 @@ import { VoterExpectations } from './voter-expectations.ts'
 
 /** More events than this at a single virtual timestamp indicate a busy loop. */
 const maxEventsPerTimestamp = 5_000
+/** How long a node may keep a connection attempt to an unreachable peer open. */
+const maxAttemptMs = 2_000
 
 export class SimulatedCluster implements NodeEnvironment {
   readonly options: ClusterOptions
@@ -52,8 +54,7 @@ export class SimulatedCluster implements NodeEnvironment {
     this.options = createOptions(this.random.split())
     this.disk = this.options.disk
     const { voters, observers } = this.options
-    // Each pair of nodes may have several streams.
-    const maxStreams = Math.max(2_000, 4 * (voters + observers) ** 2)
+    const maxStreams = maxStreamsOf(this.options)
     this.network = new SimulatedNetwork(this.clock, this.random.split(), { maxStreams })
     this.network.faults = this.options.network
     this.#diskRandom = this.random.split()
@@ -318,4 +319,14 @@ export class SimulatedCluster implements NodeEnvironment {
       () => `entry ${index}/${term}, voters ${voterSets.join(' or ')}`,
     )
   }
+}
+
+/**
+ * More open streams than this indicate a leak. Each pair of nodes may have several streams. In
+ * addition, a node without a leader connects to every node once per election timeout, and these
+ * attempts overlap during a network partition: seven per peer with a timeout of 300 ms.
+ */
+function maxStreamsOf({ voters, observers, electionTimeoutMs }: ClusterOptions): number {
+  const attemptsPerPeer = Math.ceil(maxAttemptMs / electionTimeoutMs)
+  return Math.max(2_000, (4 + attemptsPerPeer) * (voters + observers) ** 2)
 }
