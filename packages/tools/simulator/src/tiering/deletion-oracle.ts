@@ -9,6 +9,7 @@ import { remoteLogIdOf, remoteStartOffsetOf, type StartOffsetUpdate } from '@nar
 import { partitionPrefix } from '@naru/remote-log'
 import { type LocalReplica, logStartOffsetOf, unknownOffset } from '@naru/replicas'
 import { checkInvariant } from '../raft/raft-oracle.ts'
+import type { CommittedLog } from '../replication/committed-log.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { DeletionObserver, SimulatedBroker } from '../replication/simulated-broker.ts'
 import type { BucketOracle } from './bucket-oracle.ts'
@@ -53,12 +54,7 @@ export class DeletionOracle implements DeletionObserver {
     if (isInManifest || startOffset <= committed.deletedBefore) return
     // A deposed leader may have truncated the records that it had counted.
     if (leader?.core.leaderEpoch === leaderEpoch) {
-      const { sizeBytes, segments } = leader.log
-      const from = segments[0]?.baseOffset ?? 0n
-      const keptBytes = committed.batches
-        .filter(({ baseOffset, nextOffset }) => baseOffset >= from && nextOffset <= startOffset)
-        .reduce((rest, { bytes }) => rest - bytes.length, sizeBytes)
-      if (keptBytes < this.#lowestLimitOf(leader.log)) return
+      if (keptBytes(leader.log, committed, startOffset) < this.#lowestLimitOf(leader.log)) return
       this.#lowestLimits.delete(leader.log)
     }
     committed.deletedBefore = startOffset
@@ -115,4 +111,17 @@ export class DeletionOracle implements DeletionObserver {
       }
     }
   }
+}
+
+/**
+ * The size of a partition from `startOffset` on, in both tiers. The local log may begin later:
+ * while a deletion below offset 80 waits for the broker's previous command, the store may recover,
+ * so that the records below 110 are uploaded and leave the disk. Offsets 80-109 are still retained.
+ */
+function keptBytes(log: Log, { batches }: CommittedLog, startOffset: bigint): number {
+  const bytesBelow = (offset: bigint) =>
+    batches
+      .filter(({ nextOffset }) => nextOffset <= offset)
+      .reduce((sum, { bytes }) => sum + bytes.length, 0)
+  return bytesBelow(log.segments[0]?.baseOffset ?? 0n) + log.sizeBytes - bytesBelow(startOffset)
 }

@@ -8,7 +8,7 @@ import {
   type LocalReplica,
   logStartOffsetOf,
 } from '@naru/replicas'
-import { assert, expect, it } from 'vitest'
+import { assert, expect, it, vi } from 'vitest'
 import { healthyDisk } from '../cluster/cluster-options.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import { ReplicationCluster } from '../replication/replication-cluster.ts'
@@ -16,6 +16,8 @@ import {
   randomFailoverOptions,
   randomReplicationOptions,
 } from '../replication/replication-options.ts'
+import { BucketOracle } from './bucket-oracle.ts'
+import { DeletionOracle } from './deletion-oracle.ts'
 
 const { name, topicId } = fixedTopic
 const topicConfigs = {
@@ -226,5 +228,28 @@ it("a follower's disk that is short of space loses records that only shared obje
   for (const { disk } of cluster.disksOf(follower)) disk.usableBytes = 128 << 20
   await until(() => log.sizeBytes === 0)
   expect([leader().remoteLog?.range?.endOffset, logStartOffsetOf(leader())]).toEqual([2n, 0n])
+  killAll()
+})
+
+it('the oracle counts records that only the store has towards retention.bytes', async () => {
+  const { cluster, store, leader, until, write, configure, killAll } = await start([1])
+  await write(3)
+  await until(() => leader().log.sizeBytes === 0)
+  // This cluster does not track its commits, because of `revokesCommits`.
+  const committed = cluster.invariants.committedOf(topicId, 0)
+  const bytes = encodeBatch([{ key: null, value: null, headers: [], timestamp: 0n }])
+  const batches = [0n, 1n, 2n, 3n].map((baseOffset) => {
+    return { baseOffset, nextOffset: baseOffset + 1n, leaderEpoch: 0, prefixHash: 0, bytes }
+  })
+  vi.spyOn(committed, 'batches', 'get').mockReturnValue(batches)
+  await configure('retention.bytes', String(2 * bytes.length))
+  const oracle = new DeletionOracle(cluster, new BucketOracle(cluster, store, () => undefined))
+  const [broker, leaderEpoch] = [cluster.brokerOf(1), leader().leader?.leaderEpoch]
+  assert(broker !== undefined && leaderEpoch !== undefined)
+  const update = { remoteLogId: 'id', topicId, partition: 0, leaderEpoch, isInManifest: false }
+  oracle.onRecording(broker, { ...update, startOffset: 3n })
+  expect(committed.deletedBefore).toBe(0n)
+  oracle.onRecording(broker, { ...update, startOffset: 2n })
+  expect(committed.deletedBefore).toBe(2n)
   killAll()
 })
