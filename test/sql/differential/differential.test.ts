@@ -4,12 +4,18 @@ import { BatchEngine } from './batch-engine.ts'
 import { compare, compareQueries, describeFailure } from './compare.ts'
 import { lateForSession, regressions } from './regressions.ts'
 
-it(`generated queries end with the result of a batch query (seed ${seed})`, async () => {
-  const count = roundCount({ short: 50, extended: 10_000 })
-  const outcomes = await Array.fromAsync(compareQueries(seed, count))
-  expect(outcomes.filter(({ problem }) => problem).map(describeFailure)).toEqual([])
-  expect(outcomes.filter(({ rows }) => rows > 0).length).toBeGreaterThan(count * 0.8)
-})
+const queryCount = roundCount({ short: 50, extended: 10_000 })
+/** Keeps each test well within its timeout on a busy machine. */
+const queriesPerTest = 1000
+
+for (let first = seed; first < seed + queryCount; first += queriesPerTest) {
+  it(`generated queries end with the result of a batch query (seed ${first})`, async () => {
+    const count = Math.min(queriesPerTest, seed + queryCount - first)
+    const outcomes = await Array.fromAsync(compareQueries(first, count))
+    expect(outcomes.filter(({ problem }) => problem).map(describeFailure)).toEqual([])
+    expect(outcomes.filter(({ rows }) => rows > 0).length).toBeGreaterThan(count * 0.8)
+  })
+}
 
 it('a row that would extend a closed session is reported', async () => {
   using batch = await BatchEngine.open()
