@@ -119,7 +119,9 @@ function finalRows(records: readonly StoredRecord[], { kind, columns }: Source):
 
 async function compare(statement: string, query: string, batchQuery = query): Promise<void> {
   let total = 0
-  for (let round = 0; round < roundCount({ short: 1, extended: 30 }); round++) {
+  const rounds = roundCount({ short: 1, extended: 30 })
+  // An empty result shows little, and some inputs have no match for a selective join.
+  for (let round = 0; round < rounds || (total === 0 && round < 30); round++) {
     const random = new SeededRandom(seed * 1000 + round)
     const { records, rows } = generate(random)
     await load(rows)
