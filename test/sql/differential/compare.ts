@@ -93,7 +93,8 @@ async function compareVariants(
 
 /**
  * The oracle either has an event or lacks it. That cannot describe a row that is late for only
- * some of its uses, as in a self-join or in overlapping windows.
+ * some of its uses, as in a self-join or in overlapping windows. Likewise, the watermark can
+ * advance between two rows that `UNNEST` has made of one event, so that only the second is late.
  */
 function isDecidable(
   { source, anomaly, phase }: Event,
@@ -101,6 +102,7 @@ function isDecidable(
   { phases }: Workload,
 ): boolean {
   const reads = query.reads.filter((each) => each === source).length
+  if (query.canHaveLateCopies && anomaly && allowedReports[anomaly] === 'late') return false
   switch (anomaly) {
     case 'straggler':
       return (

@@ -17,6 +17,16 @@ for (let first = seed; first < seed + queryCount; first += queriesPerTest) {
   })
 }
 
+it.each([
+  ['the oracle does not require the rows of one UNNEST to be late together', 982, 'UNNEST('],
+  ['the oracle keeps all digits in a union with a sum of rounded decimals', 4610, 'SUM(ROUND('],
+])('%s', async (_, seed, construct) => {
+  const [outcome] = await Array.fromAsync(compareQueries(seed, 1))
+  // A change to the generators can give the seed another query.
+  expect(outcome!.query.statements.join()).toContain(construct)
+  expect(outcome!.problem).toBeUndefined()
+})
+
 it('a row that would extend a closed session is reported', async () => {
   using batch = await BatchEngine.open()
   expect(await compare(batch, lateForSession)).toMatchObject({ problem: undefined, reported: 1 })

@@ -152,7 +152,12 @@ export class Expressions {
           sql`SUBSTRING(${a}, 0, 2)`,
         ]
       case 'decimal':
-        return [sql`(${a} - ${b})`, sql`ROUND(${a}, 1)`]
+        return [
+          sql`(${a} - ${b})`,
+          // DuckDB's decimals have at most 38 digits, and a SUM has all 38. A UNION ALL or COALESCE
+          // with a sum of scale 1 would round 99.99 to 100.0, so every decimal keeps scale 2.
+          differently(sql`ROUND(${a}, 1)`, sql`CAST(ROUND(${a}, 1) AS DECIMAL(18, 2))`),
+        ]
       case 'timestamp':
         return [
           sql`CAST(DATE_TRUNC('${this.#random.pick(['hour', 'day'])}', ${a}) AS TIMESTAMP)`,

@@ -38,6 +38,8 @@ export interface Query {
   /** Whether the oracle assumes that no row is older than the snapshots. */
   readonly needsRecentRows: boolean
   readonly hasPartialMatches?: boolean
+  /** Whether an `UNNEST` precedes an operator that can find a row late. */
+  readonly canHaveLateCopies?: boolean
   readonly joinsChangingTable?: boolean
   readonly features: ReadonlySet<string>
   /** Other statements that must have the same result. */
@@ -81,6 +83,9 @@ function queryOf(generation: Generation): Query {
     deadlines: needs.filter((need) => need === 'deadline').length,
     needsRecentRows: needs.includes('recent rows'),
     hasPartialMatches: needs.includes('partial matches'),
+    canHaveLateCopies: needs.some(
+      (need, at) => need === 'copies' && needs.includes('deadline', at),
+    ),
     joinsChangingTable: needs.includes('versions'),
     features: new Set(features),
   }
@@ -183,7 +188,7 @@ function unnest(generation: Generation, input: Relation): Relation {
     sql`CROSS JOIN ${elements}`,
     sql`LEFT JOIN ${elements} ON TRUE`,
   ])
-  generation.uses('UNNEST')
+  generation.uses('UNNEST', 'copies')
   const added = columnsOf(`U${alias}`, [
     { name: 'E', kind: first.kind },
     { name: 'N', kind: 'integer' },

@@ -71,6 +71,8 @@ export interface Operand {
 type Need =
   /** Some rows are emitted only when a window closes. */
   | 'closing'
+  /** One row becomes several rows with the same time. */
+  | 'copies'
   /** An operator can find a row late. */
   | 'deadline'
   /** A row that is reported as late still gets those of its matches that are stored. */
