@@ -40,3 +40,13 @@ it.each(regressions)('$title', async ({ query, workload }) => {
     expect(rows).toBeGreaterThan(3)
   }
 })
+
+it.each([
+  ['the clock releases a lookup in the expiring join of another query', 408, 'JOIN LINK1 FOR'],
+  ['the clock releases the rows that are sorted for a STATE_TTL', 5570, ', LINK1 AS'],
+])('%s', async (_, seed, construct) => {
+  const [outcome] = await Array.fromAsync(compareQueries(seed, 1))
+  // A change to the generators can give the seed another query.
+  expect(outcome!.query.statements.join()).toContain(construct)
+  expect(outcome!.problem).toBeUndefined()
+})

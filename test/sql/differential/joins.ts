@@ -98,9 +98,9 @@ export function joinUnbounded(
   const clauses = standardJoin(generation, type, [left, right], conditionOf(pairs))
   const isTable = streams < 2 || type !== 'INNER'
   const origin = originOf(a, b)
-  const needsTtl = origin.needsTtl || streams > 0
+  const expiry = streams > 0 && { needsTtl: true, hasExpiringJoin: true }
   const times = isTable ? undefined : untimed
-  return { ...select(generation, { ...clauses, key: [], times }), ...origin, needsTtl, isTable }
+  return { ...select(generation, { ...clauses, key: [], times }), ...origin, ...expiry, isTable }
 }
 
 /** Joins each row with the table as it was at the row's time, or with its current row. */
@@ -131,8 +131,7 @@ export function joinStreamWithTable(
   if (syntax !== 'PROCTIME' && !isVersioned) generation.needs.push('recent rows')
   if (isVersioned && !b.isSnapshot) generation.needs.push('versions')
   // Rows expire from such a table, so a lookup waits for the watermarks of its streams.
-  const hasUnboundedJoin = generation.features.some((feature) => feature.startsWith('unbounded'))
-  if (syntax !== 'PROCTIME' && b.needsTtl && hasUnboundedJoin) generation.needs.push('closing')
+  if (syntax !== 'PROCTIME' && b.hasExpiringJoin) generation.needs.push('closing')
   const type = random.pick<JoinType>(['INNER', 'LEFT'])
   const start = sql`${left.text} ${type} JOIN`
   const on = sql`AS ${right.alias} ON ${conditionOf(pairs)}`
@@ -149,6 +148,7 @@ export function joinStreamWithTable(
     ...select(generation, { from, sides: [left, right], key: keyOf(type, pairs), times }),
     ...originOf(a),
     needsTtl: originOf(a, b).needsTtl,
+    hasExpiringJoin: originOf(a, b).hasExpiringJoin,
     hasUniqueTimes: a.hasUniqueTimes,
     isTable: false,
   }

@@ -2,6 +2,7 @@
 import { differently, type Expression, sql } from './expressions.ts'
 import {
   asValue,
+  canStallSorting,
   type Generation,
   intervalOf,
   originOf,
@@ -19,6 +20,7 @@ export function distinct(generation: Generation, input: Relation): Relation | un
     .filter((key) => key !== undefined)
   if (keys.length === 0) return undefined
   generation.uses(`SELECT DISTINCT of a ${isTable ? 'table' : 'stream'}`)
+  if (canStallSorting(input)) generation.needs.push('closing')
   const unique = [...new Map(keys.map((key) => [key.naru, key])).values()]
   const { list, shape } = selectList([], unique, isTable ? undefined : untimed)
   const query = sql`SELECT DISTINCT ${list} FROM ${text}${generation.filter(columns)}`

@@ -12,6 +12,7 @@ import {
 import { analyze, distinct } from './over.ts'
 import {
   asValue,
+  canStallSorting,
   Generation,
   isNamed,
   originOf,
@@ -79,7 +80,8 @@ function queryOf(generation: Generation): Query {
     columns: root.columns,
     reads,
     isAppendOnly: !root.isTable || features.includes('EMIT FINAL'),
-    waitsForWindows: needs.includes('closing'),
+    waitsForWindows:
+      needs.includes('closing') || (root.hasExpiringJoin && needs.includes('closing with a TTL')),
     deadlines: needs.filter((need) => need === 'deadline').length,
     needsRecentRows: needs.includes('recent rows'),
     hasPartialMatches: needs.includes('partial matches'),
@@ -271,6 +273,7 @@ function aggregate(generation: Generation, input: Relation | undefined): Relatio
   const group = input && grouping(generation, input)
   if (!input || !group) return undefined
   const { operand, key, calls, where, having } = group
+  if (canStallSorting(input)) generation.needs.push('closing with a TTL')
   generation.uses(`aggregation of a ${input.isTable ? 'table' : 'stream'}`)
   const { list, shape } = selectList(key, calls)
   const style = generation.random.pick(['expression', 'expression', 'alias', 'position'])
@@ -286,6 +289,7 @@ function aggregate(generation: Generation, input: Relation | undefined): Relatio
 /** Without HAVING, only the batch query would have a row for an empty input. */
 function aggregateAll(generation: Generation, input: Relation): Relation {
   const { text, columns } = generation.operandOf(input)
+  if (canStallSorting(input)) generation.needs.push('closing with a TTL')
   generation.uses('aggregation without GROUP BY')
   const calls = generation.some(3, () =>
     generation.noted(generation.over(columns).aggregate(input.isTable)),
@@ -343,6 +347,7 @@ function rank(generation: Generation, input: Relation): Relation | undefined {
   const { text, columns } = generation.operandOf(input)
   const key = plainKey(generation, columns)
   if (key === undefined) return undefined
+  if (canStallSorting(input)) generation.needs.push('closing with a TTL')
   const limit = random.pick([1, 1, 3])
   generation.uses(
     `${limit === 1 ? 'deduplication' : 'top-N'} of a ${input.isTable ? 'table' : 'stream'}`,

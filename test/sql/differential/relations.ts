@@ -30,6 +30,12 @@ export interface Relation {
   readonly hasSnapshot: boolean
   /** Whether its statement has a join without a bound. */
   readonly needsTtl: boolean
+  /** Whether its statement or one upstream has such a join. */
+  readonly hasExpiringJoin: boolean
+  /** The names of the streams that it is computed from, directly or through other queries. */
+  readonly streams: readonly string[]
+  /** Whether its statement reads a stream that another query writes, which can be unordered. */
+  readonly readsStreamLink: boolean
   /** Undefined for a subquery, or the result of another query. */
   readonly source?: Source
   /** The name of the stream or table that another query writes with its rows. */
@@ -81,6 +87,8 @@ type Need =
   | 'recent rows'
   /** A row joins a table that can change afterwards. */
   | 'versions'
+  /** Like `closing`, but only in a query with a `STATE_TTL`. */
+  | 'closing with a TTL'
 
 /** Edits of a query that must not change its result. */
 export const variations = ['tables in subqueries', 'always-true filters'] as const
@@ -131,7 +139,12 @@ export class Generation {
   sourceOf(source: Source): Relation {
     const { name, isTable, isSnapshot } = source
     this.reads.push(source)
-    const origin = { isSnapshot, hasSnapshot: isSnapshot, needsTtl: false }
+    const origin = {
+      ...originOf(),
+      isSnapshot,
+      hasSnapshot: isSnapshot,
+      streams: isTable ? [] : [name],
+    }
     const shape = { isTable, columns: sourceColumns, keyLength: 1, hasUniqueTimes: true }
     return { text: sql`${name}`, ...shape, ...origin, source }
   }
@@ -181,7 +194,9 @@ export class Generation {
       isTable && random.chance(0.3) ? 'ORDERED = TRUE' : [],
     ].flat()
     chain.push(this.statementOf(link, relation, properties))
-    return { ...relation, link, needsTtl: false }
+    // A filter can leave a link behind its only source, so the link has a time of its own.
+    const streams = relation.streams.length === 1 ? [link] : relation.streams
+    return { ...relation, link, needsTtl: false, streams, readsStreamLink: !isTable }
   }
 
   statementOf(name: string, { text, isTable, needsTtl }: Relation, more: string[] = []): string {
@@ -247,8 +262,19 @@ export function originOf(...inputs: Relation[]) {
     isSnapshot: inputs.every(({ isSnapshot }) => isSnapshot),
     hasSnapshot: inputs.some(({ hasSnapshot }) => hasSnapshot),
     needsTtl: inputs.some(({ needsTtl }) => needsTtl),
+    hasExpiringJoin: inputs.some(({ hasExpiringJoin }) => hasExpiringJoin),
+    streams: [...new Set(inputs.flatMap(({ streams }) => streams))],
+    readsStreamLink: inputs.some(({ readsStreamLink }) => readsStreamLink),
   }
 }
+
+/**
+ * Whether `DISTINCT` or a step with a `STATE_TTL` can hold rows of `input` after the last record.
+ * Such a step stores each row of an unordered input until the slowest stream has reached the row.
+ * If one stream ends at 12:00 and another at 12:05, only the clock releases the last five minutes.
+ */
+export const canStallSorting = (input: Relation) =>
+  !input.isTable && input.readsStreamLink && input.streams.length > 1
 
 /** Names the selected expressions, and adds the times of a stream. */
 export function selectList(
