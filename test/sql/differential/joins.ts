@@ -2,6 +2,7 @@
 import { differently, type Expression, joined, type Sql, sql } from './expressions.ts'
 import {
   asValue,
+  canStallSorting,
   durationOf,
   type Generation,
   isNamed,
@@ -132,6 +133,9 @@ export function joinStreamWithTable(
   if (isVersioned && !b.isSnapshot) generation.needs.push('versions')
   // Rows expire from such a table, so a lookup waits for the watermarks of its streams.
   if (syntax !== 'PROCTIME' && b.hasExpiringJoin) generation.needs.push('closing')
+  // A lookup also waits for the rows that are being sorted on their way to the table.
+  if (syntax !== 'PROCTIME' && canStallSorting({ ...b, isTable: false }))
+    generation.needs.push('closing')
   const type = random.pick<JoinType>(['INNER', 'LEFT'])
   const start = sql`${left.text} ${type} JOIN`
   const on = sql`AS ${right.alias} ON ${conditionOf(pairs)}`

@@ -20,9 +20,15 @@ function fixedWorkload(hasSnapshots: boolean): Workload {
 
 function regression(
   title: string,
-  options: { hasSnapshots: boolean; chain?: string[]; naru: string; batch: string },
+  options: {
+    hasSnapshots: boolean
+    chain?: string[]
+    naru: string
+    batch: string
+    waitsForWindows?: boolean
+  },
 ) {
-  const { hasSnapshots, chain = [], naru, batch } = options
+  const { hasSnapshots, chain = [], naru, batch, waitsForWindows = true } = options
   const workload = fixedWorkload(hasSnapshots)
   const kind = naru.includes('EMIT FINAL') ? 'TABLE' : 'STREAM'
   const query: Query = {
@@ -32,7 +38,7 @@ function regression(
     deadlines: 1,
     needsRecentRows: true,
     isAppendOnly: true,
-    waitsForWindows: true,
+    waitsForWindows,
     columns: ['C0', 'C1', 'C2'].map((name) => ({ name, kind: 'integer' })),
     features: new Set(),
   }
@@ -55,6 +61,14 @@ const outerJoin = `CREATE STREAM JOINED AS SELECT L.ID AS ID, L.A AS A FROM S1 L
   WITHIN 5 SECONDS GRACE PERIOD 0 SECONDS ON L.ID = R.B;`
 const batchOuterJoin = `(SELECT L.A, GREATEST(L.TS, R.TS) AS TS FROM S1 L LEFT JOIN S2 R
   ON L.ID = R.B AND ABS(L.TS - R.TS) <= 5000)`
+
+const unordered = (name: string, condition: string) =>
+  `CREATE STREAM ${name} AS SELECT A, D FROM S2 WHERE ${condition} PARTITION BY A;`
+const sums = (from: string) => `(SELECT A, SUM(D) AS D FROM ${from} GROUP BY A)`
+const lookUpIn = (table: string) => `SELECT X.A AS C0, X.D AS C1, T.D AS C2
+  FROM S1 X LEFT JOIN ${table} FOR SYSTEM_TIME AS OF X.ROWTIME T ON X.A = T.A`
+const batchSums = (condition: string) => `SELECT A AS C0, D AS C1,
+  (SELECT SUM(D) FROM S2 WHERE S2.A = S1.A AND S2.TS <= S1.TS AND ${condition}) AS C2 FROM S1`
 
 const sessions = regression('sessions', {
   hasSnapshots: false,
@@ -128,6 +142,27 @@ export const regressions = [
     naru: 'SELECT X.A AS C0, X.D AS C1, T.D AS C2 FROM MOVED X LEFT JOIN SUMS T ON X.A = T.A',
     batch: `SELECT A AS C0, D AS C1,
       (SELECT SUM(D) FROM S2 WHERE S2.A = S1.A AND S2.TS <= S1.TS) AS C2 FROM S1`,
+  }),
+  regression('a lookup waits for the rows that a silent stream holds back in a sorted union', {
+    hasSnapshots: false,
+    chain: [unordered('EARLY', 'D < 20'), unordered('LATER', 'D >= 20')],
+    naru: lookUpIn(sums('(SELECT A, D FROM EARLY UNION ALL SELECT A, D FROM LATER) U')),
+    batch: batchSums('TRUE'),
+  }),
+  regression('a lookup does not wait for a silent stream that is sorted on its own', {
+    hasSnapshots: false,
+    waitsForWindows: false,
+    chain: [unordered('EARLY', 'D < 20'), unordered('EVERY', 'D >= 0')],
+    naru: lookUpIn(`(SELECT L.A AS A, L.D AS D
+      FROM ${sums('EVERY')} L LEFT JOIN ${sums('EARLY')} R ON L.A = R.A)`),
+    batch: batchSums('TRUE'),
+  }),
+  regression('a lookup does not wait for a sorted stream to reach a table that it joins', {
+    hasSnapshots: false,
+    waitsForWindows: false,
+    chain: [unordered('EARLY', 'D < 20')],
+    naru: lookUpIn(sums('(SELECT E.A AS A, E.D AS D FROM EARLY E LEFT JOIN T1 ON E.A = T1.ID) U')),
+    batch: batchSums('S2.D < 20'),
   }),
   regression('a window stays open for the unmatched rows of an outer join in another query', {
     hasSnapshots: false,

@@ -79,13 +79,15 @@ export class TableGate {
   /**
    * Whether no row is still being sorted on its way to the table. If the table is computed from an
    * unordered stream, each row waits until event time reaches it, and the table only looks idle.
+   *
+   * The table must have reached all of its streams. In a union of a stream that ends at 12:00 and
+   * one that ends at 12:05, event time stays at 12:00, and five minutes of rows are still waiting.
    */
   #isSorted(): boolean {
     const { sortedTopics } = this.#plan
     const isReached = (topic: string) =>
       this.#table.input.time >= (this.#scope.options.sourceTimes?.of(topic) ?? -1)
-    // One topic is enough, because the table's time never passes that of its slowest stream.
-    return sortedTopics.length === 0 || sortedTopics.some(isReached)
+    return sortedTopics.every(isReached)
   }
 
   /** Whether the lag is over on the wall clock, and the table has all rows written until then. */

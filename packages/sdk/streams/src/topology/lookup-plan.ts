@@ -24,7 +24,7 @@ export interface AwaitedTable {
   readonly graceMs: number | undefined
   /** How far operators or sources can delay its records before they become versions. */
   readonly delayMs: number
-  /** The input topics whose records are sorted on their way to the table. */
+  /** The input topics whose records are sorted, and reach the table through this topic. */
   readonly sortedTopics: readonly string[]
 }
 

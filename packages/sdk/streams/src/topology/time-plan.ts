@@ -219,6 +219,21 @@ function waitsOf(
 }
 
 /**
+ * The input topics of the `sorters` that are before or after `topic`. A table that a sorted stream
+ * joins is left out: its updates are not sorted, and the stream need never reach their time.
+ */
+function sortedTopicsOf(flow: Dataflow, sorters: Nodes, topic: string): string[] {
+  const upstream = closure(flow.sinksOf(topic), flow.inputsOf)
+  return sorters
+    .filter((sorter) => upstream.has(sorter) || flow.topicsBefore([sorter]).includes(topic))
+    .flatMap((sorter) => {
+      const sources = flow.sourcesOf(sorter)
+      const streams = sources.filter(({ hasPriority }) => !hasPriority)
+      return (streams.length > 0 ? streams : sources).flatMap(topicsOf)
+    })
+}
+
+/**
  * Like `waitsOf`, but with *detached* tables, which are only looked up and so are loaded ahead of
  * the streams. Such a table waits only for the topics that it is computed from. A stream waits for
  * it through a `TableGate` (`awaitedTables`), instead of through the merge (`waitsFor`).
@@ -239,14 +254,17 @@ function lookupWaitsOf(
   for (const { join, timing, nodes } of tables) {
     const writers = nodes.filter(({ name }) => timing.versionedBy.includes(name))
     const delayMs = Math.max(0, ...writers.map((writer) => flow.delayOf(writer)))
-    const sortedTopics = [...closure(writers, flow.inputsOf)]
-      .filter((node) => timingOf(node).onlySorts)
-      .flatMap((sorter) => flow.sourcesOf(sorter).flatMap(topicsOf))
+    const sorters = [...closure(writers, flow.inputsOf)].filter((node) => timingOf(node).onlySorts)
     for (const stream of flow.topicsBefore([join])) {
       const awaited = flow
         .topicsBefore(nodes)
         .filter((topic) => waits.get(stream)?.includes(topic))
-        .map((topic) => ({ topic, graceMs: timing.graceMs, delayMs, sortedTopics }))
+        .map((topic) => ({
+          topic,
+          graceMs: timing.graceMs,
+          delayMs,
+          sortedTopics: sortedTopicsOf(flow, sorters, topic),
+        }))
       awaitedTables.set(stream, [...(awaitedTables.get(stream) ?? []), ...awaited])
     }
   }
