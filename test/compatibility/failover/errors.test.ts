@@ -74,8 +74,11 @@ it('has a row for every API', () => {
 })
 
 it('returns only listed errors while a leader shuts down and returns', async () => {
-  const observed = await check(() => cluster.broker(1).stop())
-  expect(observed.metadata).toContain('LEADER_NOT_AVAILABLE')
+  await check(() => cluster.broker(1).stop())
+  // The other brokers may learn of the shutdown after the process has ended.
+  await eventually('the partition of broker 1 has no leader', async () => {
+    return (await check()).metadata.has('LEADER_NOT_AVAILABLE') || undefined
+  })
 })
 
 it('returns only listed errors while the successor of a killed coordinator loads', async () => {
