@@ -321,9 +321,14 @@ async function readLog(
     // A client that reads once, without a long poll, would take an empty response for the end.
     if (result === undefined)
       return request.maxWaitMs > 0 ? base : fetchError(kafkaErrors.KAFKA_STORAGE_ERROR)
+    if (result.records.length > 0) return result
     // Local retention may have deleted the records during the read.
-    const hasMoved = result.records.length === 0 && isRemoteOffset(replica, fetchOffset)
-    return hasMoved ? await readPartition(partition, request, limits) : result
+    if (isRemoteOffset(replica, fetchOffset)) return await readPartition(partition, request, limits)
+    // A deletion makes records unreadable at once, but clients see the new start offset only when
+    // it is durable. Until then, a client that reads once must retry, for the same reason as above.
+    const isBeingDeleted = fetchOffset < log.logStartOffset
+    if (!isBeingDeleted || request.maxWaitMs > 0) return result
+    return { ...base, error: kafkaErrors.OFFSET_NOT_AVAILABLE }
   } catch (error) {
     return fetchError(replica.toClientError(error))
   }

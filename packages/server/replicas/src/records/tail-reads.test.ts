@@ -179,6 +179,22 @@ it('records are not served from memory while their deletion is being made durabl
   await leader.clock.drive(deletion)
 })
 
+it.each([false, true])(
+  'a fetch without a wait must retry while its offset is being deleted (read_committed: %s)',
+  async (isReadCommitted) => {
+    const leader = await TestLeader.start()
+    leader.append(3)
+    await leader.commit()
+    leader.replica.log.advanceStartOffset(2n)
+    const errorAt = async (offset: bigint, maxWaitMs = 0) =>
+      (await leader.clock.drive(leader.fetch(offset, { isReadCommitted, maxWaitMs }))).error.name
+    expect(await errorAt(0n)).toBe('OFFSET_NOT_AVAILABLE')
+    expect([await errorAt(0n, 500), await errorAt(2n)]).toEqual(['NONE', 'NONE'])
+    leader.replica.log.onRecordsDeleted?.()
+    expect(await errorAt(0n)).toBe('OFFSET_OUT_OF_RANGE')
+  },
+)
+
 type Step = (leader: TestLeader) => unknown
 
 /** Names a step, so that a counterexample is readable. */
