@@ -3,6 +3,7 @@ import { type Client, connect } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
 import { startCluster } from '@naru/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { batchesIn, offsetOf, retryAfterDeletion } from '../../packages/apps/mirror/src/logs.ts'
 import { ApacheKafka } from '../support/apache-kafka.ts'
 import { eventually } from '../support/eventually.ts'
 import {
@@ -146,6 +147,25 @@ it('returns committed records once, and gives lagging groups their exact positio
     expect(topics).toMatchObject([{ state: 'promoted', error: null }])
   }
   await deleteMirrors('exact')
+})
+
+it('reads a log from its start while its records are being deleted', async () => {
+  const at = { topic: 'purging', partition: 0 }
+  await naru.admin.createTopic(at.topic, { partitions: 1 })
+  await write(naru, at.topic, 'a'.repeat(20))
+  const read = async () => {
+    const from = await offsetOf(naru, at, 'earliest')
+    return Array.fromAsync(batchesIn(naru, at, { from, to: 20n }))
+  }
+  await using other = await connect(cluster.bootstrap)
+  for (let offset = 1n; offset < 20n; offset++) {
+    let isDeleting = true
+    const deletion = other.admin.deleteRecords(at.topic, new Map([[0, offset]])).finally(() => {
+      isDeleting = false
+    })
+    while (isDeleting) expect(await retryAfterDeletion(read)).not.toEqual([])
+    await deletion
+  }
 })
 
 it('returns the position of a queue', async () => {

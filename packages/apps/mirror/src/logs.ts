@@ -1,9 +1,13 @@
 /** Reads and compares the logs of either cluster. */
 
+import { retry } from '@naru/async'
 import { crc32c, max } from '@naru/base'
 import type { Client, IsolationLevel, Position, TopicPartition } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
+import { kafkaErrors } from '@naru/model'
+import { foregroundClock } from '@naru/platform'
 import { type BatchHeader, batchesOf, type Record, readBatchHeader, recordsOf } from '@naru/records'
+import { hasKafkaError } from './errors.ts'
 
 export interface Batch {
   readonly bytes: Buffer
@@ -25,6 +29,19 @@ export async function offsetOf(
   return (await client.offsets(topic, position, [partition], isolationLevel)).get(
     partition,
   ) as bigint
+}
+
+/**
+ * Repeats `read` if records are deleted after it has looked up the start of a log. For example, a
+ * running Kafka Streams application keeps purging its repartition topics.
+ */
+export function retryAfterDeletion<T>(read: () => Promise<T>): Promise<T> {
+  return retry(read, {
+    clock: foregroundClock,
+    backoff: { initialMs: 10, maxMs: 200 },
+    maxRetries: 8,
+    isRetriable: (error) => hasKafkaError(error, kafkaErrors.OFFSET_OUT_OF_RANGE),
+  })
 }
 
 /** The batch that contains `offset`, unless compaction has removed its records. */

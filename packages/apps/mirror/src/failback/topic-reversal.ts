@@ -14,7 +14,7 @@ import type { TopicPartition, TopicView } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
 import { mirrorStateConfig, mirrorTruncationConfig } from '@naru/model'
 import { deletedError } from '../errors.ts'
-import { offsetOf } from '../logs.ts'
+import { offsetOf, retryAfterDeletion } from '../logs.ts'
 import type { Mirror } from '../mirror.ts'
 import {
   type Divergence,
@@ -155,9 +155,8 @@ async function planTruncation(mirror: Mirror, { link, view, promoted }: Reversed
   for (let partition = 0; partition < view.partitions.length; partition++) {
     const primary = partition < link.partitions ? source : undefined
     const sides = { former, primary, promoted: promoted[partition] }
-    partitions.push(
-      await findDivergence({ topic, partition, tombstonesSince, ...storage, ...sides }),
-    )
+    const diverged = { topic, partition, tombstonesSince, ...storage, ...sides }
+    partitions.push(await retryAfterDeletion(() => findDivergence(diverged)))
   }
   const used = new Set([
     ...(await former.admin.listTopics()).map(({ name }) => name),

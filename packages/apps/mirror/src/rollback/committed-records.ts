@@ -15,13 +15,11 @@ export async function* committedIn(
       .fetch({ ...at, offset }, { isolationLevel: 'read_committed' })
       .catch(async (error: unknown) => {
         if (!hasKafkaError(error, kafkaErrors.OFFSET_OUT_OF_RANGE)) throw error
-        return { records: [], nextOffset: offset }
+        return { records: [], nextOffset: await offsetOf(client, at, 'earliest') }
       })
-    // If the offset is deleted while the broker reads it, the fetch is empty instead of failing.
-    const next = nextOffset > offset ? nextOffset : await offsetOf(client, at, 'earliest')
-    if (next <= offset)
+    if (nextOffset <= offset)
       throw new Error(`Partition ${formatPartition(at)} returned no batch at offset ${offset}`)
     yield* records.filter((record) => record.offset >= offset && record.offset < to)
-    offset = next
+    offset = nextOffset
   }
 }

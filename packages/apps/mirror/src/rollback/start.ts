@@ -8,7 +8,7 @@ import { mapConcurrently } from '@naru/async'
 import { type Client, formatPartition, type TopicPartition, type TopicView } from '@naru/client'
 import type { Definition } from '../definition.ts'
 import { messageOf } from '../errors.ts'
-import { batchesIn, checksumAt, offsetOf } from '../logs.ts'
+import { batchesIn, checksumAt, offsetOf, retryAfterDeletion } from '../logs.ts'
 import { linksOf, type Mirror, partitionsOf } from '../mirror.ts'
 import {
   type Fork,
@@ -60,7 +60,8 @@ export async function planRollback(
     const warnings: string[] = []
     for (const partition of partitionsOf(original)) {
       const at = { topic, partition }
-      const start = await startOf({ naru, kafka }, at, partitions[partition]).catch((cause) => {
+      const findStart = () => startOf({ naru, kafka }, at, partitions[partition])
+      const start = await retryAfterDeletion(findStart).catch((cause) => {
         throw new Error(`Cannot reverse ${formatPartition(at)}: ${messageOf(cause)}`, { cause })
       })
       forks.push(start.fork)
