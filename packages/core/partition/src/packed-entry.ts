@@ -95,6 +95,13 @@ export class PackedEntry implements ProducerEntry {
     return this.#view.getInt32(position + batchField.lastSequence, littleEndian)
   }
 
+  /** The last offset of the latest batch. Undefined without batches. */
+  get lastOffset(): bigint | undefined {
+    if (this.batchCount === 0) return undefined
+    const position = this.#positionOf(this.batchCount - 1)
+    return this.#view.getBigInt64(position + batchField.lastOffset, littleEndian)
+  }
+
   findBatch(baseSequence: number, lastSequence: number): AppendedBatch | undefined {
     const view = this.#view
     for (let index = 0; index < this.batchCount; index++) {

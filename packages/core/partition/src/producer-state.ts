@@ -32,6 +32,7 @@ import {
   type TransactionMarker,
   type TransactionRange,
 } from '@naru/records'
+import { InheritedBatches } from './inherited-batches.ts'
 import { KeyedBatches } from './keyed-batches.ts'
 import type { PackedEntry } from './packed-entry.ts'
 import { type AppendedBatch, type ProducerEntry, retainedBatches } from './producer-entry.ts'
@@ -53,6 +54,7 @@ export class ProducerState {
   onResize: ((delta: number) => void) | undefined
   #producers = new ProducerTable()
   #keyed: KeyedBatches | undefined
+  #inherited = new InheritedBatches()
   #unstable = new UnstableTransactions(this.#producers)
   #reportedCount = 0
 
@@ -147,6 +149,8 @@ export class ProducerState {
     if (duplicate !== undefined) return { kind: 'duplicate', original: duplicate }
     const expected = nextSequence(lastSequence)
     if (baseSequence === expected) return append
+    const original = this.#inherited.find(entry, baseSequence, lastSequenceOf(header))
+    if (original !== undefined) return { kind: 'duplicate', original }
     const message = `Out of order sequence for producer ${entry.producerId}: expected ${expected}, got ${baseSequence}`
     return kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER.withMessage(message)
   }
@@ -203,6 +207,7 @@ export class ProducerState {
    */
   *expire(nowMs: bigint, expirationMs: bigint): Generator<void, void> {
     this.#keyed?.expire(nowMs)
+    this.#inherited.expire(nowMs)
     const oldestRetained = nowMs - expirationMs
     const isExpired = (entry: ProducerEntry) =>
       entry.lastTimestamp < oldestRetained && entry.transactionFirstOffset === undefined
@@ -229,6 +234,7 @@ export class ProducerState {
   ): void {
     this.#producers = producers
     this.#keyed = keyed
+    this.#inherited = new InheritedBatches()
     this.#unstable = new UnstableTransactions(
       producers,
       transactions.open,
@@ -242,6 +248,7 @@ export class ProducerState {
     const { producerId, producerEpoch } = header
     const table = this.#tableOf(producerId)
     const previous = table.get(producerId)
+    this.#inherited.beforeAppend(header, previous)
     if (previous === undefined) return this.#add(header, addedBatches)
     const isNewEpoch = producerEpoch > previous.epoch
     const batchCount = (isNewEpoch ? 0 : previous.batchCount) + addedBatches
