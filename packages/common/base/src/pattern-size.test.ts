@@ -16,3 +16,25 @@ it('rejects a pattern only if it expands beyond the limit', () => {
   expect(() => checkPatternSize('a{100}', 100)).not.toThrow()
   expect(() => checkPatternSize('a{101}', 100)).toThrow('at most 100 characters, got 101')
 })
+
+const group = `(${'ab'.repeat(50)})`
+
+it.each([
+  ['a repetition of a repeated group', `${group}*(?i){1000}`],
+  ['a repetition after a range that looks like a named set', `[+-[:a:]${group}{1000}`],
+  ['many Unicode properties', '\\pL'.repeat(1000)],
+  ['many Unicode properties in one class', `[${'\\p{Lu}'.repeat(1000)}]`],
+  ['many wide ranges', '[B-\u{1e942}]'.repeat(100)],
+  ['many wide ranges of escapes', '[\\x42-\\x{1e942}]'.repeat(100)],
+])('rejects %s', (_, pattern) => {
+  expect(() => checkPatternSize(pattern)).toThrow('must expand to at most 32768 characters')
+})
+
+it('rejects a long pattern even if it does not expand', () => {
+  expect(() => checkPatternSize('.'.repeat(8193))).toThrow('at most 8192 characters, got 8193')
+})
+
+it.each(['[\\p{L}\\p{N}\\p{P}\\p{Z}]{1,1000}', '[一-龥]{2,100}', '[^\\x{80}-\\x{10ffff}]{1,255}'])(
+  'accepts the ordinary use of large classes in %s',
+  (pattern) => expect(() => checkPatternSize(pattern)).not.toThrow(),
+)

@@ -1,40 +1,105 @@
 /**
- * Bounds the cost of compiling an RE2 pattern. RE2 matches in linear time, but it compiles a
- * counted repetition to that many copies of its operand. A group of 1,000 characters followed by
- * `{1000}` thus becomes a million instructions, which take about 200 MB. Neither the length of the
- * text nor the size of the finished program can prevent this, so the size is computed beforehand.
+ * Bounds the cost of compiling an RE2 pattern. RE2 matches in linear time, but compiling can be
+ * expensive in three ways, which are all checked before the pattern reaches the library:
+ *
+ * - A counted repetition becomes that many copies of its operand. A group of 1,000 characters
+ *   followed by `{1000}` is a million instructions, which take about 200 MB.
+ * - A character class becomes a table of ranges. `\pL` stands for hundreds of them, and to ignore
+ *   case in `[B-\x{1e942}]`, RE2 visits each of its 125,000 code points.
+ * - Parsing takes quadratic time for some patterns, such as alternatives with a long common prefix.
+ *
+ * The tokens below must end exactly where RE2's do. For example, `[+-[:a:]` is a complete class
+ * that starts with the range from `+` to `[`. Reading `[:a:]` as a named set instead would make the
+ * rest of the pattern look like a part of the class, and hide its repetitions.
  */
 
+const maxLength = 8192
 const defaultMaxSize = 32_768
 
-/** A quoted literal or flags, an escape, a class, a counted repetition or a single character. */
-const tokens =
-  /(\\Q.*?(?:\\E|$)|\(\?[\w-]*\))|\\[pPx]\{[^}\\]*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]?|\{(\d+)(?:,(\d*))?\}|./gs
+/** About the size of the largest Unicode properties, such as `\pL`. */
+const rangesPerProperty = 700
+/** How much work on a class takes about as long as compiling one ordinary character. */
+const workPerCharacter = { parsedRanges: 8, copiedRanges: 128, foldedCodePoints: 128 }
+/** No later code point has an upper or lower case. */
+const maxCasedCodePoint = 0x1ffff
 
-/** @throws RangeError if the pattern's {@link expandedSize} exceeds `maxSize`. */
+const character = String.raw`\\x\{[\da-fA-F]+\}|\\x\w\w|\\[0-7]{1,3}|\\.|.`
+const property = String.raw`\\[pP](?:\{[^}\\]*\}|.)`
+const namedSet = String.raw`\[:\^?\w+:\]|\\[dswDSW]`
+const classItem = String.raw`(?:(${property})|${namedSet}|(${character})(?:-(?!\])(${character}))?)`
+const count = String.raw`0|[1-9]\d{0,3}`
+
+const classItems = new RegExp(classItem, 'gsu')
+const tokens = new RegExp(
+  [
+    String.raw`\{(?<min>${count})(?:,(?<max>${count})?)?\}`,
+    // After these, a repetition can still apply to the operand before, as in `(ab)*(?i){9}`.
+    String.raw`(?<suffix>[*+?]|\(\?[\w-]*\)|\\Q.*?(?:\\E|$))`,
+    String.raw`\[\^?(?<members>${classItem}(?:(?!\])${classItem})*)\]?`,
+    `(?<property>${property})`,
+    character,
+  ].join('|'),
+  'gsu',
+)
+
+/** @throws RangeError if the pattern is too long, or its {@link expandedSize} exceeds `maxSize`. */
 export function checkPatternSize(pattern: string, maxSize = defaultMaxSize): void {
+  if (pattern.length > maxLength)
+    throw new RangeError(`Pattern must have at most ${maxLength} characters, got ${pattern.length}`)
   const size = expandedSize(pattern)
   if (size <= maxSize) return
   throw new RangeError(`Pattern must expand to at most ${maxSize} characters, got ${size}`)
 }
 
-/** An upper bound for the size of a pattern with its counted repetitions written out. */
+/**
+ * Estimates the size of a pattern in characters, with its counted repetitions written out. A large
+ * class counts as the number of characters that would take as long to compile.
+ */
 export function expandedSize(pattern: string): number {
   const groupStarts: number[] = []
   let size = 0
   let operandSize = 1
-  for (const [token, quotedOrFlags, min, max] of pattern.matchAll(tokens)) {
-    if (min !== undefined) {
-      const copies = Math.max(1, Number(max || min))
+  let tablesSize = 0
+  for (const { 0: token, groups = {} } of pattern.matchAll(tokens)) {
+    const { min, max = min, suffix, property, members = property } = groups
+    if (max !== undefined) {
+      const copies = Math.max(1, Number(max))
       size += (copies - 1) * operandSize
       operandSize *= copies
-      continue
+    } else if (suffix !== undefined) {
+      size += suffix.length
+      operandSize += suffix.length
+    } else if (members !== undefined) {
+      const { once, perCopy } = classSize(members)
+      tablesSize += once
+      size += perCopy
+      operandSize = perCopy
+    } else {
+      if (token === '(') groupStarts.push(size)
+      size += 1
+      operandSize = token === ')' ? size - (groupStarts.pop() ?? 0) : 1
     }
-    size += quotedOrFlags?.length ?? 1
-    if (token === '(') groupStarts.push(size - 1)
-    if (token === ')') operandSize = size - (groupStarts.pop() ?? 0)
-    // After flags or an empty literal, a repetition applies to the operand before.
-    else if (quotedOrFlags === undefined) operandSize = 1
   }
-  return size
+  return size + tablesSize
+}
+
+/** Assumes that case is ignored, because a caller can set that flag outside the pattern. */
+function classSize(members: string): { once: number; perCopy: number } {
+  let ranges = 0
+  let codePoints = 0
+  for (const [, property, first, last] of members.matchAll(classItems)) {
+    ranges += property === undefined ? 1 : rangesPerProperty
+    if (first !== undefined && last !== undefined)
+      codePoints += Math.max(0, Math.min(codePointOf(last), maxCasedCodePoint) - codePointOf(first))
+  }
+  const { parsedRanges, copiedRanges, foldedCodePoints } = workPerCharacter
+  return {
+    once: Math.floor(ranges / parsedRanges + codePoints / foldedCodePoints),
+    perCopy: Math.ceil(ranges / copiedRanges),
+  }
+}
+
+/** Escapes other than `\x{...}` stand for small values, so their backslash is close enough. */
+function codePointOf(text: string): number {
+  return text.startsWith('\\x{') ? Number.parseInt(text.slice(3), 16) : (text.codePointAt(0) ?? 0)
 }

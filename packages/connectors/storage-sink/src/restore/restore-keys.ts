@@ -1,6 +1,6 @@
 /** The keys of Confluent's storage sources. */
 
-import { checkPatternSize } from '@naru/base'
+import { checkPatternSize, expandedSize } from '@naru/base'
 import type { ConfigKeys, ConfigOf, ConfigProblem } from '@naru/connect-api'
 import { RE2JS } from 're2js'
 import { storageKeys } from '../keys.ts'
@@ -50,12 +50,19 @@ export interface Route {
   readonly pattern: RE2JS
 }
 
-/** @throws Error if an entry is malformed. */
+/** All patterns are in memory at once, so their total size has a limit too. */
+const maxRoutesSize = 65_536
+
+/** @throws Error if an entry is malformed, or the patterns are too large. */
 export function routesOf(config: RestoreConfig): Route[] {
+  let size = 0
   return config['topic.regex.list'].map((entry) => {
     const [, topic, pattern = ''] = /^([\w.-]+):(.*)$/.exec(entry) ?? []
     if (topic === undefined) throw new Error(`expected TOPIC:REGEX, got '${entry}'`)
     checkPatternSize(pattern)
+    size += expandedSize(pattern)
+    if (size > maxRoutesSize)
+      throw new Error(`patterns must expand to at most ${maxRoutesSize} characters, got ${size}`)
     return { topic, pattern: RE2JS.compile(pattern) }
   })
 }

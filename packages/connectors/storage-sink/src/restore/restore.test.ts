@@ -227,6 +227,13 @@ describe('a restore', () => {
 describe('generic mode', () => {
   const config = { mode: 'GENERIC', 'format.class': 'json', 'topic.regex.list': 't:.*\\.json.*' }
 
+  it('rejects patterns that are too large together', async () => {
+    const routes = { 'topic.regex.list': Array(100).fill('t:a{1000}').join() }
+    await expect(read(new MemoryStore(), { ...config, ...routes })).rejects.toThrow(
+      'must expand to at most 65536 characters',
+    )
+  })
+
   it('resumes inside a file, and reads a replaced file again', async () => {
     const store = new MemoryStore()
     store.files.set('topics/a.json.gz', gzipSync('1\n\n9007199254740993'))
