@@ -89,7 +89,7 @@ describe('SnapshotQueue', () => {
 
   it('bounds the pending requests', () => {
     const queue = new SnapshotQueue(undefined)
-    const signal = execute({ 'data-collections': ['a'.repeat(10_000)] })
+    const signal = execute({ 'data-collections': ['a'.repeat(5_000), 'b'.repeat(5_000)] })
     for (const id of 'abcdef') queue.apply(id, signal)
     expect(() => queue.apply('g', signal)).toThrow('must fit in')
     queue.apply('h', { type: 'stop-snapshot', tables: [] })
