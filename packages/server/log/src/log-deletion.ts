@@ -77,11 +77,11 @@ export class LogDeletion {
     // The checkpoint refers to this segment or a later one, even after further appends.
     const { segmentBaseOffset } = this.#pipeline.flusher.recoveryPointOf(log)
     await this.#checkpoint()
-    for (const segment of log.dropSegmentsBelowStart(segmentBaseOffset)) {
-      await this.#scheduleSegmentDeletion(log, segment)
-    }
-    log.derived?.aborted.truncateStart(log.logStartOffset)
-    log.onRecordsDeleted?.()
+    const segments = log.dropSegmentsBelowStart(segmentBaseOffset)
+    // Renaming hundreds of segments takes seconds. Until the confirmation, a client that asks for
+    // the earliest offset gets the old one, which it can no longer read.
+    log.confirmStartOffset()
+    for (const segment of segments) await this.#scheduleSegmentDeletion(log, segment)
   }
 
   /**

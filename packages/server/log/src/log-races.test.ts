@@ -161,6 +161,25 @@ describe('loading a log', () => {
 })
 
 describe('advancing the log start offset', () => {
+  it('reports the offset once it is durable, before the segments are renamed', async () => {
+    const env = await setup({ 'a-0': 'ack' })
+    await fill(env, 'a-0', 4)
+    const log = env.log('a-0')
+    const offset = segmentAt(env, 'a-0', 2)
+    const events = new Map<string, bigint>()
+    const record = (event: string) => events.set(event, events.get(event) ?? log.durableStartOffset)
+    log.onRecordsDeleted = () => record('report')
+    env.disk.delay = (operation, path) => {
+      if (operation === 'rename' && path.endsWith('naru-checkpoint.tmp')) record('checkpoint')
+      if (operation === 'rename' && path.endsWith('.log')) record('rename')
+      return 0
+    }
+    env.advanceStartOffset('a-0', offset)
+    await env.settle()
+    expect([...events.keys()]).toEqual(['checkpoint', 'report', 'rename'])
+    expect([...events.values()].map(Number)).toEqual([0, offset, offset])
+  })
+
   it('deletes only the segments that its own checkpoint covers', async () => {
     const env = await setup({ 'a-0': 'ack' })
     await fill(env, 'a-0', 4)

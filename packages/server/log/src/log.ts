@@ -35,6 +35,7 @@ export class Log {
   #logId: Buffer
   #segments: Segment[]
   #logStartOffset: bigint
+  #durableStartOffset: bigint
   #logEndOffset: bigint
   #written: LogEnd
   #derived: DerivedState | undefined
@@ -77,6 +78,7 @@ export class Log {
     this.isCorrupt = options.isCorrupt
     this.#onPending = onPending
     this.#logStartOffset = options.logStartOffset
+    this.#durableStartOffset = options.logStartOffset
     this.cleanOffset = options.cleanOffset
     this.compactedOffset = options.compactedOffset
     this.#logEndOffset = options.end.endOffset
@@ -115,6 +117,11 @@ export class Log {
   /** First offset that may be read. */
   get logStartOffset(): bigint {
     return this.#logStartOffset
+  }
+
+  /** Lower than `logStartOffset` while a deletion of records waits for its checkpoint. */
+  get durableStartOffset(): bigint {
+    return this.#durableStartOffset
   }
 
   /** Offset of the next record to append. */
@@ -258,6 +265,13 @@ export class Log {
     if (offset > this.#logStartOffset) this.#logStartOffset = offset
   }
 
+  /** Called when a checkpoint has persisted the log start offset. */
+  confirmStartOffset(): void {
+    this.#durableStartOffset = this.#logStartOffset
+    this.derived?.aborted.truncateStart(this.#logStartOffset)
+    this.onRecordsDeleted?.()
+  }
+
   /**
    * Drops the segments below both the log start offset and `checkpointedSegment`, which holds the
    * recovery point. The caller deletes their files.
@@ -323,6 +337,7 @@ export class Log {
     this.#logEndOffset = endOffset
     this.damage.truncateEnd(endOffset)
     if (this.#logStartOffset > endOffset) this.#logStartOffset = endOffset
+    if (this.#durableStartOffset > endOffset) this.#durableStartOffset = endOffset
     if (this.cleanOffset > endOffset) this.cleanOffset = endOffset
     if (this.compactedOffset > endOffset) this.compactedOffset = endOffset
   }
@@ -338,6 +353,7 @@ export class Log {
     this.#written = { endOffset: offset, segmentBaseOffset: offset, position: 0 }
     this.#logEndOffset = offset
     this.#logStartOffset = offset
+    this.#durableStartOffset = offset
     this.cleanOffset = offset
     this.compactedOffset = offset
     this.derivedOffset = offset

@@ -133,8 +133,8 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a segment is deleted only after a checkpoint excludes it',
     file: log('log-deletion'),
-    from: '    await this.#checkpoint()\n    for (const segment of log.dropSegmentsBelowStart(segmentBaseOffset)) {\n',
-    to: '      for (const segment of log.dropSegmentsBelowStart(segmentBaseOffset)) {\n',
+    from: '    await this.#checkpoint()\n    const segments =',
+    to: '    const segments =',
   },
   {
     rule: 'a log is flushed before its flush mode changes',
