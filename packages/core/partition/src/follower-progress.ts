@@ -23,6 +23,8 @@ export class FollowerProgress {
   readonly brokerEpoch: bigint
   /** The follower's log start offset when it subscribed. Undefined if it serves no consumers. */
   readonly logStartOffset: bigint | undefined
+  /** The last acknowledged log start offset. Undefined for an older broker, which reports none. */
+  durableStartOffset: bigint | undefined = 0n
   #logEndOffset: bigint
   #flushedOffset: bigint
   /** The last time the follower was caught up with the leader's log end offset. */

@@ -20,7 +20,7 @@
  * without follower offsets, because followers may have truncated their logs since an earlier epoch.
  * The class performs no I/O. The numbered rules are those of docs/internals/REPLICATION.md.
  */
-import { assert, max } from '@naru/base'
+import { assert, max, min } from '@naru/base'
 import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 import type { BrokersView, PartitionRegistration } from './cluster-state.ts'
 import { FollowerProgress, type LeaderEnd, type ReplicaOffsets } from './follower-progress.ts'
@@ -121,6 +121,18 @@ export class PartitionLeader {
   /** Whether acks=all is possible. */
   get hasMinIsr(): boolean {
     return this.#isr.members.length >= this.#registration.minIsr
+  }
+
+  /** The offset below which all in-sync replicas have durably deleted their records (KIP-107). */
+  get lowWatermark(): bigint {
+    let lowest = this.#logStartOffset
+    for (const id of this.#isr.maximal) {
+      if (id === this.#nodeId) continue
+      const progress = this.#followers.get(id)
+      if (progress === undefined) return 0n
+      lowest = min(lowest, progress.durableStartOffset ?? lowest)
+    }
+    return lowest
   }
 
   get isReplicated(): boolean {

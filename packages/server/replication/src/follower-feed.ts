@@ -131,7 +131,8 @@ export class FollowerFeed implements Feed {
     this.#events.onClose(this, undefined)
   }
 
-  onAcknowledgement({ logEndOffset, flushedOffset }: Acknowledgement): void {
+  onAcknowledgement({ logEndOffset, flushedOffset, durableStartOffset }: Acknowledgement): void {
+    this.progress.durableStartOffset = durableStartOffset
     let count = 0
     for (const { endOffset, bytes } of this.#unacknowledged) {
       if (endOffset > logEndOffset) break

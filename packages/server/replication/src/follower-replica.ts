@@ -217,7 +217,12 @@ export class FollowerReplica {
 
   acknowledgement(): Acknowledgement | undefined {
     if (this.#id === undefined || !this.core.isAccepted) return undefined
-    return { id: this.#id, ...offsetsOf(this.#log) }
+    const { durableStartOffset } = this.#log
+    return { id: this.#id, durableStartOffset, ...offsetsOf(this.#log) }
+  }
+
+  onRecordsDeleted(): void {
+    if (this.core.isAccepted) this.#link?.acknowledge(this)
   }
 
   onLogConfirmed(): void {

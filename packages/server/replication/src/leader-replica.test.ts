@@ -2,7 +2,7 @@ import { SimulatedClock } from '@naru/fakes'
 import type { Log } from '@naru/log'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { LeaderEpochs, PartitionLeader } from '@naru/partition'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { LeaderReplica } from './leader-replica.ts'
 import { BatchCacheBudget } from './recent-batches.ts'
 
@@ -18,8 +18,8 @@ const registration = {
 }
 
 /** A leader whose only in-sync follower has not acknowledged, so nothing is committed. */
-function createLeader(): LeaderReplica {
-  const offset = { logEndOffset: 0n, confirmedOffset: 0n }
+function createLeader(start = 0n): LeaderReplica {
+  const offset = { logEndOffset: start, confirmedOffset: start }
   const clock = new SimulatedClock()
   return new LeaderReplica({
     core: new PartitionLeader({
@@ -27,7 +27,7 @@ function createLeader(): LeaderReplica {
       registration,
       maxLagMs: 5_000,
       nowMs: 0,
-      offsets: { logStartOffset: 0n, highWatermark: 0n, logEndOffset: 0n },
+      offsets: { logStartOffset: start, highWatermark: start, logEndOffset: start },
       brokers: {
         epochOf: () => 1n,
         isActive: () => true,
@@ -60,4 +60,43 @@ it.each<[string, KafkaError, (replica: LeaderReplica) => void]>([
   expect(results).toEqual([])
   trigger(replica)
   expect(results).toEqual([error])
+})
+
+describe('a deletion of records (D24)', () => {
+  function startDeletion() {
+    const replica = createLeader(5n)
+    const results: (KafkaError | undefined)[] = []
+    replica.whenDeleted(5n, 30_000, (error) => results.push(error))
+    const offsets = { logEndOffset: 5n, flushedOffset: 5n }
+    replica.subscribe({ nodeId: 2, brokerEpoch: 1n, leaderEpoch: 1, lastEpoch: -1, ...offsets })
+    const progress = replica.core.followers.get(2) ?? expect.unreachable()
+    const acknowledge = (startOffset: bigint | undefined) => {
+      progress.durableStartOffset = startOffset
+      replica.onAcknowledgement(progress, offsets)
+    }
+    acknowledge(4n)
+    expect(results).toEqual([])
+    return { replica, results, acknowledge }
+  }
+
+  it.each([
+    ['has deleted the records', 5n],
+    ['is too old to report its start offset', undefined],
+  ])('succeeds when the in-sync follower %s', (_, startOffset) => {
+    const { results, acknowledge } = startDeletion()
+    acknowledge(startOffset)
+    expect(results).toEqual([undefined])
+  })
+
+  it('succeeds below min ISR, so that it can still free a full disk', () => {
+    const { replica, results } = startDeletion()
+    replica.updateRegistration({ ...registration, isr: [1], partitionEpoch: 2 })
+    expect(results).toEqual([undefined])
+  })
+
+  it('fails when leadership changes', () => {
+    const { replica, results } = startDeletion()
+    replica.end(NOT_LEADER_OR_FOLLOWER)
+    expect(results).toEqual([NOT_LEADER_OR_FOLLOWER])
+  })
 })

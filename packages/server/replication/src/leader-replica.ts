@@ -62,6 +62,7 @@ export class LeaderReplica {
   readonly #feeds = new Set<Feed>()
   readonly #commitWaiters: OffsetWaiters
   readonly #writeWaiters: OffsetWaiters
+  readonly #deletionWaiters: OffsetWaiters
   readonly #acks: LeaderAcks
   /** The durable log start offset after the latest deletion. */
   #deletedOffset = 0n
@@ -75,6 +76,7 @@ export class LeaderReplica {
     this.window = new AppendWindow(options.clock, options.core.maxLagMs)
     this.#commitWaiters = new OffsetWaiters(options.clock)
     this.#writeWaiters = new OffsetWaiters(options.clock)
+    this.#deletionWaiters = new OffsetWaiters(options.clock)
     this.#acks = new LeaderAcks(options.core)
     assert(!this.log.isTruncating, () => `Cannot lead ${this.log.name} during a truncation`)
     // Rule D1: the epoch begins at the end of the log, even if nothing is written in it.
@@ -140,6 +142,13 @@ export class LeaderReplica {
     this.#acks.onRequest(endOffset)
     if (this.#acks.acknowledge(this.log.confirmedOffset) >= endOffset) done(undefined)
     else this.#writeWaiters.wait(endOffset, timeoutMs, done)
+  }
+
+  /** Calls `done` when the low watermark reaches `startOffset`, or with an error. */
+  whenDeleted(startOffset: bigint, timeoutMs: number, done: WaitCallback): void {
+    if (this.core.lowWatermark >= startOffset) done(undefined)
+    else if (this.#isClosed) done(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+    else this.#deletionWaiters.wait(startOffset, timeoutMs, done)
   }
 
   /** See {@link LeaderAcks.prepareHandover}. */
@@ -223,6 +232,7 @@ export class LeaderReplica {
     this.#isClosed = true
     this.#commitWaiters.fail(error)
     this.#writeWaiters.fail(error)
+    this.#deletionWaiters.fail(error)
     this.window.wake()
     for (const feed of [...this.#feeds]) feed.onLeadershipEnd()
     this.#feeds.clear()
@@ -254,6 +264,7 @@ export class LeaderReplica {
       for (const feed of this.#feeds) feed.onOffsetsChanged()
       this.#options.onMoved()
     }
+    if (!this.#deletionWaiters.isEmpty) this.#deletionWaiters.completeUpTo(this.core.lowWatermark)
     this.#maybePropose()
   }
 

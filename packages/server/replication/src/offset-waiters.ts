@@ -22,6 +22,10 @@ export class OffsetWaiters {
     this.#clock = clock
   }
 
+  get isEmpty(): boolean {
+    return this.#waiters.length === 0
+  }
+
   wait(endOffset: bigint, timeoutMs: number, done: WaitCallback): void {
     const deadlineMs = this.#clock.monotonic() + timeoutMs
     this.#waiters.push({ endOffset, deadlineMs, done })

@@ -10,6 +10,7 @@ export interface Acknowledgement {
   readonly id: number
   readonly logEndOffset: string
   readonly flushedOffset: string
+  readonly durableStartOffset?: string | undefined
 }
 
 export interface Append {

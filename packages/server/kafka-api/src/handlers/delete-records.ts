@@ -1,4 +1,4 @@
-import { isError, kafkaErrors, type Result } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { type LocalReplica, storageError } from '@naru/replicas'
@@ -14,7 +14,7 @@ export function deleteRecords({ executor, partitions }: Pick<Ports, 'executor' |
       const { partitionIndex, offset } = requested
       return {
         partitionIndex,
-        ...(await remove(partitions.getLeader(name, partitionIndex), offset)),
+        ...(await remove(partitions.getLeader(name, partitionIndex), offset, request.timeoutMs)),
       }
     })
     return { topics }
@@ -24,16 +24,32 @@ export function deleteRecords({ executor, partitions }: Pick<Ports, 'executor' |
 async function remove(
   replica: Result<LocalReplica>,
   offset: bigint,
+  timeoutMs: number,
 ): Promise<Omit<PartitionResult, 'partitionIndex'>> {
   if (isError(replica)) return errorResult(replica)
   try {
     const start = await replica.deleteRecords(offset)
-    return !isError(start)
-      ? { lowWatermark: start, errorCode: kafkaErrors.NONE.code }
-      : errorResult(start)
+    if (isError(start)) return errorResult(start)
+    const error = await waitForFollowers(replica, start, timeoutMs)
+    return error ? errorResult(error) : { lowWatermark: start, errorCode: kafkaErrors.NONE.code }
   } catch (error) {
     return errorResult(storageError(error))
   }
+}
+
+/**
+ * Waits until the in-sync followers have deleted the records too (KIP-107). Otherwise the leader
+ * could crash just after its response, and its successor would serve the records again. A tiered
+ * partition need not wait, because a successor gets its start offset from the remote log.
+ */
+async function waitForFollowers(
+  { leaderReplica, remoteLog }: LocalReplica,
+  startOffset: bigint,
+  timeoutMs: number,
+): Promise<KafkaError | undefined> {
+  if (remoteLog !== undefined) return undefined
+  if (leaderReplica === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+  return new Promise((resolve) => leaderReplica.whenDeleted(startOffset, timeoutMs, resolve))
 }
 
 function errorResult({ code }: { code: number }): Omit<PartitionResult, 'partitionIndex'> {

@@ -103,6 +103,7 @@ export class LocalReplica {
     // A deletion may outlast the role that began it.
     options.log.onRecordsDeleted = () => {
       this.leaderReplica?.onRecordsDeleted()
+      this.followerReplica?.onRecordsDeleted()
       this.#wakeWatchers()
     }
   }

@@ -71,6 +71,8 @@ export interface Acknowledgement {
   readonly id: number
   readonly logEndOffset: bigint
   readonly flushedOffset: bigint
+  /** Undefined for older followers. */
+  readonly durableStartOffset: bigint | undefined
 }
 
 export interface Credit {

@@ -51,7 +51,14 @@ const followerFrames: fc.Arbitrary<OutgoingFollowerFrame> = fc.record(
         logStartOffset: fc.option(int64, { nil: undefined }),
       }),
     ),
-    acknowledgements: listOf(fc.record({ id: int32, logEndOffset: int64, flushedOffset: int64 })),
+    acknowledgements: listOf(
+      fc.record({
+        id: int32,
+        logEndOffset: int64,
+        flushedOffset: int64,
+        durableStartOffset: int64,
+      }),
+    ),
     probe,
     cancelled: listOf(int32),
     credits: listOf(fc.record({ id: int32, bytes: int32 })),

@@ -53,6 +53,7 @@ const acknowledgement = message<Acknowledgement, Acknowledgement>({
   id: int32(1),
   logEndOffset: int64(2),
   flushedOffset: int64(3),
+  durableStartOffset: optional(4, int64Kind),
 })
 
 const credit = message<Credit, Credit>({

@@ -117,8 +117,8 @@ const cores: readonly Mutation[] = [
     to: '',
   }),
   rule('D9: the high watermark uses the maximal ISR (KIP-497)', partition('partition-leader'), {
-    from: '    for (const id of this.#isr.maximal) {\n',
-    to: '    for (const id of this.#isr.members) {\n',
+    from: 'local.logEndOffset\n    for (const id of this.#isr.maximal) {\n',
+    to: 'local.logEndOffset\n    for (const id of this.#isr.members) {\n',
   }),
   rule(
     'D9: an ISR member without a subscription counts as offset 0',

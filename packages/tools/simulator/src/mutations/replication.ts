@@ -9,8 +9,8 @@ const followerRules: readonly Mutation[] = [
   {
     rule: 'a follower acknowledges only confirmed offsets',
     file: replication('follower-replica'),
-    from: '    return { id: this.#id, ...offsetsOf(this.#log) }\n',
-    to: '    const { logEndOffset } = this.#log\n    return { id: this.#id, logEndOffset, flushedOffset: logEndOffset }\n',
+    from: '    return { id: this.#id, durableStartOffset, ...offsetsOf(this.#log) }\n',
+    to: '    const { logEndOffset } = this.#log\n    return { id: this.#id, durableStartOffset, logEndOffset, flushedOffset: logEndOffset }\n',
   },
   {
     rule: 'D4: a follower truncates its divergent suffix',
@@ -98,8 +98,8 @@ const leaderRules: readonly Mutation[] = [
   {
     rule: 'D9: the high watermark waits for the maximal ISR',
     file: partition('partition-leader'),
-    from: '    for (const id of this.#isr.maximal) {\n',
-    to: '    for (const id of this.#isr.members) {\n',
+    from: 'local.logEndOffset\n    for (const id of this.#isr.maximal) {\n',
+    to: 'local.logEndOffset\n    for (const id of this.#isr.members) {\n',
   },
   {
     rule: 'a rejected proposal may still take effect',
