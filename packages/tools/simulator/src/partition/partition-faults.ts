@@ -134,7 +134,7 @@ export class PartitionFaults {
     }
     const isReliable = this.#options.isOrdered && 'stream' in message
     if (isReliable || random.chance(0.93)) this.#cluster.deliver(message)
-    if (!isReliable && random.chance(0.03)) this.#cluster.send(message)
+    if (!isReliable && random.chance(0.03) && canDuplicate(message)) this.#cluster.send(message)
   }
 
   /** On an ordered stream, selects the oldest message in the same direction instead. */
@@ -273,6 +273,16 @@ export class PartitionFaults {
     const batch = this.#pick(committedBatches ?? [])
     if (batch !== undefined) leader?.deleteRecords(batch.nextOffset)
   }
+}
+
+/**
+ * A follower sends each subscription once, over TCP, and retries with a new id. The protocol relies
+ * on this, because a subscription describes the log at the time of sending. For example, a follower
+ * subscribes at offset 8 and commits up to 14, while the leader deletes the records below 11. A
+ * duplicate would now be out of range, and the reset to 11 would discard committed records.
+ */
+function canDuplicate(message: Message): boolean {
+  return message.to !== 'leader' || message.content.kind !== 'subscribe'
 }
 
 export function processesOf(cluster: PartitionCluster): Process[] {
