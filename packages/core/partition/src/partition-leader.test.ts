@@ -89,6 +89,14 @@ describe('the high watermark (D9)', () => {
     expect(() => test.leader.advanceLogStartOffset(8n)).toThrow('out of order')
   })
 
+  it('does not decide the extent of a deletion while it is stale', () => {
+    const { leader } = new TestLeader({}, { endOffset: 5n, highWatermark: 2n })
+    expect(leader.deletionTarget(-1n)).toBe(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+    expect(leader.deletionTarget(5n)).toBe(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+    expect(leader.deletionTarget(2n)).toBe(2n)
+    expect(leader.deletionTarget(6n)).toBe(kafkaErrors.OFFSET_OUT_OF_RANGE)
+  })
+
   it('may be stale until it reaches the epoch start offset (D13)', () => {
     const test = new TestLeader({}, { endOffset: 5n, highWatermark: 2n })
     expect(test.leader.epochStartOffset).toBe(5n)
@@ -223,7 +231,8 @@ it('rejects an older or newer leader epoch (KIP-320)', () => {
 })
 
 it('records are deleted up to the high watermark at most (KIP-107)', () => {
-  const { leader } = new TestLeader({}, { endOffset: 9n, highWatermark: 5n })
+  const { leader } = new TestLeader({}, { endOffset: 5n, highWatermark: 5n })
+  leader.onAppend(9n)
   expect(leader.deletionTarget(-1n)).toBe(5n)
   expect(leader.deletionTarget(5n)).toBe(5n)
   expect(leader.deletionTarget(6n)).toBe(kafkaErrors.OFFSET_OUT_OF_RANGE)

@@ -340,8 +340,16 @@ export class PartitionLeader {
     return replicas.every((id) => id === this.#nodeId || this.#followers.has(id))
   }
 
-  /** The new log start offset for DeleteRecords (KIP-107). -1 means the high watermark. */
+  /**
+   * The new log start offset for DeleteRecords (KIP-107). -1 means the high watermark.
+   *
+   * A request that depends on a stale high watermark gets a retriable error. After a restart, for
+   * example, the value may be 0, and deleting all records would succeed without deleting any.
+   */
   deletionTarget(offset: bigint): Result<bigint> {
+    const mayBeCommitted = offset > this.#highWatermark && offset <= this.epochStartOffset
+    if (offset === -1n ? !this.isHighWatermarkCurrent : mayBeCommitted)
+      return kafkaErrors.NOT_LEADER_OR_FOLLOWER
     const target = offset === -1n ? this.#highWatermark : offset
     if (target < 0n || target > this.#highWatermark) return kafkaErrors.OFFSET_OUT_OF_RANGE
     return target
