@@ -8,13 +8,16 @@ import type { Ports } from '../ports.ts'
 type Topics = ResponseOf<typeof apis.deleteRecords>['topics']
 type PartitionResult = Topics[number]['partitions'][number]
 
-export function deleteRecords({ executor, partitions }: Pick<Ports, 'executor' | 'partitions'>) {
+export function deleteRecords(ports: Pick<Ports, 'clock' | 'executor' | 'partitions'>) {
+  const { clock, executor, partitions } = ports
   return defineHandler(apis.deleteRecords, async (request) => {
+    const deadlineMs = clock.monotonic() + request.timeoutMs
+    const remainingMs = () => deadlineMs - clock.monotonic()
     const topics = await mapPartitions(executor.mutate, request.topics, async (name, requested) => {
       const { partitionIndex, offset } = requested
       return {
         partitionIndex,
-        ...(await remove(partitions.getLeader(name, partitionIndex), offset, request.timeoutMs)),
+        ...(await remove(partitions.getLeader(name, partitionIndex), offset, remainingMs)),
       }
     })
     return { topics }
@@ -24,13 +27,13 @@ export function deleteRecords({ executor, partitions }: Pick<Ports, 'executor' |
 async function remove(
   replica: Result<LocalReplica>,
   offset: bigint,
-  timeoutMs: number,
+  remainingMs: () => number,
 ): Promise<Omit<PartitionResult, 'partitionIndex'>> {
   if (isError(replica)) return errorResult(replica)
   try {
     const start = await replica.deleteRecords(offset)
     if (isError(start)) return errorResult(start)
-    const error = await waitForFollowers(replica, start, timeoutMs)
+    const error = await waitForFollowers(replica, start, remainingMs())
     return error ? errorResult(error) : { lowWatermark: start, errorCode: kafkaErrors.NONE.code }
   } catch (error) {
     return errorResult(storageError(error))
