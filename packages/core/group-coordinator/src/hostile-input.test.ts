@@ -88,6 +88,8 @@ it('rejects a small commit that would write huge records', () => {
 
 it.each([
   'a{1000}'.repeat(40),
+  '(|a){0,100}'.repeat(81),
+  '[a-z]{0,1000}'.repeat(32),
   `(${'a'.repeat(40)}){1,1000}`,
   `(${'a'.repeat(40)}[(]\\(){1000,}`,
   `(${'a'.repeat(40)})(?i)\\Q\\E{1000}`,

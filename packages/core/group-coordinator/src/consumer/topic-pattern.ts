@@ -12,6 +12,12 @@ export interface TopicPattern {
   matches(name: string): boolean
 }
 
+/**
+ * The characters that counted repetitions may add to a subscription's pattern. Every topic name is
+ * matched in time proportional to the expanded size, and no name has more than 249 characters.
+ */
+const maxGrowth = 1024
+
 const load = createRequire(import.meta.url)
 let loaded: typeof import('re2js') | undefined
 
@@ -21,7 +27,10 @@ export function compilePattern(pattern: string): TopicPattern {
 }
 
 /** Returns an error message, or undefined if the pattern is valid. */
-export function validatePattern(pattern: string, maxSize?: number): string | undefined {
+export function validatePattern(
+  pattern: string,
+  maxSize = pattern.length + maxGrowth,
+): string | undefined {
   try {
     checkPatternSize(pattern, maxSize)
     compile(pattern)
