@@ -23,6 +23,11 @@ const coolingMs = 10_500
 /** A slow disk is demoted within this time. */
 const loadMs = 12_000
 const slowIops = 10
+/**
+ * A disk is demoted only if its probes take 8 times as long as its peers'. A peer's probe may wait
+ * behind another write and so take twice as long, which a smaller slowdown would not outweigh.
+ */
+const minSlowdown = 20
 
 interface Load {
   readonly readers: number
@@ -93,7 +98,8 @@ class BusyDiskSimulation implements ClusterSimulation {
   }
 
   async #runSlowDisk(): Promise<void> {
-    this.#capDisk(this.#busyNode, { ...this.#limits, iops: slowIops })
+    const iops = Math.min(slowIops, this.#limits.iops / minSlowdown)
+    this.#capDisk(this.#busyNode, { ...this.#limits, iops })
     await this.#runFor(loadMs, () => this.#demoted.length > 0)
     this.#check(`${this.#demoted}` === `${this.#busyNode.id}`, 'a slow disk is demoted under load')
   }
@@ -144,7 +150,7 @@ export function simulateBusyDisks(seed: number): Promise<ReplicationSummary> {
   return runDeterministically(seed, () => new BusyDiskSimulation(seed, { isSlow: false }))
 }
 
-/** The same loads, on a disk that has dropped to 10 IOPS. */
+/** The same loads, on a disk that has dropped to at most 10 IOPS. */
 export function simulateSlowBusyDisk(seed: number): Promise<ReplicationSummary> {
   return runDeterministically(seed, () => new BusyDiskSimulation(seed, { isSlow: true }))
 }
