@@ -12,9 +12,8 @@ import { run } from '../support/run.ts'
 import { isExtended, seed } from '../support/run-length.ts'
 import { topologyNamed } from './topologies.ts'
 
-/** An inner join of streams has few results, so it always gets the longer input. */
-const recordCountOf = (name: string) =>
-  isExtended || name.startsWith('stream-stream inner') ? 150 : 75
+/** An inner join of a stream has few results, so it always gets the longer input. */
+const recordCountOf = (name: string) => (isExtended || /^stream-\w+ inner/.test(name) ? 150 : 75)
 
 /** Every combination of one alternative per part. */
 function combine(...parts: string[]): string[] {
