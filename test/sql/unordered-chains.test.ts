@@ -81,6 +81,8 @@ async function run(ordered: string, reader: string, round: number) {
   using simulator = new TaskSimulator(topologies, { seed: seed * 100 + round, partitions })
   simulator.produce([...others, ...events])
   await simulator.run()
+  // If the watermark arrives after the last row, a timer deletes the keys that have expired.
+  if (reader.includes('STATE_TTL')) await simulator.advanceWallClockTime(5_000)
   return resultOf(simulator, reader.includes('TABLE result'))
 }
 
