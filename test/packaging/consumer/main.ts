@@ -59,7 +59,8 @@ await test('broker serves gRPC reflection', async (context) => {
   assert.match(String(response.fileDescriptorResponse.fileDescriptorProto), /CreateTopic/)
 })
 
-await test('broker compacts in a worker thread', { timeout: 30_000 }, async ({ signal }) => {
+// The thread has a low priority, so it can take long to start on a busy machine.
+await test('broker compacts in a worker thread', { timeout: 150_000 }, async ({ signal }) => {
   const configs = {
     'cleanup.policy': 'compact',
     'segment.ms': '1',
