@@ -37,6 +37,11 @@ export interface MessageStream {
    */
   readonly isConnecting?: boolean
   /**
+   * Grows whenever bytes arrive from the peer, even within a message. A large message may take any
+   * time on a slow link, so a caller's deadline must start again when this number changes.
+   */
+  readonly receivedBytes?: number
+  /**
    * Call once, in the event-loop tick in which the stream is received, unless the stream is reset
    * in that tick.
    */

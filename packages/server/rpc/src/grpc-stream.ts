@@ -26,6 +26,8 @@ export interface GrpcStreamOptions {
   readonly clock: Clock
   /** Default: false, as for an accepted stream. */
   isConnecting?(): boolean
+  /** The bytes that the connection has read. */
+  receivedBytes(): number
   /** Cancels the call. */
   abort(): void
   /** Called when the stream closes. Its connection may still be open. */
@@ -59,6 +61,10 @@ export class GrpcStream implements MessageStream {
 
   get isConnecting(): boolean {
     return !this.#isClosed && this.#options.isConnecting?.() === true
+  }
+
+  get receivedBytes(): number {
+    return this.#options.receivedBytes()
   }
 
   handle(events: Parameters<MessageStream['handle']>[0]): void {

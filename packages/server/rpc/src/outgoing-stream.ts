@@ -99,6 +99,7 @@ export function openStream(
     limits,
     clock,
     isConnecting: () => step !== undefined,
+    receivedBytes: () => monitor.bytesRead,
     abort: () => call.cancel(),
     onClose: () => {
       deadline.cancel()

@@ -146,6 +146,7 @@ export class StreamServer implements MessageServer {
       decoder: this.#codecs[service].request,
       limits: streamLimits[service],
       clock: this.#clock,
+      receivedBytes: () => monitor.bytesRead,
       // This is how grpc-js ends a call with a status. The status follows pending writes.
       abort: () => call.emit('error', { code: status.CANCELLED, details: 'reset' }),
       // The client closes the connection.
