@@ -19,6 +19,7 @@ const hooks = {
   attachToResponse() {},
   onNextRequest() {},
   retainRequest: () => () => {},
+  pauseConnection: () => () => {},
 }
 const samples: Record<string, unknown> = {
   string: 'x',

@@ -116,7 +116,8 @@ export class Connection implements MemoryHolder<MemoryKind> {
   heldBytes(kind: MemoryKind): number {
     if (kind === 'response') return this.#writer.heldBytes
     // A frame that awaits its turn waits for the broker, not for the client.
-    const frameBytes = this.#isDeferred ? 0 : this.#reader.heldBytes(kind)
+    const isWaiting = this.#isDeferred || this.#requests.isPaused
+    const frameBytes = isWaiting ? 0 : this.#reader.heldBytes(kind)
     return frameBytes + this.#requests.heldBytes(kind)
   }
 
@@ -283,7 +284,8 @@ export class Connection implements MemoryHolder<MemoryKind> {
   }
 
   get #isFull(): boolean {
-    return this.#requests.isFull || this.#writer.isBlocked || this.#mute.isActive
+    const { isFull, isPaused } = this.#requests
+    return isFull || isPaused || this.#writer.isBlocked || this.#mute.isActive
   }
 
   #updatePause(): void {

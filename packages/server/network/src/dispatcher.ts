@@ -197,6 +197,7 @@ export class Dispatcher {
       onDisconnect: hooks.onDisconnect,
       attachToResponse: hooks.attachToResponse,
       retainRequest: hooks.retainRequest,
+      pauseConnection: hooks.pauseConnection,
     }
   }
 

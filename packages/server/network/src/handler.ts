@@ -34,6 +34,11 @@ export interface RequestHooks {
   attachToResponse(lease: MemoryLease | undefined, onSent: () => void): void
   /** Keeps the request's memory reserved beyond its response, until the result is called once. */
   retainRequest(): () => void
+  /**
+   * Stops reading further requests, until the result is called once. Has no effect if the client
+   * has waived the order of responses, because its other requests must not wait for this one.
+   */
+  pauseConnection(): () => void
 }
 
 /** Handler result for requests that have no response: Produce with acks=0. */

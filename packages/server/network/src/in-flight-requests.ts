@@ -14,6 +14,8 @@ const maxUnorderedRequests = 4_096
  */
 const maxIdleRequestBytes = 1_024
 
+const ignorePause = () => () => {}
+
 interface Request {
   readonly dispatch: Dispatch
   readonly reservation: Reservation
@@ -48,6 +50,7 @@ export class InFlightRequests {
   #isDisconnected = false
   #unorderedCount = 0
   #inFlightBytes = 0
+  #pauseCount = 0
   #isInterrupted = false
 
   constructor(options: InFlightRequestsOptions) {
@@ -56,6 +59,11 @@ export class InFlightRequests {
 
   get isEmpty(): boolean {
     return this.#waiting.length + this.#started.length + this.#unorderedCount === 0
+  }
+
+  /** Whether a request has paused the connection. */
+  get isPaused(): boolean {
+    return this.#pauseCount > 0
   }
 
   get isFull(): boolean {
@@ -153,6 +161,7 @@ export class InFlightRequests {
         request.lease = lease
         request.onSent = onSent
       },
+      pauseConnection: request.dispatch.isUnordered ? ignorePause : this.#pause,
       retainRequest: () => {
         request.references++
         return () => this.#release(request)
@@ -164,6 +173,13 @@ export class InFlightRequests {
         () => this.#complete(request, closeConnection),
       )
     } else this.#complete(request, outcome)
+  }
+
+  readonly #pause = (): (() => void) => {
+    this.#pauseCount++
+    return () => {
+      if (--this.#pauseCount === 0) this.#options.onCapacity()
+    }
   }
 
   readonly #onDisconnect = (callback: () => void): (() => void) => {
