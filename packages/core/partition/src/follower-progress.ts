@@ -94,6 +94,11 @@ export class FollowerProgress {
     this.#sample = { offset: leaderEnd.offset, atMs: nowMs }
   }
 
+  /** Counts the follower as caught up until `timeMs`, because it was waiting for the leader. */
+  excuseLagUntil(timeMs: number): void {
+    this.#caughtUpMs = Math.max(this.#caughtUpMs, timeMs)
+  }
+
   /** Whether the follower has been behind for longer than `replica.lag.time.max.ms`. */
   isLagging(leaderEnd: LeaderEnd, nowMs: number, maxLagMs: number): boolean {
     const isBehind = this.offset(leaderEnd.isFlushed) < leaderEnd.offset

@@ -49,7 +49,7 @@ export class PartitionLeader {
   readonly leaderEpoch: number
   /** The log end offset at the start of this epoch. */
   readonly epochStartOffset: bigint
-  readonly #nodeId: NodeId
+  readonly nodeId: NodeId
   readonly #brokers: BrokersView
   readonly #maxLagMs: number
   readonly #isr: IsrState
@@ -77,7 +77,7 @@ export class PartitionLeader {
   constructor(options: PartitionLeaderOptions) {
     const { registration, offsets } = options
     this.leaderEpoch = registration.leaderEpoch
-    this.#nodeId = options.nodeId
+    this.nodeId = options.nodeId
     this.#brokers = options.brokers
     this.#maxLagMs = options.maxLagMs
     this.#registration = registration
@@ -127,7 +127,7 @@ export class PartitionLeader {
   get lowWatermark(): bigint {
     let lowest = this.#logStartOffset
     for (const id of this.#isr.maximal) {
-      if (id === this.#nodeId) continue
+      if (id === this.nodeId) continue
       const progress = this.#followers.get(id)
       if (progress === undefined) return 0n
       lowest = min(lowest, progress.durableStartOffset ?? lowest)
@@ -337,7 +337,7 @@ export class PartitionLeader {
   /** Whether every replica has subscribed, which completes recovery from an unclean election. */
   get isRecovered(): boolean {
     const { replicas } = this.#registration
-    return replicas.every((id) => id === this.#nodeId || this.#followers.has(id))
+    return replicas.every((id) => id === this.nodeId || this.#followers.has(id))
   }
 
   /**
@@ -391,7 +391,7 @@ export class PartitionLeader {
     const local = this.#localOffsets
     let target = isFlushed ? local.flushedOffset : local.logEndOffset
     for (const id of this.#isr.maximal) {
-      if (id === this.#nodeId) continue
+      if (id === this.nodeId) continue
       const offset = this.#followers.get(id)?.offset(isFlushed) ?? 0n
       if (offset < target) target = offset
     }
@@ -449,7 +449,7 @@ export class PartitionLeader {
     const target = this.#flushTarget
     if (target === undefined || this.#localOffsets.flushedOffset < target) return false
     return this.#isr.members.every(
-      (id) => id === this.#nodeId || (this.#followers.get(id)?.flushedOffset ?? 0n) >= target,
+      (id) => id === this.nodeId || (this.#followers.get(id)?.flushedOffset ?? 0n) >= target,
     )
   }
 

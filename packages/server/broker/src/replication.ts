@@ -34,6 +34,7 @@ import {
   ReplicaRepairs,
 } from '@naru/replicas'
 import {
+  AppendAdmission,
   BatchCacheBudget,
   LeaderStreams,
   LinkProbes,
@@ -120,8 +121,8 @@ export function createReplication(
     links,
     repairs,
     serve: (partitions) => {
-      const throttle = throttles.leader
-      state.server = new ReplicationServer({ clock, logger, self, replicas: partitions, throttle })
+      const limits = { throttle: throttles.leader, admission: deps.admission }
+      state.server = new ReplicationServer({ clock, logger, self, replicas: partitions, ...limits })
       state.lost = new LostReplicas({ nodeId, metadata, partitions, clock, logger })
       void checkLag(options, partitions, stopping.signal)
     },
@@ -159,9 +160,14 @@ async function checkLag(
   }
 }
 
-function appendDependencies({ clock, memory }: ReplicationOptions) {
+function appendDependencies({ clock, memory, maxLagMs }: ReplicationOptions) {
   const slicer = new TimeSlicer(clock)
-  return { slicer, streamer: new BatchStreamer(slicer, memory), rejections: new Rejections(clock) }
+  return {
+    slicer,
+    streamer: new BatchStreamer(slicer, memory),
+    rejections: new Rejections(clock),
+    admission: new AppendAdmission(clock, maxLagMs),
+  }
 }
 
 function createThrottles({ nodeId, clock }: ReplicationOptions, image: MetadataImage) {

@@ -447,6 +447,16 @@ describe('Connection memory', () => {
     expect(states()).toEqual(['open', 'reset', 'reset'])
   })
 
+  it('takes no further request while a write has paused the connection', async () => {
+    const { send, contexts } = createPool().open()
+    send(largeWrite)
+    const resume = contexts[0]!.pauseConnection()
+    send(largeWrite)
+    expect(contexts).toHaveLength(1)
+    resume()
+    await expect.poll(() => contexts).toHaveLength(2)
+  })
+
   it('holds a retained write beyond its response and its connection', async () => {
     const { memory, open } = createPool()
     const { send, contexts, complete, reset } = open()
@@ -500,6 +510,7 @@ it('responds to an unsupported ApiVersions version with the supported range in v
     onDisconnect: () => () => {},
     attachToResponse() {},
     retainRequest: () => () => {},
+    pauseConnection: () => () => {},
   }
   const response = Buffer.concat(dispatcher.prepare(frame, newSession()).start(context) as Buffer[])
   expect(response.readInt32BE(4)).toBe(5)

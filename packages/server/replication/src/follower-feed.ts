@@ -3,30 +3,26 @@
  *
  * Unlike in Kafka, followers do not poll. A follower *subscribes* once, and the leader pushes
  * batches to it. The *feed* is the leader's side of that subscription. It signals `ready` when it
- * has something to send, and serving-stream.ts then calls `take` and sends the result. Recent
- * batches come from memory, even before the leader has written them, and older ones from the log.
- * The feed pauses while the follower has too many unacknowledged bytes.
+ * has something to send. serving-stream.ts then has it `load` some consecutive batches, and `take`s
+ * them in one message or in several fragments. Recent batches come from memory, even before the
+ * leader has written them, and older ones from the log.
  */
 
 import { assert } from '@naru/base'
 import { LogDirectoryError } from '@naru/log'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { type KafkaError, kafkaErrors, type TopicId } from '@naru/model'
 import type { FollowerProgress } from '@naru/partition'
 import { endOffsetOf, fillerBatch, readBatchHeader } from '@naru/records'
 import type { Acknowledgement, OutgoingBatches } from '@naru/rpc/replication'
+import { type Lane, maxUnacknowledgedBytes, type QueuedFeed } from './feed-queue.ts'
+import { takeFragment } from './fragments.ts'
 import type { Feed, LeaderReplica } from './leader-replica.ts'
 
-/** Unacknowledged byte limit for a follower that the high watermark depends on. */
-const maxInSyncBytes = 4 << 20
-/**
- * The limit for a follower that is catching up. It is higher, because large appends bypass the
- * follower's journal and are written only once: see docs/internals/JOURNAL.md.
- */
-const maxCatchUpBytes = 16 << 20
-const readBytes = 1 << 20
+/** A larger batch counts as this many bytes, so that it cannot fill its lane alone. */
+const maxChargedBytes = maxUnacknowledgedBytes / 2
 
 export interface FeedEvents {
-  /** `take` may now return a message. */
+  /** `load` may now find batches. */
   ready(feed: FollowerFeed): void
   /** The high watermark or log start offset changed and should be sent to the follower soon. */
   onOffsetsChanged(feed: FollowerFeed): void
@@ -35,11 +31,19 @@ export interface FeedEvents {
 }
 
 interface Chunk {
-  readonly batches: readonly Buffer[]
+  readonly batches: Buffer[]
   readonly nextOffset: bigint
 }
 
-export class FollowerFeed implements Feed {
+interface UnacknowledgedChunk {
+  readonly endOffset: bigint
+  readonly lane: Lane
+  readonly chargedBytes: number
+  /** When its last fragment was sent. */
+  sentMs: number | undefined
+}
+
+export class FollowerFeed implements Feed, QueuedFeed {
   readonly id: number
   readonly leaderReplica: LeaderReplica
   readonly progress: FollowerProgress
@@ -48,8 +52,10 @@ export class FollowerFeed implements Feed {
   #sentHighWatermark: bigint
   #sentStartOffset: bigint
   /** Oldest first. */
-  readonly #unacknowledged: { readonly endOffset: bigint; readonly bytes: number }[] = []
-  #unacknowledgedBytes = 0
+  readonly #unacknowledged: UnacknowledgedChunk[] = []
+  readonly #unacknowledgedBytes: Record<Lane, number>
+  /** What remains to be sent of the latest chunk. */
+  #unsent: Buffer[] = []
   #isReading = false
   #bufferedRead: Chunk | undefined
 
@@ -59,6 +65,8 @@ export class FollowerFeed implements Feed {
     progress: FollowerProgress
     /** The follower's log end offset. */
     nextOffset: bigint
+    /** The totals of the stream, to which this feed adds its own bytes. */
+    unacknowledgedBytes: Record<Lane, number>
     events: FeedEvents
   }) {
     const { leaderReplica } = options
@@ -66,6 +74,7 @@ export class FollowerFeed implements Feed {
     this.leaderReplica = leaderReplica
     this.progress = options.progress
     this.#events = options.events
+    this.#unacknowledgedBytes = options.unacknowledgedBytes
     this.#nextOffset = options.nextOffset
     this.#sentHighWatermark = leaderReplica.core.highWatermark
     this.#sentStartOffset = leaderReplica.core.logStartOffset
@@ -75,8 +84,20 @@ export class FollowerFeed implements Feed {
     return this.#nextOffset
   }
 
-  get unacknowledgedBytes(): number {
-    return this.#unacknowledgedBytes
+  get topicId(): TopicId {
+    return this.leaderReplica.topicId
+  }
+
+  get lane(): Lane {
+    return this.isAwaited ? 'live' : 'catchUp'
+  }
+
+  get hasFragments(): boolean {
+    return this.#unsent.length > 0
+  }
+
+  get unacknowledgedSinceMs(): number | undefined {
+    return this.#unacknowledged[0]?.sentMs
   }
 
   /** Whether the high watermark depends on this follower. */
@@ -101,26 +122,50 @@ export class FollowerFeed implements Feed {
     return this.#isReading || this.#bufferedRead !== undefined
   }
 
-  /** Returns the next message, with about `maxBytes` of records, or undefined if none is ready. */
-  take(maxBytes: number): OutgoingBatches | undefined {
+  /** Selects about `maxBytes` of batches for `take`, or starts to read them. Returns their size. */
+  load(maxBytes: number): number {
+    const { log, core } = this.leaderReplica
+    assert(!this.hasFragments, () => `Cannot load batches of ${log.name} between two fragments`)
     const chunk = maxBytes > 0 ? this.#nextChunk(maxBytes) : undefined
+    if (chunk === undefined) return 0
+    const { batches, nextOffset } = chunk
+    assert(
+      nextOffset <= core.logEndOffset,
+      () => `Batches sent from ${log.name} must end by ${core.logEndOffset}, got ${nextOffset}`,
+    )
+    let bytes = 0
+    for (const batch of batches) bytes += batch.length
+    const { lane } = this
+    const chargedBytes = Math.min(bytes, maxChargedBytes)
+    this.#unsent = batches
+    this.#nextOffset = nextOffset
+    this.#unacknowledged.push({ endOffset: nextOffset, lane, chargedBytes, sentMs: undefined })
+    this.#unacknowledgedBytes[lane] += chargedBytes
+    this.leaderReplica.evictSentBatches()
+    return bytes
+  }
+
+  /** Returns a message with up to `maxBytes` of the loaded batches, unless nothing is new. */
+  take(maxBytes: number, nowMs: number): OutgoingBatches | undefined {
+    const records = takeFragment(this.#unsent, maxBytes)
     const { highWatermark, logStartOffset } = this.leaderReplica.core
     const hasNewOffsets =
       highWatermark !== this.#sentHighWatermark || logStartOffset !== this.#sentStartOffset
-    if (chunk === undefined && !hasNewOffsets) return undefined
+    if (records.length === 0 && !hasNewOffsets) return undefined
     this.#sentHighWatermark = highWatermark
     this.#sentStartOffset = logStartOffset
-    if (chunk !== undefined) this.#recordSent(chunk)
-    return { id: this.id, highWatermark, logStartOffset, records: chunk?.batches ?? [] }
+    const latest = this.#unacknowledged.at(-1)
+    if (latest !== undefined && !this.hasFragments) latest.sentMs ??= nowMs
+    return { id: this.id, highWatermark, logStartOffset, records, isFragment: this.hasFragments }
   }
 
-  /** Whether the leader has batches that have not been sent. */
+  /** Whether the leader has batches that have not been loaded. */
   get hasMore(): boolean {
     return this.#nextOffset < this.leaderReplica.core.logEndOffset
   }
 
   onAppend(): void {
-    if (this.hasMore) this.#events.ready(this)
+    if (this.hasMore || this.hasFragments) this.#events.ready(this)
   }
 
   onOffsetsChanged(): void {
@@ -133,22 +178,26 @@ export class FollowerFeed implements Feed {
 
   onAcknowledgement({ logEndOffset, flushedOffset, durableStartOffset }: Acknowledgement): void {
     this.progress.durableStartOffset = durableStartOffset
-    let count = 0
-    for (const { endOffset, bytes } of this.#unacknowledged) {
-      if (endOffset > logEndOffset) break
-      this.#unacknowledgedBytes -= bytes
-      count++
-    }
-    if (count > 0) {
-      this.#unacknowledged.splice(0, count)
-      // The in-flight window has capacity again.
-      this.onAppend()
-    }
+    this.#releaseUpTo(logEndOffset)
     this.leaderReplica.onAcknowledgement(this.progress, { logEndOffset, flushedOffset })
+    // The follower may now be about to join the ISR, which changes its lane and ends its throttle.
+    this.onAppend()
   }
 
-  get #isFull(): boolean {
-    return this.#unacknowledgedBytes >= (this.isAwaited ? maxInSyncBytes : maxCatchUpBytes)
+  close(): void {
+    this.#releaseUpTo(this.#nextOffset)
+    this.#unsent = []
+    this.leaderReplica.removeFeed(this)
+  }
+
+  #releaseUpTo(offset: bigint): void {
+    let count = 0
+    for (const { endOffset, lane, chargedBytes } of this.#unacknowledged) {
+      if (endOffset > offset) break
+      this.#unacknowledgedBytes[lane] -= chargedBytes
+      count++
+    }
+    this.#unacknowledged.splice(0, count)
   }
 
   #nextChunk(maxBytes: number): Chunk | undefined {
@@ -157,24 +206,10 @@ export class FollowerFeed implements Feed {
       this.#bufferedRead = undefined
       return read
     }
-    if (this.#isReading || this.#isFull || !this.hasMore) return undefined
+    if (this.#isReading || !this.hasMore) return undefined
     const recent = this.leaderReplica.recent.from(this.#nextOffset, maxBytes)
     if (recent === undefined) void this.#readNext(maxBytes)
     return recent
-  }
-
-  #recordSent({ batches, nextOffset }: Chunk): void {
-    const { log, core } = this.leaderReplica
-    assert(
-      nextOffset <= core.logEndOffset,
-      () => `Batches sent from ${log.name} must end by ${core.logEndOffset}, got ${nextOffset}`,
-    )
-    let bytes = 0
-    for (const batch of batches) bytes += batch.length
-    this.#nextOffset = nextOffset
-    this.#unacknowledged.push({ endOffset: nextOffset, bytes })
-    this.#unacknowledgedBytes += bytes
-    this.leaderReplica.evictSentBatches()
   }
 
   /** The error for an empty read: out of range if the records were deleted, else retriable. */
@@ -189,7 +224,7 @@ export class FollowerFeed implements Feed {
     const upTo = log.confirmedOffset
     if (this.#nextOffset >= upTo) return
     this.#isReading = true
-    const request = { offset: this.#nextOffset, maxBytes: Math.min(maxBytes, readBytes), upTo }
+    const request = { offset: this.#nextOffset, maxBytes, upTo }
     try {
       const bytes = await log.read({ ...request, minOneBatch: true })
       if (bytes.length === 0) this.#events.onClose(this, this.#emptyReadError)

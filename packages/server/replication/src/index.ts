@@ -1,3 +1,4 @@
+export { AppendAdmission, type Reservation } from './append-admission.ts'
 export { ByteQuota } from './byte-quota.ts'
 export { FollowerReplica, type StartState } from './follower-replica.ts'
 export { LeaderReplica } from './leader-replica.ts'

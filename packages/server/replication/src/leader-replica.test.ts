@@ -3,6 +3,7 @@ import type { Log } from '@naru/log'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { LeaderEpochs, PartitionLeader } from '@naru/partition'
 import { describe, expect, it } from 'vitest'
+import { AppendAdmission } from './append-admission.ts'
 import { LeaderReplica } from './leader-replica.ts'
 import { BatchCacheBudget } from './recent-batches.ts'
 
@@ -38,6 +39,8 @@ function createLeader(start = 0n): LeaderReplica {
     }),
     log: { ...offset, flushMode: 'ack' } as Log,
     clock,
+    topicId: 't',
+    admission: new AppendAdmission(clock, 5_000),
     epochs: new LeaderEpochs(),
     recentBytes: new BatchCacheBudget(0),
     onMoved() {},

@@ -7,9 +7,9 @@
  * watermark, and `#afterUpdate` then completes the requests that wait in `whenCommitted`. The
  * numbered rules are those of docs/internals/REPLICATION.md.
  */
-import { assert, type Clock, min } from '@naru/base'
+import { assert, type Clock, max, min } from '@naru/base'
 import type { Log, ReadRequest } from '@naru/log'
-import { kafkaErrors, type NodeId, type Result } from '@naru/model'
+import { kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
 import {
   type FollowerProgress,
   LeaderAcks,
@@ -21,14 +21,18 @@ import {
   type SubscriptionResult,
 } from '@naru/partition'
 import type { BatchHeader } from '@naru/records'
-import { AppendWindow } from './append-window.ts'
+import type { AppendAdmission, Reservation } from './append-admission.ts'
 import { OffsetWaiters, type WaitCallback } from './offset-waiters.ts'
+import { PartitionBacklog } from './partition-backlog.ts'
 import { type BatchCacheBudget, RecentBatches } from './recent-batches.ts'
 
 /** A follower that receives the appended batches. */
 export interface Feed {
   /** The next offset to send. */
   readonly nextOffset: bigint
+  readonly progress: FollowerProgress
+  /** When the oldest unacknowledged batch was sent. Undefined if none was sent completely. */
+  readonly unacknowledgedSinceMs: number | undefined
   /** Called when unsent batches may be available. */
   onAppend(): void
   /** Called when the high watermark or log start offset changes. */
@@ -37,12 +41,14 @@ export interface Feed {
 }
 
 export interface LeaderReplicaOptions {
+  readonly topicId: TopicId
   readonly core: PartitionLeader
   readonly log: Log
   readonly epochs: LeaderEpochs
   readonly clock: Clock
   /** The batch cache budget, shared by all leaders on this broker. */
   readonly recentBytes: BatchCacheBudget
+  readonly admission: AppendAdmission
   /** Called when the high watermark advances. */
   readonly onMoved: () => void
   /** `core.takeProposal` has a proposal for the controller. */
@@ -50,10 +56,10 @@ export interface LeaderReplicaOptions {
 }
 
 export class LeaderReplica {
+  readonly topicId: TopicId
   readonly core: PartitionLeader
   readonly log: Log
   readonly recent: RecentBatches
-  readonly window: AppendWindow
   /**
    * Whether followers that catch up are throttled here (`leader.replication.throttled.replicas`).
    */
@@ -64,16 +70,20 @@ export class LeaderReplica {
   readonly #writeWaiters: OffsetWaiters
   readonly #deletionWaiters: OffsetWaiters
   readonly #acks: LeaderAcks
+  readonly #backlog: PartitionBacklog
+  /** The end of the latest write that does not wait for the followers. */
+  #unpacedOffset = 0n
   /** The durable log start offset after the latest deletion. */
   #deletedOffset = 0n
   #isClosed = false
 
   constructor(options: LeaderReplicaOptions) {
+    this.topicId = options.topicId
     this.core = options.core
     this.log = options.log
     this.#options = options
     this.recent = new RecentBatches(options.recentBytes)
-    this.window = new AppendWindow(options.clock, options.core.maxLagMs)
+    this.#backlog = new PartitionBacklog(options)
     this.#commitWaiters = new OffsetWaiters(options.clock)
     this.#writeWaiters = new OffsetWaiters(options.clock)
     this.#deletionWaiters = new OffsetWaiters(options.clock)
@@ -88,9 +98,9 @@ export class LeaderReplica {
     return this.#isClosed
   }
 
-  /** Whether an acks=all append has to wait in `window` (rule D18). */
-  get isBacklogged(): boolean {
-    return this.window.isFull && this.core.hasMinIsr
+  /** Reserves room on the links for an acks=all batch. See {@link AppendAdmission.admit}. */
+  admit(bytes: number, maxWaitMs: number): Reservation | Promise<Result<Reservation>> {
+    return this.#options.admission.admit(this.#backlog, bytes, maxWaitMs)
   }
 
   /** Called after a batch is appended to the log. */
@@ -103,7 +113,6 @@ export class LeaderReplica {
       () => `Append to ${this.log.name} must start at ${logEndOffset}, got ${header.baseOffset}`,
     )
     this.core.onAppend(nextOffset)
-    if (this.core.isReplicated) this.window.onAppend(nextOffset, bytes.length)
     this.recent.append({ baseOffset: header.baseOffset, nextOffset, bytes })
     for (const feed of this.#feeds) feed.onAppend()
     this.#maybePropose()
@@ -139,6 +148,7 @@ export class LeaderReplica {
    * change of leader it also waits for the successor, so that the change loses no records.
    */
   whenWritten(endOffset: bigint, timeoutMs: number, done: WaitCallback): void {
+    this.#unpacedOffset = max(this.#unpacedOffset, endOffset)
     this.#acks.onRequest(endOffset)
     if (this.#acks.acknowledge(this.log.confirmedOffset) >= endOffset) done(undefined)
     else this.#writeWaiters.wait(endOffset, timeoutMs, done)
@@ -167,9 +177,9 @@ export class LeaderReplica {
     this.#feeds.add(feed)
   }
 
-  removeFeed(feed: Feed, progress: FollowerProgress): void {
+  removeFeed(feed: Feed): void {
     this.#feeds.delete(feed)
-    this.core.onUnsubscribed(progress)
+    this.core.onUnsubscribed(feed.progress)
     this.evictSentBatches()
   }
 
@@ -187,7 +197,9 @@ export class LeaderReplica {
   }
 
   onAcknowledgement(progress: FollowerProgress, offsets: ReplicaOffsets): void {
-    this.#afterUpdate(this.core.updateFollowerOffsets(progress, offsets, this.#nowMs()))
+    const nowMs = this.#nowMs()
+    this.#backlog.onAcknowledgement(progress.nodeId, offsets.logEndOffset, nowMs)
+    this.#afterUpdate(this.core.updateFollowerOffsets(progress, offsets, nowMs))
   }
 
   onFollowerDisconnected(progress: FollowerProgress): void {
@@ -198,15 +210,13 @@ export class LeaderReplica {
 
   updateRegistration(registration: PartitionRegistration): void {
     const hasAdvanced = this.core.updateRegistration(registration, this.#nowMs())
-    if (!this.core.hasMinIsr) {
-      this.#commitWaiters.fail(kafkaErrors.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
-      // Nothing will be committed. Waiting acks=all appends get NOT_ENOUGH_REPLICAS.
-      this.window.wake()
-    }
+    if (!this.core.hasMinIsr) this.#commitWaiters.fail(kafkaErrors.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
+    this.#backlog.onIsrChanged()
     this.#afterUpdate(hasAdvanced)
   }
 
   tick(): void {
+    this.#excuseTransferTime(this.#nowMs())
     this.#acks.tick(this.#nowMs())
     this.#afterUpdate(this.core.tick(this.#nowMs()))
   }
@@ -233,10 +243,25 @@ export class LeaderReplica {
     this.#commitWaiters.fail(error)
     this.#writeWaiters.fail(error)
     this.#deletionWaiters.fail(error)
-    this.window.wake()
+    this.#backlog.close()
     for (const feed of [...this.#feeds]) feed.onLeadershipEnd()
     this.#feeds.clear()
     this.recent.clear()
+  }
+
+  /**
+   * The time for which admitted batches wait for a working link is not lag (rule D12). A batch of
+   * 8 MB needs 13 s to reach two followers at 10 Mbit/s, for example, and both would leave the ISR.
+   * Writes with acks=1 get no such allowance, because nothing bounds their backlog.
+   */
+  #excuseTransferTime(nowMs: number): void {
+    if (this.core.highWatermark === this.core.logEndOffset) return
+    const pacingLinks = this.#backlog.pacingLinks(nowMs)
+    for (const { progress, unacknowledgedSinceMs = nowMs } of this.#feeds) {
+      const link = this.#options.admission.linkTo(progress.nodeId)
+      if (pacingLinks.includes(link) && progress.logEndOffset >= this.#unpacedOffset)
+        progress.excuseLagUntil(Math.min(unacknowledgedSinceMs, link.progressMs))
+    }
   }
 
   /**
@@ -260,7 +285,6 @@ export class LeaderReplica {
       )
       this.#advanceStartOffset()
       this.#commitWaiters.completeUpTo(this.core.highWatermark)
-      this.window.onCommit(this.core.highWatermark)
       for (const feed of this.#feeds) feed.onOffsetsChanged()
       this.#options.onMoved()
     }

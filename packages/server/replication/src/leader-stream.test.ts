@@ -13,6 +13,7 @@ const emptyFrame: LeaderFrame = {
   rejected: [],
   batches: [],
   nextFrameBytes: 0,
+  wantsReceipt: false,
   probe: undefined,
 }
 
@@ -24,6 +25,7 @@ class Harness {
   readonly streams: LeaderStreams
   isReset = false
   isConnecting = false
+  receivedBytes = 0
   nowMs = 0
   #events!: Parameters<MessageStream['handle']>[0]
   readonly #timers: { readonly delayMs: number; readonly run: () => void }[] = []
@@ -49,6 +51,7 @@ class Harness {
       },
     }
     Object.defineProperty(stream, 'isConnecting', { get: () => this.isConnecting })
+    Object.defineProperty(stream, 'receivedBytes', { get: () => this.receivedBytes })
     const write = (event: string, { peer, cause = '' }: LogFields = {}) =>
       this.logged.push(`${event} ${peer} ${cause}`.trim())
     this.streams = new LeaderStreams({
@@ -89,10 +92,10 @@ class Harness {
     for (let i = 0; i < count; i++) for (const { run } of this.#timers.splice(0)) run()
   }
 
-  receive(ids: readonly number[], nextFrameBytes = 0): void {
+  receive(ids: readonly number[], { wantsReceipt = false, isFragment = false } = {}): void {
     const offsets = { logStartOffset: 0n, highWatermark: 0n }
-    const batches = ids.map((id) => ({ id, ...offsets, records: Buffer.alloc(1) }))
-    this.#events.message({ ...emptyFrame, batches, nextFrameBytes })
+    const batches = ids.map((id) => ({ id, ...offsets, records: Buffer.alloc(1), isFragment }))
+    this.#events.message({ ...emptyFrame, batches, wantsReceipt })
   }
 }
 
@@ -227,16 +230,27 @@ it('a corrupt batch cancels only its own subscription', async () => {
   expect(harness.sent.at(-1)?.subscriptions).toMatchObject([{ partition: 0 }])
 })
 
-it.each([
-  [0, 2],
-  [70 << 20, 72],
-])('with %i bytes announced, a silent stream survives %i pings', (nextFrameBytes, pings) => {
+it('keeps a stream while the bytes of a frame arrive, and closes it once they stop', () => {
   const harness = new Harness([follower(0, [], false)])
-  harness.receive([], nextFrameBytes)
-  harness.ping(pings)
+  for (let count = 0; count < 100; count++) {
+    harness.receivedBytes++
+    harness.ping(1)
+  }
+  harness.ping(1)
   expect(harness.isReset).toBe(false)
   harness.ping(1)
   expect(harness.isReset).toBe(true)
+})
+
+it('returns receipts for fragments at once, and appends after the last', async () => {
+  const appended: number[] = []
+  const harness = new Harness([follower(0, appended, false)])
+  harness.receive([1], { wantsReceipt: true, isFragment: true })
+  harness.receive([1], { wantsReceipt: true, isFragment: true })
+  await flushed()
+  expect([harness.sent.at(-1)?.receipts, appended]).toEqual([2, []])
+  harness.receive([1])
+  expect(appended).toEqual([0])
 })
 
 it('follows no leader that is elected after the shutdown has begun', () => {

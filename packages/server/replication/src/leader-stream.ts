@@ -20,7 +20,9 @@ import type {
   OutgoingFollowerFrame,
   Subscription,
 } from '@naru/rpc/replication'
+import { maxUnacknowledgedBytes } from './feed-queue.ts'
 import { CorruptBatchError, type FollowerReplica, type LeaderLink } from './follower-replica.ts'
+import { FragmentBuffers } from './fragments.ts'
 import type { StreamProgress } from './link-probes.ts'
 import { ReplicaCredits } from './replica-credits.ts'
 import type { BrokerIdentity } from './serving-stream.ts'
@@ -31,12 +33,10 @@ const reconnectBackoff = { initialMs: 20, maxMs: 500 }
 const resubscribeBackoffMs = 500
 /** Pings detect network failures that leave the stream open. */
 const pingIntervalMs = 2_000
-/** The stream is closed after this many pings without a response. */
+/** The stream is closed after this many pings during which no byte has arrived. */
 const maxMissedPings = 2
-/** An announced large frame extends the timeout by one ping interval per this many bytes. */
-const bytesPerPing = 1 << 20
-/** How much of the stream's window the replicas on stalled disks may occupy: a quarter. */
-const maxStalledBytes = 8 << 20
+/** How many unacknowledged bytes the replicas on stalled disks may hold: half of a lane's limit. */
+const maxStalledBytes = maxUnacknowledgedBytes / 2
 
 type ByDirectory = Map<LogDirectory, Set<FollowerReplica>>
 
@@ -72,7 +72,12 @@ export class LeaderStream implements LeaderLink, StreamProgress {
   /** Missed pings remaining before the stream is closed. */
   #pingsLeft = 0
   #isAwaitingPong = false
+  /** `progress` at the last frame or ping. */
+  #lastProgress = 0
   #receivedFrames = 0
+  /** The receipts that the leader has requested, and that have yet to be sent. */
+  #receipts = 0
+  readonly #fragments = new FragmentBuffers<FollowerReplica>()
   readonly #toResubscribe: ByDirectory = new Map()
   #resubscribeTimer: Timer | undefined
   #subscriptions: Subscription[] = []
@@ -101,7 +106,7 @@ export class LeaderStream implements LeaderLink, StreamProgress {
   }
 
   get progress(): number {
-    return this.#receivedFrames
+    return this.#receivedFrames + (this.#isEstablished ? (this.#stream?.receivedBytes ?? 0) : 0)
   }
 
   add(replica: FollowerReplica): void {
@@ -181,8 +186,8 @@ export class LeaderStream implements LeaderLink, StreamProgress {
         this.#handleClose(stream, address, cause),
     })
     const handshake = { ...self(), expectedNodeId: leader }
-    stream.send({ handshake, subscriptions: [], acknowledgements: [], cancelled: [] })
-    this.#pingsLeft = maxMissedPings
+    stream.send({ handshake, supportsReceipts: true })
+    this.#restartTimeout()
     this.#schedulePing(stream)
   }
 
@@ -203,6 +208,7 @@ export class LeaderStream implements LeaderLink, StreamProgress {
   #schedulePing(stream: MessageStream): void {
     this.#pingTimer = this.#options.clock.setTimer(pingIntervalMs, () => {
       if (stream.isConnecting) return this.#schedulePing(stream)
+      if (this.progress !== this.#lastProgress) this.#restartTimeout()
       if (this.#pingsLeft-- <= 0) {
         stream.reset()
         return
@@ -212,6 +218,11 @@ export class LeaderStream implements LeaderLink, StreamProgress {
       if (!this.#isBlocked) this.#send({ subscriptions: [], acknowledgements: [], cancelled: [] })
       this.#schedulePing(stream)
     })
+  }
+
+  #restartTimeout(): void {
+    this.#pingsLeft = maxMissedPings
+    this.#lastProgress = this.progress
   }
 
   #send(frame: OutgoingFollowerFrame): void {
@@ -232,6 +243,8 @@ export class LeaderStream implements LeaderLink, StreamProgress {
     if (!this.#isEstablished) return
     this.#isEstablished = false
     this.#byId.clear()
+    this.#fragments.clear()
+    this.#receipts = 0
     this.#subscriptions = []
     this.#cancelled = []
     this.#toAcknowledge.clear()
@@ -250,29 +263,34 @@ export class LeaderStream implements LeaderLink, StreamProgress {
     if (stream !== this.#stream) return
     this.#isAwaitingPong = false
     this.#receivedFrames++
-    this.#pingsLeft = maxMissedPings + Math.ceil(frame.nextFrameBytes / bytesPerPing)
     if (frame.handshake !== undefined && !this.#handleHandshake(frame.handshake, address)) return
+    this.#restartTimeout()
+    if (frame.wantsReceipt) {
+      this.#receipts++
+      this.#schedule()
+    }
     for (const response of frame.accepted) this.#byId.get(response.id)?.handleAccepted(response)
     for (const response of frame.diverging) this.#byId.get(response.id)?.handleDiverging(response)
     for (const response of frame.rejected) this.#byId.get(response.id)?.handleRejected(response)
     for (const batches of frame.batches) this.#handleBatches(batches)
   }
 
-  #handleBatches(batches: Batches): void {
-    const replica = this.#byId.get(batches.id)
-    if (replica === undefined) return
-    if (!replica.admit(batches)) {
-      this.#suspend(replica)
-      return
-    }
+  #handleBatches(message: Batches): void {
+    const replica = this.#byId.get(message.id)
+    if (replica?.id !== message.id) return
     try {
-      replica.handleBatches(batches)
+      const batches = this.#fragments.join(replica, message)
+      if (batches !== undefined) this.#append(replica, batches)
     } catch (error) {
       const isCorrupt = error instanceof CorruptBatchError || error instanceof DecodeError
       if (!isCorrupt) throw error
       this.#handleCorruptBatch(replica)
-      return
     }
+  }
+
+  #append(replica: FollowerReplica, batches: Batches): void {
+    if (replica.admit(batches)) replica.handleBatches(batches)
+    else this.#suspend(replica)
     // Handling the batches may have ended the subscription.
     if (replica.id === batches.id) this.#credits.onReceived(replica, batches.records.length)
   }
@@ -286,7 +304,7 @@ export class LeaderStream implements LeaderLink, StreamProgress {
   }
 
   /**
-   * A stalled disk acknowledges nothing, so its replicas would use up the window that they share
+   * A stalled disk acknowledges nothing, so its replicas would use up the limit that they share
    * with those on other disks. The leader frees the share of a cancelled subscription.
    */
   #suspendStalled(): void {
@@ -324,6 +342,7 @@ export class LeaderStream implements LeaderLink, StreamProgress {
   #cancel(replica: FollowerReplica): void {
     const { id } = replica
     this.#credits.end(replica)
+    this.#fragments.discard(replica)
     if (id === undefined || !this.#byId.delete(id)) return
     this.#subscriptions = this.#subscriptions.filter((pending) => pending.id !== id)
     this.#cancelled.push(id)
@@ -355,10 +374,12 @@ export class LeaderStream implements LeaderLink, StreamProgress {
     const cancelled = this.#cancelled
     const credits = this.#credits.take()
     const sections = [subscriptions, cancelled, acknowledgements, credits]
-    if (sections.every(({ length }) => length === 0)) return
+    const receipts = this.#receipts
+    if (receipts === 0 && sections.every(({ length }) => length === 0)) return
+    this.#receipts = 0
     this.#subscriptions = []
     this.#cancelled = []
-    this.#send({ subscriptions, acknowledgements, cancelled, credits })
+    this.#send({ subscriptions, acknowledgements, cancelled, credits, receipts })
   }
 }
 

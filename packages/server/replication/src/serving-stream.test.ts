@@ -1,12 +1,15 @@
 import type { MessageStream } from '@naru/base'
 import type { OutgoingLeaderFrame } from '@naru/rpc/replication'
 import { expect, it } from 'vitest'
+import { AppendAdmission } from './append-admission.ts'
 import type { Feed, LeaderReplica } from './leader-replica.ts'
 import { ServingStream } from './serving-stream.ts'
 import { Throttle } from './throttle.ts'
 
 const batch = Buffer.alloc(100)
 const leader = { clusterId: 'c', nodeId: 1, brokerEpoch: 1n, incarnationId: 'i' }
+
+let topicCount = 0
 
 /** A partition with nine records. */
 class FakeLeader {
@@ -19,6 +22,7 @@ class FakeLeader {
     isAwaited: (): boolean => true,
   }
   readonly leaderReplica = {
+    topicId: `topic-${++topicCount}`,
     core: this.core,
     recent: {
       startOffset: 0n,
@@ -52,8 +56,9 @@ class Harness {
   readonly #immediates: (() => void)[] = []
   /** Acknowledges all records. */
   readonly acknowledge: () => void
+  readonly returnReceipts: (receipts: number) => void
 
-  constructor() {
+  constructor({ supportsReceipts = true } = {}) {
     const clock = {
       now: () => 0,
       monotonic: () => 0,
@@ -80,21 +85,23 @@ class Harness {
       self: () => leader,
       replicas: { leaderReplica },
       throttle: new Throttle(clock),
+      admission: new AppendAdmission(clock, 5_000),
       onHandshake() {},
       onClosed() {},
       onViolation(reason) {
         throw new Error(reason)
       },
     })
-    const sections = { cancelled: [], acknowledgements: [], credits: [] }
+    const sections = { cancelled: [], acknowledgements: [], credits: [], receipts: 0 }
     const log = { logEndOffset: 9n, flushedOffset: 9n, lastEpoch: 0, logStartOffset: 0n }
     const subscriptions = this.partitions.map((_, partition) => {
       return { id: 7 + partition, topicId: 't', partition, leaderEpoch: 0, ...log }
     })
     const handshake = { ...leader, nodeId: 2, expectedNodeId: 1 }
-    events.message({ handshake, ...sections, subscriptions })
+    events.message({ handshake, supportsReceipts, ...sections, subscriptions })
     for (const run of this.#immediates.splice(0)) run()
     this.sent.length = 0
+    this.returnReceipts = (receipts) => events.message({ ...sections, subscriptions: [], receipts })
     this.acknowledge = () => {
       const acknowledgements = this.partitions.map(({ core: { logEndOffset } }, partition) => {
         return { ...log, id: 7 + partition, logEndOffset, flushedOffset: logEndOffset }
@@ -126,7 +133,7 @@ it('propagates coalesced high watermark updates without new records (KAFKA-14145
   for (const highWatermark of [3n, 5n, 9n]) harness.partitions[0].commit(highWatermark)
   expect(harness.sent).toEqual([])
   harness.fireTimers()
-  expect(harness.sent.map(({ batches }) => batches)).toEqual([
+  expect(harness.sent.map(({ batches }) => batches)).toMatchObject([
     [{ id: 7, highWatermark: 9n, logStartOffset: 0n, records: [] }],
   ])
   harness.fireTimers()
@@ -141,7 +148,7 @@ it('piggybacks the high watermark on the next records of any partition', async (
   await harness.endTick()
   const records = { id: 8, highWatermark: 0n, logStartOffset: 0n, records: [batch] }
   const committed = { id: 7, highWatermark: 9n, logStartOffset: 0n, records: [] }
-  expect(harness.sent.map(({ batches }) => batches)).toEqual([[records, committed]])
+  expect(harness.sent.map(({ batches }) => batches)).toMatchObject([[records, committed]])
   // A timer that kept running would send the next update early, in a frame of its own.
   expect(harness.timerCount).toBe(0)
   harness.fireTimers()
@@ -185,8 +192,8 @@ it('sends nothing for a closed subscription', async () => {
   expect(harness.sent).toEqual([])
 })
 
-it('a large frame is announced before it is sent', async () => {
-  const harness = new Harness()
+it('an older follower gets a large batch whole, after an announcement', async () => {
+  const harness = new Harness({ supportsReceipts: false })
   const { partitions, sent } = harness
   partitions[0].batch = Buffer.alloc(3 << 20)
   partitions[0].append()
@@ -194,19 +201,35 @@ it('a large frame is announced before it is sent', async () => {
   expect(sent).toMatchObject([{ nextFrameBytes: 3 << 20, batches: [] }, { batches: [{ id: 7 }] }])
 })
 
-it('postpones a copy while 24 MiB are unacknowledged', async () => {
+it('a small batch overtakes all of a large one but the send window', async () => {
   const harness = new Harness()
+  const [bulk, quiet] = harness.partitions
+  const sentIds = () => harness.sent.flatMap(({ batches = [] }) => batches.map(({ id }) => id))
+  bulk.batch = Buffer.alloc(40 << 20)
+  bulk.append()
+  for (let tick = 0; tick < 10; tick++) await harness.endTick()
+  quiet.append()
+  harness.returnReceipts(2)
+  await harness.endTick()
+  expect(sentIds().slice(0, 5)).toEqual([7, 7, 7, 7, 8])
+})
+
+it('an unrequested receipt violates the protocol', () => {
+  expect(() => new Harness().returnReceipts(2 ** 31 - 1)).toThrow('more receipts')
+})
+
+it('postpones only the copies while 16 MiB of them are unacknowledged', async () => {
+  const harness = new Harness({ supportsReceipts: false })
   const [inSync, copy] = harness.partitions
   const sentIds = () => harness.sent.flatMap(({ batches = [] }) => batches.map(({ id }) => id))
   copy.core.isAwaited = () => false
-  inSync.batch = Buffer.alloc(12 << 20)
-  copy.batch = inSync.batch
-  for (const partition of [copy, inSync, copy]) {
+  copy.batch = Buffer.alloc(8 << 20)
+  for (const partition of [copy, copy, copy, inSync]) {
     partition.append()
     await harness.endTick()
   }
-  expect(sentIds()).toEqual([8, 7])
+  expect(sentIds()).toEqual([8, 8, 7])
   harness.acknowledge()
   await harness.endTick()
-  expect(sentIds()).toEqual([8, 7, 8])
+  expect(sentIds()).toEqual([8, 8, 7, 8])
 })

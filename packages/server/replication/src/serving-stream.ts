@@ -2,7 +2,8 @@
  * The leader's end of a replication stream, which carries all partitions that one other broker
  * follows. That broker *subscribes* to each partition, which creates a *feed* (follower-feed.ts).
  * This class collects the batches of the feeds into messages (*frames*), and passes the follower's
- * acknowledgements back to them.
+ * acknowledgements back to them. send-window.ts decides when a frame is sent, and feed-queue.ts
+ * whose batches it carries.
  */
 import { type Clock, type MessageStream, type Timer, TransientSet } from '@naru/base'
 import { isError, type KafkaError, type TopicId } from '@naru/model'
@@ -16,12 +17,15 @@ import type {
   OutgoingBatches,
   Subscription,
 } from '@naru/rpc/replication'
+import type { AppendAdmission } from './append-admission.ts'
 import { DeferredSubscriptions, type PartitionId } from './deferred-subscriptions.ts'
 import { FeedLimits } from './feed-limits.ts'
+import { FeedQueue, type Lane } from './feed-queue.ts'
 import { type FeedEvents, FollowerFeed } from './follower-feed.ts'
 import type { LeaderReplica } from './leader-replica.ts'
 import type { StreamProgress } from './link-probes.ts'
 import { ReadScheduler } from './read-scheduler.ts'
+import { SendWindow } from './send-window.ts'
 import type { Throttle } from './throttle.ts'
 
 export type BrokerIdentity = Omit<Handshake, 'expectedNodeId'>
@@ -31,16 +35,11 @@ export interface LeaderLookup {
   leaderReplica(topicId: TopicId, partition: number): LeaderReplica | undefined
 }
 
-/** Record bytes per frame. Kept small to limit head-of-line blocking between partitions. */
-const frameBytes = 1 << 20
-/** Per-stream limit on unacknowledged bytes, which the follower may have to buffer. */
-const maxUnacknowledgedBytes = 32 << 20
-/**
- * Replicas that are catching up write at a low priority and acknowledge late. They get a lower
- * limit, so that they leave room for the in-sync ones.
- */
-const maxCatchUpBytes = 24 << 20
-/** Maximum number of concurrent disk reads. */
+/** A frame takes no further batches above this size. Larger ones would save no CPU time. */
+const maxFrameBytes = 1 << 20
+/** Large enough to bypass the follower's journal: see docs/internals/JOURNAL.md. */
+const readBytes = 1 << 20
+/** Maximum number of concurrent disk reads per lane. */
 const maxReads = 8
 /** How long a high watermark update waits to piggyback on records. Affects follower reads only. */
 const watermarkLingerMs = 10
@@ -59,6 +58,7 @@ export interface ServingStreamOptions {
   readonly self: () => BrokerIdentity
   readonly replicas: LeaderLookup
   readonly throttle: Throttle
+  readonly admission: AppendAdmission
   /** Called after a valid handshake, and after each probe. */
   readonly onHandshake: (stream: ServingStream) => void
   readonly onClosed: (stream: ServingStream) => void
@@ -76,17 +76,17 @@ export class ServingStream implements StreamProgress {
   readonly #options: ServingStreamOptions
   #peer: Handshake | undefined
   #proberId: number | undefined
-  #acknowledgements = 0
+  /** Counts the receipts, and the acknowledgements of records. */
+  #progress = 0
   readonly #feeds = new Map<number, FollowerFeed>()
   readonly #deferred = new DeferredSubscriptions()
-  readonly #ready = new TransientSet<FollowerFeed>()
-  /** Feeds that are catching up, and wait for the stream to fall below `maxCatchUpBytes`. */
-  readonly #postponed = new TransientSet<FollowerFeed>()
+  readonly #ready = new FeedQueue<FollowerFeed>()
+  /** Undefined for an older follower, which returns no receipts and needs whole batches. */
+  #window: SendWindow | undefined
   readonly #offsetUpdates = new TransientSet<FollowerFeed>()
   readonly #limits: FeedLimits
-  readonly #reads: ReadScheduler
+  readonly #reads: Record<Lane, ReadScheduler>
   #outbox = emptyOutbox()
-  #unacknowledgedBytes = 0
   /** The number of consecutive frames, up to the latest with records, that had only one batch. */
   #singleBatchFrames = minSingleBatchFrames
   #isScheduled = false
@@ -95,6 +95,7 @@ export class ServingStream implements StreamProgress {
   #isPingPending = false
   #isClosed = false
   #lingerTimer: Timer | undefined
+  #areOffsetsDue = false
   readonly #feedEvents: FeedEvents = {
     ready: (feed) => this.#markReady(feed),
     onOffsetsChanged: (feed) => this.#onOffsetsChanged(feed),
@@ -104,7 +105,8 @@ export class ServingStream implements StreamProgress {
   constructor(options: ServingStreamOptions) {
     this.#options = options
     this.#limits = new FeedLimits(options.throttle, (feed) => this.#markReady(feed))
-    this.#reads = new ReadScheduler(maxReads, options.clock, (feed) => this.#markReady(feed))
+    const reads = () => new ReadScheduler(maxReads, options.clock, (feed) => this.#markReady(feed))
+    this.#reads = { live: reads(), catchUp: reads() }
     options.stream.handle({
       message: (message) => this.#receive(message as FollowerFrame),
       drain: () => {
@@ -134,7 +136,7 @@ export class ServingStream implements StreamProgress {
   }
 
   get progress(): number {
-    return this.#acknowledgements
+    return this.#progress
   }
 
   reset(): void {
@@ -149,16 +151,21 @@ export class ServingStream implements StreamProgress {
     }
   }
 
+  get #unacknowledgedBytes(): number {
+    const { live, catchUp } = this.#ready.unacknowledgedBytes
+    return live + catchUp
+  }
+
   #receive(frame: FollowerFrame): void {
     if (this.#isClosed) return
     if (frame.probe !== undefined) {
       this.#echo(frame.probe)
       return
     }
-    if (this.#peer === undefined && !this.#handshake(frame.handshake)) return
-    const { cancelled, subscriptions, acknowledgements, credits } = frame
+    if (this.#peer === undefined && !this.#handshake(frame)) return
+    const { cancelled, subscriptions, acknowledgements, credits, receipts } = frame
     const sections = [cancelled, subscriptions, acknowledgements, credits]
-    if (sections.every(({ length }) => length === 0)) {
+    if (receipts === 0 && sections.every(({ length }) => length === 0)) {
       this.#isPingPending = true
       this.#schedule()
     }
@@ -168,6 +175,23 @@ export class ServingStream implements StreamProgress {
     for (const acknowledgement of acknowledgements) {
       if (!this.#acknowledge(acknowledgement)) return
     }
+    for (let count = 0; count < receipts; count++) if (!this.#handleReceipt()) return
+    if (this.#ready.hasNext) this.#schedule()
+  }
+
+  /** Closes the stream and returns false if no receipt was requested. */
+  #handleReceipt(): boolean {
+    const { clock, admission, onViolation } = this.#options
+    const nowMs = clock.monotonic()
+    const bytes = this.#window?.onReceipt(nowMs)
+    if (bytes === undefined) {
+      onViolation(`Node ${this.nodeId} sent more receipts than were requested`)
+      this.reset()
+      return false
+    }
+    admission.linkTo(this.peer).onReceipt(bytes, nowMs)
+    this.#progress++
+    return true
   }
 
   #echo({ nodeId, padding }: LinkProbe): void {
@@ -178,7 +202,7 @@ export class ServingStream implements StreamProgress {
     if (!stream.send({ probe: { nodeId, padding: [padding] } })) stream.reset()
   }
 
-  #handshake(handshake: Handshake | undefined): boolean {
+  #handshake({ handshake, supportsReceipts }: FollowerFrame): boolean {
     const { self, stream, onHandshake, onViolation } = this.#options
     const { clusterId, nodeId, brokerEpoch, incarnationId } = self()
     const isForThisNode = handshake?.clusterId === clusterId && handshake.expectedNodeId === nodeId
@@ -190,6 +214,7 @@ export class ServingStream implements StreamProgress {
       return false
     }
     this.#peer = handshake
+    if (supportsReceipts) this.#window = new SendWindow()
     onHandshake(this)
     const identity = { clusterId, nodeId, brokerEpoch, incarnationId }
     stream.send({ handshake: { ...identity, expectedNodeId: handshake.nodeId }, ...emptyFrame })
@@ -223,6 +248,7 @@ export class ServingStream implements StreamProgress {
         leaderReplica,
         progress,
         nextOffset,
+        unacknowledgedBytes: this.#ready.unacknowledgedBytes,
         events: this.#feedEvents,
       })
       this.#feeds.set(id, feed)
@@ -244,20 +270,10 @@ export class ServingStream implements StreamProgress {
       this.reset()
       return false
     }
-    const isFull = this.#unacknowledgedBytes >= maxUnacknowledgedBytes
-    const before = feed.unacknowledgedBytes
+    const before = this.#unacknowledgedBytes
     feed.onAcknowledgement(acknowledgement)
-    this.#unacknowledgedBytes -= before - feed.unacknowledgedBytes
-    if (feed.unacknowledgedBytes < before) this.#acknowledgements++
-    if (isFull && this.#unacknowledgedBytes < maxUnacknowledgedBytes) this.#schedule()
-    this.#resumePostponed()
+    if (this.#unacknowledgedBytes < before) this.#progress++
     return true
-  }
-
-  #resumePostponed(): void {
-    if (this.#postponed.size === 0 || this.#unacknowledgedBytes >= maxCatchUpBytes) return
-    for (const feed of this.#postponed) this.#markReady(feed)
-    this.#postponed.clear()
   }
 
   #credit({ id, bytes }: Credit): void {
@@ -279,11 +295,10 @@ export class ServingStream implements StreamProgress {
     this.#ready.delete(feed)
     this.#offsetUpdates.delete(feed)
     this.#limits.drop(feed.id, feed)
-    this.#reads.drop(feed)
-    this.#unacknowledgedBytes -= feed.unacknowledgedBytes
-    feed.leaderReplica.removeFeed(feed, feed.progress)
-    this.#postponed.delete(feed)
-    this.#resumePostponed()
+    this.#reads.live.drop(feed)
+    this.#reads.catchUp.drop(feed)
+    feed.close()
+    if (this.#ready.hasNext) this.#schedule()
   }
 
   #markReady(feed: FollowerFeed): void {
@@ -299,8 +314,7 @@ export class ServingStream implements StreamProgress {
     this.#offsetUpdates.add(feed)
     this.#lingerTimer ??= this.#options.clock.setTimer(watermarkLingerMs, () => {
       this.#lingerTimer = undefined
-      for (const updated of this.#offsetUpdates) this.#ready.add(updated)
-      this.#offsetUpdates.clear()
+      this.#areOffsetsDue = true
       this.#flush()
     })
   }
@@ -333,51 +347,67 @@ export class ServingStream implements StreamProgress {
 
   #flush(): void {
     if (this.#isClosed || this.#isBlocked) return
-    const { batches, bytes } = this.#takeBatches()
+    const nowMs = this.#options.clock.monotonic()
+    const { batches, bytes } = this.#takeBatches(nowMs)
+    if (batches.length > 0 || this.#areOffsetsDue) this.#addOffsetUpdates(batches, nowMs)
     const { accepted, diverging, rejected } = this.#outbox
     const isEmpty = accepted.length + diverging.length + rejected.length + batches.length === 0
     if (isEmpty && !this.#isPingPending) return
     this.#isPingPending = false
     this.#outbox = emptyOutbox()
-    if (bytes > 2 * frameBytes) this.#options.stream.send({ ...emptyFrame, nextFrameBytes: bytes })
-    this.#isBlocked = !this.#options.stream.send({ accepted, diverging, rejected, batches })
-    if (this.#ready.size > 0) this.#schedule()
+    const { stream } = this.#options
+    const window = this.#window
+    const wantsReceipt = window?.wantsReceipt(bytes) ?? false
+    if (wantsReceipt && window?.startMeasurement(nowMs))
+      stream.send({ ...emptyFrame, wantsReceipt })
+    if (window === undefined && bytes > maxFrameBytes)
+      stream.send({ ...emptyFrame, nextFrameBytes: bytes })
+    this.#isBlocked = !stream.send({ accepted, diverging, rejected, batches, wantsReceipt })
+    const { hasNext } = this.#ready
+    window?.onSent(bytes, hasNext, nowMs)
+    if (hasNext) this.#schedule()
   }
 
-  #takeBatches(): { batches: OutgoingBatches[]; bytes: number } {
+  /** Fills a frame, if the send window has room. */
+  #takeBatches(nowMs: number): { batches: OutgoingBatches[]; bytes: number } {
     const batches: OutgoingBatches[] = []
     let bytes = 0
-    for (const feed of this.#ready) {
-      if (bytes >= frameBytes || this.#unacknowledgedBytes >= maxUnacknowledgedBytes) break
-      this.#ready.delete(feed)
-      if (this.#unacknowledgedBytes >= maxCatchUpBytes && !feed.isAwaited) {
-        this.#postponed.add(feed)
-        continue
-      }
-      const isAcquired = this.#reads.tryAcquire(feed)
-      const message = feed.take(
-        isAcquired ? this.#limits.allowedBytes(feed, frameBytes - bytes) : 0,
-      )
+    if (this.#window?.hasRoom(nowMs) === false) return { batches, bytes }
+    const fragmentBytes = this.#window?.fragmentBytes ?? Number.POSITIVE_INFINITY
+    const frameBytes = Math.min(fragmentBytes, maxFrameBytes)
+    while (bytes < frameBytes) {
+      const feed = this.#ready.next()
+      if (feed === undefined) break
+      if (!feed.hasFragments) this.#load(feed, frameBytes - bytes)
+      const message = feed.take(fragmentBytes, nowMs)
       const before = bytes
       for (const buffer of message?.records ?? []) bytes += buffer.length
-      this.#reads.maybeRelease(feed, bytes - before)
-      this.#limits.onSent(feed, bytes - before)
+      this.#ready.endTurn(feed, bytes - before, bytes > before && feed.hasMore)
       if (message === undefined) continue
       this.#offsetUpdates.delete(feed)
       batches.push(message)
-      this.#unacknowledgedBytes += bytes - before
-      if (bytes > before && feed.hasMore) this.#ready.add(feed)
     }
     const batchCount = batches.reduce((count, { records }) => count + records.length, 0)
     if (batchCount > 0) this.#singleBatchFrames = batchCount === 1 ? this.#singleBatchFrames + 1 : 0
-    if (batches.length > 0) this.#addOffsetUpdates(batches)
     return { batches, bytes }
   }
 
-  /** Piggybacks pending offset updates that would otherwise need their own frame. */
-  #addOffsetUpdates(batches: OutgoingBatches[]): void {
+  /** Loads a feed's next batches, as far as its throttles and the limit on disk reads allow. */
+  #load(feed: FollowerFeed, cachedBytes: number): void {
+    const isAcquired = this.#reads[feed.lane].tryAcquire(feed)
+    const maxBytes = feed.mustRead ? readBytes : cachedBytes
+    const bytes = feed.load(isAcquired ? this.#limits.allowedBytes(feed, maxBytes) : 0)
+    // The feed may have changed its lane during a read.
+    this.#reads.live.maybeRelease(feed, bytes)
+    this.#reads.catchUp.maybeRelease(feed, bytes)
+    this.#limits.onSent(feed, bytes)
+  }
+
+  /** Adds the pending offset updates, which do not wait for the send window. */
+  #addOffsetUpdates(batches: OutgoingBatches[], nowMs: number): void {
+    this.#areOffsetsDue = false
     for (const feed of this.#offsetUpdates) {
-      const offsets = feed.take(0)
+      const offsets = feed.take(0, nowMs)
       if (offsets !== undefined) batches.push(offsets)
     }
     this.#offsetUpdates.clear()

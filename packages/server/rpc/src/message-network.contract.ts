@@ -192,6 +192,8 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
       acknowledgements: [],
       cancelled: [-5, 6],
       credits,
+      supportsReceipts: false,
+      receipts: 0,
     })
     expect(opener.messages[0]).toEqual({
       handshake: undefined,
@@ -199,10 +201,11 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
       diverging: [],
       rejected: [],
       batches: [
-        { ...header, records: Buffer.from([0, 255, 120]) },
-        { ...header, records: Buffer.alloc(0) },
+        { ...header, records: Buffer.from([0, 255, 120]), isFragment: false },
+        { ...header, records: Buffer.alloc(0), isFragment: false },
       ],
       nextFrameBytes: 0,
+      wantsReceipt: false,
     })
   })
 

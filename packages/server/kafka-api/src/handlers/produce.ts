@@ -41,7 +41,7 @@ export function produce(ports: ProducePorts) {
 function appendAll(
   { partitions, transactionVerifier }: ProducePorts,
   request: Request,
-  { apiVersion, retainRequest: retain }: HandlerContext,
+  { apiVersion, retainRequest: retain, pauseConnection }: HandlerContext,
   resolve: (response: HandlerResult<Response>) => void,
 ): void {
   const { acks, timeoutMs } = request
@@ -87,6 +87,7 @@ function appendAll(
           acks,
           timeoutMs,
           retain,
+          pauseConnection,
         },
         done,
       )

@@ -12,7 +12,7 @@ import {
 } from '@naru/metadata'
 import { kafkaErrors, resourceTypes } from '@naru/model'
 import { encodeBatch } from '@naru/records'
-import { BatchCacheBudget, type FollowerReplica } from '@naru/replication'
+import { AppendAdmission, BatchCacheBudget, type FollowerReplica } from '@naru/replication'
 import { describe, expect, it, vi } from 'vitest'
 import { appendInOrder, clientOrigin } from '../records/append.ts'
 import { TopicConfigs } from '../topic-configs.ts'
@@ -105,6 +105,7 @@ class TestEnvironment {
         },
         maxLagMs: 5_000,
         recentBytes: new BatchCacheBudget(),
+        admission: new AppendAdmission(clock, 5_000),
         slicer,
         streamer: new BatchStreamer(slicer, new MemoryPool(1 << 20, clock)),
         rejections: new Rejections(clock),

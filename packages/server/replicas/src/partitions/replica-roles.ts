@@ -19,6 +19,7 @@ import {
   type PartitionRegistration,
 } from '@naru/partition'
 import {
+  type AppendAdmission,
   type BatchCacheBudget,
   FollowerReplica,
   LeaderReplica,
@@ -56,6 +57,7 @@ export interface RoleDependencies {
   /** `replica.lag.time.max.ms` */
   readonly maxLagMs: number
   readonly recentBytes: BatchCacheBudget
+  readonly admission: AppendAdmission
   /** Called when a follower has stopped, because its leader lacks committed records. */
   onDiverged(follower: FollowerReplica): void
   queues?(): QueuePositions | undefined
@@ -127,7 +129,7 @@ export function createLeader(
   start: RoleStart,
   onProposalDue: () => void,
 ): LeaderReplica {
-  const { nodeId, brokers, maxLagMs, clock, recentBytes } = replica.deps
+  const { nodeId, brokers, maxLagMs, clock, recentBytes, admission } = replica.deps
   const { logStartOffset, confirmedOffset, logEndOffset } = replica.log
   const recoveredEnd = isRecoveredLog(start.assignment) ? confirmedOffset : 0n
   const highWatermark = clamp(max(start.highWatermark, recoveredEnd), logStartOffset, logEndOffset)
@@ -140,11 +142,13 @@ export function createLeader(
     nowMs: clock.monotonic(),
   })
   return new LeaderReplica({
+    topicId: replica.topicId,
     core,
     log: replica.log,
     epochs: replica.state.epochs,
     clock,
     recentBytes,
+    admission,
     onMoved: start.onMoved,
     onProposalDue,
   })

@@ -1,6 +1,17 @@
-/** Validates and appends the batches of a partition in order, and waits for their acks. */
+/**
+ * Takes a producer's batch from its arrival to its acknowledgement. `Append.steps` is the sequence.
+ *
+ * Usually no step has to wait, and the batch is appended before `appendInOrder` returns. The steps
+ * are therefore generators instead of async functions: read `yield*` as an `await` that continues
+ * at once if it can.
+ *
+ * Invariant: the batches of a partition reach the last step in arrival order, even if they are
+ * rejected. A producer's sequence numbers would otherwise appear to have a gap.
+ */
+import { type Eager, runEagerly, wait } from '@naru/async'
 import { isError, type KafkaError, kafkaErrors, type RecordError, type Result } from '@naru/model'
 import { isTransactional } from '@naru/records'
+import type { Reservation } from '@naru/replication'
 import { type Acks, type AppendInfo, appendFromClient } from '../partitions/leader-append.ts'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import { appendFromMirror, prepareMirroredBatches } from '../partitions/mirror-append.ts'
@@ -34,14 +45,13 @@ export interface AppendRequest {
   readonly produceVersion: number
   /** Transactional and mirrored batches always wait for all in-sync replicas. */
   readonly acks: Acks
-  /** How long to wait for replication. */
+  /** How long to wait for replication, from the append on. */
   readonly timeoutMs: number
   /** Called on a timeout: keeps `bytes` charged to the memory pool until the result is called. */
   readonly retain?: () => () => void
+  /** Stops reading from the producer until the result is called. */
+  readonly pauseConnection?: () => () => void
 }
-
-/** `queuedMs` is the monotonic time at which the request was deferred, if it was. */
-type Append = AppendRequest & { readonly queuedMs?: number }
 
 export interface ProduceResult {
   readonly error: KafkaError
@@ -61,29 +71,29 @@ export type OnProduced = (result: ProduceResult) => void
  */
 const untilWritten = { acks: 1, timeoutMs: 2 ** 31 - 1 } as const
 
-/** The last deferred append of each partition that has any. */
-const lastDeferred = new WeakMap<LocalReplica, Promise<void>>()
-
 /**
- * Appends a batch synchronously if it can. Otherwise defers it, and all later batches of the
- * partition, until the log has loaded, followers have caught up, the event loop has turned, or its
- * records and schema ids are validated. A deferred request backpressures its connection.
+ * The part of its timeout for which a batch may wait for admission. A client's own timeout includes
+ * that wait. If it expired during replication, the client would send an appended batch again.
  */
+const admissionShare = 3 / 4
+
+type ValidBatch = Exclude<PreparedBatch, KafkaError>
+
+/** The latest append of each partition that is waiting in one of its steps. */
+const lastWaiting = new WeakMap<LocalReplica, Promise<void>>()
+
+/** Appends a batch after the partition's earlier ones. Calls `done` once, possibly at once. */
 export function appendInOrder(
   replica: LocalReplica,
   request: AppendRequest,
   done: OnProduced,
 ): void {
-  const previous = lastDeferred.get(replica)
-  if (request.origin.type === 'mirror') {
-    defer(replica, appendAfter(previous, replica, { ...request, acks: -1 }, done))
-  } else if (previous !== undefined || mustWait(replica, request)) {
-    defer(replica, appendAfter(previous, replica, request, done))
-  } else {
-    const prepared = prepareBatch(replica, request.bytes, request.produceVersion)
-    const pending = appendUnchecked(replica, prepared, request, done)
-    if (pending !== undefined) defer(replica, pending)
-  }
+  const waiting = runEagerly(new Append(replica, request, done).steps(lastWaiting.get(replica)))
+  if (waiting === undefined) return
+  lastWaiting.set(replica, waiting)
+  void waiting.finally(() => {
+    if (lastWaiting.get(replica) === waiting) lastWaiting.delete(replica)
+  })
 }
 
 /** The result for a partition whose produce request failed. */
@@ -92,143 +102,155 @@ export function produceError(error: KafkaError): ProduceResult {
   return { error, message, baseOffset: -1n, logAppendTimeMs: -1n, logStartOffset: -1n }
 }
 
-function mustWait(replica: LocalReplica, request: AppendRequest): boolean {
-  const { slicer } = replica.deps
-  return replica.leader === undefined || isPaced(replica, request) || slicer.shouldYield()
-}
+class Append {
+  readonly #replica: LocalReplica
+  readonly #request: AppendRequest
+  readonly #done: OnProduced
+  #reservation: Reservation | undefined
+  /** The monotonic time at which the batch first had to wait, if it had to. */
+  #queuedMs: number | undefined
 
-/**
- * Whether the append must wait until the followers have caught up: see `AppendWindow`. As in Kafka,
- * only acks=all waits for followers.
- */
-function isPaced(replica: LocalReplica, { acks }: AppendRequest): boolean {
-  return acks === -1 && replica.leaderReplica?.isBacklogged === true
-}
-
-/** Makes later batches of the partition wait for `append`. */
-function defer(replica: LocalReplica, append: Promise<void>): void {
-  lastDeferred.set(replica, append)
-  void append.finally(() => {
-    if (lastDeferred.get(replica) === append) lastDeferred.delete(replica)
-  })
-}
-
-/** Resolves once the batch is appended or rejected, which is before it is acknowledged. */
-async function appendAfter(
-  previous: Promise<void> | undefined,
-  replica: LocalReplica,
-  original: AppendRequest,
-  done: OnProduced,
-): Promise<void> {
-  const { clock, slicer } = replica.deps
-  const queuedMs = clock.monotonic()
-  const deadlineMs = queuedMs + original.timeoutMs
-  const remainingMs = () => Math.max(0, deadlineMs - clock.monotonic())
-  await previous
-  try {
-    if (replica.leader === undefined) await replica.openAsLeader()
-  } catch (error) {
-    const message = `Cannot open the log of ${replica.log.name}`
-    return acknowledge(replica, storageError(error).withMessage(message), original, done)
+  constructor(replica: LocalReplica, request: AppendRequest, done: OnProduced) {
+    this.#replica = replica
+    this.#request = request
+    this.#done = done
   }
-  // The batch is appended even if this wait times out. Dropping it would leave a gap before the
-  // producer's later batches, which are queued behind it.
-  if (isPaced(replica, original)) await replica.leaderReplica?.window.wait(remainingMs())
-  if (slicer.shouldYield()) await slicer.yield()
-  const request = { ...original, timeoutMs: remainingMs(), queuedMs }
-  if (request.origin.type === 'mirror') return appendMirrored(replica, request, done)
-  const prepared = prepareBatch(replica, request.bytes, request.produceVersion)
-  return appendUnchecked(replica, prepared, request, done)
-}
 
-/** Completes the validation of a batch. Returns a promise if later batches must wait for that. */
-function appendUnchecked(
-  replica: LocalReplica,
-  prepared: PreparedBatch | undefined,
-  request: Append,
-  done: OnProduced,
-): Promise<void> | undefined {
-  if (prepared === undefined) return appendLargeBatch(replica, request, done)
-  if (isError(prepared) || prepared.schemaIds === undefined)
-    return void appendPrepared(replica, prepared, request, done)
-  const { header, schemaIds } = prepared
-  const { queuedMs, acks } = request
-  const { schemas, nodeId } = replica.deps
-  const verdict = schemas
-    ? schemas.validate(replica, { header, schemaIds, queuedMs, canRetry: acks !== 0 })
-    : retriable(`broker ${nodeId} has no confluent.schema.registry.url`)
-  const append = (error?: KafkaError) => appendPrepared(replica, error ?? prepared, request, done)
-  return verdict instanceof Promise ? verdict.then(append) : void append(verdict)
-}
-
-async function appendMirrored(replica: LocalReplica, request: AppendRequest, done: OnProduced) {
-  const batches = await prepareMirroredBatches(replica, request.bytes)
-  acknowledge(replica, appendFromMirror(replica, batches), request, done)
-}
-
-async function appendLargeBatch(
-  replica: LocalReplica,
-  request: Append,
-  done: OnProduced,
-): Promise<void> {
-  const prepared = await prepareLargeBatch(replica, request.bytes, request.produceVersion)
-  await appendUnchecked(replica, prepared, request, done)
-}
-
-function appendPrepared(
-  replica: LocalReplica,
-  prepared: PreparedBatch,
-  request: AppendRequest,
-  done: OnProduced,
-): void {
-  if (isError(prepared) || !isTransactional(prepared.header.attributes))
-    acknowledge(replica, appendFromClient(replica, prepared, request.acks), request, done)
-  // With weaker acks, a failover could lose part of a committed transaction.
-  else appendVerified(replica, prepared, { ...request, acks: -1 }, done)
-}
-
-function appendVerified(
-  replica: LocalReplica,
-  batch: Exclude<PreparedBatch, KafkaError>,
-  request: AppendRequest,
-  done: OnProduced,
-): void {
-  const { origin } = request
-  const finish = (outcome: Result<AppendInfo>) => acknowledge(replica, outcome, request, done)
-  if (origin.type === 'transaction') void appendTransactional(replica, batch, origin, finish)
-  else {
-    const message = 'A transactional batch requires a transactional id'
-    finish(kafkaErrors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED.withMessage(message))
-  }
-}
-
-function acknowledge(
-  replica: LocalReplica,
-  outcome: Result<AppendInfo>,
-  request: AppendRequest,
-  done: OnProduced,
-): void {
-  if (isError(outcome)) {
-    replica.deps.rejections.record(replica, request.bytes, outcome)
-    done({ ...produceError(outcome), records: outcome.details.records ?? [] })
-    return
-  }
-  const { baseOffset, endOffset, logAppendTimeMs } = outcome
-  const finish = (error: KafkaError | undefined) => {
-    // The batch stays in memory until it is written, however short the timeout.
-    if (isError(error, kafkaErrors.REQUEST_TIMED_OUT) && request.retain !== undefined) {
-      replica.whenAcknowledged(endOffset, untilWritten, request.retain())
+  /** Ends before the batch is acknowledged. `previous` is the partition's preceding append. */
+  *steps(previous: Promise<void> | undefined): Eager<void> {
+    try {
+      const refusal = (yield* this.#openLog()) ?? (yield* this.#awaitAdmission())
+      yield* this.#awaitTurn(previous)
+      if (refusal !== undefined) return this.#reject(refusal)
+      if (this.#request.origin.type === 'mirror') return yield* this.#writeMirrored()
+      const batch = yield* this.#validateRecords()
+      const schemaError = yield* this.#validateSchemaIds(batch)
+      this.#write(schemaError ?? batch)
+    } catch (error) {
+      this.#settleReservation(undefined)
+      throw error
     }
-    if (error !== undefined) {
-      // A batch that was not acknowledged may yet be truncated. That would leave the same gap in
-      // the producer's sequence numbers as a rejection, so it is recorded as one.
-      replica.deps.rejections.record(replica, request.bytes, error)
-      done(produceError(error))
-      return
-    }
-    const logStartOffset = replica.leader === undefined ? -1n : logStartOffsetOf(replica)
-    done({ error: kafkaErrors.NONE, message: null, baseOffset, logAppendTimeMs, logStartOffset })
   }
-  const { acks, timeoutMs } = request
-  replica.whenAcknowledged(endOffset, acks === 0 ? untilWritten : { acks, timeoutMs }, finish)
+
+  *#openLog(): Eager<KafkaError | undefined> {
+    const replica = this.#replica
+    try {
+      if (replica.leader === undefined) yield* this.#queueFor(replica.openAsLeader())
+      return undefined
+    } catch (error) {
+      return storageError(error).withMessage(`Cannot open the log of ${replica.log.name}`)
+    }
+  }
+
+  /**
+   * Waits for room on the links to the followers. As in Kafka, acks=0 and acks=1 do not.
+   *
+   * The producer's connection is paused meanwhile. Otherwise the broker would accept requests that
+   * it cannot serve before they time out, and they would take the memory of other clients.
+   */
+  *#awaitAdmission(): Eager<KafkaError | undefined> {
+    const { leaderReplica } = this.#replica
+    const { acks, origin, bytes, timeoutMs, pauseConnection } = this.#request
+    const needsFollowers = acks === -1 || origin.type !== 'client'
+    if (!needsFollowers || leaderReplica?.core.isReplicated !== true) return undefined
+    const admission = leaderReplica.admit(bytes.length, timeoutMs * admissionShare)
+    const reservation =
+      admission instanceof Promise
+        ? yield* this.#queueFor(admission.finally(pauseConnection?.()))
+        : admission
+    if (isError(reservation)) return reservation
+    this.#reservation = reservation
+    return undefined
+  }
+
+  /** Waits for the partition's earlier batches, and then for a time slice of the event loop. */
+  *#awaitTurn(previous: Promise<void> | undefined): Eager<void> {
+    const { slicer } = this.#replica.deps
+    if (previous !== undefined) yield* this.#queueFor(previous)
+    if (slicer.shouldYield()) yield* this.#queueFor(slicer.yield())
+  }
+
+  /** A mirror's batches are validated by rules of their own, and keep their offsets. */
+  *#writeMirrored(): Eager<void> {
+    const batches = yield* wait(prepareMirroredBatches(this.#replica, this.#request.bytes))
+    this.#acknowledge(appendFromMirror(this.#replica, batches), -1)
+  }
+
+  *#validateRecords(): Eager<PreparedBatch> {
+    const { bytes, produceVersion } = this.#request
+    return (
+      prepareBatch(this.#replica, bytes, produceVersion) ??
+      (yield* wait(prepareLargeBatch(this.#replica, bytes, produceVersion)))
+    )
+  }
+
+  *#validateSchemaIds(batch: PreparedBatch): Eager<KafkaError | undefined> {
+    if (isError(batch) || batch.schemaIds === undefined) return undefined
+    const { schemas, nodeId } = this.#replica.deps
+    if (!schemas) return retriable(`broker ${nodeId} has no confluent.schema.registry.url`)
+    const { header, schemaIds } = batch
+    const queuedMs = this.#queuedMs
+    const canRetry = this.#request.acks !== 0
+    return yield* wait(schemas.validate(this.#replica, { header, schemaIds, queuedMs, canRetry }))
+  }
+
+  /** An invalid batch comes here too, because the errors of the leader take precedence. */
+  #write(batch: PreparedBatch): void {
+    const { acks } = this.#request
+    if (!isError(batch) && isTransactional(batch.header.attributes)) this.#writeTransactional(batch)
+    else this.#acknowledge(appendFromClient(this.#replica, batch, acks), acks)
+  }
+
+  /** The verification of a transaction delays only the batches of its own producer. */
+  #writeTransactional(batch: ValidBatch): void {
+    const { origin } = this.#request
+    // With weaker acks, a failover could lose part of a committed transaction.
+    const finish = (outcome: Result<AppendInfo>) => this.#acknowledge(outcome, -1)
+    if (origin.type === 'transaction')
+      void appendTransactional(this.#replica, batch, origin, finish)
+    else {
+      const message = 'A transactional batch requires a transactional id'
+      this.#reject(kafkaErrors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED.withMessage(message))
+    }
+  }
+
+  /** Responds once the replicas that `acks` names have written the batch. */
+  #acknowledge(outcome: Result<AppendInfo>, acks: Acks): void {
+    if (isError(outcome)) return void this.#reject(outcome)
+    const replica = this.#replica
+    const { timeoutMs, retain } = this.#request
+    const { baseOffset, endOffset, logAppendTimeMs } = outcome
+    this.#settleReservation(endOffset)
+    replica.whenAcknowledged(
+      endOffset,
+      acks === 0 ? untilWritten : { acks, timeoutMs },
+      (error) => {
+        // The batch stays in memory until it is written, however short the timeout.
+        if (isError(error, kafkaErrors.REQUEST_TIMED_OUT) && retain !== undefined)
+          replica.whenAcknowledged(endOffset, untilWritten, retain())
+        // A batch that was not acknowledged may yet be truncated. That would leave the same gap in
+        // the producer's sequence numbers as a rejection, so it counts as one.
+        if (error !== undefined) return this.#reject(error)
+        const logStartOffset = replica.leader === undefined ? -1n : logStartOffsetOf(replica)
+        const { NONE } = kafkaErrors
+        this.#done({ error: NONE, message: null, baseOffset, logAppendTimeMs, logStartOffset })
+      },
+    )
+  }
+
+  #reject(error: KafkaError): void {
+    this.#settleReservation(undefined)
+    this.#replica.deps.rejections.record(this.#replica, this.#request.bytes, error)
+    this.#done({ ...produceError(error), records: error.details.records ?? [] })
+  }
+
+  #settleReservation(endOffset: bigint | undefined): void {
+    this.#reservation?.settle(endOffset)
+    this.#reservation = undefined
+  }
+
+  #queueFor<T>(event: Promise<T>): Eager<T> {
+    this.#queuedMs ??= this.#replica.deps.clock.monotonic()
+    return wait(event)
+  }
 }

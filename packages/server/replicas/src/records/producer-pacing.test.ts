@@ -26,8 +26,14 @@ async function startLeader(minIsr = 1) {
   )
   /** The offset or error of each request. */
   const results: (bigint | string)[] = []
+  const connection = { pauses: 0 }
+  const pauseConnection = () => {
+    connection.pauses++
+    return () => void connection.pauses--
+  }
   return {
     replica,
+    connection,
     results,
     send(count: number, acks: Acks = -1, timeoutMs = 60_000) {
       for (let i = 0; i < count; i++) {
@@ -35,7 +41,7 @@ async function startLeader(minIsr = 1) {
         const bytes = encodeBatch([{ key: null, value, headers: [], timestamp: 0n }])
         appendInOrder(
           replica,
-          { bytes, origin: clientOrigin, produceVersion: 9, acks, timeoutMs },
+          { bytes, origin: clientOrigin, produceVersion: 9, acks, timeoutMs, pauseConnection },
           ({ error, baseOffset }) => {
             results[index] = error.code === 0 ? baseOffset : error.name
           },
@@ -90,19 +96,40 @@ it.each([
 it('acks=1 does not wait for followers, and does not overtake waiting appends', async () => {
   const { send, run, replicate, results } = await startLeader()
   send(6, 1)
-  send(1)
+  send(5)
   send(1, 1)
   await run(1_000)
-  expect(results).toEqual([...firstOffsets(6), 'pending', 'pending'])
-  replicate(6n)
+  expect(results).toEqual([...firstOffsets(6), ...Array(6).fill('pending')])
+  replicate(10n)
   await run(1_000)
-  replicate(8n)
-  expect(results).toEqual(firstOffsets(8))
+  replicate(12n)
+  expect(results).toEqual(firstOffsets(12))
 })
 
-it('time spent waiting counts towards the request timeout', async () => {
-  const { send, run, results } = await startLeader()
+it('a batch that cannot be admitted in time is refused, and not stored', async () => {
+  const { replica, send, run, results } = await startLeader()
   send(6, -1, 1_000)
-  await run(1_500)
-  expect(results).toEqual(Array(6).fill('REQUEST_TIMED_OUT'))
+  await run(900)
+  expect(results).toEqual([...Array(4).fill('pending'), ...Array(2).fill('NOT_ENOUGH_REPLICAS')])
+  expect(replica.log.logEndOffset).toBe(4n)
+})
+
+it('the timeout of a batch starts at its append', async () => {
+  const { send, run, replicate, results } = await startLeader()
+  send(6, -1, 1_000)
+  await run(700)
+  replicate(4n)
+  await run(700)
+  replicate(6n)
+  expect(results).toEqual(firstOffsets(6))
+})
+
+it('pauses the connection for as long as a batch waits', async () => {
+  const { connection, send, run, replicate } = await startLeader()
+  send(5)
+  await run(100)
+  expect(connection.pauses).toBe(1)
+  replicate(4n)
+  await run(1)
+  expect(connection.pauses).toBe(0)
 })

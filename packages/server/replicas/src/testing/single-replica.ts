@@ -8,7 +8,7 @@ import { SeededRandom, type SimulatedClock, SimulatedDisk } from '@naru/fakes'
 import { LogDirectory, OpenFiles } from '@naru/log'
 import { emptyImage } from '@naru/metadata'
 import type { ElectionCause } from '@naru/model'
-import { BatchCacheBudget, type FollowerReplica } from '@naru/replication'
+import { AppendAdmission, BatchCacheBudget, type FollowerReplica } from '@naru/replication'
 import { BatchStreamer } from '../partitions/batch-streamer.ts'
 import { LocalReplica } from '../partitions/local-replica.ts'
 import type { ProducerLimit } from '../partitions/producer-limit.ts'
@@ -91,6 +91,7 @@ export async function startReplica(
       impairmentOf: () => 0 as const,
     },
     recentBytes: new BatchCacheBudget(),
+    admission: new AppendAdmission(clock, 5_000),
     slicer,
     streamer: new BatchStreamer(slicer, new MemoryPool(1 << 20, clock)),
     rejections: new Rejections(clock),

@@ -6,7 +6,7 @@ import { type Command, cloneImage, type MetadataImage, replay } from '@naru/meta
 import { idOf, TestCluster } from '@naru/metadata/testing'
 import { isError, kafkaErrors } from '@naru/model'
 import { batchesOf, encodeBatch } from '@naru/records'
-import { BatchCacheBudget, Throttle } from '@naru/replication'
+import { AppendAdmission, BatchCacheBudget, Throttle } from '@naru/replication'
 import { ReplicaMoves, type ReplicaMovesOptions } from '../log-dirs/replica-moves.ts'
 import { BatchStreamer } from '../partitions/batch-streamer.ts'
 import type { Deletion } from '../partitions/deletion-confirmations.ts'
@@ -282,6 +282,7 @@ export class TwoDisks {
         impairmentOf: () => 0 as const,
       },
       recentBytes: new BatchCacheBudget(),
+      admission: new AppendAdmission(clock, 5_000),
       slicer,
       streamer: new BatchStreamer(slicer, new MemoryPool(1 << 20, clock)),
       rejections: new Rejections(clock),

@@ -11,6 +11,10 @@ export interface FollowerFrame {
   /** Ids of cancelled subscriptions. */
   readonly cancelled: readonly number[]
   readonly credits: readonly Credit[]
+  /** Set with the handshake, except by older followers. It also implies support for fragments. */
+  readonly supportsReceipts: boolean
+  /** The number of frames with `wantsReceipt` that have arrived since the last report. */
+  readonly receipts: number
   readonly probe: LinkProbe | undefined
 }
 
@@ -21,8 +25,9 @@ export interface LeaderFrame {
   readonly diverging: readonly Divergence[]
   readonly rejected: readonly Rejection[]
   readonly batches: readonly Batches[]
-  /** Record bytes of the next frame if it is unusually large, else 0. */
+  /** For older followers: the record bytes of the next frame if it is unusually large. */
   readonly nextFrameBytes: number
+  readonly wantsReceipt: boolean
   readonly probe: LinkProbe | undefined
 }
 
@@ -103,6 +108,8 @@ interface BatchesHeader {
   readonly id: number
   readonly logStartOffset: bigint
   readonly highWatermark: bigint
+  /** Whether the records continue in a later message. */
+  readonly isFragment?: boolean
 }
 
 export interface Batches extends BatchesHeader {

@@ -61,6 +61,8 @@ const followerFrames: fc.Arbitrary<OutgoingFollowerFrame> = fc.record(
     ),
     probe,
     cancelled: listOf(int32),
+    supportsReceipts: fc.boolean(),
+    receipts: int32,
     credits: listOf(fc.record({ id: int32, bytes: int32 })),
   },
   { requiredKeys: [] },
@@ -73,8 +75,15 @@ const leaderFrames: fc.Arbitrary<OutgoingLeaderFrame> = fc.record(
     rejected: listOf(fc.record({ id: int32, errorCode: int32, logStartOffset: int64 })),
     probe,
     nextFrameBytes: int32,
+    wantsReceipt: fc.boolean(),
     batches: listOf(
-      fc.record({ id: int32, logStartOffset: int64, highWatermark: int64, records: listOf(bytes) }),
+      fc.record({
+        id: int32,
+        logStartOffset: int64,
+        highWatermark: int64,
+        records: listOf(bytes),
+        isFragment: fc.boolean(),
+      }),
     ),
   },
   { requiredKeys: [] },
@@ -100,6 +109,8 @@ const emptyFollower = {
   acknowledgements: [],
   cancelled: [],
   credits: [],
+  supportsReceipts: false,
+  receipts: 0,
   probe: null,
 }
 const emptyLeader = {
@@ -109,6 +120,7 @@ const emptyLeader = {
   rejected: [],
   batches: [],
   nextFrameBytes: 0,
+  wantsReceipt: false,
   probe: null,
 }
 const complete = (frame: object, empty: object) => ({
@@ -169,7 +181,7 @@ describe('leader frames', () => {
     const header = { id: 1, logStartOffset: 2n, highWatermark: -1n }
     const encoded = response.encode({ batches: [{ ...header, records: parts }] })
     const [batches] = response.decode(encoded)?.batches ?? []
-    expect(batches).toEqual({ ...header, records: Buffer.from('onetwo') })
+    expect(batches).toEqual({ ...header, records: Buffer.from('onetwo'), isFragment: false })
     expect(batches?.records.buffer).toBe(encoded.buffer)
   })
 })

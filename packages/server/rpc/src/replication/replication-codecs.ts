@@ -3,7 +3,7 @@
  * once on send and never on receive, and 64-bit integers are never converted to strings.
  */
 import { type Allocate, type Message, message } from '../wire/message-codec.ts'
-import { bytes, int32, int32s, int64, optional, repeated, text } from '../wire/wire-fields.ts'
+import { bool, bytes, int32, int32s, int64, optional, repeated, text } from '../wire/wire-fields.ts'
 import { int64Kind } from '../wire/wire-kinds.ts'
 import type {
   Accepted,
@@ -84,6 +84,7 @@ const batches = message<OutgoingBatches, Batches>({
   logStartOffset: int64(2),
   highWatermark: int64(3),
   records: bytes(4),
+  isFragment: bool(5),
 })
 
 const probe = message<OutgoingLinkProbe, LinkProbe>({
@@ -98,6 +99,8 @@ const followerFrame = message<OutgoingFollowerFrame, FollowerFrame>({
   cancelled: int32s(4),
   credits: repeated(5, credit),
   probe: optional(6, probe),
+  supportsReceipts: bool(7),
+  receipts: int32(8),
 })
 
 const leaderFrame = message<OutgoingLeaderFrame, LeaderFrame>({
@@ -108,6 +111,7 @@ const leaderFrame = message<OutgoingLeaderFrame, LeaderFrame>({
   batches: repeated(5, batches),
   nextFrameBytes: int32(6),
   probe: optional(7, probe),
+  wantsReceipt: bool(8),
 })
 
 export const replicationCodecs = {

@@ -33,8 +33,8 @@ export const transactionMutations: readonly Mutation[] = [
   {
     rule: 'a transactional write is acknowledged once replicated',
     file: replicas('records/append'),
-    from: 'prepared, { ...request, acks: -1 }',
-    to: 'prepared, request',
+    from: 'this.#acknowledge(outcome, -1)',
+    to: 'this.#acknowledge(outcome, this.#request.acks)',
   },
   {
     rule: 'a marker is acknowledged once replicated',

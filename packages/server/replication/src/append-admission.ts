@@ -1,0 +1,136 @@
+/**
+ * Paces a broker's `acks=all` producers to the links to its followers (rule D18 in
+ * docs/internals/REPLICATION.md).
+ *
+ * Produce requests are pipelined, so the wait for acknowledgements does not pace a producer: a few
+ * connections can append more than a link carries before their requests time out. A batch is
+ * therefore *admitted* first, which takes room on each link that paces its partition.
+ *
+ * Invariant: the batches of a partition are admitted in arrival order. So are those of a link,
+ * except that a batch within its topic's share goes ahead.
+ */
+import type { Clock, Timer } from '@naru/base'
+import { kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
+import { FollowerLink } from './follower-link.ts'
+
+/** How long a full backlog takes to replicate. Half of it must cover a round trip and a flush. */
+const maxTargetDelayMs = 1_000
+/** Budgets, speeds and deadlines change with time alone, so waiting batches are also polled. */
+const pollIntervalMs = 50
+
+/** Room on the links for one batch. */
+export interface Reservation {
+  /** Must be called once, with the batch's end offset, or with undefined if it was rejected. */
+  settle(endOffset: bigint | undefined): void
+}
+
+export interface AdmittedPartition {
+  readonly topicId: TopicId
+  /** Whether the leader epoch has ended. */
+  readonly isClosed: boolean
+  /** The links to the in-sync followers. */
+  readonly links: readonly FollowerLink[]
+  pacingLinks(nowMs: number): readonly FollowerLink[]
+  reserve(bytes: number, nowMs: number): Reservation
+}
+
+interface Waiter {
+  readonly partition: AdmittedPartition
+  readonly bytes: number
+  readonly deadlineMs: number
+  readonly resolve: (result: Result<Reservation>) => void
+}
+
+/** Every client retries this error, and knows that the batch was not written. */
+const overloaded = kafkaErrors.NOT_ENOUGH_REPLICAS.withMessage(
+  'The followers are too far behind to replicate the batch within the request timeout',
+)
+
+export class AppendAdmission {
+  readonly #clock: Clock
+  readonly #targetDelayMs: number
+  readonly #links = new Map<NodeId, FollowerLink>()
+  /** In arrival order. */
+  #waiters: Waiter[] = []
+  /** The partitions and links for which a batch waits, and later ones must queue. */
+  #contended = new Set<AdmittedPartition | FollowerLink>()
+  #pollTimer: Timer | undefined
+  #isScheduled = false
+
+  /** `maxLagMs`: `replica.lag.time.max.ms`. */
+  constructor(clock: Clock, maxLagMs: number) {
+    this.#clock = clock
+    this.#targetDelayMs = Math.min(maxTargetDelayMs, maxLagMs / 5)
+  }
+
+  /** A link outlasts its streams, so that producers are also paced while a follower reconnects. */
+  linkTo(nodeId: NodeId): FollowerLink {
+    const link = this.#links.get(nodeId) ?? new FollowerLink(this.#targetDelayMs)
+    this.#links.set(nodeId, link)
+    return link
+  }
+
+  /**
+   * Reserves room for a batch, and returns a promise only if it has to wait. The wait fails with
+   * NOT_ENOUGH_REPLICAS after `maxWaitMs`, and with NOT_LEADER_OR_FOLLOWER if the epoch ends.
+   */
+  admit(
+    partition: AdmittedPartition,
+    bytes: number,
+    maxWaitMs: number,
+  ): Reservation | Promise<Result<Reservation>> {
+    const nowMs = this.#clock.monotonic()
+    if (this.#fits(partition, bytes, nowMs)) return partition.reserve(bytes, nowMs)
+    return new Promise((resolve) =>
+      this.#enqueue({ partition, bytes, deadlineMs: nowMs + maxWaitMs, resolve }, nowMs),
+    )
+  }
+
+  /** Reconsiders the waiting batches at the end of the event-loop tick. */
+  wake(): void {
+    if (this.#isScheduled || this.#waiters.length === 0) return
+    this.#isScheduled = true
+    this.#clock.setImmediate(() => {
+      this.#isScheduled = false
+      this.#admitWaiting()
+    })
+  }
+
+  #fits(partition: AdmittedPartition, bytes: number, nowMs: number): boolean {
+    if (this.#contended.has(partition)) return false
+    const fits = (link: FollowerLink) =>
+      (link.hasRoom(nowMs) && !this.#contended.has(link)) ||
+      link.isWithinShare(partition.topicId, bytes, nowMs)
+    // The first test spares a broker with idle links the comparison of their speeds.
+    return partition.links.every(fits) || partition.pacingLinks(nowMs).every(fits)
+  }
+
+  /**
+   * A batch holds its place on all of its links, including those with room. Otherwise one that
+   * needs two links could starve while other partitions fill them in turn.
+   */
+  #enqueue(waiter: Waiter, nowMs: number): void {
+    const { partition } = waiter
+    this.#waiters.push(waiter)
+    this.#pollTimer ??= this.#clock.setTimer(pollIntervalMs, () => this.wake())
+    if (this.#contended.has(partition)) return
+    this.#contended.add(partition)
+    for (const link of partition.pacingLinks(nowMs)) this.#contended.add(link)
+  }
+
+  #admitWaiting(): void {
+    const nowMs = this.#clock.monotonic()
+    const waiters = this.#waiters
+    this.#waiters = []
+    this.#contended = new Set()
+    this.#pollTimer?.cancel()
+    this.#pollTimer = undefined
+    for (const waiter of waiters) {
+      const { partition, bytes, deadlineMs, resolve } = waiter
+      if (partition.isClosed) resolve(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+      else if (this.#fits(partition, bytes, nowMs)) resolve(partition.reserve(bytes, nowMs))
+      else if (nowMs >= deadlineMs) resolve(overloaded)
+      else this.#enqueue(waiter, nowMs)
+    }
+  }
+}

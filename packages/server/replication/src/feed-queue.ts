@@ -1,0 +1,143 @@
+/**
+ * Decides which feed of a stream sends next. The class performs no I/O.
+ *
+ * Feeds wait in one of two *lanes*: `live` if the high watermark waits for the follower, and
+ * otherwise `catchUp`. The live lane goes first, but leaves the other a fifth of the bytes. Within
+ * a lane, topics take turns, so a topic gains nothing by having many partitions.
+ */
+import { TransientSet } from '@naru/base'
+import type { TopicId } from '@naru/model'
+
+export type Lane = 'live' | 'catchUp'
+
+/**
+ * Bounds the memory of a follower whose disk is slower than its network. The limit is per lane,
+ * because a catch-up is written at a low priority and acknowledged late.
+ */
+export const maxUnacknowledgedBytes = 16 << 20
+/** While both lanes have records, the live lane sends this many bytes for each of the other. */
+const liveWeight = 4
+
+export interface QueuedFeed {
+  readonly topicId: TopicId
+  readonly lane: Lane
+  /** Whether the feed has sent some fragments of its records, but not the last. */
+  readonly hasFragments: boolean
+}
+
+export class FeedQueue<Feed extends QueuedFeed> {
+  /** Maintained by the feeds. */
+  readonly unacknowledgedBytes: Record<Lane, number> = { live: 0, catchUp: 0 }
+  readonly #lanes = { live: new TopicRotation<Feed>(), catchUp: new TopicRotation<Feed>() }
+  readonly #fragmented = new TransientSet<Feed>()
+  /** While this is positive, the catch-up lane goes first. */
+  #owedBytes = 0
+
+  /** Whether `next` would return a feed. */
+  get hasNext(): boolean {
+    return this.#maySend('live') || this.#maySend('catchUp')
+  }
+
+  /** Queues a feed. A queued one keeps its place, unless its lane has changed. */
+  add(feed: Feed): void {
+    const { lane } = feed
+    this.#lanes[lane === 'live' ? 'catchUp' : 'live'].delete(feed)
+    this.#lanes[lane].add(feed)
+  }
+
+  delete(feed: Feed): void {
+    this.#lanes.live.delete(feed)
+    this.#lanes.catchUp.delete(feed)
+    this.#fragmented.delete(feed)
+  }
+
+  /** Starts the turn of a feed, which `endTurn` must follow. */
+  next(): Feed | undefined {
+    const isLive = this.#maySend('live') && !(this.#owedBytes > 0 && this.#maySend('catchUp'))
+    const lane = isLive ? 'live' : 'catchUp'
+    if (this.#isFull(lane)) return this.#fragmentedIn(lane)
+    return this.#lanes[lane].isEmpty ? undefined : this.#lanes[lane].next()
+  }
+
+  /** Records that a feed has sent `bytes`. It stays queued if it has fragments, or `isReady`. */
+  endTurn(feed: Feed, bytes: number, isReady: boolean): void {
+    if (this.#maySend('live') && this.#maySend('catchUp'))
+      this.#owedBytes += feed.lane === 'live' ? bytes / liveWeight : -bytes
+    if (feed.hasFragments) this.#fragmented.add(feed)
+    else if (!isReady) this.delete(feed)
+    else {
+      this.#fragmented.delete(feed)
+      this.add(feed)
+      this.#lanes[feed.lane].moveToBack(feed)
+    }
+  }
+
+  #maySend(lane: Lane): boolean {
+    return this.#isFull(lane) ? this.#fragmentedIn(lane) !== undefined : !this.#lanes[lane].isEmpty
+  }
+
+  #isFull(lane: Lane): boolean {
+    return this.unacknowledgedBytes[lane] >= maxUnacknowledgedBytes
+  }
+
+  /** A full lane must still complete its fragments, or the follower could not acknowledge them. */
+  #fragmentedIn(lane: Lane): Feed | undefined {
+    for (const feed of this.#fragmented) if (this.#lanes[lane].has(feed)) return feed
+    return undefined
+  }
+}
+
+/**
+ * Round robin among topics, and arrival order within each. Every other turn goes to the topic that
+ * has joined last, so a quiet topic does not wait for a whole round of hundreds of busy ones.
+ */
+class TopicRotation<Feed extends QueuedFeed> {
+  /** In the order of their turns. No set is empty. */
+  #topics = new Map<TopicId, Set<Feed>>()
+  #newest: TopicId | undefined
+  #isTurnOfNewest = false
+
+  get isEmpty(): boolean {
+    return this.#topics.size === 0
+  }
+
+  has(feed: Feed): boolean {
+    return this.#topics.get(feed.topicId)?.has(feed) === true
+  }
+
+  add(feed: Feed): void {
+    if (this.#topics.get(feed.topicId)?.add(feed)) return
+    this.#topics.set(feed.topicId, new Set<Feed>().add(feed))
+    this.#newest = feed.topicId
+  }
+
+  delete(feed: Feed): void {
+    const feeds = this.#topics.get(feed.topicId)
+    if (!feeds?.has(feed)) return
+    if (feeds.size > 1) return void feeds.delete(feed)
+    if (this.#newest === feed.topicId) this.#newest = undefined
+    if (this.#topics.size > 1) this.#topics.delete(feed.topicId)
+    // A new map, for the reason given in `TransientSet`.
+    else this.#topics = new Map()
+  }
+
+  moveToBack(feed: Feed): void {
+    const feeds = this.#topics.get(feed.topicId)
+    if (feeds?.delete(feed)) feeds.add(feed)
+  }
+
+  /** The first feed of the topic whose turn it is. The rotation must not be empty. */
+  next(): Feed {
+    this.#isTurnOfNewest = !this.#isTurnOfNewest && this.#newest !== undefined
+    const [oldest] = this.#topics.keys()
+    const topicId = (this.#isTurnOfNewest ? this.#newest : oldest) as TopicId
+    if (topicId === this.#newest) this.#newest = undefined
+    const feeds = this.#topics.get(topicId) as Set<Feed>
+    if (this.#topics.size > 1) {
+      this.#topics.delete(topicId)
+      this.#topics.set(topicId, feeds)
+    }
+    const [feed] = feeds
+    return feed as Feed
+  }
+}
