@@ -449,9 +449,9 @@ describe('Connection memory', () => {
 
   it('takes no further request while a write has paused the connection', async () => {
     const { send, contexts } = createPool().open()
-    send(largeWrite)
+    send(request(0, { pipelined: true }))
     const resume = contexts[0]!.pauseConnection()
-    send(largeWrite)
+    send(request(1, { pipelined: true }))
     expect(contexts).toHaveLength(1)
     resume()
     await expect.poll(() => contexts).toHaveLength(2)

@@ -1,0 +1,130 @@
+import { SimulatedClock } from '@naru/fakes'
+import { isError } from '@naru/model'
+import type { PartitionLeader } from '@naru/partition'
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { AppendAdmission, type Reservation } from './append-admission.ts'
+import { PartitionBacklog } from './partition-backlog.ts'
+
+const maxLagMs = 5_000
+
+/** Leader 1, whose followers 2, 3… acknowledge in order at the given bytes per millisecond. */
+class Leader {
+  readonly clock = new SimulatedClock()
+  readonly admission = new AppendAdmission(this.clock, maxLagMs)
+  readonly links: { bytesPerMs: number; idleAtMs: number; maxDelayMs: number }[]
+
+  constructor(...speeds: number[]) {
+    this.links = speeds.map((bytesPerMs) => ({ bytesPerMs, idleAtMs: 0, maxDelayMs: 0 }))
+  }
+
+  partition({ topicId = 'bulk', followers = [2, 3], minIsr = 2 } = {}) {
+    const isr = { members: [1, ...followers] }
+    const state = { nodeId: 1, isr, hasMinIsr: true, registration: { minIsr }, maxLagMs }
+    const core = { ...state, followers: new Map() } as unknown as PartitionLeader
+    const { admission, clock } = this
+    return { isr, backlog: new PartitionBacklog({ topicId, core, admission, clock }) }
+  }
+
+  /** Starts a producer that writes to a new partition as fast as it is admitted. */
+  produce(bytes: number, options?: Parameters<Leader['partition']>[0]): { bytes: number } {
+    const { isr, backlog } = this.partition(options)
+    const total = { bytes: 0 }
+    void (async () => {
+      for (let offset = 1n; ; offset++) {
+        const reservation = await this.admission.admit(backlog, bytes, 60_000)
+        if (isError(reservation)) return
+        reservation.settle(offset)
+        total.bytes += bytes
+        for (const nodeId of isr.members.slice(1))
+          this.#send(nodeId, bytes, (nowMs) => backlog.onAcknowledgement(nodeId, offset, nowMs))
+      }
+    })()
+    return total
+  }
+
+  run(ms: number): Promise<void> {
+    return this.clock.drive(this.clock.sleep(ms))
+  }
+
+  #send(nodeId: number, bytes: number, acknowledge: (nowMs: number) => void): void {
+    const link = this.links[nodeId - 2]!
+    if (link.bytesPerMs === 0) return
+    const nowMs = this.clock.monotonic()
+    link.idleAtMs = Math.max(link.idleAtMs, nowMs) + bytes / link.bytesPerMs
+    link.maxDelayMs = Math.max(link.maxDelayMs, link.idleAtMs - nowMs)
+    this.clock.setTimer(link.idleAtMs - nowMs + 2, () => acknowledge(this.clock.monotonic()))
+  }
+}
+
+it.each([
+  [1, 1],
+  [500, 1],
+  [500, 500],
+])('keeps a link busy and its backlog short, with %i partitions of %i topics', async (count, topics) => {
+  const leader = new Leader(2_000, 2_000)
+  const producers = Array.from({ length: count }, (_, index) =>
+    leader.produce(16_000, { topicId: `${index % topics}` }),
+  )
+  await leader.run(10_000)
+  expect(producers.reduce((sum, { bytes }) => sum + bytes, 0)).toBeGreaterThan(19e6)
+  expect(producers.every(({ bytes }) => bytes > 0)).toBe(true)
+  expect(leader.links[0]!.maxDelayMs).toBeLessThan(1_500)
+})
+
+it('admits a quiet topic at once beside a bulk load', async () => {
+  const leader = new Leader(2_000, 2_000)
+  for (let count = 0; count < 48; count++) leader.produce(1e6)
+  await leader.run(3_000)
+  const { backlog } = leader.partition({ topicId: 'quiet' })
+  expect(leader.admission.admit(backlog, 16_000, 1_000)).not.toBeInstanceOf(Promise)
+})
+
+it.each([
+  ['is 4 times slower', { speed: 2_500, minIsr: 2, expected: 2_500 }],
+  ['is 20 times slower', { speed: 500, minIsr: 2, expected: 10_000 }],
+  ['is stuck', { speed: 0, minIsr: 2, expected: 10_000 }],
+  ['is 20 times slower, but needed', { speed: 500, minIsr: 3, expected: 500 }],
+])('sets the pace of producers if a follower %s: %j', async (_, { speed, minIsr, expected }) => {
+  const leader = new Leader(10_000, speed)
+  const producer = leader.produce(100_000, { minIsr })
+  await leader.run(20_000)
+  expect(Math.abs(producer.bytes / 20_000 / expected - 1)).toBeLessThan(0.15)
+})
+
+it('does not slow a partition down for a link that it does not use', async () => {
+  const leader = new Leader(10_000, 2_000)
+  leader.produce(100_000)
+  const other = leader.produce(100_000, { followers: [2] })
+  await leader.run(10_000)
+  expect(other.bytes / 10_000).toBeGreaterThan(6_000)
+})
+
+it('leaves no charge behind, in any order of appends, rejections and ISR changes', () => {
+  const events = fc.constantFrom('reserve', 'append', 'reject', 'ack', 'shrink', 'expand', 'close')
+  fc.assert(
+    fc.property(fc.array(events, { size: 'medium' }), (history) => {
+      const leader = new Leader()
+      const { isr, backlog } = leader.partition()
+      const reservations: Reservation[] = []
+      let offset = 0n
+      const setIsr = (members: number[]) => {
+        isr.members = members
+        backlog.onIsrChanged()
+      }
+      const actions = {
+        reserve: () => reservations.push(backlog.reserve(100, 0)),
+        append: () => reservations.shift()?.settle(++offset),
+        reject: () => reservations.pop()?.settle(undefined),
+        ack: () => backlog.onAcknowledgement(3, offset, 0),
+        shrink: () => setIsr([1, 2]),
+        expand: () => setIsr([1, 2, 3]),
+        close: () => backlog.close(),
+      }
+      for (const event of history) actions[event]()
+      while (reservations.length > 0) actions.append()
+      actions.ack()
+      expect(leader.admission.linkTo(3).silentMs(1_000)).toBe(0)
+    }),
+  )
+})

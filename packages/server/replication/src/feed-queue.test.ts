@@ -1,0 +1,59 @@
+import { expect, it } from 'vitest'
+import { FeedQueue, type Lane, maxUnacknowledgedBytes } from './feed-queue.ts'
+
+const feedOf = (topicId: string, lane: Lane = 'live') => ({ topicId, lane, hasFragments: false })
+type Feed = ReturnType<typeof feedOf>
+
+function queueOf(feeds: readonly Feed[]) {
+  const queue = new FeedQueue<Feed>()
+  for (const feed of feeds) queue.add(feed)
+  /** Runs turns of equal size, and returns their topics. */
+  const run = (length: number) =>
+    Array.from({ length }, () => {
+      const feed = queue.next()
+      if (feed !== undefined) queue.endTurn(feed, 1_000, true)
+      return feed?.topicId
+    })
+  return { queue, run }
+}
+
+it('gives a catch-up a fifth of a busy link, and all of an idle one', () => {
+  const live = feedOf('live')
+  const { queue, run } = queueOf([feedOf('copy', 'catchUp'), live])
+  expect(run(100).filter((topic) => topic === 'copy')).toHaveLength(20)
+  queue.delete(live)
+  expect(new Set(run(100))).toEqual(new Set(['copy']))
+  queue.add(live)
+  expect(run(1)).toEqual(['live'])
+})
+
+it('divides a link among topics, not partitions', () => {
+  const { run } = queueOf([...Array.from({ length: 48 }, () => feedOf('wide')), feedOf('narrow')])
+  expect(run(100).filter((topic) => topic === 'narrow')).toHaveLength(50)
+})
+
+it('serves a quiet topic within two turns, beside hundreds of busy ones', () => {
+  const { queue, run } = queueOf(Array.from({ length: 500 }, (_, index) => feedOf(`${index}`)))
+  run(1)
+  queue.add(feedOf('quiet'))
+  expect(run(2)).toContain('quiet')
+})
+
+it('moves a feed to the live lane when its follower is about to join the ISR', () => {
+  const joining = feedOf('joining', 'catchUp')
+  const { queue, run } = queueOf([joining, feedOf('copy', 'catchUp')])
+  joining.lane = 'live'
+  queue.add(joining)
+  expect(run(100).filter((topic) => topic === 'joining')).toHaveLength(80)
+})
+
+it('completes the fragments of a full lane, and starts nothing else in it', () => {
+  const large = { ...feedOf('large'), hasFragments: true }
+  const { queue, run } = queueOf([large])
+  run(1)
+  queue.add(feedOf('other'))
+  queue.unacknowledgedBytes.live = maxUnacknowledgedBytes
+  expect(run(2)).toEqual(['large', 'large'])
+  large.hasFragments = false
+  expect(run(2)).toEqual(['large', undefined])
+})
