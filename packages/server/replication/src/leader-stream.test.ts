@@ -248,7 +248,7 @@ it('returns receipts for fragments at once, and appends after the last', async (
   harness.receive([1], { wantsReceipt: true, isFragment: true })
   harness.receive([1], { wantsReceipt: true, isFragment: true })
   await flushed()
-  expect([harness.sent.at(-1)?.receipts, appended]).toEqual([2, []])
+  expect([harness.sent.at(-1)?.receipts, appended]).toEqual([[0, 0], []])
   harness.receive([1])
   expect(appended).toEqual([0])
 })

@@ -76,7 +76,7 @@ export class LeaderStream implements LeaderLink, StreamProgress {
   #lastProgress = 0
   #receivedFrames = 0
   /** The receipts that the leader has requested, and that have yet to be sent. */
-  #receipts = 0
+  #receipts: number[] = []
   readonly #fragments = new FragmentBuffers<FollowerReplica>()
   readonly #toResubscribe: ByDirectory = new Map()
   #resubscribeTimer: Timer | undefined
@@ -244,7 +244,7 @@ export class LeaderStream implements LeaderLink, StreamProgress {
     this.#isEstablished = false
     this.#byId.clear()
     this.#fragments.clear()
-    this.#receipts = 0
+    this.#receipts = []
     this.#subscriptions = []
     this.#cancelled = []
     this.#toAcknowledge.clear()
@@ -266,7 +266,7 @@ export class LeaderStream implements LeaderLink, StreamProgress {
     if (frame.handshake !== undefined && !this.#handleHandshake(frame.handshake, address)) return
     this.#restartTimeout()
     if (frame.wantsReceipt) {
-      this.#receipts++
+      this.#receipts.push(this.#options.clock.monotonic() | 0)
       this.#schedule()
     }
     for (const response of frame.accepted) this.#byId.get(response.id)?.handleAccepted(response)
@@ -373,10 +373,10 @@ export class LeaderStream implements LeaderLink, StreamProgress {
     const subscriptions = this.#subscriptions
     const cancelled = this.#cancelled
     const credits = this.#credits.take()
-    const sections = [subscriptions, cancelled, acknowledgements, credits]
     const receipts = this.#receipts
-    if (receipts === 0 && sections.every(({ length }) => length === 0)) return
-    this.#receipts = 0
+    const sections = [subscriptions, cancelled, acknowledgements, credits, receipts]
+    if (sections.every(({ length }) => length === 0)) return
+    this.#receipts = []
     this.#subscriptions = []
     this.#cancelled = []
     this.#send({ subscriptions, acknowledgements, cancelled, credits, receipts })

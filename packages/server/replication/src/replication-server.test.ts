@@ -33,7 +33,7 @@ function setUp(count: number) {
       subscriptions: [],
       cancelled: [],
       acknowledgements: [],
-      credits: [],
+      credits: [], receipts: [],
       ...frame,
     })
   const subscriptions = Array.from({ length: count }, (_, id) => ({

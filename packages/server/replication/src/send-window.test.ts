@@ -2,32 +2,40 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { SendWindow } from './send-window.ts'
 
+type Link = Record<'bytesPerMs' | 'forwardMs' | 'backMs', number>
+
+/** Wraps around during a test. */
+const followerClockMs = 2 ** 31 - 40_000
+
 /** A sender that always has records, behind a bottleneck with an unbounded queue. */
 class Sender {
   readonly #window = new SendWindow()
-  readonly #receiptTimes: number[] = []
+  readonly #receipts: { arrivalMs: number; returnMs: number }[] = []
   #nowMs = 0
   #idleAtMs = 0
 
   /** Returns the used part of the bandwidth, and the mean wait of a frame in the queue. */
-  run({ bytesPerMs, roundTripMs }: { bytesPerMs: number; roundTripMs: number }, ms: number) {
+  run({ bytesPerMs, forwardMs, backMs }: Link, ms: number) {
     const window = this.#window
     const totals = { bytes: 0, frames: 0, queuedMs: 0 }
     const send = (bytes: number) => {
       const startMs = Math.max(this.#idleAtMs, this.#nowMs)
       this.#idleAtMs = startMs + bytes / bytesPerMs
-      this.#receiptTimes.push(this.#idleAtMs + roundTripMs)
+      const arrivalMs = (followerClockMs + this.#idleAtMs + forwardMs) | 0
+      this.#receipts.push({ arrivalMs, returnMs: this.#idleAtMs + forwardMs + backMs })
       totals.bytes += bytes
       totals.frames++
       totals.queuedMs += startMs - this.#nowMs
     }
-    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; window.onReceipt(this.#nowMs)) {
+    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; ) {
       while (window.hasRoom(this.#nowMs)) {
         if (window.startMeasurement(this.#nowMs)) send(0)
         send(window.fragmentBytes)
         window.onSent(window.fragmentBytes, true, this.#nowMs)
       }
-      this.#nowMs = Math.max(this.#nowMs, this.#receiptTimes.shift() as number)
+      const { arrivalMs, returnMs } = this.#receipts.shift()!
+      this.#nowMs = Math.max(this.#nowMs, returnMs)
+      window.onReceipt(arrivalMs, this.#nowMs)
     }
     return { used: totals.bytes / bytesPerMs / ms, queuedMs: totals.queuedMs / totals.frames }
   }
@@ -35,7 +43,8 @@ class Sender {
 
 const links = fc.record({
   bytesPerMs: fc.constantFrom(1_250, 5_000, 12_500, 50_000, 100_000),
-  roundTripMs: fc.integer({ min: 0, max: 100 }),
+  forwardMs: fc.integer({ min: 0, max: 50 }),
+  backMs: fc.integer({ min: 0, max: 50 }),
 })
 
 it('fills a link with a short queue, also after its bandwidth and round trip change', () => {
@@ -51,12 +60,19 @@ it('fills a link with a short queue, also after its bandwidth and round trip cha
   )
 })
 
+it('keeps a link busy while the way back is congested', () => {
+  const sender = new Sender()
+  const link = { bytesPerMs: 12_500, forwardMs: 1, backMs: 1 }
+  sender.run(link, 300)
+  expect(sender.run({ ...link, backMs: 50 }, 600).used).toBeGreaterThan(0.8)
+})
+
 it('does not grow while the sender has too few records to fill it', () => {
   const window = new SendWindow()
   const { fragmentBytes } = window
   for (let nowMs = 0; nowMs < 100; nowMs++) {
     window.onSent(fragmentBytes, false, nowMs)
-    window.onReceipt(nowMs + 1)
+    window.onReceipt(nowMs, nowMs + 1)
   }
   expect(window.fragmentBytes).toBe(fragmentBytes)
 })

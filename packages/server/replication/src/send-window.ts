@@ -2,22 +2,24 @@
  * Limits the bytes between a leader and a follower to what keeps their link busy. Anything more
  * would wait in socket buffers, where an urgent batch cannot overtake it.
  *
- * Some frames ask for a *receipt*, which the follower returns as soon as they arrive. The window
- * grows while receipts take less than a target time, and shrinks while they take more. It thus
- * settles at what the link carries in that time, as in TCP Vegas. The target is a little more than
- * the *base round trip*: that of a frame with none of this stream's bytes ahead of it.
+ * Some frames ask for a *receipt*, in which the follower reports when they arrived. The difference
+ * from the time of sending is the frame's *delay*. It includes the unknown offset between the two
+ * clocks, which cancels out against the *base delay*: that of a frame with none of this stream's
+ * bytes ahead of it. The remainder is time in a queue. The window grows while that is below a
+ * target, and shrinks while it is above, as in LEDBAT (RFC 6817). Round trips would not do, because
+ * producers congest the way back to the leader, which is no reason to send less.
  *
- * Example: at 12.5 MB/s and a base round trip of 4 ms, the target is 30 ms and the window 375 KB.
- * A new batch therefore waits for about 30 ms, however large a copy runs beside it.
+ * Example: at 12.5 MB/s and a round trip of 4 ms, the target is 26 ms and the window 375 KB. A new
+ * batch therefore waits for about 30 ms, however large a copy runs beside it.
  */
 
 const minWindowBytes = 64 << 10
 const initialWindowBytes = 256 << 10
 const maxWindowBytes = 16 << 20
 const receiptsPerWindow = 4
-/** The target is `roundTripGain` base round trips plus `queueMs`. The surplus absorbs jitter. */
-const roundTripGain = 1.25
-const queueMs = 25
+/** The target is this time, plus a part of the round trip. A queue absorbs jitter. */
+const minQueueMs = 25
+const queuePerRoundTrip = 1 / 4
 /** The largest factor by which the window grows in one round trip. */
 const maxGrowth = 3
 /** A measurement idles the link for a round trip. These intervals keep that cost below 2%. */
@@ -39,7 +41,9 @@ export class SendWindow {
   #pendingBytes = 0
   /** Sent since the last frame that asked for a receipt. */
   #uncoveredBytes = 0
-  #baseRoundTripMs = 0
+  #baseDelayMs = 0
+  /** The shortest round trip since the latest measurement. */
+  #roundTripMs = 0
   #measuredMs = Number.NEGATIVE_INFINITY
 
   /** The most record bytes that one partition may put in a frame. */
@@ -61,7 +65,7 @@ export class SendWindow {
   /**
    * Returns true if the caller must send an empty frame that asks for a receipt.
    *
-   * The base round trip changes with other traffic. If consumers fill a router's queue with 100 ms
+   * The base delay changes with other traffic. If consumers fill a router's queue with 100 ms
    * of packets, for example, an outdated target is out of reach, and the window would stay at its
    * minimum. `hasRoom` therefore lets the link drain now and then, like ProbeRTT in BBR.
    */
@@ -82,16 +86,23 @@ export class SendWindow {
     this.#uncoveredBytes = 0
   }
 
-  /** Returns the bytes that the receipt confirms, or undefined if none was requested. */
-  onReceipt(nowMs: number): number | undefined {
+  /**
+   * Returns the bytes that a receipt confirms, or undefined if none was requested. `arrivalMs` is
+   * the follower's monotonic time as a 32-bit integer, which wraps around.
+   */
+  onReceipt(arrivalMs: number, nowMs: number): number | undefined {
     const receipt = this.#pending.shift()
     if (receipt === undefined) return undefined
     const { sentMs, bytes, wasLimited } = receipt
     const roundTripMs = nowMs - sentMs
-    if (bytes === 0 || roundTripMs < this.#baseRoundTripMs) this.#baseRoundTripMs = roundTripMs
-    const targetMs = this.#baseRoundTripMs * roundTripGain + queueMs
+    const delayMs = (arrivalMs - sentMs) | 0
+    if (bytes === 0 || ((delayMs - this.#baseDelayMs) | 0) < 0) this.#baseDelayMs = delayMs
+    if (bytes === 0 || roundTripMs < this.#roundTripMs) this.#roundTripMs = roundTripMs
+    const queuedMs = (delayMs - this.#baseDelayMs) | 0
+    const unqueuedMs = Math.max(0, roundTripMs - queuedMs)
+    const targetMs = minQueueMs + unqueuedMs * queuePerRoundTrip
     // Each receipt scales its own part of the window. An unused window does not grow (RFC 7661).
-    const factor = Math.min(targetMs / roundTripMs, wasLimited ? maxGrowth : 1)
+    const factor = Math.min((unqueuedMs + targetMs) / roundTripMs, wasLimited ? maxGrowth : 1)
     const windowBytes = this.#windowBytes + bytes * (factor - 1)
     this.#windowBytes = Math.min(Math.max(windowBytes, minWindowBytes), maxWindowBytes)
     this.#pendingBytes -= bytes
@@ -99,7 +110,7 @@ export class SendWindow {
   }
 
   #isMeasurementDue(nowMs: number): boolean {
-    const intervalMs = this.#baseRoundTripMs * roundTripsPerMeasurement
+    const intervalMs = this.#roundTripMs * roundTripsPerMeasurement
     return nowMs - this.#measuredMs >= Math.max(minMeasurementIntervalMs, intervalMs)
   }
 }

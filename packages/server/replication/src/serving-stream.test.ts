@@ -56,7 +56,7 @@ class Harness {
   readonly #immediates: (() => void)[] = []
   /** Acknowledges all records. */
   readonly acknowledge: () => void
-  readonly returnReceipts: (receipts: number) => void
+  readonly returnReceipts: (receipts: number[]) => void
 
   constructor({ supportsReceipts = true } = {}) {
     const clock = {
@@ -92,7 +92,7 @@ class Harness {
         throw new Error(reason)
       },
     })
-    const sections = { cancelled: [], acknowledgements: [], credits: [], receipts: 0 }
+    const sections = { cancelled: [], acknowledgements: [], credits: [], receipts: [] }
     const log = { logEndOffset: 9n, flushedOffset: 9n, lastEpoch: 0, logStartOffset: 0n }
     const subscriptions = this.partitions.map((_, partition) => {
       return { id: 7 + partition, topicId: 't', partition, leaderEpoch: 0, ...log }
@@ -209,13 +209,13 @@ it('a small batch overtakes all of a large one but the send window', async () =>
   bulk.append()
   for (let tick = 0; tick < 10; tick++) await harness.endTick()
   quiet.append()
-  harness.returnReceipts(2)
+  harness.returnReceipts([0, 0])
   await harness.endTick()
   expect(sentIds().slice(0, 5)).toEqual([7, 7, 7, 7, 8])
 })
 
 it('an unrequested receipt violates the protocol', () => {
-  expect(() => new Harness().returnReceipts(2 ** 31 - 1)).toThrow('more receipts')
+  expect(() => new Harness().returnReceipts([0])).toThrow('more receipts')
 })
 
 it('postpones only the copies while 16 MiB of them are unacknowledged', async () => {

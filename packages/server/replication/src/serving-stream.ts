@@ -164,8 +164,8 @@ export class ServingStream implements StreamProgress {
     }
     if (this.#peer === undefined && !this.#handshake(frame)) return
     const { cancelled, subscriptions, acknowledgements, credits, receipts } = frame
-    const sections = [cancelled, subscriptions, acknowledgements, credits]
-    if (receipts === 0 && sections.every(({ length }) => length === 0)) {
+    const sections = [cancelled, subscriptions, acknowledgements, credits, receipts]
+    if (sections.every(({ length }) => length === 0)) {
       this.#isPingPending = true
       this.#schedule()
     }
@@ -175,15 +175,15 @@ export class ServingStream implements StreamProgress {
     for (const acknowledgement of acknowledgements) {
       if (!this.#acknowledge(acknowledgement)) return
     }
-    for (let count = 0; count < receipts; count++) if (!this.#handleReceipt()) return
+    for (const arrivalMs of receipts) if (!this.#handleReceipt(arrivalMs)) return
     if (this.#ready.hasNext) this.#schedule()
   }
 
   /** Closes the stream and returns false if no receipt was requested. */
-  #handleReceipt(): boolean {
+  #handleReceipt(arrivalMs: number): boolean {
     const { clock, admission, onViolation } = this.#options
     const nowMs = clock.monotonic()
-    const bytes = this.#window?.onReceipt(nowMs)
+    const bytes = this.#window?.onReceipt(arrivalMs, nowMs)
     if (bytes === undefined) {
       onViolation(`Node ${this.nodeId} sent more receipts than were requested`)
       this.reset()

@@ -193,7 +193,7 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
       cancelled: [-5, 6],
       credits,
       supportsReceipts: false,
-      receipts: 0,
+      receipts: [],
     })
     expect(opener.messages[0]).toEqual({
       handshake: undefined,

@@ -13,8 +13,8 @@ export interface FollowerFrame {
   readonly credits: readonly Credit[]
   /** Set with the handshake, except by older followers. It also implies support for fragments. */
   readonly supportsReceipts: boolean
-  /** The number of frames with `wantsReceipt` that have arrived since the last report. */
-  readonly receipts: number
+  /** When each frame with `wantsReceipt` arrived, in monotonic milliseconds that wrap around. */
+  readonly receipts: readonly number[]
   readonly probe: LinkProbe | undefined
 }
 

@@ -62,7 +62,7 @@ const followerFrames: fc.Arbitrary<OutgoingFollowerFrame> = fc.record(
     probe,
     cancelled: listOf(int32),
     supportsReceipts: fc.boolean(),
-    receipts: int32,
+    receipts: listOf(int32),
     credits: listOf(fc.record({ id: int32, bytes: int32 })),
   },
   { requiredKeys: [] },
@@ -110,7 +110,7 @@ const emptyFollower = {
   cancelled: [],
   credits: [],
   supportsReceipts: false,
-  receipts: 0,
+  receipts: [],
   probe: null,
 }
 const emptyLeader = {

@@ -100,7 +100,7 @@ const followerFrame = message<OutgoingFollowerFrame, FollowerFrame>({
   credits: repeated(5, credit),
   probe: optional(6, probe),
   supportsReceipts: bool(7),
-  receipts: int32(8),
+  receipts: int32s(8),
 })
 
 const leaderFrame = message<OutgoingLeaderFrame, LeaderFrame>({
