@@ -9,22 +9,24 @@
  * target, and shrinks while it is above, as in LEDBAT (RFC 6817). Round trips would not do, because
  * producers congest the way back to the leader, which is no reason to send less.
  *
- * Example: at 12.5 MB/s and a round trip of 4 ms, the target is 26 ms and the window 375 KB. A new
- * batch therefore waits for about 30 ms, however large a copy runs beside it.
+ * Example: at 12.5 MB/s and a round trip of 2 ms, the target is 22 ms and the window 300 KB. A new
+ * batch therefore waits for about 25 ms, however large a copy runs beside it.
  */
 
 const minWindowBytes = 64 << 10
 const initialWindowBytes = 256 << 10
 const maxWindowBytes = 16 << 20
 const receiptsPerWindow = 4
-/** The target is this time, plus a part of the round trip. A queue absorbs jitter. */
-const minQueueMs = 25
-const queuePerRoundTrip = 1 / 4
+/**
+ * The target is a round trip plus this allowance for jitter. TCP needs a round trip to replace a
+ * lost packet, and would run out of bytes to send with a shorter queue.
+ */
+const jitterMs = 20
 /** The largest factor by which the window grows in one round trip. */
 const maxGrowth = 3
-/** A measurement idles the link for a round trip. These intervals keep that cost below 2%. */
-const minMeasurementIntervalMs = 1_000
-const roundTripsPerMeasurement = 50
+/** A measurement may idle the link for a round trip. These intervals keep that cost below 5%. */
+const minMeasurementIntervalMs = 500
+const roundTripsPerMeasurement = 20
 
 interface PendingReceipt {
   readonly sentMs: number
@@ -36,6 +38,8 @@ interface PendingReceipt {
 
 export class SendWindow {
   #windowBytes = initialWindowBytes
+  /** The largest window since the latest measurement. */
+  #peakBytes = initialWindowBytes
   /** Oldest first. */
   readonly #pending: PendingReceipt[] = []
   #pendingBytes = 0
@@ -54,7 +58,9 @@ export class SendWindow {
   /** Whether a frame with records may be sent. If not, a receipt is on its way. */
   hasRoom(nowMs: number): boolean {
     if (this.#pending.length === 0) return true
-    return this.#pendingBytes < this.#windowBytes && !this.#isMeasurementDue(nowMs)
+    const hasCollapsed = this.#windowBytes <= Math.max(this.#peakBytes / 2, minWindowBytes)
+    if (hasCollapsed && this.#isMeasurementDue(nowMs)) return false
+    return this.#pendingBytes < this.#windowBytes
   }
 
   /** Whether the next frame, with `bytes` of records, asks for a receipt. */
@@ -67,11 +73,13 @@ export class SendWindow {
    *
    * The base delay changes with other traffic. If consumers fill a router's queue with 100 ms
    * of packets, for example, an outdated target is out of reach, and the window would stay at its
-   * minimum. `hasRoom` therefore lets the link drain now and then, like ProbeRTT in BBR.
+   * minimum. `hasRoom` therefore lets the link drain after the window has collapsed. It does not
+   * do so periodically, because TCP follows a pause with a burst, which loses packets.
    */
   startMeasurement(nowMs: number): boolean {
     if (this.#pending.length > 0 || !this.#isMeasurementDue(nowMs)) return false
     this.#measuredMs = nowMs
+    this.#peakBytes = this.#windowBytes
     this.#pending.push({ sentMs: nowMs, bytes: 0, wasLimited: false })
     return true
   }
@@ -100,11 +108,12 @@ export class SendWindow {
     if (bytes === 0 || roundTripMs < this.#roundTripMs) this.#roundTripMs = roundTripMs
     const queuedMs = (delayMs - this.#baseDelayMs) | 0
     const unqueuedMs = Math.max(0, roundTripMs - queuedMs)
-    const targetMs = minQueueMs + unqueuedMs * queuePerRoundTrip
+    const targetMs = unqueuedMs + jitterMs
     // Each receipt scales its own part of the window. An unused window does not grow (RFC 7661).
     const factor = Math.min((unqueuedMs + targetMs) / roundTripMs, wasLimited ? maxGrowth : 1)
     const windowBytes = this.#windowBytes + bytes * (factor - 1)
     this.#windowBytes = Math.min(Math.max(windowBytes, minWindowBytes), maxWindowBytes)
+    this.#peakBytes = Math.max(this.#peakBytes, this.#windowBytes)
     this.#pendingBytes -= bytes
     return bytes
   }
