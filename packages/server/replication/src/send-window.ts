@@ -24,14 +24,20 @@ const receiptsPerWindow = 4
 const jitterMs = 20
 /** The largest factor by which the window grows in one round trip. */
 const maxGrowth = 3
+/** The weight of one receipt. The window shrinks more slowly, to ride out a lost packet. */
+const growthWeight = 1 / 4
+const shrinkWeight = 1 / 10
 /** A measurement may idle the link for a round trip. These intervals keep that cost below 5%. */
 const minMeasurementIntervalMs = 500
 const roundTripsPerMeasurement = 20
+/** After this many intervals, even a link whose window has not collapsed is measured. */
+const maxIntervals = 5
 
 interface PendingReceipt {
   readonly sentMs: number
   /** The bytes since the previous request for a receipt. 0 for a measurement. */
   readonly bytes: number
+  readonly windowBytes: number
   /** Whether a larger window would have been used. */
   readonly wasLimited: boolean
 }
@@ -59,7 +65,7 @@ export class SendWindow {
   hasRoom(nowMs: number): boolean {
     if (this.#pending.length === 0) return true
     const hasCollapsed = this.#windowBytes <= Math.max(this.#peakBytes / 2, minWindowBytes)
-    if (hasCollapsed && this.#isMeasurementDue(nowMs)) return false
+    if (this.#intervalsSinceMeasurement(nowMs) >= (hasCollapsed ? 1 : maxIntervals)) return false
     return this.#pendingBytes < this.#windowBytes
   }
 
@@ -73,14 +79,14 @@ export class SendWindow {
    *
    * The base delay changes with other traffic. If consumers fill a router's queue with 100 ms
    * of packets, for example, an outdated target is out of reach, and the window would stay at its
-   * minimum. `hasRoom` therefore lets the link drain after the window has collapsed. It does not
-   * do so periodically, because TCP follows a pause with a burst, which loses packets.
+   * minimum. `hasRoom` therefore lets the link drain after the window has collapsed. Otherwise it
+   * does so rarely, because TCP follows a pause with a burst, which loses packets.
    */
   startMeasurement(nowMs: number): boolean {
-    if (this.#pending.length > 0 || !this.#isMeasurementDue(nowMs)) return false
+    if (this.#pending.length > 0 || this.#intervalsSinceMeasurement(nowMs) < 1) return false
     this.#measuredMs = nowMs
     this.#peakBytes = this.#windowBytes
-    this.#pending.push({ sentMs: nowMs, bytes: 0, wasLimited: false })
+    this.#pending.push({ sentMs: nowMs, bytes: 0, windowBytes: 0, wasLimited: false })
     return true
   }
 
@@ -89,7 +95,8 @@ export class SendWindow {
     const wantsReceipt = this.wantsReceipt(bytes)
     this.#uncoveredBytes += bytes
     if (!wantsReceipt) return
-    this.#pending.push({ sentMs: nowMs, bytes: this.#uncoveredBytes, wasLimited: hasMore })
+    const sizes = { bytes: this.#uncoveredBytes, windowBytes: this.#windowBytes }
+    this.#pending.push({ sentMs: nowMs, ...sizes, wasLimited: hasMore })
     this.#pendingBytes += this.#uncoveredBytes
     this.#uncoveredBytes = 0
   }
@@ -101,7 +108,7 @@ export class SendWindow {
   onReceipt(arrivalMs: number, nowMs: number): number | undefined {
     const receipt = this.#pending.shift()
     if (receipt === undefined) return undefined
-    const { sentMs, bytes, wasLimited } = receipt
+    const { sentMs, bytes, windowBytes, wasLimited } = receipt
     const roundTripMs = nowMs - sentMs
     const delayMs = (arrivalMs - sentMs) | 0
     if (bytes === 0 || ((delayMs - this.#baseDelayMs) | 0) < 0) this.#baseDelayMs = delayMs
@@ -109,17 +116,23 @@ export class SendWindow {
     const queuedMs = (delayMs - this.#baseDelayMs) | 0
     const unqueuedMs = Math.max(0, roundTripMs - queuedMs)
     const targetMs = unqueuedMs + jitterMs
-    // Each receipt scales its own part of the window. An unused window does not grow (RFC 7661).
-    const factor = Math.min((unqueuedMs + targetMs) / roundTripMs, wasLimited ? maxGrowth : 1)
-    const windowBytes = this.#windowBytes + bytes * (factor - 1)
-    this.#windowBytes = Math.min(Math.max(windowBytes, minWindowBytes), maxWindowBytes)
-    this.#peakBytes = Math.max(this.#peakBytes, this.#windowBytes)
+    const factor = Math.min((unqueuedMs + targetMs) / roundTripMs, maxGrowth)
+    // An unused window does not grow (RFC 7661). The factor applies to the window that caused the
+    // delay. Applied to the current one, it would repeat earlier corrections, and oscillate.
+    if (wasLimited || factor < 1) this.#moveToward(windowBytes * factor)
     this.#pendingBytes -= bytes
     return bytes
   }
 
-  #isMeasurementDue(nowMs: number): boolean {
+  #moveToward(idealBytes: number): void {
+    const weight = idealBytes > this.#windowBytes ? growthWeight : shrinkWeight
+    const bytes = this.#windowBytes + weight * (idealBytes - this.#windowBytes)
+    this.#windowBytes = Math.min(Math.max(bytes, minWindowBytes), maxWindowBytes)
+    this.#peakBytes = Math.max(this.#peakBytes, this.#windowBytes)
+  }
+
+  #intervalsSinceMeasurement(nowMs: number): number {
     const intervalMs = this.#roundTripMs * roundTripsPerMeasurement
-    return nowMs - this.#measuredMs >= Math.max(minMeasurementIntervalMs, intervalMs)
+    return (nowMs - this.#measuredMs) / Math.max(minMeasurementIntervalMs, intervalMs)
   }
 }

@@ -119,9 +119,9 @@ class Append {
   /** Ends before the batch is acknowledged. `previous` is the partition's preceding append. */
   *steps(previous: Promise<void> | undefined): Eager<void> {
     try {
-      const refusal = (yield* this.#openLog()) ?? (yield* this.#awaitAdmission())
+      const rejection = (yield* this.#openLog()) ?? (yield* this.#awaitAdmission())
       yield* this.#awaitTurn(previous)
-      if (refusal !== undefined) return this.#reject(refusal)
+      if (rejection !== undefined) return this.#reject(rejection)
       if (this.#request.origin.type === 'mirror') return yield* this.#writeMirrored()
       const batch = yield* this.#validateRecords()
       const schemaError = yield* this.#validateSchemaIds(batch)
