@@ -3,7 +3,10 @@
  * leader can lose acknowledged records. Before a planned change (a *handover*), the controller
  * therefore names the next leader (the *successor*). From then on, a write is acknowledged only
  * once the successor has it too, and the controller waits until it has the earlier ones. No write
- * is rejected, so an abandoned handover costs only latency. See rule D23 in
+ * is rejected, so an abandoned handover costs only latency.
+ *
+ * A leader that is cut off from its cluster is about to be replaced without a handover. It *holds*
+ * the acknowledgements of uncommitted records until it has contact again. See rules D23 and D25 in
  * docs/internals/REPLICATION.md.
  */
 import { max, min } from '@naru/base'
@@ -16,17 +19,30 @@ import type { PartitionLeader } from './partition-leader.ts'
  */
 const successorTimeoutMs = 15_000
 
-type Leader = Pick<PartitionLeader, 'epochStartOffset' | 'highWatermark' | 'followers' | 'isr'>
+type Leader = Pick<
+  PartitionLeader,
+  'epochStartOffset' | 'highWatermark' | 'followers' | 'isr' | 'isReplicated' | 'hasMinIsr'
+>
+
+export interface ClusterContact {
+  /** Whether this broker may be cut off. If so, calls `onRelease` once when that has ended. */
+  mustHold(onRelease: () => void): boolean
+}
 
 export class LeaderAcks {
   readonly #leader: Leader
+  readonly #contact: ClusterContact | undefined
+  readonly #onRelease: () => void
   /** When each successor expires. Concurrent commands may name different ones. */
   #successors: Map<NodeId, number> | undefined
   #requestedOffset = 0n
   #acknowledgedOffset: bigint
 
-  constructor(leader: Leader) {
+  /** `onRelease` is called when a hold ends, after which `acknowledge` may return more. */
+  constructor(leader: Leader, contact: ClusterContact | undefined, onRelease: () => void) {
     this.#leader = leader
+    this.#contact = contact
+    this.#onRelease = onRelease
     // An earlier leader may have acknowledged any of the records that this one began with.
     this.#acknowledgedOffset = leader.epochStartOffset
   }
@@ -47,6 +63,8 @@ export class LeaderAcks {
       for (const nodeId of this.#leader.isr.maximal)
         if (this.#successors.has(nodeId)) offset = min(offset, this.#endOffsetOf(nodeId))
     }
+    if (offset > this.#acknowledgedOffset && this.#mustHold())
+      offset = min(offset, max(this.#acknowledgedOffset, this.#leader.highWatermark))
     this.#acknowledgedOffset = max(this.#acknowledgedOffset, offset)
     return offset
   }
@@ -63,6 +81,13 @@ export class LeaderAcks {
     if (this.#successors === undefined) return
     for (const [nodeId, expiryMs] of this.#successors)
       if (nowMs >= expiryMs) this.#successors.delete(nodeId)
+  }
+
+  #mustHold(): boolean {
+    const { isr, isReplicated, hasMinIsr } = this.#leader
+    // Below the minimum, former members of the ISR remain eligible to lead (the ELR of KIP-966).
+    const isReplaceable = isr.maximal.length > 1 || (isReplicated && !hasMinIsr)
+    return isReplaceable && this.#contact?.mustHold(this.#onRelease) === true
   }
 
   /**

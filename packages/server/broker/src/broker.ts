@@ -16,6 +16,7 @@ import { publicClusterId } from '@naru/model'
 import { RequestGate } from '@naru/network'
 import { RequestPipeline } from '@naru/pipeline'
 import { defaultTopicConfig, fetchCandidates, handoverClient } from '@naru/replicas'
+import { ContactMonitor } from '@naru/replication'
 import { BrokerOperations } from '@naru/rpc/operations'
 import { ClientPolicy } from './access/client-policy.ts'
 import { createCleanupTasks } from './cleanup.ts'
@@ -24,6 +25,7 @@ import type { BoundAddresses } from './config/bound-addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
 import { reconcileMinIsr } from './config/dynamic-config.ts'
 import type { Endpoint } from './config/endpoints.ts'
+import { contactViewOf } from './contact.ts'
 import type { BrokerContext, BrokerOptions } from './context.ts'
 import { createDispatcher } from './dispatcher.ts'
 import { HealthMonitor } from './health-monitor.ts'
@@ -113,7 +115,9 @@ export function createBroker(options: BrokerOptions): Promise<Broker> {
     ...(options.interceptors ?? []),
   ]
   const pipeline = new RequestPipeline({ ...options, interceptors })
-  const shared = { memory, pipeline, policy, health, metrics, operations }
+  const contact = new ContactMonitor(options)
+  const network = resources.network && contact.observe(resources.network)
+  const shared = { memory, pipeline, policy, health, metrics, operations, contact, network }
   return startNode({ ...options, ...resources, ...shared }, components)
 }
 
@@ -194,6 +198,7 @@ async function startBroker(
   const { fileSystem, logger, health, metrics, operations } = options
   const { components, disposables, storage, stamps } = dependencies
   health.stage = 'recovering'
+  disposables.use(options.contact).start(contactViewOf(options.config.nodeId, metadata))
   const local = await startPartitions(options, metadata, dependencies)
   startRepair(options, local, disposables)
   const monitored = { ...local, metadata, links: local.replication.links }

@@ -15,6 +15,7 @@ import type { SupportedFeature } from '@naru/metadata'
 import type { BrokerMetrics } from '@naru/metrics'
 import type { PipelineOptions, RequestPipeline } from '@naru/pipeline'
 import type { MemoryUsage } from '@naru/platform'
+import type { ContactMonitor } from '@naru/replication'
 import type { BrokerOperations } from '@naru/rpc/operations'
 import type { ClientPolicy } from './access/client-policy.ts'
 import type { BrokerConfig } from './config/config.ts'
@@ -61,4 +62,5 @@ export interface BrokerContext extends BrokerOptions, Resources {
   readonly health: BrokerHealth
   readonly metrics: BrokerMetrics
   readonly operations: BrokerOperations
+  readonly contact: ContactMonitor
 }

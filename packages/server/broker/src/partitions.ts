@@ -11,6 +11,7 @@ import {
   Partitions,
   type PartitionsOptions,
   ProducerLimit,
+  type ReplicaDependencies,
   type SchemaValidator,
   saveSupersededRecords,
   serveProducerSnapshots,
@@ -83,12 +84,13 @@ export async function startPartitions(
     logger,
     deps: {
       ...replication.deps,
+      contact: options.contact,
       traffic: metrics.traffic,
       schemas,
       producerLimit,
       remoteLogs: tiering.remoteLogs,
       isHeld: () => isHeld(metadata.image),
-      partitionCountOf: (topicId) => metadata.image.topicsById.get(topicId)?.partitions.length,
+      ...imageLookups(metadata),
       queues: () => components.queueRetention,
       loadBackup: (replica) => tiering.backupLoader.step(replica),
       savedPrefix: (topicId, partition) => highWatermarks.take(topicId, partition),
@@ -128,6 +130,15 @@ export async function startPartitions(
     })
   }
   return { ...created, topicConfigs, directories, tiering }
+}
+
+function imageLookups({
+  image,
+}: MetadataRuntime): Pick<ReplicaDependencies, 'leaderOf' | 'partitionCountOf'> {
+  return {
+    leaderOf: (topicId, partition) => image.topicsById.get(topicId)?.partitions[partition]?.leader,
+    partitionCountOf: (topicId) => image.topicsById.get(topicId)?.partitions.length,
+  }
 }
 
 async function openHighWatermarks(

@@ -1,5 +1,6 @@
 export { AppendAdmission, type Reservation } from './append-admission.ts'
 export { ByteQuota } from './byte-quota.ts'
+export { ContactMonitor, type ContactView } from './contact-monitor.ts'
 export { FollowerReplica, type StartState } from './follower-replica.ts'
 export { LeaderReplica } from './leader-replica.ts'
 export { LeaderStreams } from './leader-streams.ts'

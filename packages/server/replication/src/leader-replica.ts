@@ -11,6 +11,7 @@ import { assert, type Clock, max, min } from '@naru/base'
 import type { Log, ReadRequest } from '@naru/log'
 import { kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
 import {
+  type ClusterContact,
   type FollowerProgress,
   LeaderAcks,
   type LeaderEpochs,
@@ -43,6 +44,7 @@ export interface Feed {
 export interface LeaderReplicaOptions {
   readonly topicId: TopicId
   readonly core: PartitionLeader
+  readonly contact?: ClusterContact | undefined
   readonly log: Log
   readonly epochs: LeaderEpochs
   readonly clock: Clock
@@ -87,7 +89,7 @@ export class LeaderReplica {
     this.#commitWaiters = new OffsetWaiters(options.clock)
     this.#writeWaiters = new OffsetWaiters(options.clock)
     this.#deletionWaiters = new OffsetWaiters(options.clock)
-    this.#acks = new LeaderAcks(options.core)
+    this.#acks = new LeaderAcks(options.core, options.contact, () => this.#afterUpdate(false))
     assert(!this.log.isTruncating, () => `Cannot lead ${this.log.name} during a truncation`)
     // Rule D1: the epoch begins at the end of the log, even if nothing is written in it.
     options.epochs.assign(this.core.leaderEpoch, this.core.logEndOffset)
@@ -145,7 +147,8 @@ export class LeaderReplica {
 
   /**
    * Like `whenCommitted`, but for acks=1, which waits only for the leader's log. During a planned
-   * change of leader it also waits for the successor, so that the change loses no records.
+   * change of leader it also waits for the successor, so that the change loses no records. A
+   * leader that may be cut off from its cluster waits for contact.
    */
   whenWritten(endOffset: bigint, timeoutMs: number, done: WaitCallback): void {
     this.#unpacedOffset = max(this.#unpacedOffset, endOffset)

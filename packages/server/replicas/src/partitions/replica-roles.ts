@@ -14,6 +14,7 @@ import {
 } from '@naru/model'
 import {
   type BrokersView,
+  type ClusterContact,
   PartitionFollower,
   PartitionLeader,
   type PartitionRegistration,
@@ -54,6 +55,7 @@ export interface RoleDependencies {
   readonly clock: Clock
   readonly logger: Logger
   readonly brokers: BrokersView
+  readonly contact?: ClusterContact
   /** `replica.lag.time.max.ms` */
   readonly maxLagMs: number
   readonly recentBytes: BatchCacheBudget
@@ -63,6 +65,8 @@ export interface RoleDependencies {
   queues?(): QueuePositions | undefined
   /** From the latest metadata. */
   partitionCountOf?(topicId: TopicId): number | undefined
+  /** From the latest metadata. */
+  leaderOf?(topicId: TopicId, partition: number): NodeId | undefined
   /** Awaited before a follower discards records. */
   beforeTruncation?(truncation: Truncation): Promise<void> | undefined
   /** Resolves with undefined if the leader cannot provide the snapshot now. */
@@ -144,6 +148,7 @@ export function createLeader(
   return new LeaderReplica({
     topicId: replica.topicId,
     core,
+    contact: contactOf(replica),
     log: replica.log,
     epochs: replica.state.epochs,
     clock,
@@ -152,6 +157,16 @@ export function createLeader(
     onMoved: start.onMoved,
     onProposalDue,
   })
+}
+
+/**
+ * A broker regains its lease once its metadata shows the new leaders, but its replicas may change
+ * their roles much later. A replaced leader still holds its writes, which fail when its role ends.
+ */
+function contactOf({ deps, topicId, partition }: Replica): ClusterContact | undefined {
+  const { contact, nodeId } = deps
+  const isReplaced = () => deps.leaderOf?.(topicId, partition) !== nodeId
+  return contact && { mustHold: (onRelease) => contact.mustHold(onRelease) || isReplaced() }
 }
 
 /**

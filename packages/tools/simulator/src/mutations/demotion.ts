@@ -39,6 +39,41 @@ const handoverRules: readonly Mutation[] = [
   }),
 ]
 
+const contactMonitor = 'server/replication/src/contact-monitor'
+const blackouts = 'tools/simulator/src/sick-brokers/blackouts'
+
+const contactRules: readonly Mutation[] = [
+  rule('D25: a leader without contact holds acks=1 writes', 'core/partition/src/leader-acks', {
+    from: ' && this.#mustHold()',
+    to: ' && false',
+    test: blackouts,
+  }),
+  rule('D25: held writes are released only with a lease', contactMonitor, {
+    from: ' && view.hasLease()',
+    to: '',
+    test: blackouts,
+  }),
+  rule(
+    'D25: a replaced leader releases no writes',
+    'server/replicas/src/partitions/replica-roles',
+    {
+      from: ' || isReplaced()',
+      to: '',
+      test: blackouts,
+    },
+  ),
+  rule('D25: a shard of the same host is no contact', contactMonitor, {
+    from: ' || !view.isRemote(peer)',
+    to: '',
+    test: blackouts,
+  }),
+  rule('D25: a leader pings the voters before it holds writes', contactMonitor, {
+    from: 'silentMs >= pingAfterMs || ',
+    to: '',
+    test: blackouts,
+  }),
+]
+
 const diagnosisRules: readonly Mutation[] = [
   rule('a full disk is demoted', diagnosis, {
     from: "found.push(demotion('disk-full'))",
@@ -231,6 +266,7 @@ const probeRules: readonly Mutation[] = [
 
 export const demotionMutations: readonly Mutation[] = [
   ...handoverRules,
+  ...contactRules,
   ...diagnosisRules,
   ...policyRules,
   ...effectRules,
