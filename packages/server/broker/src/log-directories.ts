@@ -64,6 +64,7 @@ export async function openLogDirectories(
         options.metrics.onSync(kind, durationMs)
         stamps.onWrite(id)
       },
+      onTruncated: options.metrics.onTruncated,
       onOffline: (error) => handleFailure(directory, error),
     })
     opened.defer(async () => {

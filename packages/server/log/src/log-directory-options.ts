@@ -47,5 +47,7 @@ export interface LogDirectoryOptions {
   readonly onRecovering?: (progress: RecoveryProgress) => void
   /** Called after each durable journal write and each fsync of a segment. */
   readonly onSync?: ((kind: 'journal' | 'segment', durationMs: number) => void) | undefined
+  /** Called after a truncation has discarded records. `tail`: the log end offset has decreased. */
+  readonly onTruncated?: (kind: 'tail' | 'reset') => void
   readonly onOffline: (error: LogDirectoryError) => void
 }

@@ -43,6 +43,7 @@ import { DiskQueue, diskQueueDepth } from './resources/disk-queue.ts'
 import type { DiskReserve } from './resources/disk-reserve.ts'
 import type { Segment } from './segment.ts'
 import { replayBytesOf } from './snapshotter.ts'
+import { reportTruncation } from './truncation-report.ts'
 import { WritePipeline } from './write-pipeline.ts'
 
 /**
@@ -425,7 +426,7 @@ export class LogDirectory implements AsyncDisposable {
     log.beginTruncation()
     log.pending.dropFrom(endOffset)
     try {
-      await this.#runExclusive(log, truncate)
+      await this.#runExclusive(log, () => reportTruncation(this.#options, log, truncate))
     } catch (error) {
       throw this.#health.handleFailure(error)
     } finally {

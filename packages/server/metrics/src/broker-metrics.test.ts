@@ -47,6 +47,14 @@ it('reports a broker that is still recovering', async () => {
   )
 })
 
+it('counts truncations by kind', async () => {
+  const { metrics, scrape } = setUp()
+  metrics.onTruncated('tail')
+  const lines = await scrape()
+  expect(lines).toContain('naru_log_truncations_total{kind="tail"} 1')
+  expect(lines).toContain('naru_log_truncations_total{kind="reset"} 0')
+})
+
 it('reports what the broker has measured about its disks and links', async () => {
   expect(await setUp().scrape()).toEqual(
     expect.arrayContaining([

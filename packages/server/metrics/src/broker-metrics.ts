@@ -43,6 +43,7 @@ export class BrokerMetrics implements AsyncDisposable {
   readonly scrape: () => Promise<Buffer>
   readonly #options: BrokerMetricsOptions
   readonly #syncs = { journal: new DurationHistogram(), segment: new DurationHistogram() }
+  readonly #truncations = { tail: 0, reset: 0 }
   #metadata: MetadataMetrics | undefined
   #cluster: ClusterMetrics | undefined
   #collectDisks: ((samples: Samples) => Promise<void>) | undefined
@@ -72,6 +73,10 @@ export class BrokerMetrics implements AsyncDisposable {
 
   readonly onSync = (kind: 'journal' | 'segment', durationMs: number): void =>
     this.#syncs[kind].observe(durationMs)
+
+  readonly onTruncated = (kind: 'tail' | 'reset'): void => {
+    this.#truncations[kind]++
+  }
 
   onEvents(events: readonly TimelineEvent[]): void {
     for (const event of events) {
@@ -113,6 +118,8 @@ export class BrokerMetrics implements AsyncDisposable {
     }
     for (const [kind, histogram] of Object.entries(this.#syncs))
       samples.addHistogram('naru_fsync_duration_seconds', { kind }, histogram)
+    for (const [kind, count] of Object.entries(this.#truncations))
+      samples.add('naru_log_truncations_total', { kind }, count)
     return exposition.format(samples, slicer)
   }
 }

@@ -109,6 +109,10 @@ const storage = {
     'dir',
   ),
   naru_log_dir_probe_stalled_seconds: gauge('Time for which the current probe has waited.', 'dir'),
+  naru_log_truncations_total: counter(
+    'Truncations that discarded the newest records of a replica (`tail`), or restarted it at a later offset (`reset`).',
+    'kind',
+  ),
   naru_fsync_duration_seconds: histogram(
     'Time of a durable journal write or of a segment fsync.',
     'kind',

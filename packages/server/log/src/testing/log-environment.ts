@@ -41,7 +41,8 @@ export class LogEnvironment {
   /** Set when faults are injected, so that going offline is not a violation. */
   mayFail = false
   /** Takes effect at the next startup. */
-  overrides: Pick<LogDirectoryOptions, 'slicer' | 'reserve'> = {}
+  overrides: Partial<Pick<LogDirectoryOptions, 'slicer' | 'reserve' | 'logger' | 'onTruncated'>> =
+    {}
   readonly #sizes: Sizes
   readonly #checker: LogChecker = new LogChecker(this)
   readonly #inFlight = new Set<Promise<void>>()
