@@ -27,3 +27,22 @@ it('logs each fencing, and one summary of partition elections per cause', () => 
     [summary, { cause: 'electLeaders', elected: 1, offline: 0, examples: ['t:7 1->3'] }],
   ])
 })
+
+it('logs one summary of ISR changes per cause, with old and new members', () => {
+  const info = vi.fn()
+  const fields = { topic: 't', topicId: '', partition: 0, timestampMs: 0, cause: 'alterPartition' }
+  const shrink = { ...fields, type: 'isrShrunk', isr: [3, 2], nodes: [1] } as const
+  const cause = 'session timeout'
+  logClusterEvents({ ...silentLogger, info }, [
+    ...Array.from({ length: 10_000 }, (_, partition) => ({ ...shrink, partition, cause })),
+    shrink,
+    { ...fields, type: 'isrExpanded', isr: [3, 2], nodes: [2] },
+    { ...fields, type: 'isrExpanded', partition: 1, isr: [3, 2], nodes: [2] },
+  ])
+  const fenced = [0, 1, 2, 3, 4].map((partition) => `t:${partition} [1,2,3]->[2,3]`)
+  const examples = ['t:0 [1,3]->[2,3]', 't:1 [3]->[2,3]']
+  expect(info.mock.calls).toEqual([
+    ['partition-isr-changed', { cause, shrunk: 10_000, expanded: 0, examples: fenced }],
+    ['partition-isr-changed', { cause: 'alterPartition', shrunk: 1, expanded: 2, examples }],
+  ])
+})

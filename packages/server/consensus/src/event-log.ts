@@ -4,7 +4,9 @@ import { type Demotion, formatCause, type TimelineEvent } from '@naru/metadata'
 /** Partitions named in one log line. A failover may change thousands. */
 const maxExamples = 5
 
-/** Logs the fencings, demotions and leader elections of one metadata entry, with their causes. */
+type IsrEvent = Extract<TimelineEvent, { type: 'isrShrunk' | 'isrExpanded' }>
+
+/** Logs the fencings, demotions, elections and ISR changes of one metadata entry, with causes. */
 export function logClusterEvents(logger: Logger, events: readonly TimelineEvent[]): void {
   const byCause = new Map<string, { elected: number; offline: number; examples: string[] }>()
   for (const event of events) {
@@ -26,6 +28,39 @@ export function logClusterEvents(logger: Logger, events: readonly TimelineEvent[
   }
   for (const [cause, summary] of byCause)
     logger.info('partition-leaders-changed', { cause, ...summary })
+  logIsrChanges(logger, events.filter(isIsrEvent))
+}
+
+function logIsrChanges(logger: Logger, events: readonly IsrEvent[]): void {
+  for (const [cause, changes] of Map.groupBy(events, (event) => event.cause)) {
+    const shrunk = changes.filter(({ type }) => type === 'isrShrunk').length
+    // A change that replaces a member has two consecutive events.
+    const byPartition = Map.groupBy(
+      changes.slice(0, 2 * maxExamples),
+      ({ topic, partition }) => `${topic}:${partition}`,
+    )
+    logger.info('partition-isr-changed', {
+      cause: formatCause(cause),
+      shrunk,
+      expanded: changes.length - shrunk,
+      examples: [...byPartition]
+        .slice(0, maxExamples)
+        .map(([name, own]) => `${name} ${formatIsrChange(own)}`),
+    })
+  }
+}
+
+function isIsrEvent(event: TimelineEvent): event is IsrEvent {
+  return event.type === 'isrShrunk' || event.type === 'isrExpanded'
+}
+
+/** Describes the events of one partition, as in `[1,2,3]->[1,2]`. */
+function formatIsrChange(events: readonly IsrEvent[]): string {
+  const after = new Set(events.at(-1)?.isr)
+  let before = after
+  for (const { type, nodes } of events.toReversed())
+    before = type === 'isrShrunk' ? before.union(new Set(nodes)) : before.difference(new Set(nodes))
+  return [before, after].map((isr) => `[${[...isr].sort((a, b) => a - b)}]`).join('->')
 }
 
 function demotionFields({ nodeId, reason, path }: Demotion & { readonly nodeId: number }) {
