@@ -6,6 +6,9 @@ import { root } from '../support/sources.ts'
 
 export { baselineCommit }
 
+/** The version that defines `naru.version` 15. */
+export const level15Commit = '3ba5e85d3'
+
 /** False in a source archive or a shallow clone. */
 export const hasGitHistory =
   spawnSync('git', ['-C', root, 'cat-file', '-e', baselineCommit]).status === 0

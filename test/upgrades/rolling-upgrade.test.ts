@@ -1,11 +1,11 @@
-// A rolling upgrade from the baseline commit, which is installed from the Git history.
+// Rolling upgrades from earlier commits, which are installed from the Git history.
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Client, connect } from '@naru/client'
 import { baselineLevel, latestLevel } from '@naru/metadata'
 import { Kafka, logLevel } from 'kafkajs'
-import { beforeAll, expect, it } from 'vitest'
+import { expect, it } from 'vitest'
 import { AckRecorder, lightLoad } from '../support/ack-recorder.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
@@ -13,7 +13,7 @@ import { naru } from '../support/naru.ts'
 import { auditRecords } from '../support/record-audit.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
 import { isExtended } from '../support/run-length.ts'
-import { baselineCommit, entryPointOf, hasGitHistory } from './installed-commit.ts'
+import { baselineCommit, entryPointOf, hasGitHistory, level15Commit } from './installed-commit.ts'
 
 const topic = 'orders'
 const partitions = 3
@@ -31,12 +31,11 @@ const settings = {
 }
 const tiered = { 'remote.storage.enable': 'true', 'local.retention.ms': '1', 'segment.ms': '1000' }
 
-let baseline: readonly string[]
+const origins = [
+  { commit: baselineCommit, level: baselineLevel },
+  { commit: level15Commit, level: 15 },
+]
 const current = undefined
-
-beforeAll(async () => {
-  if (hasGitHistory) baseline = await entryPointOf(baselineCommit)
-})
 
 /** Writes one aborted and one committed record to a partition that `leader` leads. */
 async function writeTransactions(client: Client, leader: ClusterBroker): Promise<void> {
@@ -117,15 +116,16 @@ async function startGroupMember(bootstrap: string): Promise<Set<string> & AsyncD
   return Object.assign(seen, { [Symbol.asyncDispose]: () => consumer.disconnect() })
 }
 
-it.runIf(hasGitHistory)(
-  'rolls forward, back and forward under load, with a queue and a tiered topic',
-  async () => {
+it.runIf(hasGitHistory).each(origins)(
+  'rolls forward from $commit, back and forward under load, with a queue and a tiered topic',
+  async ({ commit, level }) => {
+    const old = await entryPointOf(commit)
     await using cluster = await prepareCluster({ settings })
     const [first, second, third] = cluster.brokers as [ClusterBroker, ClusterBroker, ClusterBroker]
     const bucket = join(cluster.directory, 'bucket')
     mkdirSync(bucket)
     for (const broker of cluster.brokers) {
-      broker.entryPoint = baseline
+      broker.entryPoint = old
       broker.settings.set('naru.remote.storage.url', pathToFileURL(bucket).href)
     }
     await cluster.enableGrpc()
@@ -138,7 +138,7 @@ it.runIf(hasGitHistory)(
     let restarts = 0
     const roll = async (
       broker: ClusterBroker,
-      version: typeof baseline | undefined,
+      version: typeof old | undefined,
       how: 'stop' | 'kill' = 'stop',
     ) => {
       await broker[how]()
@@ -169,25 +169,25 @@ it.runIf(hasGitHistory)(
       expect(await workUntil(client, stage)).toEqual([stage])
       expect(await valuesOf(client, 'ledger')).toEqual(['paid'])
     }
-    await verify('baseline')
+    await verify('old')
 
     for (const broker of cluster.brokers) await roll(broker, current)
-    expect(await levelOf(client)).toBe(baselineLevel)
+    expect(await levelOf(client)).toBe(level)
     // No worker has joined since the upgrade.
     await expectJobsKept(client)
     await verify('upgraded')
-    // At the next level, this would write a record that the baseline cannot read.
+    // From level 15 on, this writes a record that the baseline cannot read.
     await client.admin.createPartitions('created-1', 2)
     const retainsDeletion = async (name: string) => {
       await client.admin.createTopic(name, { assignments, configs: tiered })
       await client.admin.deleteTopic(name)
       return (await client.admin.storage.listDeleted(name)).topics.length > 0
     }
-    expect(await retainsDeletion('before')).toBe(false)
+    expect(await retainsDeletion('before')).toBe(level > baselineLevel)
 
     // After SIGKILL, the old code has to replay the journal that the current code wrote.
-    await roll(second, baseline, 'kill')
-    await roll(third, baseline)
+    await roll(second, old, 'kill')
+    await roll(third, old)
     await verify('rolled back')
 
     await roll(second, current, 'kill')

@@ -23,7 +23,7 @@ const transactionVersion = 'transaction.version'
 
 /** The oldest `naru.version` that this build runs at. */
 export const baselineLevel = 14
-/** The level of every format that is newer than the baseline. */
+/** The formats added between the baseline and commit 3ba5e85d3. Newer ones need level 16. */
 export const firstReleaseLevel = 15
 /** The newest `naru.version`. See "Changing a format" in CONTRIBUTING.md. */
 export const latestLevel = firstReleaseLevel
