@@ -33,6 +33,7 @@ export interface Batches {
   readonly logStartOffset: string
   readonly highWatermark: string
   readonly records: Buffer
+  readonly isFragment: boolean
 }
 
 export interface Call {
@@ -95,6 +96,8 @@ export interface FollowerFrame {
   readonly cancelled: readonly number[]
   readonly credits: readonly Credit[]
   readonly probe?: LinkProbe | null | undefined
+  readonly supportsReceipts: boolean
+  readonly receipts: readonly number[]
 }
 
 export interface Frame {
@@ -138,6 +141,7 @@ export interface LeaderFrame {
   readonly batches: readonly Batches[]
   readonly nextFrameBytes: number
   readonly probe?: LinkProbe | null | undefined
+  readonly wantsReceipt: boolean
 }
 
 export interface LinkProbe {
