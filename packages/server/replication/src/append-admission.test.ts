@@ -61,16 +61,19 @@ it.each([
   [1, 1],
   [500, 1],
   [500, 500],
-])('keeps a link busy and its backlog short, with %i partitions of %i topics', async (count, topics) => {
-  const leader = new Leader(2_000, 2_000)
-  const producers = Array.from({ length: count }, (_, index) =>
-    leader.produce(16_000, { topicId: `${index % topics}` }),
-  )
-  await leader.run(10_000)
-  expect(producers.reduce((sum, { bytes }) => sum + bytes, 0)).toBeGreaterThan(19e6)
-  expect(producers.every(({ bytes }) => bytes > 0)).toBe(true)
-  expect(leader.links[0]!.maxDelayMs).toBeLessThan(1_500)
-})
+])(
+  'keeps a link busy and its backlog short, with %i partitions of %i topics',
+  async (count, topics) => {
+    const leader = new Leader(2_000, 2_000)
+    const producers = Array.from({ length: count }, (_, index) =>
+      leader.produce(16_000, { topicId: `${index % topics}` }),
+    )
+    await leader.run(10_000)
+    expect(producers.reduce((sum, { bytes }) => sum + bytes, 0)).toBeGreaterThan(19e6)
+    expect(producers.every(({ bytes }) => bytes > 0)).toBe(true)
+    expect(leader.links[0]!.maxDelayMs).toBeLessThan(1_500)
+  },
+)
 
 it('admits a quiet topic at once beside a bulk load', async () => {
   const leader = new Leader(2_000, 2_000)

@@ -1,7 +1,11 @@
 import { expect, it } from 'vitest'
-import { FeedQueue, type Lane, maxUnacknowledgedBytes } from './feed-queue.ts'
+import { FeedQueue, maxUnacknowledgedBytes, type TrafficClass } from './feed-queue.ts'
 
-const feedOf = (topicId: string, lane: Lane = 'live') => ({ topicId, lane, hasFragments: false })
+const feedOf = (topicId: string, trafficClass: TrafficClass = 'live') => ({
+  topicId,
+  trafficClass,
+  hasFragments: false,
+})
 type Feed = ReturnType<typeof feedOf>
 
 function queueOf(feeds: readonly Feed[]) {
@@ -39,15 +43,15 @@ it('serves a quiet topic within two turns, beside hundreds of busy ones', () => 
   expect(run(2)).toContain('quiet')
 })
 
-it('moves a feed to the live lane when its follower is about to join the ISR', () => {
+it('moves a feed to the live class when its follower is about to join the ISR', () => {
   const joining = feedOf('joining', 'catchUp')
   const { queue, run } = queueOf([joining, feedOf('copy', 'catchUp')])
-  joining.lane = 'live'
+  joining.trafficClass = 'live'
   queue.add(joining)
   expect(run(100).filter((topic) => topic === 'joining')).toHaveLength(80)
 })
 
-it('completes the fragments of a full lane, and starts nothing else in it', () => {
+it('completes the fragments of a full class, and starts nothing else in it', () => {
   const large = { ...feedOf('large'), hasFragments: true }
   const { queue, run } = queueOf([large])
   run(1)

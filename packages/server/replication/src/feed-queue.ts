@@ -1,36 +1,36 @@
 /**
- * Decides which feed of a stream sends next. The class performs no I/O.
+ * Decides which feed of a stream sends next.
  *
- * Feeds wait in one of two *lanes*: `live` if the high watermark waits for the follower, and
- * otherwise `catchUp`. The live lane goes first, but leaves the other a fifth of the bytes. Within
- * a lane, topics take turns, so a topic gains nothing by having many partitions.
+ * A feed has one of two *traffic classes*: `live` if the high watermark waits for its follower, and
+ * otherwise `catchUp`. Live feeds go first, but leave the others a fifth of the bytes. Within a
+ * class, topics take turns, so a topic gains nothing by having many partitions.
  */
 import { TransientSet } from '@naru/base'
 import type { TopicId } from '@naru/model'
 
-export type Lane = 'live' | 'catchUp'
+export type TrafficClass = 'live' | 'catchUp'
 
 /**
- * Bounds the memory of a follower whose disk is slower than its network. The limit is per lane,
+ * Bounds the memory of a follower whose disk is slower than its network. The limit is per class,
  * because a catch-up is written at a low priority and acknowledged late.
  */
 export const maxUnacknowledgedBytes = 16 << 20
-/** While both lanes have records, the live lane sends this many bytes for each of the other. */
+/** While both classes have records, the live class sends this many bytes for each of the other. */
 const liveWeight = 4
 
 export interface QueuedFeed {
   readonly topicId: TopicId
-  readonly lane: Lane
+  readonly trafficClass: TrafficClass
   /** Whether the feed has sent some fragments of its records, but not the last. */
   readonly hasFragments: boolean
 }
 
 export class FeedQueue<Feed extends QueuedFeed> {
   /** Maintained by the feeds. */
-  readonly unacknowledgedBytes: Record<Lane, number> = { live: 0, catchUp: 0 }
-  readonly #lanes = { live: new TopicRotation<Feed>(), catchUp: new TopicRotation<Feed>() }
+  readonly unacknowledgedBytes: Record<TrafficClass, number> = { live: 0, catchUp: 0 }
+  readonly #rotations = { live: new TopicRotation<Feed>(), catchUp: new TopicRotation<Feed>() }
   readonly #fragmented = new TransientSet<Feed>()
-  /** While this is positive, the catch-up lane goes first. */
+  /** While this is positive, the catch-up class goes first. */
   #owedBytes = 0
 
   /** Whether `next` would return a feed. */
@@ -38,51 +38,53 @@ export class FeedQueue<Feed extends QueuedFeed> {
     return this.#maySend('live') || this.#maySend('catchUp')
   }
 
-  /** Queues a feed. A queued one keeps its place, unless its lane has changed. */
+  /** Queues a feed. A queued one keeps its place, unless its class has changed. */
   add(feed: Feed): void {
-    const { lane } = feed
-    this.#lanes[lane === 'live' ? 'catchUp' : 'live'].delete(feed)
-    this.#lanes[lane].add(feed)
+    const { trafficClass } = feed
+    this.#rotations[trafficClass === 'live' ? 'catchUp' : 'live'].delete(feed)
+    this.#rotations[trafficClass].add(feed)
   }
 
   delete(feed: Feed): void {
-    this.#lanes.live.delete(feed)
-    this.#lanes.catchUp.delete(feed)
+    this.#rotations.live.delete(feed)
+    this.#rotations.catchUp.delete(feed)
     this.#fragmented.delete(feed)
   }
 
   /** Starts the turn of a feed, which `endTurn` must follow. */
   next(): Feed | undefined {
     const isLive = this.#maySend('live') && !(this.#owedBytes > 0 && this.#maySend('catchUp'))
-    const lane = isLive ? 'live' : 'catchUp'
-    if (this.#isFull(lane)) return this.#fragmentedIn(lane)
-    return this.#lanes[lane].isEmpty ? undefined : this.#lanes[lane].next()
+    const trafficClass = isLive ? 'live' : 'catchUp'
+    if (this.#isFull(trafficClass)) return this.#fragmentedIn(trafficClass)
+    return this.#rotations[trafficClass].isEmpty ? undefined : this.#rotations[trafficClass].next()
   }
 
   /** Records that a feed has sent `bytes`. It stays queued if it has fragments, or `isReady`. */
   endTurn(feed: Feed, bytes: number, isReady: boolean): void {
     if (this.#maySend('live') && this.#maySend('catchUp'))
-      this.#owedBytes += feed.lane === 'live' ? bytes / liveWeight : -bytes
+      this.#owedBytes += feed.trafficClass === 'live' ? bytes / liveWeight : -bytes
     if (feed.hasFragments) this.#fragmented.add(feed)
     else if (!isReady) this.delete(feed)
     else {
       this.#fragmented.delete(feed)
       this.add(feed)
-      this.#lanes[feed.lane].moveToBack(feed)
+      this.#rotations[feed.trafficClass].moveToBack(feed)
     }
   }
 
-  #maySend(lane: Lane): boolean {
-    return this.#isFull(lane) ? this.#fragmentedIn(lane) !== undefined : !this.#lanes[lane].isEmpty
+  #maySend(trafficClass: TrafficClass): boolean {
+    return this.#isFull(trafficClass)
+      ? this.#fragmentedIn(trafficClass) !== undefined
+      : !this.#rotations[trafficClass].isEmpty
   }
 
-  #isFull(lane: Lane): boolean {
-    return this.unacknowledgedBytes[lane] >= maxUnacknowledgedBytes
+  #isFull(trafficClass: TrafficClass): boolean {
+    return this.unacknowledgedBytes[trafficClass] >= maxUnacknowledgedBytes
   }
 
-  /** A full lane must still complete its fragments, or the follower could not acknowledge them. */
-  #fragmentedIn(lane: Lane): Feed | undefined {
-    for (const feed of this.#fragmented) if (this.#lanes[lane].has(feed)) return feed
+  /** A full class must still complete its fragments, or the follower could not acknowledge them. */
+  #fragmentedIn(trafficClass: TrafficClass): Feed | undefined {
+    for (const feed of this.#fragmented) if (this.#rotations[trafficClass].has(feed)) return feed
     return undefined
   }
 }

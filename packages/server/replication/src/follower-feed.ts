@@ -14,11 +14,11 @@ import { type KafkaError, kafkaErrors, type TopicId } from '@naru/model'
 import type { FollowerProgress } from '@naru/partition'
 import { endOffsetOf, fillerBatch, readBatchHeader } from '@naru/records'
 import type { Acknowledgement, OutgoingBatches } from '@naru/rpc/replication'
-import { type Lane, maxUnacknowledgedBytes, type QueuedFeed } from './feed-queue.ts'
+import { maxUnacknowledgedBytes, type QueuedFeed, type TrafficClass } from './feed-queue.ts'
 import { takeFragment } from './fragments.ts'
 import type { Feed, LeaderReplica } from './leader-replica.ts'
 
-/** A larger batch counts as this many bytes, so that it cannot fill its lane alone. */
+/** A larger batch counts as this many bytes, so that it cannot fill its class alone. */
 const maxChargedBytes = maxUnacknowledgedBytes / 2
 
 export interface FeedEvents {
@@ -37,7 +37,7 @@ interface Chunk {
 
 interface UnacknowledgedChunk {
   readonly endOffset: bigint
-  readonly lane: Lane
+  readonly trafficClass: TrafficClass
   readonly chargedBytes: number
   /** When its last fragment was sent. */
   sentMs: number | undefined
@@ -53,7 +53,7 @@ export class FollowerFeed implements Feed, QueuedFeed {
   #sentStartOffset: bigint
   /** Oldest first. */
   readonly #unacknowledged: UnacknowledgedChunk[] = []
-  readonly #unacknowledgedBytes: Record<Lane, number>
+  readonly #unacknowledgedBytes: Record<TrafficClass, number>
   /** What remains to be sent of the latest chunk. */
   #unsent: Buffer[] = []
   #isReading = false
@@ -66,7 +66,7 @@ export class FollowerFeed implements Feed, QueuedFeed {
     /** The follower's log end offset. */
     nextOffset: bigint
     /** The totals of the stream, to which this feed adds its own bytes. */
-    unacknowledgedBytes: Record<Lane, number>
+    unacknowledgedBytes: Record<TrafficClass, number>
     events: FeedEvents
   }) {
     const { leaderReplica } = options
@@ -88,7 +88,7 @@ export class FollowerFeed implements Feed, QueuedFeed {
     return this.leaderReplica.topicId
   }
 
-  get lane(): Lane {
+  get trafficClass(): TrafficClass {
     return this.isAwaited ? 'live' : 'catchUp'
   }
 
@@ -135,12 +135,17 @@ export class FollowerFeed implements Feed, QueuedFeed {
     )
     let bytes = 0
     for (const batch of batches) bytes += batch.length
-    const { lane } = this
+    const { trafficClass } = this
     const chargedBytes = Math.min(bytes, maxChargedBytes)
     this.#unsent = batches
     this.#nextOffset = nextOffset
-    this.#unacknowledged.push({ endOffset: nextOffset, lane, chargedBytes, sentMs: undefined })
-    this.#unacknowledgedBytes[lane] += chargedBytes
+    this.#unacknowledged.push({
+      endOffset: nextOffset,
+      trafficClass,
+      chargedBytes,
+      sentMs: undefined,
+    })
+    this.#unacknowledgedBytes[trafficClass] += chargedBytes
     this.leaderReplica.evictSentBatches()
     return bytes
   }
@@ -180,7 +185,7 @@ export class FollowerFeed implements Feed, QueuedFeed {
     this.progress.durableStartOffset = durableStartOffset
     this.#releaseUpTo(logEndOffset)
     this.leaderReplica.onAcknowledgement(this.progress, { logEndOffset, flushedOffset })
-    // The follower may now be about to join the ISR, which changes its lane and ends its throttle.
+    // The follower may now be about to join the ISR, which changes its class and ends its throttle.
     this.onAppend()
   }
 
@@ -192,9 +197,9 @@ export class FollowerFeed implements Feed, QueuedFeed {
 
   #releaseUpTo(offset: bigint): void {
     let count = 0
-    for (const { endOffset, lane, chargedBytes } of this.#unacknowledged) {
+    for (const { endOffset, trafficClass, chargedBytes } of this.#unacknowledged) {
       if (endOffset > offset) break
-      this.#unacknowledgedBytes[lane] -= chargedBytes
+      this.#unacknowledgedBytes[trafficClass] -= chargedBytes
       count++
     }
     this.#unacknowledged.splice(0, count)

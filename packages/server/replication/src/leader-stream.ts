@@ -35,7 +35,7 @@ const resubscribeBackoffMs = 500
 const pingIntervalMs = 2_000
 /** The stream is closed after this many pings during which no byte has arrived. */
 const maxMissedPings = 2
-/** How many unacknowledged bytes the replicas on stalled disks may hold: half of a lane's limit. */
+/** How many unacknowledged bytes the replicas on stalled disks may hold: half of the limit. */
 const maxStalledBytes = maxUnacknowledgedBytes / 2
 
 type ByDirectory = Map<LogDirectory, Set<FollowerReplica>>

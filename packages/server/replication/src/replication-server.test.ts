@@ -33,7 +33,8 @@ function setUp(count: number) {
       subscriptions: [],
       cancelled: [],
       acknowledgements: [],
-      credits: [], receipts: [],
+      credits: [],
+      receipts: [],
       ...frame,
     })
   const subscriptions = Array.from({ length: count }, (_, id) => ({

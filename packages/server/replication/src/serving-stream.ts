@@ -20,7 +20,7 @@ import type {
 import type { AppendAdmission } from './append-admission.ts'
 import { DeferredSubscriptions, type PartitionId } from './deferred-subscriptions.ts'
 import { FeedLimits } from './feed-limits.ts'
-import { FeedQueue, type Lane } from './feed-queue.ts'
+import { FeedQueue, type TrafficClass } from './feed-queue.ts'
 import { type FeedEvents, FollowerFeed } from './follower-feed.ts'
 import type { LeaderReplica } from './leader-replica.ts'
 import type { StreamProgress } from './link-probes.ts'
@@ -39,7 +39,7 @@ export interface LeaderLookup {
 const maxFrameBytes = 1 << 20
 /** Large enough to bypass the follower's journal: see docs/internals/JOURNAL.md. */
 const readBytes = 1 << 20
-/** Maximum number of concurrent disk reads per lane. */
+/** Maximum number of concurrent disk reads per traffic class. */
 const maxReads = 8
 /** How long a high watermark update waits to piggyback on records. Affects follower reads only. */
 const watermarkLingerMs = 10
@@ -85,7 +85,7 @@ export class ServingStream implements StreamProgress {
   #window: SendWindow | undefined
   readonly #offsetUpdates = new TransientSet<FollowerFeed>()
   readonly #limits: FeedLimits
-  readonly #reads: Record<Lane, ReadScheduler>
+  readonly #reads: Record<TrafficClass, ReadScheduler>
   #outbox = emptyOutbox()
   /** The number of consecutive frames, up to the latest with records, that had only one batch. */
   #singleBatchFrames = minSingleBatchFrames
@@ -394,10 +394,10 @@ export class ServingStream implements StreamProgress {
 
   /** Loads a feed's next batches, as far as its throttles and the limit on disk reads allow. */
   #load(feed: FollowerFeed, cachedBytes: number): void {
-    const isAcquired = this.#reads[feed.lane].tryAcquire(feed)
+    const isAcquired = this.#reads[feed.trafficClass].tryAcquire(feed)
     const maxBytes = feed.mustRead ? readBytes : cachedBytes
     const bytes = feed.load(isAcquired ? this.#limits.allowedBytes(feed, maxBytes) : 0)
-    // The feed may have changed its lane during a read.
+    // The feed may have changed its class during a read.
     this.#reads.live.maybeRelease(feed, bytes)
     this.#reads.catchUp.maybeRelease(feed, bytes)
     this.#limits.onSent(feed, bytes)

@@ -238,8 +238,8 @@ const cores: readonly Mutation[] = [
     to: '    if (committed.partitionEpoch < 0) return false\n',
   }),
   rule('flush: every ISR follower must reach the flush target', partition('partition-leader'), {
-    from: '      (id) => id === this.#nodeId || (this.#followers.get(id)?.flushedOffset ?? 0n) >= target,\n',
-    to: '      (id) => id === this.#nodeId || this.#followers.has(id),\n',
+    from: '      (id) => id === this.nodeId || (this.#followers.get(id)?.flushedOffset ?? 0n) >= target,\n',
+    to: '      (id) => id === this.nodeId || this.#followers.has(id),\n',
     detectedBy: 'packages/core/partition',
   }),
   rule('flush: the leader must reach the flush target', partition('partition-leader'), {
