@@ -12,6 +12,7 @@ export { SimulatedClock } from './simulated-clock.ts'
 export { type DeviceLimits, SimulatedDevice } from './simulated-device.ts'
 export { type DiskClock, SimulatedDisk } from './simulated-disk.ts'
 export { SimulatedFile } from './simulated-file.ts'
+export type { HostBandwidth } from './simulated-links.ts'
 export { SimulatedNetwork } from './simulated-network.ts'
 export {
   type ObjectChange,

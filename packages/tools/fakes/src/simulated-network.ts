@@ -15,6 +15,7 @@ import { replicationCodecs } from '@naru/rpc/replication'
 import { healthyNetwork, type NetworkFaults } from './network-faults.ts'
 import type { SeededRandom } from './seeded-random.ts'
 import type { SimulatedClock } from './simulated-clock.ts'
+import { SimulatedLinks } from './simulated-links.ts'
 import { SimulatedProcess } from './simulated-process.ts'
 import { SimulatedStream, type StreamEnvironment, type StreamLimits } from './simulated-stream.ts'
 import type { BlockReason, Item } from './stream-queue.ts'
@@ -64,6 +65,8 @@ const defaultLimits: StreamLimits & { readonly maxStreams: number } = {
 export class SimulatedNetwork {
   faults: NetworkFaults = healthyNetwork
   readonly trace = new TraceHash()
+  /** Bandwidths and round trips. The delays of `faults` apply in addition. */
+  readonly links: SimulatedLinks
   readonly #clock: SimulatedClock
   readonly #random: SeededRandom
   readonly #limits: typeof defaultLimits
@@ -87,6 +90,7 @@ export class SimulatedNetwork {
     const { codecs, ...limits } = options
     this.#clock = clock
     this.#random = random
+    this.links = new SimulatedLinks(clock)
     // Decoded replication messages differ in shape from the messages sent.
     this.#codecs = { replication: replicationCodecs, ...codecs }
     this.#limits = { ...defaultLimits, ...limits }
@@ -325,6 +329,7 @@ export class SimulatedNetwork {
   #createEnvironment(): StreamEnvironment {
     return {
       clock: this.#clock,
+      links: this.links,
       limits: this.#limits,
       codecs: this.#codecs,
       delayMs: () => this.#delayMs(),

@@ -4,6 +4,7 @@
  */
 import type { Clock, MessageStream, StreamClose, StreamService } from '@naru/base'
 import { copyMessage } from './plain-data.ts'
+import type { SimulatedLinks } from './simulated-links.ts'
 import type { SimulatedProcess } from './simulated-process.ts'
 import { type BlockReason, type Item, StreamQueue } from './stream-queue.ts'
 
@@ -13,6 +14,7 @@ type Events = Parameters<MessageStream['handle']>[0]
 /** The network services that a stream depends on. */
 export interface StreamEnvironment {
   readonly clock: Clock
+  readonly links: SimulatedLinks
   readonly limits: StreamLimits
   readonly codecs: StreamCodecs
   delayMs(): number
@@ -35,7 +37,7 @@ export interface StreamEnvironment {
 }
 
 export interface StreamLimits {
-  /** `send` returns false once this many messages or bytes are in flight in one direction. */
+  /** `send` returns false once this many messages or bytes are buffered in one direction. */
   readonly windowMessages: number
   readonly windowBytes: number
   /** Messages that may be sent without waiting for `drain`. Exceeding this is a sender bug. */
@@ -56,6 +58,9 @@ export interface MessageCodec {
   decode(bytes: Buffer): object | undefined
 }
 
+/** The headers of IP, TCP, HTTP/2 and gRPC. */
+const headerBytes = 66
+
 /** The handlers of a stream that was reset before it had any. */
 const noopHandlers: Events = { message() {}, drain() {}, close() {} }
 
@@ -70,6 +75,7 @@ class StreamEnd implements MessageStream {
   #overrun = 0
   readonly #env: StreamEnvironment
   readonly #queue: StreamQueue
+  readonly #incoming: StreamQueue
   readonly #service: StreamService
   readonly #codec: MessageCodec | undefined
   readonly #onReset: () => void
@@ -78,6 +84,7 @@ class StreamEnd implements MessageStream {
     process: SimulatedProcess
     env: StreamEnvironment
     queue: StreamQueue
+    incoming: StreamQueue
     service: StreamService
     codec: MessageCodec | undefined
     onReset: () => void
@@ -85,6 +92,7 @@ class StreamEnd implements MessageStream {
     this.process = options.process
     this.#env = options.env
     this.#queue = options.queue
+    this.#incoming = options.incoming
     this.#service = options.service
     this.#codec = options.codec
     this.#onReset = options.onReset
@@ -92,6 +100,10 @@ class StreamEnd implements MessageStream {
 
   get isWaitingForDrain(): boolean {
     return this.#overrun > 0
+  }
+
+  get receivedBytes(): number {
+    return this.#incoming.receivedBytes
   }
 
   handle(events: Events): void {
@@ -109,8 +121,8 @@ class StreamEnd implements MessageStream {
       )
     }
     this.#queue.push(this.#copyToItem(message))
-    const hasCapacity =
-      this.#queue.length < limits.windowMessages && this.#queue.bytes < limits.windowBytes
+    const { length, bytes } = this.#queue.buffered
+    const hasCapacity = length < limits.windowMessages && bytes < limits.windowBytes
     if (hasCapacity && this.#overrun === 0) return true
     this.#overrun++
     return false
@@ -131,8 +143,8 @@ class StreamEnd implements MessageStream {
   /** Emits `drain` once half of the window is free. */
   maybeDrain(): void {
     const { windowMessages, windowBytes } = this.#env.limits
-    const isHalfEmpty =
-      this.#queue.length <= windowMessages / 2 && this.#queue.bytes <= windowBytes / 2
+    const { length, bytes } = this.#queue.buffered
+    const isHalfEmpty = length <= windowMessages / 2 && bytes <= windowBytes / 2
     if (this.isClosed || this.#overrun === 0 || !isHalfEmpty) return
     this.#overrun = 0
     this.process.setTimer(0, () => {
@@ -143,8 +155,10 @@ class StreamEnd implements MessageStream {
   #copyToItem(message: object): Item {
     try {
       const { copy, bytes, digest } = copyMessage(message, this.#service === 'replication')
-      const decoded = this.#codec?.decode(this.#codec.encode(copy)) ?? copy
-      return { kind: 'message', message: decoded, bytes, digest }
+      const encoded = this.#codec?.encode(copy)
+      const decoded = (encoded && this.#codec?.decode(encoded)) ?? copy
+      const wireBytes = headerBytes + (encoded?.length ?? bytes)
+      return { kind: 'message', message: decoded, bytes, wireBytes, digest }
     } catch (error) {
       if (error instanceof TypeError) this.#env.reportMisuse(error.message)
       throw error
@@ -239,7 +253,7 @@ export class SimulatedStream {
     end.isClosed = true
     const queue = this.#queues[side]
     const isConnecting = side === 0 && queue.hasOpen
-    queue.truncate(isConnecting ? 0 : this.#env.below(queue.length + 1))
+    queue.truncate(isConnecting ? 0 : this.#env.below(queue.sentCount + 1))
     if (isConnecting) this.#finish()
     else if (teardownMs !== undefined) queue.push({ kind: 'close', reason: 'refused' }, teardownMs)
     this.#maybeFinish()
@@ -277,11 +291,14 @@ export class SimulatedStream {
     const to = otherSide(side)
     return new StreamQueue({
       clock: env.clock,
+      links: env.links,
+      flow: env.links.createFlow(this.hosts[side], this.hosts[to]),
       delayMs: () => env.delayMs(),
       blockReason: (item) =>
         this.#localBlockReason(to, item) ??
         env.blockReason(this, [this.hosts[side], this.hosts[to]], item),
       deliver: (item) => this.#deliver(to, item),
+      onSent: () => this.#endOf(side)?.maybeDrain(),
     })
   }
 
@@ -294,10 +311,11 @@ export class SimulatedStream {
 
   #makeEnd(side: Side, process: SimulatedProcess): StreamEnd {
     const queue = this.#queues[side]
+    const incoming = this.#queues[otherSide(side)]
     const onReset = () => this.#reset(side)
     const { service } = this
     const codec = this.#env.codecs[service]?.[side === 0 ? 'request' : 'response']
-    return new StreamEnd({ process, env: this.#env, queue, service, codec, onReset })
+    return new StreamEnd({ process, env: this.#env, queue, incoming, service, codec, onReset })
   }
 
   #endOf(side: Side): StreamEnd | undefined {

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
 import { SimulatedClock } from './simulated-clock.ts'
+import { SimulatedLinks } from './simulated-links.ts'
 import { StreamQueue } from './stream-queue.ts'
 
 it('delivers after a stall shorter than the floating-point resolution of the clock', async () => {
@@ -7,8 +8,12 @@ it('delivers after a stall shorter than the floating-point resolution of the clo
   await clock.drive(clock.sleep(1e6))
   const untilMs = 1e6 + 1e-10
   const delivered: string[] = []
+  const links = new SimulatedLinks(clock)
   const queue = new StreamQueue({
     clock,
+    links,
+    flow: links.createFlow('a', 'b'),
+    onSent() {},
     delayMs: () => 0,
     // The remaining delay is rounded away when added to the current time.
     blockReason: () => (clock.monotonic() < untilMs + 1e-9 ? 1e-11 : undefined),

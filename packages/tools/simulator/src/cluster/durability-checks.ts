@@ -22,6 +22,9 @@ export function withDurabilityChecks(network: MessageNetwork, disk: RaftDisk): M
     get isConnecting() {
       return stream.isConnecting === true
     },
+    get receivedBytes() {
+      return stream.receivedBytes ?? 0
+    },
     handle: (events) => stream.handle(events),
     send(message) {
       const { raft = [] } = message as { raft?: readonly WireMessage[] }
