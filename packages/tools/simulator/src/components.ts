@@ -2,6 +2,7 @@
 import { simulateApplications } from './applications/application-simulation.ts'
 import { simulateBitFlips } from './bit-flips/bit-flip-simulation.ts'
 import { simulateBusyDisks, simulateSlowBusyDisk } from './busy-disks/busy-disk-simulation.ts'
+import { simulateBusyLinks } from './busy-links/busy-link-simulation.ts'
 import { simulateClient } from './client/client-simulation.ts'
 import { simulateCluster } from './cluster/cluster-simulation.ts'
 import { simulateDisasters } from './disasters/disaster-simulation.ts'
@@ -42,6 +43,7 @@ function withoutSummary(simulation: (seed: number) => Promise<void>): Simulation
 export const components: ReadonlyMap<string, Simulation> = new Map([
   ['bit-flips', simulateBitFlips],
   ['busy-disks', simulateBusyDisks],
+  ['busy-links', simulateBusyLinks],
   ['client', simulateApplications],
   ['client-failover', simulateClient],
   ['cluster', simulateCluster],
