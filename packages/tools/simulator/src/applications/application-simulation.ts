@@ -4,6 +4,7 @@
  * stop, all work must complete without any application restarting anything.
  */
 import { SeededRandom } from '@naru/fakes'
+import { maybeLimitLinks } from '../cluster/link-options.ts'
 import { checkInvariant, Violation } from '../raft/raft-oracle.ts'
 import { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { Application, type Environment } from './application.ts'
@@ -37,6 +38,7 @@ class ApplicationSimulation implements Environment {
   constructor(seed: number) {
     const brokers = new SeededRandom(-seed).pick([1, 1, 3])
     this.cluster = new ReplicationCluster(seed, clusterOptions(brokers))
+    maybeLimitLinks(this.cluster, seed)
     this.#random = this.cluster.random.split()
     this.options = randomApplicationOptions(this.#random)
   }

@@ -15,6 +15,7 @@ import { BrokerWorkload } from './broker-workload.ts'
 import { ClusterClients } from './cluster-clients.ts'
 import { dataLossFaults, type Fault, faults, voterChanges } from './cluster-faults.ts'
 import { healthyDisk } from './cluster-options.ts'
+import { maybeLimitLinks } from './link-options.ts'
 import { controllerSettings } from './metadata-only-broker.ts'
 import { SimulatedCluster } from './simulated-cluster.ts'
 import { newerVersion, olderVersion } from './software-versions.ts'
@@ -46,6 +47,7 @@ class ClusterSimulation {
 
   constructor(seed: number) {
     this.cluster = new SimulatedCluster(seed)
+    maybeLimitLinks(this.cluster, seed)
     this.clients = new ClusterClients(this.cluster)
     this.#workload = new BrokerWorkload(this.cluster)
     this.#random = this.cluster.random.split()

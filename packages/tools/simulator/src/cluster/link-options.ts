@@ -36,6 +36,15 @@ export function limitLinks({ nodes, network }: SimulatedCluster, options: LinkOp
   }
 }
 
+/**
+ * Gives random links to 3 of 11 seeds, and draws nothing from the cluster's own generator. The
+ * modulus is coprime to those by which simulations pick their variants.
+ */
+export function maybeLimitLinks(cluster: SimulatedCluster, seed: number): void {
+  if (![3, 7, 10].includes(seed % 11)) return
+  limitLinks(cluster, randomLinks(new SeededRandom(-seed).split(), cluster.nodes.length))
+}
+
 /** An integer in [min, max], with every order of magnitude equally likely. */
 export function logUniform(random: SeededRandom, min: number, max: number): number {
   return Math.round(min * (max / min) ** (random.uint32() / 2 ** 32))

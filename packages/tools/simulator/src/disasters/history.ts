@@ -7,6 +7,7 @@ import { emptyImage, type MetadataImage, type PartitionImage } from '@naru/metad
 import type { RestoreReport } from '@naru/tiering'
 import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
 import { type ClusterOptions, healthyDisk } from '../cluster/cluster-options.ts'
+import { maybeLimitLinks } from '../cluster/link-options.ts'
 import { ReplicationCluster } from '../replication/replication-cluster.ts'
 import {
   eagerCompaction,
@@ -50,6 +51,7 @@ export class History extends ReplicationCluster {
     const settings = brokerSettings()
     const data = (random: SeededRandom) => ({ ...dataOptions(random), brokerSettings: settings })
     super(seed, { cluster: (random) => clusterOptions(random, previous), data }, shared)
+    maybeLimitLinks(this, seed)
     this.index = previous === undefined ? 0 : previous.index + 1
     this.#previous = previous
     this.#settings = settings

@@ -7,6 +7,7 @@ import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import { type Fault, powerLosses, transientFaults } from '../cluster/cluster-faults.ts'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
 import { healthyDisk } from '../cluster/cluster-options.ts'
+import { maybeLimitLinks } from '../cluster/link-options.ts'
 import { checkInvariant } from '../raft/raft-oracle.ts'
 import { checkpointFaults } from './checkpoint-faults.ts'
 import { ReplicationCluster } from './replication-cluster.ts'
@@ -58,6 +59,7 @@ class ReplicationSimulation implements ClusterSimulation {
 
   constructor(seed: number, createWorkload: WorkloadFactory, createOptions: OptionFactories) {
     this.cluster = new ReplicationCluster(seed, createOptions)
+    maybeLimitLinks(this.cluster, seed)
     this.workload = createWorkload(this.cluster)
     this.#random = this.cluster.random.split()
     const { losesData, restoresStorage, hosts, coordinatorCacheBytes } = this.cluster.dataOptions

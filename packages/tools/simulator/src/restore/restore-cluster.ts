@@ -2,6 +2,7 @@
 import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import type { Incarnation } from '../cluster/cluster-node.ts'
 import { type ClusterOptions, healthyDisk } from '../cluster/cluster-options.ts'
+import { maybeLimitLinks } from '../cluster/link-options.ts'
 import { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { ReplicationOptions } from '../replication/replication-options.ts'
 import type { SimulatedBroker } from '../replication/simulated-broker.ts'
@@ -18,6 +19,7 @@ export class RestoreCluster extends ReplicationCluster {
     // The replica invariants expect a log to begin empty, which a restored one does not.
     const data = (random: SeededRandom) => ({ ...dataOptions(random), revokesCommits: !!previous })
     super(seed, { cluster: clusterOptions, data }, previous)
+    maybeLimitLinks(this, seed)
     this.#previous = previous
   }
 

@@ -7,6 +7,7 @@ import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import { defaultChangesPerBatch } from '@naru/metadata'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
 import { type ClusterOptions, healthyDisk } from '../cluster/cluster-options.ts'
+import { maybeLimitLinks } from '../cluster/link-options.ts'
 import { checkInvariant } from '../raft/raft-oracle.ts'
 import { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { describeCluster, hasConverged } from '../replication/replication-health.ts'
@@ -47,6 +48,7 @@ class SickBrokerSimulation implements ClusterSimulation {
       cluster: (random) => clusterOptions(random, hasDedicatedControllers),
       data: (random) => dataOptions(random, hasDedicatedControllers),
     })
+    maybeLimitLinks(this.cluster, seed)
     this.workload = new SteadyWorkload(this.cluster)
     this.#random = this.cluster.random.split()
   }
