@@ -17,6 +17,7 @@ export class SocketMonitor {
   readonly #sockets = new Set<Socket>()
   readonly #closeCallbacks: (() => void)[] = []
   readonly #onConnect: (() => void) | undefined
+  #closedBytesRead = 0
   #isCapturing = true
   #isClosedByPeer = false
   #lastError: string | undefined
@@ -26,7 +27,9 @@ export class SocketMonitor {
   }
 
   get bytesRead(): number {
-    return this.#sockets.values().reduce((sum, { bytesRead }) => sum + bytesRead, 0)
+    return this.#sockets
+      .values()
+      .reduce((sum, { bytesRead }) => sum + bytesRead, this.#closedBytesRead)
   }
 
   /** The code of the last socket error, such as ECONNREFUSED. */
@@ -55,6 +58,7 @@ export class SocketMonitor {
     socket.once('connect', () => this.#handleConnect(socket))
     this.#watchPeer(socket)
     socket.on('close', () => {
+      this.#closedBytesRead += socket.bytesRead
       this.#sockets.delete(socket)
       if (this.#sockets.size > 0) return
       for (const callback of this.#closeCallbacks.splice(0)) callback()
