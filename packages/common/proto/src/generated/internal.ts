@@ -89,6 +89,13 @@ export interface Entry {
   readonly voters?: Voters | undefined
 }
 
+export interface Flow {
+  readonly sentBytes: number
+  readonly receivedBytes: number
+  readonly fragments: readonly Fragment[]
+  readonly queuedResults: readonly number[]
+}
+
 export interface FollowerFrame {
   readonly handshake?: ReplicationHandshake | null | undefined
   readonly subscriptions: readonly Subscription[]
@@ -100,6 +107,12 @@ export interface FollowerFrame {
   readonly receipts: readonly number[]
 }
 
+export interface Fragment {
+  readonly channel: number
+  readonly totalBytes: number
+  readonly data: Buffer
+}
+
 export interface Frame {
   readonly handshake?: PeerHandshake | null | undefined
   readonly raft: readonly RaftMessage[]
@@ -109,6 +122,7 @@ export interface Frame {
   readonly results: readonly CallResult[]
   readonly shutdown?: ShutdownNotice | null | undefined
   readonly addresses: readonly NodeAddress[]
+  readonly flow?: Flow | null | undefined
 }
 
 export interface HealthReport {

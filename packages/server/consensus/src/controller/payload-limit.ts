@@ -2,7 +2,7 @@ import { type KafkaError, kafkaErrors } from '@naru/model'
 
 /**
  * The largest controller response or metadata log entry; KRaft has the same limit for its
- * batches. Each travels in one message, on the link that also carries Raft's heartbeats.
+ * batches. Each is decoded at once, and an older peer receives it in one message.
  */
 const maxPayloadBytes = 8 << 20
 

@@ -21,7 +21,10 @@ export interface CallsOptions {
 
 interface PendingCall {
   readonly nodeId: number
-  readonly timer: Timer
+  readonly timeoutMs: number
+  timer: Timer
+  /** When the request or response last advanced, if it has since `timer` was set. */
+  progressMs?: number | undefined
   readonly settle: (outcome: CallOutcome) => void
 }
 
@@ -37,6 +40,9 @@ export class Calls {
 
   /**
    * Resolves with the peer's response, or LEADERSHIP_LOST if the outcome is unknown. Never rejects.
+   *
+   * The timeout starts again whenever the request or the response advances on a slow link. Other
+   * traffic does not extend it, so a call whose handler hangs times out.
    */
   call(
     nodeId: number,
@@ -47,8 +53,8 @@ export class Calls {
     const id = this.#nextId
     this.#nextId = (id % 0x7fff_ffff) + 1
     return new Promise((resolve) => {
-      const timer = this.#options.clock.setTimer(timeoutMs, () => this.#settle(id, unknownOutcome))
-      this.#pending.set(id, { nodeId, timer, settle: resolve })
+      const timer = this.#options.clock.setTimer(timeoutMs, () => this.#expire(id))
+      this.#pending.set(id, { nodeId, timeoutMs, timer, settle: resolve })
       this.#options.post(nodeId, { calls: [{ id, operation, payload }] })
     })
   }
@@ -57,6 +63,15 @@ export class Calls {
   handleFrame(peer: PeerHandshake, { calls = [], results = [] }: Frame, link: PeerLink): void {
     for (const result of results) this.#settle(result.id, result)
     for (const call of calls) void this.#serve(peer, call, link)
+  }
+
+  /** Restarts the timeouts of calls whose requests or responses have advanced. */
+  onProgress({ nodeId }: PeerHandshake, ids: readonly number[]): void {
+    const nowMs = this.#options.clock.monotonic()
+    for (const id of ids) {
+      const pending = this.#pending.get(id)
+      if (pending?.nodeId === nodeId) pending.progressMs = nowMs
+    }
   }
 
   /** Fails calls that were never delivered: they had no effect. */
@@ -104,6 +119,18 @@ export class Calls {
       if (error instanceof DecodeError) return { index: 0n, failure: 'REFUSED' }
       throw error
     }
+  }
+
+  #expire(id: number): void {
+    const { clock } = this.#options
+    const pending = this.#pending.get(id)
+    if (pending?.progressMs === undefined) {
+      this.#settle(id, unknownOutcome)
+      return
+    }
+    const remainingMs = pending.progressMs + pending.timeoutMs - clock.monotonic()
+    pending.progressMs = undefined
+    pending.timer = clock.setTimer(Math.max(0, remainingMs), () => this.#expire(id))
   }
 
   #settle(id: number, outcome: CallOutcome): void {

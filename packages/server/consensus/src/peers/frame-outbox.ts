@@ -1,6 +1,11 @@
 import { entryBytes, type Message } from '@naru/raft'
 import type { Call, CallOutcome, Frame, NodeAddress } from './frame.ts'
 
+export interface OutboxLimits {
+  readonly items: number
+  readonly bytes: number
+}
+
 /**
  * The bounded send queue for one peer. Raft messages beyond the limit are dropped; Raft retransmits
  * them.
@@ -15,7 +20,7 @@ export class FrameOutbox {
   #latest: Frame = {}
   #bytes = 0
 
-  constructor(limits: { readonly items: number; readonly bytes: number }) {
+  constructor(limits: OutboxLimits) {
     this.#maxItems = limits.items
     this.#maxBytes = limits.bytes
   }
@@ -77,7 +82,7 @@ function takeUpTo<T extends Call | CallOutcome>(queue: T[], maxBytes: number): T
   return queue.splice(0, last < 0 ? queue.length : last + 1)
 }
 
-function messageBytes(message: Message): number {
+export function messageBytes(message: Message): number {
   if (message.type === 'snapshot') return message.data.length
   if (message.type !== 'append') return 64
   return message.entries.reduce((sum, entry) => sum + entryBytes(entry), 64)

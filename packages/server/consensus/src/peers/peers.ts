@@ -12,9 +12,11 @@ import {
   type MessageServer,
   type MessageStream,
 } from '@naru/base'
+import { maxReceivedBytes } from '@naru/rpc/peer'
 import type { Frame, PeerHandshake } from './frame.ts'
 import { FrameOutbox } from './frame-outbox.ts'
 import { type LinkCloseReason, PeerLink } from './peer-link.ts'
+import { followsLog } from './transfer-sender.ts'
 
 export interface PeersOptions {
   readonly network: MessageNetwork
@@ -34,6 +36,8 @@ export interface PeersEvents {
   /** A peer completed the handshake. */
   handshake(peer: PeerHandshake): void
   frame(peer: PeerHandshake, frame: Frame, link: PeerLink): void
+  /** The requests or responses of these outgoing calls have advanced. */
+  progress?(peer: PeerHandshake, callIds: readonly number[]): void
   /** The last link to a peer process closed. */
   down(peer: PeerHandshake, reason: LinkCloseReason): void
   /** The frame was dropped without being sent. */
@@ -99,8 +103,9 @@ export class Peers implements AsyncDisposable {
    */
   post(nodeId: number, frame: Frame, directoryId?: string): void {
     const link = this.#linkTo(nodeId, directoryId) ?? this.#linkTo(nodeId)
-    if (link !== undefined) link.post(frame)
-    else this.#dial(nodeId, frame)
+    if (link === undefined) this.#dial(nodeId, frame)
+    else if (frame.raft?.some(followsLog)) this.#logLink(link).post(frame)
+    else link.post(frame)
   }
 
   /** Responds on the same link or, if it is closed, on another link to the same process. */
@@ -148,11 +153,20 @@ export class Peers implements AsyncDisposable {
           this.#returnLink(link)?.acknowledge(frame)
           this.#events.frame(link.peer, frame, link)
         },
+        progress: (peer, callIds) => this.#events.progress?.(peer, callIds),
+        allocated: () => this.#limitIncompleteTransfers(),
         close: (_, reason, cause) => this.#handleClose(link, reason, cause),
       },
     })
     this.#links.add(link)
     return link
+  }
+
+  /** Bounds the memory that peers can occupy, by resetting the link that holds the most. */
+  #limitIncompleteTransfers(): void {
+    const links = [...this.#links]
+    if (links.reduce((sum, link) => sum + link.incompleteBytes, 0) <= maxReceivedBytes) return
+    links.reduce((a, b) => (b.incompleteBytes > a.incompleteBytes ? b : a)).reset()
   }
 
   #linkTo(nodeId: number, directoryId?: string): PeerLink | undefined {
@@ -162,6 +176,14 @@ export class Peers implements AsyncDisposable {
       if (directoryId === undefined || link.peer.directoryId === directoryId) last = link
     }
     return last
+  }
+
+  /** Log messages stay behind a transfer. On another link, they would overtake or repeat it. */
+  #logLink(preferred: PeerLink): PeerLink {
+    for (const link of this.#links)
+      if (link.peer?.incarnationId === preferred.peer?.incarnationId && link.isSendingLog)
+        return link
+    return preferred
   }
 
   /** Prefers the most recently active link, because the others may be half-open. */
@@ -216,6 +238,9 @@ export class Peers implements AsyncDisposable {
   /** Closes older, redundant links to the same process. */
   #retireOlder(link: PeerLink, { incarnationId }: PeerHandshake): void {
     for (const other of this.#links) {
+      // A node without a leader reconnects every election timeout. A transfer that started over on
+      // each new link would never end.
+      if (other.isTransferring) continue
       if (other !== link && other.isInitiator && other.peer?.incarnationId === incarnationId) {
         other.retire()
         this.#requeueUnsent(link, other)

@@ -101,6 +101,7 @@ export class QuorumLinks implements AsyncDisposable {
         events.frame(peer, frame)
       },
       down: (peer, reason) => this.#handleDisconnect(peer, reason),
+      progress: (peer, callIds) => this.calls.onProgress(peer, callIds),
       undelivered: (frame) => this.calls.failUndelivered(frame),
     })
   }

@@ -9,7 +9,7 @@ export interface BrokerOperation<Request, Response> {
   readonly name: string
   readonly request: BufferCodec<Request>
   readonly response: BufferCodec<Response>
-  /** How long a caller waits for the response. */
+  /** How long a caller waits for the response, after either message has last advanced. */
   readonly timeoutMs: number
 }
 

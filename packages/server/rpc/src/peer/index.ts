@@ -1,0 +1,2 @@
+export { type Codec, loadFrameCodecs } from '../frame-codec.ts'
+export { maxReceivedBytes } from '../limits.ts'
