@@ -4,8 +4,8 @@ import type { Flow, Fragment } from '@naru/proto/internal'
 import { maxReceivedBytes } from '@naru/rpc/peer'
 import type { Frame } from './frame.ts'
 import {
-  decodeTransfer,
   channelCount,
+  decodeTransfer,
   maxFragmentBytes,
   minFragmentBytes,
 } from './transfer-format.ts'

@@ -5,10 +5,10 @@ import type { Message } from '@naru/raft'
 import type { Call, CallOutcome, Frame } from './frame.ts'
 import { messageBytes, type OutboxLimits } from './frame-outbox.ts'
 import {
-  encodeTransfer,
   type Channel,
   channelCount,
   channels,
+  encodeTransfer,
   maxFragmentBytes,
   minFragmentBytes,
 } from './transfer-format.ts'
