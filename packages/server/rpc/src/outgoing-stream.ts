@@ -103,13 +103,7 @@ export function openStream(
     abort: () => call.cancel(),
     onClose: () => {
       deadline.cancel()
-      monitor.stopCapturing()
-      const linger = clock.setTimer(lingerTimeoutMs, () => {
-        call.cancel()
-        client.close()
-        monitor.destroy()
-      })
-      monitor.onClose(() => linger.cancel())
+      closeAfterLinger({ client, call }, monitor, clock)
     },
   })
   call.on('metadata', () => {
@@ -133,6 +127,21 @@ export function openStream(
     client.close()
   })
   return stream
+}
+
+/** Gives the peer time to close the connection of a stream that has ended. */
+function closeAfterLinger(
+  { client, call }: ReturnType<typeof connect>,
+  monitor: SocketMonitor,
+  clock: Clock,
+): void {
+  monitor.stopCapturing()
+  const linger = clock.setTimer(lingerTimeoutMs, () => {
+    call.cancel()
+    client.close()
+    monitor.destroy()
+  })
+  monitor.onClose(() => linger.cancel())
 }
 
 async function secure(plain: Socket, address: Address, tls: PeerTls, monitor: SocketMonitor) {
