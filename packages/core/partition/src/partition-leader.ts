@@ -176,6 +176,12 @@ export class PartitionLeader {
     if (this.#disconnected.size > 0) this.#isProposalDue = true
   }
 
+  /** Starts the lag of the followers that an append has left behind, ahead of the next `tick`. */
+  observeFollowers(nowMs: number): void {
+    const { end } = this
+    for (const progress of this.#followers.values()) progress.observe(end, nowMs)
+  }
+
   /**
    * Updates the leader's own written and flushed offsets. Returns true if the high watermark
    * advanced.

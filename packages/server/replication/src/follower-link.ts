@@ -31,10 +31,10 @@ export class FollowerLink {
    * in bursts, which lets the partition's faster links show their real speed.
    */
   #isFull = false
-  /** These three sums decay exponentially over `#targetDelayMs`, and are as of `#updatedMs`. */
+  /** As of `#updatedMs`, like `#recent`. The sum decays exponentially over `#targetDelayMs`. */
   #acknowledgedBytes = 0
-  #receivedBytes = 0
-  #busyMs = 0
+  /** These sums decay twice as fast, so that a sudden slowdown shows within about a second. */
+  readonly #recent = { acknowledgedBytes: 0, receivedBytes: 0, busyMs: 0 }
   #updatedMs = 0
   #progressMs = 0
 
@@ -72,8 +72,9 @@ export class FollowerLink {
   speed(nowMs: number): number {
     if (this.silentMs(nowMs) > stallMs) return 0
     this.#decay(nowMs)
+    const { acknowledgedBytes, receivedBytes, busyMs } = this.#recent
     // Only receipts show progress within a large batch, but small frames get none.
-    return Math.max(this.#acknowledgedBytes, this.#receivedBytes) / (this.#busyMs + 1)
+    return Math.max(acknowledgedBytes, receivedBytes) / (busyMs + 1)
   }
 
   /** Adds an admitted batch to the backlog. */
@@ -100,13 +101,14 @@ export class FollowerLink {
   onAcknowledged(topicId: TopicId, bytes: number, nowMs: number): void {
     this.release(topicId, bytes, nowMs)
     this.#acknowledgedBytes += bytes
+    this.#recent.acknowledgedBytes += bytes
     this.#progressMs = nowMs
   }
 
   /** Called when the follower confirms the arrival of records, whether in the backlog or not. */
   onReceipt(bytes: number, nowMs: number): void {
     this.#decay(nowMs)
-    if (this.#backlogBytes > 0) this.#receivedBytes += bytes
+    if (this.#backlogBytes > 0) this.#recent.receivedBytes += bytes
     this.#progressMs = nowMs
   }
 
@@ -120,9 +122,12 @@ export class FollowerLink {
     const weight = Math.exp((this.#updatedMs - nowMs) / this.#targetDelayMs)
     this.#updatedMs = nowMs
     this.#acknowledgedBytes *= weight
-    this.#receivedBytes *= weight
-    this.#busyMs *= weight
-    if (this.#backlogBytes > 0) this.#busyMs += (1 - weight) * this.#targetDelayMs
+    const recent = this.#recent
+    const recentWeight = weight * weight
+    recent.acknowledgedBytes *= recentWeight
+    recent.receivedBytes *= recentWeight
+    recent.busyMs *= recentWeight
+    if (this.#backlogBytes > 0) recent.busyMs += ((1 - recentWeight) * this.#targetDelayMs) / 2
   }
 }
 

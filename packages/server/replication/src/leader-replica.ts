@@ -115,6 +115,7 @@ export class LeaderReplica {
       () => `Append to ${this.log.name} must start at ${logEndOffset}, got ${header.baseOffset}`,
     )
     this.core.onAppend(nextOffset)
+    this.core.observeFollowers(this.#nowMs())
     this.recent.append({ baseOffset: header.baseOffset, nextOffset, bytes })
     for (const feed of this.#feeds) feed.onAppend()
     this.#maybePropose()

@@ -50,9 +50,8 @@ describe.each([
   ({ healthyMs, batchBytes }) => {
     it('a follower that is 50 times slower than its peer leaves the ISR', async () => {
       const { cluster, isrs, seenIsrs } = await slowDownFollower(50, healthyMs, batchBytes)
-      // Twice `replica.lag.time.max.ms`. A partition's lag starts only with its next batch.
-      await cluster.waitFor('it leaves an ISR', 10_000, () => isrs().includes('1,2'))
-      await cluster.waitFor('it leaves every ISR', 6_000, () =>
+      // `replica.lag.time.max.ms`, and two of the intervals at which a leader checks it.
+      await cluster.waitFor('it leaves every ISR', 10_000, () =>
         isrs().every((isr) => isr === '1,2'),
       )
       expect([...seenIsrs]).toEqual(['1,2,3', '1,2'])
