@@ -67,10 +67,20 @@ it('keeps a link busy while the way back is congested', () => {
   expect(sender.run({ ...link, backMs: 50 }, 600).used).toBeGreaterThan(0.8)
 })
 
+it('asks for few receipts on a fast link that small frames do not fill', () => {
+  const window = new SendWindow()
+  let receipts = 0
+  for (let nowMs = 0; nowMs < 1_000; nowMs++) {
+    window.onSent(16_000, false, nowMs)
+    if (window.onReceipt(nowMs, nowMs + 1) !== undefined) receipts++
+  }
+  expect(receipts).toBeLessThan(30)
+})
+
 it('does not grow while the sender has too few records to fill it', () => {
   const window = new SendWindow()
   const { fragmentBytes } = window
-  for (let nowMs = 0; nowMs < 100; nowMs++) {
+  for (let nowMs = 0; nowMs < 10_000; nowMs += 100) {
     window.onSent(fragmentBytes, false, nowMs)
     window.onReceipt(nowMs, nowMs + 1)
   }

@@ -17,6 +17,8 @@ const minWindowBytes = 64 << 10
 const initialWindowBytes = 256 << 10
 const maxWindowBytes = 16 << 20
 const receiptsPerWindow = 4
+/** A receipt costs CPU time. Within its target, the window grows until they are this far apart. */
+const receiptIntervalMs = 50
 /**
  * The target is a round trip plus this allowance for jitter. TCP needs a round trip to replace a
  * lost packet, and would run out of bytes to send with a shorter queue.
@@ -38,7 +40,7 @@ interface PendingReceipt {
   /** The bytes since the previous request for a receipt. 0 for a measurement. */
   readonly bytes: number
   readonly windowBytes: number
-  /** Whether a larger window would have been used. */
+  /** Whether a larger window would have sent more, or needed fewer receipts. */
   readonly wasLimited: boolean
 }
 
@@ -49,7 +51,8 @@ export class SendWindow {
   /** Oldest first. */
   readonly #pending: PendingReceipt[] = []
   #pendingBytes = 0
-  /** Sent since the last frame that asked for a receipt. */
+  /** When a frame last asked for a receipt, and the bytes sent since. */
+  #requestedMs = Number.NEGATIVE_INFINITY
   #uncoveredBytes = 0
   #baseDelayMs = 0
   /** The shortest round trip since the latest measurement. */
@@ -95,8 +98,10 @@ export class SendWindow {
     const wantsReceipt = this.wantsReceipt(bytes)
     this.#uncoveredBytes += bytes
     if (!wantsReceipt) return
+    const wasLimited = hasMore || nowMs - this.#requestedMs < receiptIntervalMs
     const sizes = { bytes: this.#uncoveredBytes, windowBytes: this.#windowBytes }
-    this.#pending.push({ sentMs: nowMs, ...sizes, wasLimited: hasMore })
+    this.#pending.push({ sentMs: nowMs, ...sizes, wasLimited })
+    this.#requestedMs = nowMs
     this.#pendingBytes += this.#uncoveredBytes
     this.#uncoveredBytes = 0
   }
