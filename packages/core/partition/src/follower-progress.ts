@@ -94,7 +94,7 @@ export class FollowerProgress {
     this.#sample = { offset: leaderEnd.offset, atMs: nowMs }
   }
 
-  /** Counts the follower as caught up until `timeMs`, because it was waiting for the leader. */
+  /** Counts the follower as caught up until `timeMs`, because it was waiting for the network. */
   excuseLagUntil(timeMs: number): void {
     this.#caughtUpMs = Math.max(this.#caughtUpMs, timeMs)
   }

@@ -95,6 +95,18 @@ it.each([
   expect(Math.abs(producer.bytes / 20_000 / expected - 1)).toBeLessThan(0.15)
 })
 
+it('remembers the speed of a link while it is idle or carries only small batches', () => {
+  const link = new Leader().admission.linkTo(2)
+  link.charge('bulk', 1e6, 0)
+  link.onAcknowledged('bulk', 1e6, 100)
+  const speed = link.speed(100)
+  for (let nowMs = 10_000; nowMs < 20_000; nowMs += 5) {
+    link.charge('quiet', 100, nowMs)
+    link.onAcknowledged('quiet', 100, nowMs + 5)
+  }
+  expect(link.speed(20_000)).toBe(speed)
+})
+
 it('does not slow a partition down for a link that it does not use', async () => {
   const leader = new Leader(10_000, 2_000)
   leader.produce(100_000)

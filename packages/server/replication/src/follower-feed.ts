@@ -39,8 +39,6 @@ interface UnacknowledgedChunk {
   readonly endOffset: bigint
   readonly trafficClass: TrafficClass
   readonly chargedBytes: number
-  /** When its last fragment was sent. */
-  sentMs: number | undefined
 }
 
 export class FollowerFeed implements Feed, QueuedFeed {
@@ -96,10 +94,6 @@ export class FollowerFeed implements Feed, QueuedFeed {
     return this.#unsent.length > 0
   }
 
-  get unacknowledgedSinceMs(): number | undefined {
-    return this.#unacknowledged[0]?.sentMs
-  }
-
   /** Whether the high watermark depends on this follower. */
   get isAwaited(): boolean {
     return this.leaderReplica.core.isAwaited(this.progress)
@@ -139,19 +133,14 @@ export class FollowerFeed implements Feed, QueuedFeed {
     const chargedBytes = Math.min(bytes, maxChargedBytes)
     this.#unsent = batches
     this.#nextOffset = nextOffset
-    this.#unacknowledged.push({
-      endOffset: nextOffset,
-      trafficClass,
-      chargedBytes,
-      sentMs: undefined,
-    })
+    this.#unacknowledged.push({ endOffset: nextOffset, trafficClass, chargedBytes })
     this.#unacknowledgedBytes[trafficClass] += chargedBytes
     this.leaderReplica.evictSentBatches()
     return bytes
   }
 
   /** Returns a message with up to `maxBytes` of the loaded batches, unless nothing is new. */
-  take(maxBytes: number, nowMs: number): OutgoingBatches | undefined {
+  take(maxBytes: number): OutgoingBatches | undefined {
     const records = takeFragment(this.#unsent, maxBytes)
     const { highWatermark, logStartOffset } = this.leaderReplica.core
     const hasNewOffsets =
@@ -159,8 +148,6 @@ export class FollowerFeed implements Feed, QueuedFeed {
     if (records.length === 0 && !hasNewOffsets) return undefined
     this.#sentHighWatermark = highWatermark
     this.#sentStartOffset = logStartOffset
-    const latest = this.#unacknowledged.at(-1)
-    if (latest !== undefined && !this.hasFragments) latest.sentMs ??= nowMs
     return { id: this.id, highWatermark, logStartOffset, records, isFragment: this.hasFragments }
   }
 

@@ -17,6 +17,8 @@ import type { TopicId } from '@naru/model'
 const minBudgetBytes = 1 << 20
 /** Bounds the backlog of a fast link that suddenly slows down. */
 const maxBudgetBytes = 32 << 20
+/** The time for a smaller backlog shows a link's latency, and not its speed. */
+const minBusyBytes = 64 << 10
 /** A link with a backlog counts as carrying nothing after this long without progress. */
 const stallMs = 500
 /** A link this many times slower than its peers is sick. Disks are compared by the same factor. */
@@ -33,7 +35,10 @@ export class FollowerLink {
   #isFull = false
   /** As of `#updatedMs`, like `#recent`. The sum decays exponentially over `#targetDelayMs`. */
   #acknowledgedBytes = 0
-  /** These sums decay twice as fast, so that a sudden slowdown shows within about a second. */
+  /**
+   * These sums decay twice as fast, so that a slowdown shows within about a second, but only while
+   * the link is busy. A fast link must not forget its speed while producers wait for a slow one.
+   */
   readonly #recent = { acknowledgedBytes: 0, receivedBytes: 0, busyMs: 0 }
   #updatedMs = 0
   #progressMs = 0
@@ -66,7 +71,7 @@ export class FollowerLink {
   }
 
   /**
-   * Bytes per millisecond while the link has a backlog. Idle time is excluded, because all links of
+   * Bytes per millisecond while the link is busy. Idle time is excluded, because all links of
    * a partition carry the same bytes per second, however fast they are.
    */
   speed(nowMs: number): number {
@@ -99,17 +104,22 @@ export class FollowerLink {
   }
 
   onAcknowledged(topicId: TopicId, bytes: number, nowMs: number): void {
+    this.#decay(nowMs)
+    if (this.#isBusy) this.#recent.acknowledgedBytes += bytes
     this.release(topicId, bytes, nowMs)
     this.#acknowledgedBytes += bytes
-    this.#recent.acknowledgedBytes += bytes
     this.#progressMs = nowMs
   }
 
   /** Called when the follower confirms the arrival of records, whether in the backlog or not. */
   onReceipt(bytes: number, nowMs: number): void {
     this.#decay(nowMs)
-    if (this.#backlogBytes > 0) this.#recent.receivedBytes += bytes
+    if (this.#isBusy) this.#recent.receivedBytes += bytes
     this.#progressMs = nowMs
+  }
+
+  get #isBusy(): boolean {
+    return this.#backlogBytes >= minBusyBytes
   }
 
   #budgetBytes(nowMs: number): number {
@@ -122,13 +132,19 @@ export class FollowerLink {
     const weight = Math.exp((this.#updatedMs - nowMs) / this.#targetDelayMs)
     this.#updatedMs = nowMs
     this.#acknowledgedBytes *= weight
+    if (!this.#isBusy) return
     const recent = this.#recent
     const recentWeight = weight * weight
     recent.acknowledgedBytes *= recentWeight
     recent.receivedBytes *= recentWeight
     recent.busyMs *= recentWeight
-    if (this.#backlogBytes > 0) recent.busyMs += ((1 - recentWeight) * this.#targetDelayMs) / 2
+    recent.busyMs += ((1 - recentWeight) * this.#targetDelayMs) / 2
   }
+}
+
+/** How many of a partition's fastest followers the others are compared with. */
+export function neededFollowers(minIsr: number): number {
+  return Math.max(1, minIsr - 1)
 }
 
 /**
@@ -144,7 +160,6 @@ export function pacingLinks(
   nowMs: number,
 ): FollowerLink[] {
   const speeds = links.map((link) => link.speed(nowMs)).sort((a, b) => b - a)
-  const neededFollowers = Math.max(1, minIsr - 1)
-  const minSpeed = (speeds[neededFollowers - 1] ?? 0) / slownessFactor
+  const minSpeed = (speeds[neededFollowers(minIsr) - 1] ?? 0) / slownessFactor
   return links.filter((link) => link.speed(nowMs) >= minSpeed && link.silentMs(nowMs) <= maxLagMs)
 }

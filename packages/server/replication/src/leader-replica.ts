@@ -7,7 +7,7 @@
  * watermark, and `#afterUpdate` then completes the requests that wait in `whenCommitted`. The
  * numbered rules are those of docs/internals/REPLICATION.md.
  */
-import { assert, type Clock, max, min } from '@naru/base'
+import { assert, type Clock, min } from '@naru/base'
 import type { Log, ReadRequest } from '@naru/log'
 import { kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
 import {
@@ -32,8 +32,6 @@ export interface Feed {
   /** The next offset to send. */
   readonly nextOffset: bigint
   readonly progress: FollowerProgress
-  /** When the oldest unacknowledged batch was sent. Undefined if none was sent completely. */
-  readonly unacknowledgedSinceMs: number | undefined
   /** Called when unsent batches may be available. */
   onAppend(): void
   /** Called when the high watermark or log start offset changes. */
@@ -73,8 +71,6 @@ export class LeaderReplica {
   readonly #deletionWaiters: OffsetWaiters
   readonly #acks: LeaderAcks
   readonly #backlog: PartitionBacklog
-  /** The end of the latest write that does not wait for the followers. */
-  #unpacedOffset = 0n
   /** The durable log start offset after the latest deletion. */
   #deletedOffset = 0n
   #isClosed = false
@@ -152,7 +148,6 @@ export class LeaderReplica {
    * leader that may be cut off from its cluster waits for contact.
    */
   whenWritten(endOffset: bigint, timeoutMs: number, done: WaitCallback): void {
-    this.#unpacedOffset = max(this.#unpacedOffset, endOffset)
     this.#acks.onRequest(endOffset)
     if (this.#acks.acknowledge(this.log.confirmedOffset) >= endOffset) done(undefined)
     else this.#writeWaiters.wait(endOffset, timeoutMs, done)
@@ -220,7 +215,7 @@ export class LeaderReplica {
   }
 
   tick(): void {
-    this.#excuseTransferTime(this.#nowMs())
+    this.#backlog.excuseTransferTime()
     this.#acks.tick(this.#nowMs())
     this.#afterUpdate(this.core.tick(this.#nowMs()))
   }
@@ -251,21 +246,6 @@ export class LeaderReplica {
     for (const feed of [...this.#feeds]) feed.onLeadershipEnd()
     this.#feeds.clear()
     this.recent.clear()
-  }
-
-  /**
-   * The time for which admitted batches wait for a working link is not lag (rule D12). A batch of
-   * 8 MB needs 13 s to reach two followers at 10 Mbit/s, for example, and both would leave the ISR.
-   * Writes with acks=1 get no such allowance, because nothing bounds their backlog.
-   */
-  #excuseTransferTime(nowMs: number): void {
-    if (this.core.highWatermark === this.core.logEndOffset) return
-    const pacingLinks = this.#backlog.pacingLinks(nowMs)
-    for (const { progress, unacknowledgedSinceMs = nowMs } of this.#feeds) {
-      const link = this.#options.admission.linkTo(progress.nodeId)
-      if (pacingLinks.includes(link) && progress.logEndOffset >= this.#unpacedOffset)
-        progress.excuseLagUntil(Math.min(unacknowledgedSinceMs, link.progressMs))
-    }
   }
 
   /**

@@ -9,13 +9,27 @@ import type { Clock } from '@naru/base'
 import type { NodeId, TopicId } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
 import type { AdmittedPartition, AppendAdmission, Reservation } from './append-admission.ts'
-import { type FollowerLink, pacingLinks } from './follower-link.ts'
+import { type FollowerLink, neededFollowers, pacingLinks } from './follower-link.ts'
+
+/** A follower may take this many times as long for a batch as its peers, without lagging. */
+const transferTimeFactor = 4
+/** Clients give up on a request after this long by default, and Kafka on a follower. */
+const maxTransferMs = 30_000
+
+interface Batch {
+  readonly endOffset: bigint
+  readonly bytes: number
+  readonly admittedMs: number
+  acknowledgements: number
+  /** How long the fastest followers that suffice for `min.insync.replicas` took, once they have. */
+  transferMs: number
+}
 
 interface Follower {
   readonly nodeId: NodeId
   readonly link: FollowerLink
   /** The appended batches that are charged to the link, oldest first. */
-  readonly batches: { readonly endOffset: bigint; readonly bytes: number }[]
+  readonly batches: Batch[]
 }
 
 export interface PartitionBacklogOptions {
@@ -56,10 +70,12 @@ export class PartitionBacklog implements AdmittedPartition {
     const followers = this.#followers
     for (const { link } of followers) link.charge(this.topicId, bytes, nowMs)
     return {
-      settle: (endOffset) => {
+      // No follower has to acknowledge offset 0, so a rejected batch is released at once.
+      settle: (endOffset = 0n) => {
+        const transferMs = Number.POSITIVE_INFINITY
+        const batch = { endOffset, bytes, admittedMs: nowMs, acknowledgements: 0, transferMs }
         for (const follower of followers) {
-          if (endOffset !== undefined && this.#mustAcknowledge(follower, endOffset))
-            follower.batches.push({ endOffset, bytes })
+          if (this.#mustAcknowledge(follower, endOffset)) follower.batches.push(batch)
           else this.#release(follower, bytes)
         }
       },
@@ -69,10 +85,12 @@ export class PartitionBacklog implements AdmittedPartition {
   onAcknowledgement(nodeId: NodeId, logEndOffset: bigint, nowMs: number): void {
     const follower = this.#followerOf(nodeId)
     if (follower === undefined) return
+    const needed = neededFollowers(this.#options.core.registration.minIsr)
     let bytes = 0
     let count = 0
     for (const batch of follower.batches) {
       if (batch.endOffset > logEndOffset) break
+      if (++batch.acknowledgements === needed) batch.transferMs = nowMs - batch.admittedMs
       bytes += batch.bytes
       count++
     }
@@ -81,6 +99,23 @@ export class PartitionBacklog implements AdmittedPartition {
     const wasFull = !follower.link.hasRoom(nowMs)
     follower.link.onAcknowledged(this.topicId, bytes, nowMs)
     if (wasFull && follower.link.hasRoom(nowMs)) this.#options.admission.wake()
+  }
+
+  /**
+   * Extends `replica.lag.time.max.ms` for a follower that is as slow as its peers, while its link
+   * makes progress (rule D12). A batch of 8 MB needs 13 s to reach two followers at 10 Mbit/s, for
+   * example, and both would otherwise leave the ISR.
+   */
+  excuseTransferTime(): void {
+    const { followers, maxLagMs } = this.#options.core
+    for (const { nodeId, link, batches } of this.#followers) {
+      const [oldest] = batches
+      const progress = followers.get(nodeId)
+      if (oldest === undefined || progress === undefined || progress.hasEnded) continue
+      const allowedMs = Math.min(transferTimeFactor * oldest.transferMs, maxTransferMs)
+      const extraMs = Math.max(0, allowedMs - maxLagMs)
+      progress.excuseLagUntil(Math.min(oldest.admittedMs + extraMs, link.progressMs))
+    }
   }
 
   /** Below `min.insync.replicas` nothing needs to wait, because appends are rejected. */

@@ -349,7 +349,7 @@ export class ServingStream implements StreamProgress {
     if (this.#isClosed || this.#isBlocked) return
     const nowMs = this.#options.clock.monotonic()
     const { batches, bytes } = this.#takeBatches(nowMs)
-    if (batches.length > 0 || this.#areOffsetsDue) this.#addOffsetUpdates(batches, nowMs)
+    if (batches.length > 0 || this.#areOffsetsDue) this.#addOffsetUpdates(batches)
     const { accepted, diverging, rejected } = this.#outbox
     const isEmpty = accepted.length + diverging.length + rejected.length + batches.length === 0
     if (isEmpty && !this.#isPingPending) return
@@ -379,7 +379,7 @@ export class ServingStream implements StreamProgress {
       const feed = this.#ready.next()
       if (feed === undefined) break
       if (!feed.hasFragments) this.#load(feed, frameBytes - bytes)
-      const message = feed.take(fragmentBytes, nowMs)
+      const message = feed.take(fragmentBytes)
       const before = bytes
       for (const buffer of message?.records ?? []) bytes += buffer.length
       this.#ready.endTurn(feed, bytes - before, bytes > before && feed.hasMore)
@@ -404,10 +404,10 @@ export class ServingStream implements StreamProgress {
   }
 
   /** Adds the pending offset updates, which do not wait for the send window. */
-  #addOffsetUpdates(batches: OutgoingBatches[], nowMs: number): void {
+  #addOffsetUpdates(batches: OutgoingBatches[]): void {
     this.#areOffsetsDue = false
     for (const feed of this.#offsetUpdates) {
-      const offsets = feed.take(0, nowMs)
+      const offsets = feed.take(0)
       if (offsets !== undefined) batches.push(offsets)
     }
     this.#offsetUpdates.clear()

@@ -8,12 +8,12 @@ const bytesPerSecond = 2e6
 const maxQueueMs = 20
 
 /** Broker 1 leads an endless load. After `healthyMs`, broker 3 becomes slower than broker 2. */
-async function slowDownFollower(slowdown: number, healthyMs: number, batchBytes: number) {
+async function slowDownFollower(slowdown: number, healthyMs: number, batchBytes: number, inFlightBytes = 8e6) {
   const cluster = new LinkCluster(1, { bytesPerSecond, maxQueueMs, roundTripsMs: [2, 2, 2] })
   const producer = new PipeliningProducer(cluster, {
     topic,
     batchBytes,
-    maxInFlight: 8e6 / batchBytes,
+    maxInFlight: inFlightBytes / batchBytes,
     sharesLinks: false,
   })
   onTestFinished(() => {
@@ -67,3 +67,17 @@ describe.each([
     })
   },
 )
+
+it('a far slower follower also leaves while its peer idles, because the producer waits', async () => {
+  const { cluster, isrs } = await slowDownFollower(50, 0, 200_000, 1.6e6)
+  const left = () => isrs().filter((isr) => isr === '1,2').length
+  await cluster.waitFor('it leaves the ISRs in which it lags', 10_000, () => left() >= partitions - 1)
+})
+
+it('followers stay while one batch takes longer than the lag time', async () => {
+  const { cluster, producer, seenIsrs } = await slowDownFollower(1, 0, 6e6, 6e6)
+  const limits = { egressBytesPerSecond: 1e6, ingressBytesPerSecond: 1e6, maxQueueMs }
+  cluster.network.links.setBandwidth('n1', limits)
+  await cluster.waitFor('two batches are written', 30_000, () => producer.writes.length >= 2)
+  expect([...seenIsrs]).toEqual(['1,2,3'])
+})
