@@ -61,3 +61,12 @@ it('completes the fragments of a full class, and starts nothing else in it', () 
   large.hasFragments = false
   expect(run(2)).toEqual(['large', undefined])
 })
+
+it('lets the other partitions of a topic pass after 1 MiB of a large batch', () => {
+  const [large, other] = [{ ...feedOf('topic'), hasFragments: true }, feedOf('topic')]
+  const { queue } = queueOf([large, other])
+  for (const expected of [large, large, other]) {
+    expect(queue.next()).toBe(expected)
+    queue.endTurn(expected, 512 << 10, true)
+  }
+})

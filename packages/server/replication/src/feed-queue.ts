@@ -5,7 +5,6 @@
  * otherwise `catchUp`. Live feeds go first, but leave the others a fifth of the bytes. Within a
  * class, topics take turns, so a topic gains nothing by having many partitions.
  */
-import { TransientSet } from '@naru/base'
 import type { TopicId } from '@naru/model'
 
 export type TrafficClass = 'live' | 'catchUp'
@@ -17,6 +16,11 @@ export type TrafficClass = 'live' | 'catchUp'
 export const maxUnacknowledgedBytes = 16 << 20
 /** While both classes have records, the live class sends this many bytes for each of the other. */
 const liveWeight = 4
+/**
+ * A feed keeps its place within its topic for this many bytes of fragments, so that ordinary
+ * batches complete one after another. A larger batch must not make the other partitions lag.
+ */
+const maxConsecutiveBytes = 1 << 20
 
 export interface QueuedFeed {
   readonly topicId: TopicId
@@ -29,7 +33,8 @@ export class FeedQueue<Feed extends QueuedFeed> {
   /** Maintained by the feeds. */
   readonly unacknowledgedBytes: Record<TrafficClass, number> = { live: 0, catchUp: 0 }
   readonly #rotations = { live: new TopicRotation<Feed>(), catchUp: new TopicRotation<Feed>() }
-  readonly #fragmented = new TransientSet<Feed>()
+  /** The feeds with fragments, and the bytes that each has sent from its current place. */
+  readonly #fragmented = new Map<Feed, number>()
   /** While this is positive, the catch-up class goes first. */
   #owedBytes = 0
 
@@ -63,13 +68,13 @@ export class FeedQueue<Feed extends QueuedFeed> {
   endTurn(feed: Feed, bytes: number, isReady: boolean): void {
     if (this.#maySend('live') && this.#maySend('catchUp'))
       this.#owedBytes += feed.trafficClass === 'live' ? bytes / liveWeight : -bytes
-    if (feed.hasFragments) this.#fragmented.add(feed)
-    else if (!isReady) this.delete(feed)
-    else {
-      this.#fragmented.delete(feed)
-      this.add(feed)
-      this.#rotations[feed.trafficClass].moveToBack(feed)
-    }
+    if (!feed.hasFragments && !isReady) return void this.delete(feed)
+    const sentBytes = (this.#fragmented.get(feed) ?? 0) + bytes
+    const keepsPlace = feed.hasFragments && sentBytes < maxConsecutiveBytes
+    if (feed.hasFragments) this.#fragmented.set(feed, keepsPlace ? sentBytes : 0)
+    else this.#fragmented.delete(feed)
+    this.add(feed)
+    if (!keepsPlace) this.#rotations[feed.trafficClass].moveToBack(feed)
   }
 
   #maySend(trafficClass: TrafficClass): boolean {
@@ -84,7 +89,8 @@ export class FeedQueue<Feed extends QueuedFeed> {
 
   /** A full class must still complete its fragments, or the follower could not acknowledge them. */
   #fragmentedIn(trafficClass: TrafficClass): Feed | undefined {
-    for (const feed of this.#fragmented) if (this.#rotations[trafficClass].has(feed)) return feed
+    for (const feed of this.#fragmented.keys())
+      if (this.#rotations[trafficClass].has(feed)) return feed
     return undefined
   }
 }

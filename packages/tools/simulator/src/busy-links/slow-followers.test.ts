@@ -8,7 +8,12 @@ const bytesPerSecond = 2e6
 const maxQueueMs = 20
 
 /** Broker 1 leads an endless load. After `healthyMs`, broker 3 becomes slower than broker 2. */
-async function slowDownFollower(slowdown: number, healthyMs: number, batchBytes: number, inFlightBytes = 8e6) {
+async function slowDownFollower(
+  slowdown: number,
+  healthyMs: number,
+  batchBytes: number,
+  inFlightBytes = 8e6,
+) {
   const cluster = new LinkCluster(1, { bytesPerSecond, maxQueueMs, roundTripsMs: [2, 2, 2] })
   const producer = new PipeliningProducer(cluster, {
     topic,
@@ -71,7 +76,11 @@ describe.each([
 it('a far slower follower also leaves while its peer idles, because the producer waits', async () => {
   const { cluster, isrs } = await slowDownFollower(50, 0, 200_000, 1.6e6)
   const left = () => isrs().filter((isr) => isr === '1,2').length
-  await cluster.waitFor('it leaves the ISRs in which it lags', 10_000, () => left() >= partitions - 1)
+  await cluster.waitFor(
+    'it leaves the ISRs in which it lags',
+    10_000,
+    () => left() >= partitions - 1,
+  )
 })
 
 it('followers stay while one batch takes longer than the lag time', async () => {
