@@ -9,7 +9,7 @@
  * target, and shrinks while it is above, as in LEDBAT (RFC 6817). Round trips would not do, because
  * producers congest the way back to the leader, which is no reason to send less.
  *
- * Example: at 12.5 MB/s and a round trip of 2 ms, the target is 22 ms and the window 300 KB. A new
+ * Example: at 12.5 MB/s and a round trip of 2 ms, the target is 21 ms and the window 290 KB. A new
  * batch therefore waits for about 25 ms, however large a copy runs beside it.
  */
 
@@ -19,10 +19,7 @@ const maxWindowBytes = 16 << 20
 const receiptsPerWindow = 4
 /** A receipt costs CPU time. Within its target, the window grows until they are this far apart. */
 const receiptIntervalMs = 50
-/**
- * The target is a round trip plus this allowance for jitter. TCP needs a round trip to replace a
- * lost packet, and would run out of bytes to send with a shorter queue.
- */
+/** The target is half a round trip plus this time, so that jitter does not leave the link idle. */
 const jitterMs = 20
 /** The largest factor by which the window grows in one round trip. */
 const maxGrowth = 3
@@ -120,7 +117,7 @@ export class SendWindow {
     if (bytes === 0 || roundTripMs < this.#roundTripMs) this.#roundTripMs = roundTripMs
     const queuedMs = (delayMs - this.#baseDelayMs) | 0
     const unqueuedMs = Math.max(0, roundTripMs - queuedMs)
-    const targetMs = unqueuedMs + jitterMs
+    const targetMs = unqueuedMs / 2 + jitterMs
     const factor = Math.min((unqueuedMs + targetMs) / roundTripMs, maxGrowth)
     // An unused window does not grow (RFC 7661). The factor applies to the window that caused the
     // delay. Applied to the current one, it would repeat earlier corrections, and oscillate.
