@@ -105,6 +105,7 @@ export {
   LogTruncationError,
 } from './consumer/consumed.ts'
 export type { ConsumeOptions } from './consumer/consumer.ts'
+export { type Gap, GapError, type GapKind, type OpenTransaction } from './consumer/gap.ts'
 export type {
   PartitionConsumer,
   PartitionConsumerOptions,
