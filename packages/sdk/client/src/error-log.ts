@@ -2,6 +2,7 @@
 import { inspect, types } from 'node:util'
 import type { Clock, Logger, Timer } from '@naru/base'
 import { exitClock } from '@naru/platform'
+import { GapError } from './consumer/gap.ts'
 
 export interface ErrorOrigin {
   /** The work that has failed, such as `handler` or `auto-commit`. */
@@ -49,6 +50,9 @@ export class ErrorLog {
     const { kind, headline, frames } = partsOf(error)
     const subject = groupId === undefined ? task : `${task} of group ${toLine(groupId)}`
     const summary = `${subject}${job === undefined ? '' : ` for job ${job}`} failed: ${headline}`
+    // Each gap names other lost records, so none stands for another.
+    if (error instanceof GapError)
+      return this.#sink.write(`${subject} found a gap: ${error.message}`, error, origin)
     const site = `${task}\n${kind}\n${frames[0]}`
     const pattern = `${site}\n${headline.replaceAll(/\d[\da-f]*/gi, '0')}`
     const scopes: [key: string, limit: number][] = [

@@ -102,7 +102,6 @@ export {
   type ConsumedBatch,
   type ConsumedRecord,
   DeserializationError,
-  LogTruncationError,
 } from './consumer/consumed.ts'
 export type { ConsumeOptions } from './consumer/consumer.ts'
 export { type Gap, GapError, type GapKind, type OpenTransaction } from './consumer/gap.ts'

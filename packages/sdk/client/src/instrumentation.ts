@@ -69,12 +69,6 @@ export type ClientEvent =
       readonly nextOffset: bigint
       readonly endOffset: bigint
     } & TopicPartition)
-  /** A consumer moved to `offset` because its position was out of range or truncated. */
-  | ({
-      readonly type: 'offset-reset'
-      readonly offset: bigint
-      readonly error: Error
-    } & TopicPartition)
   | {
       readonly type: 'commit'
       readonly groupId: string

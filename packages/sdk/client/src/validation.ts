@@ -124,7 +124,7 @@ const advice: Readonly<Record<string, string>> = {
   createPartitioner: 'use partitioner',
   eachBatch: 'use consumer.batches(topics)',
   eachMessage: 'use consumer.process(topics, handler)',
-  fromBeginning: "use autoOffsetReset: 'earliest' in subscribe, or from: 'earliest' in consume",
+  fromBeginning: "a new group starts there by default; pass from: 'earliest' to consume",
   idempotent: 'producers are always idempotent',
   logCreator: 'use logger',
   logLevel: 'use logger',

@@ -1,7 +1,14 @@
-import { Failure, interruptSignal, printHint, type RowStream, usageError } from '@naru/cli-kit'
+import {
+  Failure,
+  interruptSignal,
+  printHint,
+  type RowStream,
+  usageError,
+  warn,
+} from '@naru/cli-kit'
 import { checkPartition, requireTopic, withClient } from '@naru/cli-kit/client'
 import { clientCommand, examples, integer, Option, type OptionsOf } from '@naru/cli-kit/program'
-import type { Client, ConsumedRecord, GroupRecord, TopicView } from '@naru/client'
+import type { Client, ConsumedRecord, GroupRecord, OpenTransaction, TopicView } from '@naru/client'
 import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import { type OffsetRange, offsetGrammar, parseOffsetRange } from '../records/offset-range.ts'
@@ -22,7 +29,7 @@ export const command = clientCommand('consume', recordView)
   .argument('<topic>')
   .option(
     '-o, --offset <range>',
-    'start offset or range, see below (default: end, or start with --exit)',
+    'start offset or range, see below (default: end, or start with --exit or --group)',
     parseOffsetOption,
   )
   .option('-p, --partition <n>', 'read this partition only', integer('--partition', 0))
@@ -31,7 +38,7 @@ export const command = clientCommand('consume', recordView)
   .addOption(
     new Option(
       '-g, --group <name>',
-      'consume as a member of this group; -o applies to partitions without a committed offset',
+      'consume as a member of this group; -o applies only if the group is new to the topic',
     ).conflicts(['partition', 'exit']),
   )
   .addOption(
@@ -40,9 +47,9 @@ export const command = clientCommand('consume', recordView)
       .default('classic'),
   )
   .addOption(
-    new Option('--isolation <level>', 'read_committed hides open and aborted transactions')
+    new Option('--isolation <level>', 'read_uncommitted also prints open and aborted transactions')
       .choices(['read_uncommitted', 'read_committed'])
-      .default('read_uncommitted'),
+      .default('read_committed'),
   )
   .option('--rack <name>', 'client rack, for fetching from a follower if the brokers allow it')
   .addOption(
@@ -59,7 +66,7 @@ export const command = clientCommand('consume', recordView)
       'naru consume orders -o start -n 5',
       "naru consume orders -o @-10m:end -f '%p %o %k %v\\n'",
       'naru consume orders -o start -e --rack eu-west-1a',
-      'naru consume orders -g billing -o start -n 3',
+      'naru consume orders -g billing -n 3',
     ),
   )
 
@@ -121,6 +128,7 @@ async function consumeStandalone(
     ...range,
     signal,
     isolationLevel: options.isolation,
+    onOpenTransaction,
     untilEnd: exitAtEnd,
     retriesForever: false,
     ...(partition === undefined ? {} : { partitions: [partition] }),
@@ -142,10 +150,19 @@ async function consumeInGroup(
     groupId: group,
     protocol,
     isolationLevel: options.isolation,
+    onOpenTransaction,
     onRevoked,
     ...(rack && { rack }),
   })
-  return consumer.subscribe(topic, { autoOffsetReset: offset?.from ?? 'latest', signal })
+  return consumer.subscribe(topic, { autoOffsetReset: offset?.from, signal })
+}
+
+function onOpenTransaction(transaction: OpenTransaction): void {
+  const { topic, partition, lastStableOffset, highWatermark } = transaction
+  warn(
+    `An open transaction hides offsets ${lastStableOffset} to ${highWatermark - 1n} of ${topic}:${partition}`,
+    'They can be read once it ends, or now with --isolation read_uncommitted',
+  )
 }
 
 /** Rejects an out-of-range absolute offset before any record is printed. */

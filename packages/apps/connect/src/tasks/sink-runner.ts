@@ -145,8 +145,9 @@ class SinkRunner {
     const topics =
       settings.topics.length > 0 ? settings.topics : fullMatch(settings['topics.regex'])
     const autoOffsetReset = settings['consumer.override.auto.offset.reset']
-    const onOutOfRange = (at: PartitionOffset, next: bigint) => this.#tables.onOutOfRange(at, next)
-    const options = { signal, autoOffsetReset, onOutOfRange }
+    const onGap = (gap: PartitionOffset & { nextOffset: bigint }) =>
+      this.#tables.onOutOfRange(gap, gap.nextOffset)
+    const options = { signal, autoOffsetReset, onGap }
     const ticking = this.#tick(signal)
     void this.#tables.watch(this.#task, signal).catch((error) => this.#failure.abort(error))
     try {

@@ -19,7 +19,7 @@
  * recovery.
  */
 import { assert, backoffMs, isAssertionFailure, sleep } from '@naru/base'
-import { type Client, formatPartition, LogTruncationError, type TopicPartition } from '@naru/client'
+import { type Client, formatPartition, GapError, type TopicPartition } from '@naru/client'
 import { type BatchConsumer, batchApi, type FetchedBatches } from '@naru/client/internal'
 import { firstLeaderEpochOf, historyOf, kafkaErrors } from '@naru/model'
 import { DivergenceError, hasKafkaError, messageOf, recreatedError } from '../errors.ts'
@@ -320,9 +320,9 @@ export class Copier {
     if (!this.#isCurrent(task)) return
     const { clock, random, logger } = this.#mirror.context
     const error =
-      cause instanceof LogTruncationError
+      cause instanceof GapError && cause.kind === 'truncated'
         ? new DivergenceError(
-            `The source was truncated from offset ${cause.offset} to ${cause.divergentOffset}`,
+            `The source was truncated from offset ${cause.offset} to ${cause.nextOffset}`,
           )
         : cause
     const isPermanent = error instanceof DivergenceError

@@ -1,11 +1,13 @@
 /** The partitions that a consumer reads, and its position in each. */
+import { min } from '@naru/base'
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
 import { type Position, resolvePosition } from '../offsets.ts'
 import { byTopic, formatPartition, type TopicPartition } from '../partition-views.ts'
 import { Condition } from './condition.ts'
-import { LogTruncationError } from './consumed.ts'
-import type { FetchOptions, ResetOptions } from './read-options.ts'
+import type { Trailer } from './decode.ts'
+import { type Gap, GapError } from './gap.ts'
+import { type FetchOptions, isolationOf, type ResetOptions } from './read-options.ts'
 
 /** Where a consumer continues in a partition. */
 export interface PartitionPosition extends TopicPartition {
@@ -19,14 +21,21 @@ export interface PartitionPosition extends TopicPartition {
 export interface Cursor extends PartitionPosition {
   offset: bigint
   leaderEpoch: number
-  /** The offset at which the partition was assigned. */
-  readonly initialOffset: bigint
+  /** The offset at which the partition was assigned, or continued after a gap. */
+  initialOffset: bigint
   /** Exclusive limit of a bounded read. */
   stopOffset: bigint | undefined
   /** The high watermark of the last fetch, or its last stable offset under read_committed. */
   endOffset: bigint | undefined
-  /** The topic to which `offset` refers, once records were fetched from it. */
+  /** The topic to which `offset` refers, once it was fetched. */
   topicId: string | undefined
+  /**
+   * The leader epoch in which `offset` was first found in the log; -1 before that. It stands in for
+   * an unknown `leaderEpoch`, so that a reader that has seen no record yet notices a truncation.
+   */
+  firstFetchEpoch: number
+  /** The hidden batches at the end of the last fetch that had any. */
+  trailer: Trailer | undefined
   /** False once the cursor is replaced or unassigned. */
   isCurrent: boolean
   isPaused: boolean
@@ -58,11 +67,15 @@ export function isAbsolute(position: Position | undefined): position is bigint {
   return typeof position === 'bigint' && position >= 0n
 }
 
-function resetError(from: PartitionPosition, to: PartitionPosition, cause: NaruError): NaruError {
-  const subject = `Offset ${from.offset} of ${formatPartition(from)}`
-  const message = `${subject} is not in the log; continuing at offset ${to.offset}`
-  return new NaruError('NARU_INVALID', message, { cause })
+/** A consumer that keeps track of the records which it has passed to the application. */
+interface Owner {
+  /** Called when a cursor is replaced or unassigned. */
+  onRemoved(cursor: Cursor): void
+  /** The offset of the oldest record that is not processed yet. */
+  processedOffset(cursor: Cursor): bigint
 }
+
+type Options = FetchOptions & ResetOptions & { readonly groupId?: string | undefined }
 
 export class Assignment {
   /** Notified whenever a reader may be able to make progress. */
@@ -70,18 +83,16 @@ export class Assignment {
   /** Increases when a cursor is added, removed, paused or resumed. */
   version = 0
   readonly #cluster: Cluster
-  readonly #options: FetchOptions & ResetOptions
-  readonly #onRemoved: ((cursor: Cursor) => void) | undefined
+  readonly #options: Options
+  readonly #owner: Owner | undefined
   readonly #cursors = new Map<string, Cursor>()
+  /** The last cursor of each partition that was fetched and then unassigned. */
+  readonly #released = new Map<string, Cursor>()
 
-  constructor(
-    cluster: Cluster,
-    options: FetchOptions & ResetOptions,
-    onRemoved?: (cursor: Cursor) => void,
-  ) {
+  constructor(cluster: Cluster, options: Options, owner?: Owner) {
     this.#cluster = cluster
     this.#options = options
-    this.#onRemoved = onRemoved
+    this.#owner = owner
   }
 
   get size(): number {
@@ -117,6 +128,8 @@ export class Assignment {
       stopOffset: previous?.stopOffset,
       endOffset: previous?.endOffset,
       topicId: undefined,
+      firstFetchEpoch: -1,
+      trailer: undefined,
       isCurrent: true,
       isPaused: previous?.isPaused ?? false,
       isSuspended: previous?.isSuspended ?? false,
@@ -131,6 +144,7 @@ export class Assignment {
   delete(partitions: readonly TopicPartition[]): void {
     for (const cursor of this.select(partitions)) {
       this.#cursors.delete(formatPartition(cursor))
+      if (cursor.topicId !== undefined) this.#released.set(formatPartition(cursor), cursor)
       this.#retire(cursor)
     }
     this.#touch()
@@ -174,53 +188,67 @@ export class Assignment {
     }
   }
 
-  /** Returns the committed position of each partition, or else applies `autoOffsetReset`. */
-  async startPositions(
-    partitions: readonly TopicPartition[],
-    committed: readonly PartitionPosition[],
-  ): Promise<PartitionPosition[]> {
-    const { autoOffsetReset = 'latest' } = this.#options
-    const known = new Set(committed.map(formatPartition))
-    const missing = partitions.filter((entry) => !known.has(formatPartition(entry)))
-    if (missing.length === 0) return [...committed]
-    if (autoOffsetReset !== 'none')
-      return [...committed, ...(await this.resolve(missing, autoOffsetReset))]
-    const names = missing.map(formatPartition).join(', ')
-    throw new NaruError(
-      'NARU_INVALID',
-      `No committed offset for ${names}, and autoOffsetReset is none`,
-    )
+  /** The id of the topic to which the offsets of an assigned partition refer, if it is known. */
+  readonly topicIdOf = (partition: TopicPartition): string | undefined =>
+    this.#cursors.get(formatPartition(partition))?.topicId
+
+  /** Looks up the ids that the topics of these partitions have now, by name. */
+  async currentTopicIds(partitions: readonly TopicPartition[]): Promise<Map<string, string>> {
+    if (partitions.length === 0) return new Map()
+    const names = [...new Set(partitions.map(({ topic }) => topic))]
+    const { topics } = await this.#cluster.retry(() => this.#cluster.metadata(names))
+    const existing = topics.filter(({ errorCode }) => errorCode === 0)
+    return new Map(existing.map(({ name, topicId }) => [name ?? '', topicId]))
   }
 
-  /** Moves a cursor that is out of range or truncated. Rethrows `cause` if resets are disabled. */
-  async reset(cursor: Cursor, cause: NaruError): Promise<void> {
-    const { onOutOfRange, onTruncation, resetPositionOf } = this.#options
-    const autoOffsetReset = resetPositionOf?.(cursor.topic) ?? this.#options.autoOffsetReset
-    if (autoOffsetReset === 'none') throw cause
-    const isTruncated = cause instanceof LogTruncationError
-    if (isTruncated) onTruncation?.(cause)
-    const position = isTruncated ? cause.divergentOffset : autoOffsetReset
-    const [target] = await this.resolve([cursor], position ?? (await this.#nearestEnd(cursor)))
-    if (target === undefined || !cursor.isCurrent) return
-    cursor.topicId = undefined
-    // An absolute `autoOffsetReset` beyond the end stays out of range until the log has grown.
-    if (target.offset === cursor.offset) return this.#cluster.backOff(Infinity)
-    if (!isTruncated) onOutOfRange?.(positionOf(cursor), target.offset)
-    if (position === undefined) this.#cluster.report('fetch', resetError(cursor, target, cause))
-    this.set(cursor, target.offset)
-    this.#cluster.observe?.({
-      type: 'offset-reset',
-      ...partitionOf(cursor),
-      offset: target.offset,
-      error: cause,
-    })
+  /**
+   * Reports the topics of `partitions` that were recreated since this consumer last read them. A
+   * group takes the partitions of a deleted topic from its members, and later assigns those of the
+   * new one, so no fetch would notice.
+   */
+  async reportRecreated(partitions: readonly TopicPartition[]): Promise<void> {
+    const names = new Set(partitions.map(({ topic }) => topic))
+    const released = [...this.#released.values()].filter(({ topic }) => names.has(topic))
+    const topicIds = await this.currentTopicIds(released)
+    for (const { topic, partition, offset, topicId } of released) {
+      if (!topicIds.has(topic)) continue
+      this.#released.delete(formatPartition({ topic, partition }))
+      if (topicIds.get(topic) !== topicId)
+        await this.#report({ topic, partition, kind: 'recreated', offset, nextOffset: 0n })
+    }
   }
 
+  /** Reports a gap at a cursor, and moves past it. Rejects, without moving, to stop the reader. */
+  async cross(cursor: Cursor, found: Gap): Promise<void> {
+    // An absolute start position beyond the end stays out of range until the log has grown.
+    const isAtStart = cursor.topicId === undefined && found.offset === this.#options.autoOffsetReset
+    if (isAtStart && found.kind === 'truncated') return this.#cluster.backOff(Infinity)
+    const gap = this.#includeUnprocessed(cursor, found)
+    const needsNewStop = gap.kind !== 'deleted' && cursor.stopOffset !== undefined
+    const [end] = needsNewStop ? await this.resolve([cursor], 'latest') : []
+    if (cursor.isCurrent) await this.#report(gap)
+    if (!cursor.isCurrent) return
+    // A cursor that moves forward is kept, and with it the records that wait for their handler.
+    const moved = gap.kind === 'deleted' ? cursor : this.set(cursor, gap.nextOffset)
+    moved.offset = gap.nextOffset
+    moved.initialOffset = gap.nextOffset
+    moved.leaderEpoch = -1
+    moved.firstFetchEpoch = -1
+    if (end !== undefined) moved.stopOffset = min(end.offset, moved.stopOffset ?? end.offset)
+  }
+
+  /** Looks up a position. Rejects with NARU_INVALID for `none`, which stands for no position. */
   async resolve(
     partitions: readonly TopicPartition[],
-    position: Position,
+    position: Position | 'none',
   ): Promise<PartitionPosition[]> {
-    const { isolationLevel } = this.#options
+    if (partitions.length === 0) return []
+    if (position === 'none') {
+      const names = partitions.map(formatPartition).join(', ')
+      const message = `No committed offset for ${names}, and autoOffsetReset is none`
+      throw new NaruError('NARU_INVALID', message)
+    }
+    const isolationLevel = isolationOf(this.#options)
     const topics = byTopic(partitions).map(async ([topic, entries]) => {
       const target = {
         topic,
@@ -239,17 +267,26 @@ export class Assignment {
   }
 
   /**
-   * Where a position that is out of range moves by default. If a consumer is at offset 2 when
-   * retention leaves offsets 5 to 999, Kafka's default of `latest` would skip those records too.
+   * A cursor that moves backward is replaced, which drops the records that wait for their handler.
+   * After a truncation, those are read again. Those of a deleted topic are part of the loss.
    */
-  async #nearestEnd(cursor: Cursor): Promise<Position> {
-    const [start] = await this.resolve([cursor], 'earliest')
-    return start !== undefined && cursor.offset < start.offset ? start.offset : 'latest'
+  #includeUnprocessed(cursor: Cursor, gap: Gap): Gap {
+    const processed = this.#owner?.processedOffset(cursor) ?? cursor.offset
+    if (gap.kind === 'truncated') return { ...gap, nextOffset: min(gap.nextOffset, processed) }
+    return gap.kind === 'recreated' ? { ...gap, offset: processed } : gap
+  }
+
+  async #report(gap: Gap): Promise<void> {
+    const { onGap, autoOffsetReset, groupId } = this.#options
+    const notice = new GapError(gap)
+    if (onGap !== undefined) await onGap(notice)
+    else if (autoOffsetReset === 'none') throw notice
+    else this.#cluster.report('fetch', notice, groupId)
   }
 
   #retire(cursor: Cursor): void {
     cursor.isCurrent = false
-    this.#onRemoved?.(cursor)
+    this.#owner?.onRemoved(cursor)
   }
 
   #touch(): void {

@@ -8,6 +8,7 @@ import { decodeChunks } from './decode.ts'
 import type { CompletedFetch } from './fetch-buffer.ts'
 import { positionAfter } from './fetch-state.ts'
 import { Fetcher } from './fetcher.ts'
+import { stopAtGap } from './gap.ts'
 import { type FetchOptions, fetchRules } from './read-options.ts'
 
 /** Record batches of one partition, as the broker stores them. The last one may be partial. */
@@ -37,7 +38,7 @@ export class BatchConsumer implements AsyncDisposable {
 
   constructor(cluster: Cluster, options: FetchOptions) {
     checkOptions('batchConsumer', options, fetchRules)
-    this.#assignment = new Assignment(cluster, { autoOffsetReset: 'none' })
+    this.#assignment = new Assignment(cluster, { onGap: stopAtGap })
     this.#fetcher = new Fetcher(cluster, this.#assignment, options)
     this.#registration = cluster.resources.add({ close: () => this[Symbol.asyncDispose]() })
   }

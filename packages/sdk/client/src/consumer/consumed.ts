@@ -1,5 +1,4 @@
 /** What consumers deliver, and the errors that name a position in a partition. */
-import { kafkaErrors } from '@naru/model'
 import type { StoredRecord } from '@naru/records'
 import { isOutage, NaruError } from '../errors.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
@@ -62,31 +61,4 @@ export class DeserializationError extends NaruError implements TopicPartition {
 export function isDeserializerOutage(error: unknown): boolean {
   if (!(error instanceof DeserializationError)) return false
   return isOutage(error.cause) || Object(error.cause).retriable === true
-}
-
-/** An unclean leader election removed records that were already consumed (KIP-320). */
-export class LogTruncationError extends NaruError implements TopicPartition {
-  /** The topic that was truncated. */
-  readonly topic: string
-  /** The partition that was truncated. */
-  readonly partition: number
-  /** The consumer's position. */
-  readonly offset: bigint
-  /** The first offset at which the log is known to differ from what was consumed. */
-  readonly divergentOffset: bigint
-
-  constructor(position: TopicPartition & { readonly offset: bigint }, divergentOffset: bigint) {
-    const operation = `read ${formatPartition(position)} at offset ${position.offset}`
-    super(
-      'NARU_BROKER',
-      `Cannot ${operation}: the log was truncated to offset ${divergentOffset}`,
-      {
-        kafka: kafkaErrors.OFFSET_OUT_OF_RANGE,
-      },
-    )
-    this.topic = position.topic
-    this.partition = position.partition
-    this.offset = position.offset
-    this.divergentOffset = divergentOffset
-  }
 }

@@ -1,11 +1,12 @@
 /** Consumes one topic as an async iterator, with fetching driven by the caller. */
 
 import { unlessAborted } from '@naru/async'
-import { clamp } from '@naru/base'
+import { clamp, sleep } from '@naru/base'
 import type { Cluster } from '../cluster.ts'
 import { closedError, isOutage } from '../errors.ts'
 import {
   isPosition,
+  logEnds,
   offsetBounds,
   type Position,
   resolvePosition,
@@ -15,14 +16,17 @@ import { requirePartition } from '../topic-view.ts'
 import { checkOptions, is, type Rules } from '../validation.ts'
 import { Assignment } from './assignment.ts'
 import type { ConsumedBatch, ConsumedRecord } from './consumed.ts'
+import { GapError, stopAtGap } from './gap.ts'
 import {
   type Deserializers,
   defaultMaxIdleWaitMs,
   deserializerRules,
   type FetchOptions,
   fetchRules,
+  isolationOf,
 } from './read-options.ts'
 import { advance, batchOf, Reader } from './reader.ts'
+import { startOf } from './start-rule.ts'
 
 /** The options of `Client.consume` and `Client.consumeBatches`. */
 export interface ConsumeOptions<K = Buffer, V = Buffer> extends FetchOptions, Deserializers<K, V> {
@@ -31,9 +35,9 @@ export interface ConsumeOptions<K = Buffer, V = Buffer> extends FetchOptions, De
    * omits start at their first record; use `partitions` to skip them.
    */
   readonly from: Position | Map<number, bigint>
-  /** Default: all partitions of the topic. */
+  /** Default: all partitions of the topic, including those that are added while it is followed. */
   readonly partitions?: readonly number[]
-  /** Stops at the current end offset of each partition. */
+  /** Stops at the current end of each partition, or before its first open transaction. */
   readonly untilEnd?: boolean
   /** Stops before this position, or at the current end offset if that comes first. */
   readonly until?: Position
@@ -42,6 +46,12 @@ export interface ConsumeOptions<K = Buffer, V = Buffer> extends FetchOptions, De
    * of throwing. Default: true, except with `until` or `untilEnd`.
    */
   readonly retriesForever?: boolean
+  /**
+   * Called, and awaited, before the iteration continues at `gap.nextOffset`. By default, the
+   * iteration throws the gap. With `until`, it reports the gap to the client's `onError` if the
+   * range begins before the log.
+   */
+  readonly onGap?: ((gap: GapError) => unknown) | undefined
   /** Ends the iteration immediately when aborted. */
   readonly signal?: AbortSignal
 }
@@ -61,8 +71,11 @@ const rules: Rules<ConsumeOptions<unknown, unknown>> = {
   untilEnd: is.boolean,
   retriesForever: is.boolean,
   until: isPosition,
+  onGap: is.function,
   signal: is.signal,
 }
+
+const topicRefreshIntervalMs = 5_000
 
 export async function* consume<K, V>(
   cluster: Cluster,
@@ -140,7 +153,7 @@ async function* readBatches<K, V>(
   cleanup.defer(() => stop.close())
   cleanup.use(cluster.resources.add({ close: () => cleanup.disposeAsync() }))
   const outlives = (options.retriesForever ?? !stop.isBounded) ? isOutage : undefined
-  const assign = () => assignTopic(cluster.startCall(), topic, options)
+  const assign = () => assignTopic(cluster, topic, options)
   const assignment = await unlessAborted(
     outlives ? cluster.persist(assign, { task: 'fetch', signal: stop.signal }) : assign(),
     stop.signal,
@@ -150,9 +163,12 @@ async function* readBatches<K, V>(
   const reader = cleanup.use(
     new Reader(cluster, assignment, { ...options, maxIdleWaitMs, outlives }),
   )
-  const { cursors } = assignment
+  if (!stop.isBounded && options.partitions === undefined)
+    void followGrowth(cluster, topic, assignment, stop.signal)
   const isDone = () =>
-    cursors.every(({ offset, stopOffset }) => stopOffset !== undefined && offset >= stopOffset)
+    assignment.cursors.every(
+      ({ offset, stopOffset }) => stopOffset !== undefined && offset >= stopOffset,
+    )
   for (;;) {
     const pending = await reader.next(stop.signal, isDone)
     if (pending === undefined) return isDone() ? undefined : stop.requireComplete()
@@ -163,40 +179,87 @@ async function* readBatches<K, V>(
   }
 }
 
+/** Assigns the partitions that are added to a topic, until `signal` aborts. */
+async function followGrowth(
+  cluster: Cluster,
+  topic: string,
+  assignment: Assignment,
+  signal: AbortSignal,
+): Promise<void> {
+  for (;;) {
+    await sleep(cluster.clock, topicRefreshIntervalMs, signal)
+    if (signal.aborted) return
+    // The fetches report an outage.
+    const view = await cluster.find(topic).catch(() => undefined)
+    const knownCount = assignment.size
+    for (const { partition } of view?.partitions ?? []) {
+      const offset = startOf(partition, knownCount, undefined)
+      if (offset !== undefined) assignment.set({ topic, partition }, offset)
+    }
+  }
+}
+
 async function assignTopic(
   cluster: Cluster,
   topic: string,
   options: ConsumeOptions<unknown, unknown>,
 ): Promise<Assignment> {
-  const assignment = new Assignment(cluster, { autoOffsetReset: 'none' })
-  const view = await viewWith(cluster, topic, options.from)
-  const all = view.partitions.map(({ partition }) => partition)
-  const { partitions = all, isolationLevel } = options
-  const target = { topic, partitions, isolationLevel }
+  const { onGap = stopAtGap } = options
+  const assignment = new Assignment(cluster, { ...options, onGap })
+  const call = cluster.startCall()
+  const view = await viewWith(call, topic, options)
+  const { partitions = view.partitions.map(({ partition }) => partition) } = options
+  const target = { topic, partitions, isolationLevel: isolationOf(options) }
   const from =
     options.from instanceof Map
-      ? await completeOffsets(cluster, target, options.from)
-      : await resolvePosition(cluster, target, options.from)
-  if (options.untilEnd !== true && options.until === undefined) {
-    for (const [partition, offset] of from) assignment.set({ topic, partition }, offset)
-    return assignment
-  }
-  const bounds = await offsetBounds(cluster, target)
-  const until = await resolvePosition(cluster, target, options.until ?? 'latest')
-  for (const [partition, { start, end }] of bounds) {
-    const requested = from.get(partition) ?? start
-    const stopOffset = clamp(until.get(partition) ?? end, start, end)
-    const offset = options.until === undefined ? requested : clamp(requested, start, stopOffset)
-    assignment.set({ topic, partition }, offset).stopOffset = stopOffset
-  }
+      ? await completeOffsets(call, target, options.from)
+      : await resolvePosition(call, target, options.from)
+  for (const [partition, offset] of from) assignment.set({ topic, partition }, offset)
+  if (options.untilEnd === true || options.until !== undefined)
+    await bound(call, assignment, target, options)
   return assignment
 }
 
-/** The topic's metadata. Throws if it lacks a partition for which `from` has an offset. */
-async function viewWith(cluster: Cluster, topic: string, from: ConsumeOptions['from']) {
+/** Gives each cursor its stop offset, and reports what the read will leave out. */
+async function bound(
+  cluster: Cluster,
+  assignment: Assignment,
+  target: TopicPartitions,
+  options: ConsumeOptions<unknown, unknown>,
+): Promise<void> {
+  const { topic, partitions } = target
+  const { until, onOpenTransaction, onGap = (gap) => cluster.report('fetch', gap) } = options
+  // Looked up first, so that later writes are not taken for an open transaction.
+  const ends = onOpenTransaction && (await logEnds(cluster, topic, partitions))
+  const bounds = await offsetBounds(cluster, target)
+  const limits = until === undefined ? undefined : await resolvePosition(cluster, target, until)
+  for (const [partition, { start, end }] of bounds) {
+    const cursor = assignment.require({ topic, partition })
+    const { offset } = cursor
+    const limit = limits?.get(partition) ?? end
+    const highWatermark = ends?.get(partition)?.offset ?? end
+    cursor.stopOffset = clamp(limit, start, end)
+    if (limit >= end && highWatermark > end)
+      onOpenTransaction?.({ topic, partition, lastStableOffset: end, highWatermark })
+    if (until === undefined || offset >= start) continue
+    if (offset < limit)
+      await onGap(new GapError({ topic, partition, kind: 'deleted', offset, nextOffset: start }))
+    cursor.offset = start
+  }
+}
+
+/**
+ * The topic's metadata. Throws if it lacks a partition for which `from` has an offset. A read of all
+ * partitions does not use the cache, which may lack some.
+ */
+async function viewWith(
+  cluster: Cluster,
+  topic: string,
+  { from, partitions }: ConsumeOptions<unknown, unknown>,
+) {
   const last = from instanceof Map ? Math.max(0, ...from.keys()) : 0
-  const cached = await cluster.topic(topic)
-  if (last < cached.partitions.length) return cached
+  const cached = partitions && cluster.cachedTopic(topic)
+  if (cached !== undefined && last < cached.partitions.length) return cached
   const view = await cluster.topic(topic, { forceRefresh: true })
   requirePartition(view, last)
   return view

@@ -4,6 +4,7 @@ import {
   type BatchHeader,
   batchesOf,
   DecompressionLimitError,
+  isControl,
   isCrcValid,
   readBatchHeader,
   recordChunksOf,
@@ -93,6 +94,33 @@ export function* decodeMergedChunks(
   yield* flush()
   position.offset = ahead.offset
   position.leaderEpoch = ahead.leaderEpoch ?? -1
+}
+
+/** The offsets of the markers and aborted batches that follow the last visible record of a fetch. */
+export interface Trailer {
+  readonly offset: bigint
+  readonly nextOffset: bigint
+  /** Of its last batch. */
+  readonly leaderEpoch: number
+}
+
+/** Undefined unless the fetch ends with a transaction marker. */
+export function trailerOf(
+  bytes: Buffer,
+  aborted: readonly AbortedTransaction[],
+): Trailer | undefined {
+  const batches = [...batchesOf(bytes)]
+  const lastBatch = batches.at(-1)
+  const last = lastBatch && readBatchHeader(lastBatch)
+  if (last === undefined || !isControl(last.attributes)) return undefined
+  const transactions = new AbortedTransactions(aborted)
+  const headers = batches.map((batch) => readBatchHeader(batch))
+  const index = headers.map((header) => transactions.accept(header)).lastIndexOf(true)
+  const visible = headers[index]
+  const isIntact = (batch: Buffer) => isCrcValid(batch, 0, batch.length)
+  if (visible === undefined || !batches.slice(index + 1).every(isIntact)) return undefined
+  const { lastOffset, leaderEpoch } = last
+  return { offset: visible.lastOffset + 1n, nextOffset: lastOffset + 1n, leaderEpoch }
 }
 
 function approximateBytes(records: Chunk['records']): number {

@@ -2,7 +2,7 @@
 import { zeroTopicId } from '@naru/model'
 import type { apis, RequestOf } from '@naru/protocol'
 import { byTopic, formatPartition, type TopicPartition } from '../partition-views.ts'
-import { type FetchOptions, fetchDefaults } from './read-options.ts'
+import { type FetchOptions, fetchDefaults, isolationOf } from './read-options.ts'
 
 export interface FetchTarget extends TopicPartition {
   readonly topicId: string
@@ -75,7 +75,7 @@ export function fetchRequest(targets: readonly FetchTarget[], options: FetchOpti
     maxWaitMs: options.fetchMaxWaitMs ?? fetchDefaults.fetchMaxWaitMs,
     minBytes: options.fetchMinBytes ?? fetchDefaults.fetchMinBytes,
     maxBytes: options.fetchMaxBytes ?? fetchDefaults.fetchMaxBytes,
-    isolationLevel: options.isolationLevel === 'read_committed' ? 1 : 0,
+    isolationLevel: isolationOf(options) === 'read_committed' ? 1 : 0,
     sessionId: noSessionId,
     sessionEpoch: finalEpoch,
     topics: topicsOf(targets, ({ partition, offset, currentLeaderEpoch }) => ({

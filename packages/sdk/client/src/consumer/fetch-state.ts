@@ -4,9 +4,19 @@ import type { Cluster } from '../cluster.ts'
 import { brokerError } from '../errors.ts'
 import { formatPartition } from '../partition-views.ts'
 import { requirePartition } from '../topic-view.ts'
-import { type Cursor, isReadable, type PartitionPosition, positionOf } from './assignment.ts'
+import {
+  type Cursor,
+  isReadable,
+  type PartitionPosition,
+  partitionOf,
+  positionOf,
+} from './assignment.ts'
 import { readOperation } from './decode.ts'
 import type { FetchTarget } from './fetch-session.ts'
+import type { OpenTransaction } from './gap.ts'
+
+/** Most transactions end sooner, and are not worth a notice. */
+const openTransactionNoticeMs = 5_000
 
 /** Where and from which broker to fetch next for a cursor. */
 export class FetchState {
@@ -22,12 +32,16 @@ export class FetchState {
   #failingSinceMs: number | undefined
   /** The leader epoch in which the position is known to be part of the log. */
   #validatedEpoch = -1
+  /** The transaction that hides the end of the log, and when to report it. */
+  #open: (OpenTransaction & { dueMs: number }) | undefined
 
   constructor(cursor: Cursor) {
     this.cursor = cursor
     this.key = formatPartition(cursor)
     this.target = { ...positionOf(cursor), topicId: zeroTopicId, currentLeaderEpoch: -1 }
     this.isNew = cursor.endOffset === undefined
+    if (cursor.leaderEpoch < 0)
+      this.target = { ...this.target, leaderEpoch: cursor.firstFetchEpoch }
   }
 
   get operation(): string {
@@ -51,12 +65,37 @@ export class FetchState {
     return leaderEpoch >= 0 && currentLeaderEpoch > Math.max(leaderEpoch, this.#validatedEpoch)
   }
 
-  /** Throws OFFSET_OUT_OF_RANGE if the topic was recreated, which invalidates the position. */
-  requireSameTopic(): void {
-    if ((this.cursor.topicId ?? this.target.topicId) === this.target.topicId) return
-    throw brokerError(kafkaErrors.OFFSET_OUT_OF_RANGE, this.operation, {
-      message: 'the topic was deleted and recreated',
-    })
+  /** Whether the topic that is being fetched is not the one to which the position refers. */
+  get isRecreated(): boolean {
+    return (this.cursor.topicId ?? this.target.topicId) !== this.target.topicId
+  }
+
+  /** Ties the position to the topic and the leader epoch in which a fetch has accepted it. */
+  anchor(): void {
+    const { topicId, leaderEpoch, currentLeaderEpoch } = this.target
+    if (topicId !== zeroTopicId) this.cursor.topicId = topicId
+    if (leaderEpoch >= 0) return
+    this.cursor.firstFetchEpoch = currentLeaderEpoch
+    this.target = { ...this.target, leaderEpoch: currentLeaderEpoch }
+  }
+
+  /** Takes note of the end offsets in a response under read_committed. */
+  trackTransaction(lastStableOffset: bigint, highWatermark: bigint, nowMs: number): void {
+    const known = this.#open?.lastStableOffset === lastStableOffset ? this.#open : undefined
+    const dueMs = known?.dueMs ?? nowMs + openTransactionNoticeMs
+    this.#open =
+      lastStableOffset >= 0n && lastStableOffset < highWatermark
+        ? { ...partitionOf(this.cursor), lastStableOffset, highWatermark, dueMs }
+        : undefined
+  }
+
+  /** Returns each transaction once, when it is old enough and the cursor has reached it. */
+  takeOpenTransaction(nowMs: number): OpenTransaction | undefined {
+    if (this.#open === undefined) return undefined
+    const { dueMs, ...transaction } = this.#open
+    if (nowMs < dueMs || this.cursor.offset < transaction.lastStableOffset) return undefined
+    this.#open.dueMs = Infinity
+    return transaction
   }
 
   markValidated(): void {
@@ -68,7 +107,6 @@ export class FetchState {
     const position = positionAfter(bytes)
     if (position === undefined) return false
     this.target = { ...this.target, ...position }
-    if (this.target.topicId !== zeroTopicId) this.cursor.topicId = this.target.topicId
     this.markValidated()
     return true
   }

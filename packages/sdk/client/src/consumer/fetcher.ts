@@ -12,12 +12,12 @@ import { isError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import { brokerError, NaruError } from '../errors.ts'
 import { type Assignment, type Cursor, isReadable, partitionOf } from './assignment.ts'
-import { LogTruncationError } from './consumed.ts'
 import { type CompletedFetch, FetchBuffer } from './fetch-buffer.ts'
 import { FetchChannel, type FetchedPartition } from './fetch-channel.ts'
 import { FetchState } from './fetch-state.ts'
+import { type Gap, GapError, type OpenTransaction } from './gap.ts'
 import { type ReadBudget, unlimitedBudget } from './read-budget.ts'
-import { type FetchOptions, fetchDefaults } from './read-options.ts'
+import { type FetchOptions, fetchDefaults, isolationOf } from './read-options.ts'
 import { ReadReplicas } from './read-replicas.ts'
 
 export interface FetcherOptions extends FetchOptions {
@@ -202,7 +202,10 @@ export class Fetcher {
       if (errorCode !== 0)
         errors.set(state, brokerError(kafkaErrorByCode(errorCode), state.operation))
       else if (endOffset >= 0n && endOffset < state.target.offset)
-        errors.set(state, new LogTruncationError(state.target, endOffset))
+        errors.set(
+          state,
+          new GapError({ ...state.target, kind: 'truncated', nextOffset: endOffset }),
+        )
       else state.markValidated()
     }
     return errors
@@ -227,12 +230,16 @@ export class Fetcher {
     )
     const errors = new Map<FetchState, unknown>()
     const fetches: CompletedFetch[] = []
+    const nowMs = this.#cluster.clock.monotonic()
     for (const state of states) {
       state.isNew = false
       const result = response.value.get(state.key)
       try {
-        const fetch = result && this.#isLive(state) && this.#accept(state, result)
+        const fetch = result && this.#isLive(state) && this.#accept(state, result, nowMs)
         if (fetch) fetches.push(fetch)
+        // A fetch session omits a partition that has not changed, so this needs no result.
+        const open = state.takeOpenTransaction(nowMs)
+        if (open !== undefined) this.#reportOpen(open)
       } catch (error) {
         errors.set(state, error)
       }
@@ -253,16 +260,17 @@ export class Fetcher {
       : backoffMs({ initialMs: fetchMaxWaitMs, maxMs: maxIdleWaitMs }, idlePolls)
   }
 
-  #accept(state: FetchState, result: FetchedPartition): CompletedFetch | undefined {
+  #accept(state: FetchState, result: FetchedPartition, nowMs: number): CompletedFetch | undefined {
     const { cursor } = state
     const { errorCode, preferredReadReplica, records: bytes } = result
     if (errorCode !== 0) throw brokerError(kafkaErrorByCode(errorCode), state.operation)
-    state.requireSameTopic()
+    if (state.isRecreated) throw brokerError(kafkaErrors.OFFSET_OUT_OF_RANGE, state.operation)
+    state.anchor()
     if (preferredReadReplica >= 0) this.#replicas.prefer(state.key, preferredReadReplica)
-    const endOffset =
-      this.#options.isolationLevel === 'read_committed'
-        ? result.lastStableOffset
-        : result.highWatermark
+    const { lastStableOffset, highWatermark } = result
+    const isCommitted = isolationOf(this.#options) === 'read_committed'
+    const endOffset = isCommitted ? lastStableOffset : highWatermark
+    if (this.#options.onOpenTransaction) state.trackTransaction(endOffset, highWatermark, nowMs)
     if (endOffset >= 0n && endOffset !== cursor.endOffset) {
       cursor.endOffset = endOffset
       this.progress++
@@ -292,13 +300,36 @@ export class Fetcher {
     if (channel.nodeId !== state.leader) this.#replicas.fallBackToLeader(state.key)
     // The error of a prefetch counts only if it recurs once the records before it are consumed.
     else if (this.#buffer.of(state.cursor).length === 0) {
-      if (isError(error.kafka, kafkaErrors.OFFSET_OUT_OF_RANGE))
-        return this.#assignment.reset(state.cursor, error)
+      if (isError(error.kafka, kafkaErrors.OFFSET_OUT_OF_RANGE)) return this.#crossGap(state, error)
       if (!error.isRetriable || failingMs >= this.#cluster.retryTimeoutMs) throw error
     }
     this.#cluster.observe?.({ type: 'retry', retries: state.retries, error })
     await backoff
     if (this.#isLive(state)) await state.findLeader(this.#cluster, { forceRefresh: true })
+  }
+
+  async #crossGap(state: FetchState, error: NaruError): Promise<void> {
+    await this.#assignment.cross(state.cursor, await this.#gapAt(state, error))
+    if (this.#isLive(state)) this.#discard(state.cursor)
+    this.progress++
+  }
+
+  /** Finds out why the leader's log does not have the position. */
+  async #gapAt({ cursor, isRecreated }: FetchState, error: NaruError): Promise<Gap> {
+    const at = { ...partitionOf(cursor), offset: cursor.offset }
+    if (isRecreated) return { ...at, kind: 'recreated', nextOffset: 0n }
+    if (error instanceof GapError) return { ...at, kind: error.kind, nextOffset: error.nextOffset }
+    const [start] = await this.#assignment.resolve([cursor], 'earliest')
+    const nextOffset = start?.offset ?? 0n
+    // For a position beyond the end, nothing says where the logs differ, so any record may be new.
+    return { ...at, kind: at.offset < nextOffset ? 'deleted' : 'truncated', nextOffset }
+  }
+
+  #reportOpen(transaction: OpenTransaction): void {
+    const { onOpenTransaction, groupId } = this.#options
+    Promise.try(() => onOpenTransaction?.(transaction)).catch((error: unknown) =>
+      this.#cluster.report('handler', error, groupId),
+    )
   }
 
   /** Keeps a partition out of requests while `step` runs. */

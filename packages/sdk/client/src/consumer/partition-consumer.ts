@@ -9,8 +9,10 @@ import {
   type OffsetToCommit,
 } from '../groups/committed-offsets.ts'
 import { CoordinatorClient } from '../groups/coordinator-client.ts'
+import type { GroupStart } from '../groups/group-start.ts'
 import { isPosition, type Position } from '../offsets.ts'
 import {
+  formatPartition,
   isPartition,
   isPartitionList,
   partitionFields,
@@ -101,6 +103,7 @@ const isStart = is.shape({
 export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
   readonly #cluster: Cluster
   readonly #groupId: string | undefined
+  readonly #start: Position | 'none'
   readonly #assignment: Assignment
   readonly #reader: Reader<K, V>
   readonly #tracing: Tracing | undefined
@@ -113,6 +116,7 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
     checkOptions('partitionConsumer', options, consumerRules)
     this.#cluster = cluster
     this.#groupId = options.groupId
+    this.#start = options.autoOffsetReset ?? (options.groupId === undefined ? 'latest' : 'earliest')
     this.#assignment = new Assignment(cluster, options)
     this.#reader = new Reader(cluster, this.#assignment, options)
     this.#tracing = cluster.tracing?.forConsumer(options)
@@ -156,6 +160,25 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
       },
     )
     await Promise.all(lookups)
+  }
+
+  /**
+   * Like `assign`, for a caller that is a `member` of the group through `Client.groupMembership`.
+   * @internal
+   */
+  async assignAsMember(
+    partitions: readonly TopicPartition[],
+    member: ConsumerGroupMetadata,
+    start: GroupStart,
+  ): Promise<void> {
+    await this.#assignment.reportRecreated(partitions)
+    const committed = await this.committed(partitions)
+    const chosen = await start.resolve(this.#assignment, without(partitions, committed))
+    await this.commit(
+      chosen.filter((position) => start.needsCommit(position)),
+      member,
+    )
+    await this.assign([...committed, ...chosen])
   }
 
   /** Removes partitions, by default all, and discards their buffered records. */
@@ -241,7 +264,7 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
   }
 
   /**
-   * The high watermark as of the last fetch, or the last stable offset under read_committed.
+   * The last stable offset as of the last fetch, or the high watermark under read_uncommitted.
    * Undefined before the first fetch.
    */
   endOffset(partition: TopicPartition): bigint | undefined {
@@ -270,7 +293,10 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
       member: is.optional(isGroupMetadata),
     })
     const group = this.#group
-    await group.inOrder(async () => group.commit(await group.connection(), offsets, member))
+    const topicIds = offsets.map(this.#assignment.topicIdOf)
+    await group.inOrder(async () =>
+      group.commit(await group.connection(), offsets, member, topicIds),
+    )
   }
 
   /**
@@ -319,6 +345,12 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
   ): Promise<PartitionPosition[]> {
     if (position !== undefined) return this.#assignment.resolve(partitions, position)
     const committed = this.#groupId === undefined ? [] : await this.committed(partitions)
-    return this.#assignment.startPositions(partitions, committed)
+    const missing = without(partitions, committed)
+    return [...committed, ...(await this.#assignment.resolve(missing, this.#start))]
   }
+}
+
+function without(partitions: readonly TopicPartition[], excluded: readonly TopicPartition[]) {
+  const names = new Set(excluded.map(formatPartition))
+  return partitions.filter((entry) => !names.has(formatPartition(entry)))
 }

@@ -1,16 +1,21 @@
 import { nearestName } from '@naru/model'
 import { NaruError } from '../errors.ts'
-import type { LogOffset } from '../history/marks.ts'
 import { type IsolationLevel, isIsolationLevel, isPosition, type Position } from '../offsets.ts'
 import type { Deserializer } from '../serde.ts'
 import { is, type Rules } from '../validation.ts'
-import type { DeserializationError, LogTruncationError } from './consumed.ts'
+import type { DeserializationError } from './consumed.ts'
+import type { GapError, OpenTransaction } from './gap.ts'
 import type { ReadBudget } from './read-budget.ts'
 
 /** The fetch limits and the isolation level, which every kind of consumer accepts. */
 export interface FetchOptions {
-  /** `read_committed` hides open and aborted transactions. Default: `read_uncommitted`. */
+  /** `read_uncommitted` also delivers open and aborted transactions. Default: `read_committed`. */
   readonly isolationLevel?: IsolationLevel | undefined
+  /**
+   * Called once for an open transaction that has held up a partition for 5 s, or at which a read to
+   * the end stops. The records behind it follow when it commits, aborts or times out.
+   */
+  readonly onOpenTransaction?: ((transaction: OpenTransaction) => void) | undefined
   /** `fetch.max.bytes`. Up to two responses per broker are buffered. Default: 16 MiB. */
   readonly fetchMaxBytes?: number | undefined
   /** `max.partition.fetch.bytes`. A larger batch is still returned (KIP-74). Default: 1 MiB. */
@@ -48,25 +53,22 @@ export interface Deserializers<K, V> {
 /** What a consumer does if it has no valid offset. */
 export interface ResetOptions {
   /**
-   * `auto.offset.reset`: used if the committed offset is missing or the position is out of range.
-   * With `none`, both are errors, and so is log truncation.
+   * Where a group starts in a topic that it has never read. Unlike Kafka's `auto.offset.reset`, it
+   * applies neither to a partition or topic that appears later, which is read from its beginning,
+   * nor after a gap. With `none`, a new group fails, and so does a gap without `onGap`.
    *
-   * By default, a partition without a committed offset starts at `latest`. A position that is out
-   * of range moves to the nearest end of the log, which is reported to the client's `onError`.
+   * Default: `earliest`, or `latest` for a consumer without a group.
    */
   readonly autoOffsetReset?: Position | 'none' | undefined
   /**
-   * Replaces `autoOffsetReset` for a position that is out of range.
-   * @internal
+   * Called, and awaited, before the consumer continues at `gap.nextOffset`. Throw to stop before the
+   * gap instead. By default, the gap is reported to the client's `onError`.
    */
-  readonly resetPositionOf?: ((topic: string) => Position) | undefined
-  /**
-   * Called as the consumer moves from a position that is out of range to `nextOffset`.
-   * @internal
-   */
-  readonly onOutOfRange?: ((position: LogOffset, nextOffset: bigint) => void) | undefined
-  /** Called before the consumer rewinds to the divergent offset. Throw to stop instead. */
-  readonly onTruncation?: ((truncation: LogTruncationError) => void) | undefined
+  readonly onGap?: ((gap: GapError) => unknown) | undefined
+}
+
+export function isolationOf(options: Pick<FetchOptions, 'isolationLevel'>): IsolationLevel {
+  return options.isolationLevel ?? 'read_committed'
 }
 
 export const fetchDefaults = {
@@ -81,6 +83,7 @@ export const defaultMaxIdleWaitMs = 4_000
 
 export const fetchRules: Rules<FetchOptions> = {
   isolationLevel: isIsolationLevel,
+  onOpenTransaction: is.function,
   fetchMaxBytes: is.number(0),
   maxPartitionFetchBytes: is.number(0),
   fetchMinBytes: is.number(0),
@@ -99,9 +102,7 @@ export const deserializerRules: Rules<Deserializers<unknown, unknown>> = {
 
 export const resetRules: Rules<ResetOptions> = {
   autoOffsetReset: is.either(is.oneOf('none'), isPosition),
-  resetPositionOf: is.function,
-  onOutOfRange: is.function,
-  onTruncation: is.function,
+  onGap: is.function,
 }
 
 /** Names of the start position in other calls and clients. */

@@ -8,7 +8,13 @@ import type { Cluster } from '../cluster.ts'
 import { is, type Rules } from '../validation.ts'
 import type { Assignment, Cursor } from './assignment.ts'
 import type { BatchRecord, ConsumedBatch } from './consumed.ts'
-import { type Chunk, decodeChunks, decodeMergedChunks, deserializeChunks } from './decode.ts'
+import {
+  type Chunk,
+  decodeChunks,
+  decodeMergedChunks,
+  deserializeChunks,
+  trailerOf,
+} from './decode.ts'
 import type { CompletedFetch } from './fetch-buffer.ts'
 import { Fetcher, type FetcherOptions } from './fetcher.ts'
 import { retainedBytes } from './read-budget.ts'
@@ -169,6 +175,7 @@ export class Reader<K, V> implements AsyncDisposable {
     if (decoding === undefined) {
       const { cursor, bytes, aborted } = fetch
       const { budget } = this.#options
+      cursor.trailer = trailerOf(bytes, aborted) ?? cursor.trailer
       const decode = budget === undefined ? decodeChunks : decodeMergedChunks
       const stored = decode(cursor, bytes, aborted, budget?.maxBatchBytes)
       decoding = { chunks: deserializeChunks(cursor, stored, this.#options), current: undefined }

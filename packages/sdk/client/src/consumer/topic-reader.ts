@@ -10,7 +10,8 @@ import { brokerError, hasKafkaError, isOutage, NaruError } from '../errors.ts'
 import { type EpochOffset, logEnds, type Position, resolvePosition } from '../offsets.ts'
 import { Assignment, type PartitionPosition } from './assignment.ts'
 import { readOperation } from './decode.ts'
-import { defaultMaxIdleWaitMs, type FetchOptions } from './read-options.ts'
+import { stopAtGap } from './gap.ts'
+import { defaultMaxIdleWaitMs, type FetchOptions, isolationOf } from './read-options.ts'
 import { advance, batchOf, type PendingRecords, Reader } from './reader.ts'
 import {
   CursorFormatter,
@@ -74,7 +75,8 @@ export class TopicReader implements Disposable {
   #failure: unknown
 
   static async open(cluster: Cluster, options: TopicReaderOptions): Promise<TopicReader> {
-    const { cursor, untilEnd, isolationLevel } = options
+    const { cursor, untilEnd } = options
+    const isolationLevel = isolationOf(options)
     const call = cluster.withSignal(options.signal).startCall()
     const { topic, partitions, resumed } = await checkTopic(call, options, (current) => ({
       topic: current,
@@ -84,7 +86,7 @@ export class TopicReader implements Disposable {
     const target = { topic: topic.name, partitions, isolationLevel }
     let positions = resumed
       ? continueAt(resumed, partitions)
-      : await startAt(call, partitions, options)
+      : await startAt(call, partitions, { ...options, isolationLevel })
     // An open-ended read that resumes skips this lookup, in which one offline partition would delay
     // all others. Its fetches validate the positions instead.
     if (resumed === undefined || untilEnd)
@@ -102,7 +104,7 @@ export class TopicReader implements Disposable {
     this.#cluster = cluster.withSignal(this.#closing.signal)
     this.#options = options
     this.#topic = topic
-    this.#assignment = new Assignment(cluster, { autoOffsetReset: 'none' })
+    this.#assignment = new Assignment(cluster, { onGap: stopAtGap })
     this.#assign(positions)
     for (const cursor of this.#assignment.cursors)
       cursor.stopOffset = stopOffsets?.get(cursor.partition)

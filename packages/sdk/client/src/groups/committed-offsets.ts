@@ -93,14 +93,25 @@ export function offsetsIn(
   )
 }
 
+interface Commit {
+  readonly offsets: readonly OffsetToCommit[]
+  readonly member?: ConsumerGroupMetadata
+  /**
+   * The id of the topic from which each offset was read. If all are known, they replace the names
+   * on brokers that support it (KIP-848). Otherwise, a late commit for a deleted topic would make
+   * the group skip the first records of a new one with that name.
+   */
+  readonly topicIds?: readonly (string | undefined)[]
+}
+
 export async function commitOffsets(
   connection: Connection,
   groupId: string,
-  {
-    offsets,
-    member = nonMember,
-  }: { offsets: readonly OffsetToCommit[]; member?: ConsumerGroupMetadata },
+  { offsets, member = nonMember, topicIds = [] }: Commit,
 ): Promise<void> {
+  const entries = offsets.map((entry, i) => ({ ...entry, topicId: topicIds[i] ?? zeroTopicId }))
+  const hasIds = entries.every(({ topicId }) => topicId !== zeroTopicId)
+  const groups = Map.groupBy(entries, ({ topic, topicId }) => (hasIds ? topicId : topic))
   const response = await connection.request(
     apis.offsetCommit,
     {
@@ -109,9 +120,9 @@ export async function commitOffsets(
       generationIdOrMemberEpoch: member.generationId,
       groupInstanceId: member.groupInstanceId,
       retentionTimeMs: -1n,
-      topics: byTopic(offsets).map(([name, committed]) => ({
-        name,
-        topicId: zeroTopicId,
+      topics: [...groups].map(([key, committed]) => ({
+        name: committed[0]?.topic ?? '',
+        topicId: hasIds ? key : zeroTopicId,
         partitions: committed.map(({ partition, offset, leaderEpoch = -1, metadata = '' }) => ({
           partitionIndex: partition,
           committedOffset: offset,
@@ -120,9 +131,10 @@ export async function commitOffsets(
         })),
       })),
     },
-    { maxVersion: maxVersionWithTopicNames },
+    hasIds ? {} : { maxVersion: maxVersionWithTopicNames },
   )
-  for (const { name, partitions } of response.topics) {
+  for (const { partitions, ...topic } of response.topics) {
+    const name = topic.name || groups.get(topic.topicId)?.[0]?.topic
     for (const { partitionIndex, errorCode } of partitions) {
       const operation = `commit an offset of ${name}:${partitionIndex} for group ${groupId}`
       checkErrorCode(errorCode, operation, { address: connection.address })

@@ -90,11 +90,12 @@ export class CoordinatorClient {
     connection: Connection,
     offsets: readonly OffsetToCommit[],
     member: ConsumerGroupMetadata,
+    topicIds: readonly (string | undefined)[] = [],
   ): Promise<void> {
     if (offsets.length === 0) return
     const { ended } = this.#joins
     try {
-      await commitOffsets(connection, this.#groupId, { offsets, member })
+      await commitOffsets(connection, this.#groupId, { offsets, member, topicIds })
     } catch (error) {
       // A cooperative member commits while it rejoins, so its own join may overtake the commit.
       const hasRejoined = this.#joins.started > ended
@@ -159,7 +160,8 @@ export class CoordinatorClient {
         return await attempt()
       } catch (error) {
         this.#requireTransient(error)
-        const isMissing = isError(error.kafka, kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
+        const { UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID } = kafkaErrors
+        const isMissing = hasKafkaError(error, UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID)
         if (isMissing && retries >= maxUnknownTopicRetries) throw error
         // The timeout of the open transaction bounds this wait, and may exceed `retryTimeoutMs`.
         if (isError(error.kafka, kafkaErrors.UNSTABLE_OFFSET_COMMIT))

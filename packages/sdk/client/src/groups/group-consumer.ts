@@ -101,7 +101,7 @@ export class GroupConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
 
   /**
    * Joins the group on the first `next`, and yields the records of each partition in offset order,
-   * at least once. A partition starts at its committed offset, or else at `autoOffsetReset`.
+   * at least once. A new group starts at `autoOffsetReset`, and any other at its committed offsets.
    *
    * A record counts as processed when the next one is requested, so the record at which a loop
    * breaks or throws is delivered again, unless it was committed explicitly. Ending the iteration,
@@ -207,8 +207,8 @@ export class GroupConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
 
   /**
    * Processes records exactly once. Calls `transform` for the available batches in turn, then
-   * commits the output and the input offsets in one transaction. Reads with `read_committed` by
-   * default. Outside of transactions, it commits only the start position of a new group.
+   * commits the output and the input offsets in one transaction. Outside of transactions, it
+   * commits only the start position of a new group.
    *
    * A transaction takes input for at most a second. Batches start at one record and grow to at most
    * 500, as far as a call stays within a fifth of the producer's `transactionTimeoutMs`.
@@ -238,7 +238,7 @@ export class GroupConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
     })
     const checked = checkTransform(topics, options)
     using _ = this.#register()
-    const { groupId, isolationLevel = 'read_committed' } = this.#options
+    const { groupId } = this.#options
     const signal = AbortSignal.any([
       this.#closing.signal,
       ...(options.signal ? [options.signal] : []),
@@ -248,7 +248,7 @@ export class GroupConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
     const task = { task: 'transform', groupId, signal } as const
     await unlessAborted(this.#cluster.persist(initialize, task), signal)
     if (signal.aborted) return
-    const overrides = { ...checked, isolationLevel, commit: 'manual', commitsStart: true } as const
+    const overrides = { ...checked, commit: 'manual', commitsStart: true } as const
     const session = this.#join(topics, overrides, drainShares.handlers)
     try {
       const traced = session.tracing?.wrap(transform) ?? transform

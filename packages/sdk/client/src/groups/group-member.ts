@@ -44,8 +44,8 @@ export interface GroupConsumerOptions<K = Buffer, V = Buffer>
   /** `group.instance.id`. A static member keeps its assignment across restarts (KIP-345). */
   readonly instanceId?: string
   /**
-   * `processed` (default) auto-commits periodically and on revocation. It also commits the position
-   * that `autoOffsetReset` has chosen before the first delivery. `manual` disables all of that.
+   * `processed` (default) auto-commits periodically and on revocation. `manual` commits nothing by
+   * itself, except where the group has started in a partition, unless that is `earliest` at offset 0.
    */
   readonly commit?: 'processed' | 'manual'
   /** `auto.commit.interval.ms`. Default: 5 s. */
@@ -77,7 +77,7 @@ export type GroupSettings<K, V> = GroupConsumerOptions<K, V> &
   SubscribeOptions &
   Required<Pick<GroupConsumerOptions, keyof typeof groupDefaults>> & {
     readonly topics: readonly string[] | RegExp
-    /** Whether start positions are committed before the first delivery. Default: unless manual. */
+    /** Whether even a start at offset 0 is committed. Default: unless commits are manual. */
     readonly commitsStart?: boolean
     readonly host?: MemberHost
   }

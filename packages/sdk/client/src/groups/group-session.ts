@@ -78,7 +78,7 @@ export class GroupSession<K, V> {
       this.isStopping = true
       if (cluster.closed.aborted) this.owned.fail(closedError('client'))
     }
-    this.#membership = this.member.run()
+    this.#membership = this.#participate()
     this.#membership.catch((error: unknown) => this.owned.fail(error))
   }
 
@@ -158,6 +158,18 @@ export class GroupSession<K, V> {
     this.#abandoning.abort()
     this.handlers.abandonAll()
     await left
+  }
+
+  async #participate(): Promise<void> {
+    while (!this.signal.aborted) {
+      try {
+        await unlessAborted(this.owned.groupStart.prepare(this.#cluster), this.signal)
+        break
+      } catch (error) {
+        await this.#coordinator.backOff(error, this.signal)
+      }
+    }
+    if (!this.signal.aborted) await this.member.run()
   }
 
   async #leaveAndDisconnect(): Promise<void> {

@@ -355,7 +355,6 @@ describe('consumer (KIP-848)', () => {
 
   const hostThat = (expectsSuccessor: boolean): MemberHost => ({
     expectsSuccessor: () => expectsSuccessor,
-    isNewPartition: () => false,
     requireSameTopics() {},
   })
 

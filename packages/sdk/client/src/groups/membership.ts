@@ -29,8 +29,6 @@ export interface Membership {
 export interface MemberHost {
   /** Whether a static member that stops now keeps its assignment for a successor. */
   expectsSuccessor(): boolean
-  /** Whether a partition was added after the group began, so that all of its records are new. */
-  isNewPartition(partition: TopicPartition): boolean
   /**
    * Throws if a subscribed topic was deleted. Commits name their topic, so an offset of the old one
    * would make the group skip the first records of a new one with that name.

@@ -25,6 +25,7 @@ import { byPartition, formatPartition, type TopicPartition } from '../partition-
 import { type CommittedOffset, isFencedError, type OffsetToCommit } from './committed-offsets.ts'
 import { type CoordinatorClient, isTransient } from './coordinator-client.ts'
 import type { GroupSettings } from './group-member.ts'
+import { GroupStart } from './group-start.ts'
 import { StartPositions } from './start-positions.ts'
 
 type CommitPoint = Pick<OffsetToCommit, 'offset' | 'leaderEpoch' | 'metadata'>
@@ -50,6 +51,7 @@ interface Dependencies {
 
 export class OwnedPartitions {
   readonly assignment: Assignment
+  readonly groupStart: GroupStart
   readonly #cluster: Cluster
   readonly #options: GroupSettings<unknown, unknown>
   readonly #coordinator: CoordinatorClient
@@ -77,9 +79,17 @@ export class OwnedPartitions {
     this.#options = options
     this.#coordinator = deps.coordinator
     this.#groupMetadata = deps.groupMetadata
-    this.assignment = new Assignment(cluster, options, (cursor) => {
-      for (const delivery of this.#inFlightOf([cursor]))
-        if (this.#batches.has(delivery) || delivery.startMs === undefined) this.end(delivery)
+    this.assignment = new Assignment(cluster, options, {
+      onRemoved: (cursor) => {
+        for (const delivery of this.#inFlightOf([cursor]))
+          if (this.#batches.has(delivery) || delivery.startMs === undefined) this.end(delivery)
+      },
+      processedOffset: (cursor) => (this.#processed([cursor]).get(cursor) ?? cursor).offset,
+    })
+    this.groupStart = new GroupStart({
+      ...options,
+      positionOf: () => options.autoOffsetReset ?? 'earliest',
+      commitsStart: options.commitsStart ?? options.commit !== 'manual',
     })
     this.#runCallback = deps.runCallback
     this.#starts = new StartPositions(cluster, {
@@ -87,9 +97,8 @@ export class OwnedPartitions {
       coordinator: deps.coordinator,
       assignment: this.assignment,
       signal: this.#finished.signal,
-      host: options.host,
-      committer:
-        (options.commitsStart ?? options.commit !== 'manual') ? deps.groupMetadata : undefined,
+      start: this.groupStart,
+      groupMetadata: deps.groupMetadata,
       onFound: (starts, committed) => this.#startAt(starts, committed),
       onError: (error) => this.fail(error),
     })
@@ -251,14 +260,8 @@ export class OwnedPartitions {
   /** Commits everything that was processed. */
   commit(partitions = this.partitions): Promise<void> {
     return this.#commit(() => {
-      const points = new Map<Cursor, CommitPoint>(
-        this.assignment.select(partitions).map((cursor) => [cursor, cursor]),
-      )
-      for (const delivery of this.#inFlight) {
-        const point = points.get(delivery.cursor)
-        if (point && delivery.offset < point.offset) points.set(delivery.cursor, delivery)
-      }
-      return [...points].filter((point) => this.#isAdvance(point))
+      const points = this.#processed(this.assignment.select(partitions))
+      return [...points].map(pastTrailer).filter((point) => this.#isAdvance(point))
     })
   }
 
@@ -275,7 +278,7 @@ export class OwnedPartitions {
 
   /** Commits one partition up to this offset, unless a higher one is committed. */
   commitUpTo(cursor: Cursor, offset: bigint, leaderEpoch = -1): Promise<void> {
-    const point: [Cursor, CommitPoint] = [cursor, { offset, leaderEpoch }]
+    const point = pastTrailer([cursor, { offset, leaderEpoch }])
     return this.#commit(() => {
       if (cursor.isCurrent) return this.#isAdvance(point) ? [point] : []
       throw unownedError(cursor, offset, 'the partition is now assigned to another member')
@@ -308,6 +311,16 @@ export class OwnedPartitions {
     const assigned = sorted.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
     await this.#runCallback(() => this.#options.onAssigned?.(assigned))
     this.assignment.setSuspended(partitions, false)
+  }
+
+  /** The position before the oldest unprocessed record of each cursor. */
+  #processed(cursors: readonly Cursor[]): Map<Cursor, CommitPoint> {
+    const points = new Map<Cursor, CommitPoint>(cursors.map((cursor) => [cursor, cursor]))
+    for (const delivery of this.#inFlight) {
+      const point = points.get(delivery.cursor)
+      if (point && delivery.offset < point.offset) points.set(delivery.cursor, delivery)
+    }
+    return points
   }
 
   get #oldestBatch(): Delivery | undefined {
@@ -409,7 +422,9 @@ export class OwnedPartitions {
           { ...partitionOf(cursor), offset, leaderEpoch, ...(metadata && { metadata }) },
         ]),
       )
-      await this.#coordinator.commit(connection, [...offsets.values()], this.#groupMetadata())
+      const topicIds = [...offsets.keys()].map(({ topicId }) => topicId)
+      const member = this.#groupMetadata()
+      await this.#coordinator.commit(connection, [...offsets.values()], member, topicIds)
       for (const [cursor, { offset }] of offsets) this.#committed.set(cursor, offset)
     })
   }
@@ -420,6 +435,16 @@ export class OwnedPartitions {
   ): void {
     this.#cluster.observe?.({ type, groupId: this.#options.groupId, partitions })
   }
+}
+
+/**
+ * Moves a commit past the transaction markers that follow its last record. A group that stayed
+ * before a marker would report a gap once retention has deleted it, although it has missed nothing.
+ */
+function pastTrailer([cursor, point]: [Cursor, CommitPoint]): [Cursor, CommitPoint] {
+  const { trailer } = cursor
+  if (trailer?.offset !== point.offset) return [cursor, point]
+  return [cursor, { offset: trailer.nextOffset, leaderEpoch: trailer.leaderEpoch }]
 }
 
 function unownedError(partition: TopicPartition, offset: bigint, message: string) {

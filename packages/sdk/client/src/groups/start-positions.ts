@@ -4,15 +4,15 @@ import type { Assignment, PartitionPosition } from '../consumer/assignment.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import { type ConsumerGroupMetadata, isFencedError } from './committed-offsets.ts'
 import { type CoordinatorClient, isTransient } from './coordinator-client.ts'
-import type { MemberHost } from './membership.ts'
+import type { GroupStart } from './group-start.ts'
 
 interface Options {
   readonly groupId: string
   readonly coordinator: CoordinatorClient
   readonly assignment: Assignment
-  readonly host: MemberHost | undefined
-  /** The member that commits the positions that `autoOffsetReset` chooses. Undefined: none does. */
-  readonly committer: (() => ConsumerGroupMetadata) | undefined
+  readonly start: GroupStart
+  /** The member that commits the positions that `start` chooses. */
+  readonly groupMetadata: () => ConsumerGroupMetadata
   /** Ends all lookups. */
   readonly signal: AbortSignal
   /** Starts to consume partitions. Calls do not overlap. */
@@ -69,9 +69,11 @@ export class StartPositions {
 
   /** With `isIsolated`, a partition without a committed offset waits for no other. */
   async #lookUp(partitions: readonly TopicPartition[], { isIsolated }: { isIsolated: boolean }) {
-    const { coordinator, committer } = this.#options
+    const { assignment, coordinator, start } = this.#options
     if (partitions.length === 0) return
-    const committed = await this.#unlessUnavailable(coordinator.committed(partitions))
+    const committed = await this.#unlessUnavailable(
+      assignment.reportRecreated(partitions).then(() => coordinator.committed(partitions)),
+    )
     if (committed === undefined) return
     const names = new Set(committed.map(formatPartition))
     const groups = Map.groupBy(partitions, (entry) =>
@@ -79,35 +81,26 @@ export class StartPositions {
     )
     const lookups = [...groups.values()].map(async (group) => {
       const missing = group.filter((entry) => !names.has(formatPartition(entry)))
-      const chosen = await this.#unlessUnavailable(this.#reset(missing))
+      const chosen = await this.#unlessUnavailable(this.#choose(missing))
       if (chosen === undefined) return
       const starts = [...committed, ...chosen]
-      await this.#callbacks.run(() => this.#start(group, starts, committer ? starts : committed))
+      const stored = [...committed, ...chosen.filter((entry) => start.needsCommit(entry))]
+      await this.#callbacks.run(() => this.#start(group, starts, stored))
     })
     await Promise.all(lookups)
   }
 
-  /**
-   * Chooses where to start in partitions without a committed offset, and commits the choice. If a
-   * member started at `latest` and failed before its first commit, its successor would resolve
-   * `latest` again, and skip everything that was written in between.
-   */
-  async #reset(partitions: readonly TopicPartition[]): Promise<PartitionPosition[]> {
-    const { assignment, coordinator, committer, host } = this.#options
-    if (partitions.length === 0) return []
-    const { added = [], existing = [] } = Object.groupBy(partitions, (entry) =>
-      host?.isNewPartition(entry) ? 'added' : 'existing',
-    )
-    const starts = [
-      ...(await assignment.resolve(added, 'earliest')),
-      ...(await assignment.startPositions(existing, [])),
-    ]
-    if (committer === undefined) return starts
+  /** Chooses where to start in partitions without a committed offset, and commits the choice. */
+  async #choose(partitions: readonly TopicPartition[]): Promise<PartitionPosition[]> {
+    const { assignment, coordinator, start, groupMetadata } = this.#options
+    const starts = await start.resolve(assignment, partitions)
+    const required = starts.filter((entry) => start.needsCommit(entry))
+    if (required.length === 0) return starts
     await coordinator.inOrder(async () => {
       const connection = await coordinator.connection()
       const owned = new Set(this.#stillPending(partitions).map(formatPartition))
-      const offsets = starts.filter((start) => owned.has(formatPartition(start)))
-      await coordinator.commit(connection, offsets, committer())
+      const offsets = required.filter((entry) => owned.has(formatPartition(entry)))
+      await coordinator.commit(connection, offsets, groupMetadata())
     })
     return starts
   }

@@ -45,14 +45,15 @@ export class TopicWatch {
    * a missing topic once, and rejects for one that can never be read, such as a denied one.
    */
   async refresh(): Promise<boolean> {
-    const { groupId, topicRefreshIntervalMs, ignoresErrors } = this.#options
+    const { groupId, topics, excludes, topicRefreshIntervalMs, ignoresErrors } = this.#options
     const nowMs = this.#cluster.clock.monotonic()
     const before = this.partitionCounts
     const isComplete = this.topics.every((name) => before.has(name))
     if (isComplete && nowMs - this.#refreshedMs < topicRefreshIntervalMs) return false
     const after = new Map<string, number>()
     const unavailable = new Set<string>()
-    for (const { name: topic, errorCode, partitions } of await this.#fetch()) {
+    const results = await fetchSubscribed(this.#cluster, topics, excludes)
+    for (const { name: topic, errorCode, partitions } of results) {
       const name = topic ?? ''
       if (errorCode === kafkaErrors.NONE.code) after.set(name, partitions.length)
       else if (!ignoresErrors) {
@@ -69,16 +70,19 @@ export class TopicWatch {
       after.size !== before.size || [...after].some(([name, count]) => before.get(name) !== count)
     )
   }
+}
 
-  async #fetch() {
-    const { topics: subscription, excludes } = this.#options
-    if (!(subscription instanceof RegExp))
-      return (await this.#cluster.metadata(subscription)).topics
-    const { topics } = await this.#cluster.metadata(null)
-    // Unlike `test`, `search` ignores the `lastIndex` of a global pattern.
-    return topics.filter(
-      ({ name, isInternal }) =>
-        !isInternal && !excludes?.(name ?? '') && (name ?? '').search(subscription) >= 0,
-    )
-  }
+/** Fetches the metadata of a subscription's topics. A named topic may have an error code. */
+export async function fetchSubscribed(
+  cluster: Cluster,
+  subscription: Subscription,
+  excludes?: TopicWatchOptions['excludes'],
+) {
+  if (!(subscription instanceof RegExp)) return (await cluster.metadata(subscription)).topics
+  const { topics } = await cluster.metadata(null)
+  // Unlike `test`, `search` ignores the `lastIndex` of a global pattern.
+  return topics.filter(
+    ({ name, isInternal }) =>
+      !isInternal && !excludes?.(name ?? '') && (name ?? '').search(subscription) >= 0,
+  )
 }

@@ -12,6 +12,7 @@ export type { SaslMechanism } from '../connection/sasl-session.ts'
 export { type Cursor, isReadable } from '../consumer/assignment.ts'
 export type { BatchConsumer, BatchPoll, FetchedBatches } from '../consumer/batch-consumer.ts'
 export { type Budgeted, type ReadBudget, unlimitedBudget } from '../consumer/read-budget.ts'
+export { startOf } from '../consumer/start-rule.ts'
 export {
   isReadOutage,
   type TopicReader,
@@ -22,6 +23,7 @@ export { logErrors, stderrLog, textErrorLog } from '../error-log.ts'
 export { brokerError, checkErrorCode } from '../errors.ts'
 export { assignors } from '../groups/assignors.ts'
 export type { GroupSession, Reservation } from '../groups/group-session.ts'
+export { GroupStart } from '../groups/group-start.ts'
 export type { MemberHost } from '../groups/membership.ts'
 export { TopicWatch } from '../groups/topic-watch.ts'
 export { HistoryChangedError, HistoryGuard } from '../history/history-guard.ts'

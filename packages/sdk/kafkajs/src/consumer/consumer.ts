@@ -25,6 +25,8 @@ import {
   requireName,
   warnOfIgnored,
 } from '../validation.ts'
+import { GroupStart } from '@naru/client/internal'
+import { matchingTopics } from './group-member.ts'
 import { ConsumerRun } from './consumer-run.ts'
 import { type ConsumerSettings, consumerSettingsOf, runSettingsOf } from './settings.ts'
 
@@ -60,6 +62,7 @@ class SubscribedConsumer {
   readonly #session: Session
   readonly #settings: ConsumerSettings
   readonly #topics = new Map<string, 'earliest' | 'latest'>()
+  readonly #patterns: RegExp[] = []
   #lastRun: ConsumerRun | undefined
 
   constructor(session: Session, settings: ConsumerSettings) {
@@ -90,12 +93,9 @@ class SubscribedConsumer {
       throw error
     }
     if (patterns.length === 0) return
-    for (const { name } of await this.#session.use(({ cluster }) =>
-      cluster.retry(() => cluster.topics()),
-    )) {
-      // Unlike `test`, `search` ignores the `lastIndex` of a global pattern.
-      if (patterns.some((pattern) => name.search(pattern) >= 0)) add(name)
-    }
+    for (const name of await this.#session.use((opened) => matchingTopics(opened, patterns)))
+      add(name)
+    this.#patterns.push(...patterns)
   }
 
   async run(config: ConsumerRunConfig): Promise<void> {
@@ -107,7 +107,14 @@ class SubscribedConsumer {
       session,
       settings,
       consumer: this.#settings,
-      topics: this.#topics,
+      topics: new Set(this.#topics.keys()),
+      patterns: this.#patterns,
+      start: new GroupStart({
+        groupId: this.#settings.groupId,
+        topics: [...this.#topics.keys()],
+        positionOf: (topic) => this.#topics.get(topic) ?? 'earliest',
+        commitsStart: false,
+      }),
     })
     await this.#lastRun.started
   }

@@ -98,7 +98,7 @@ export class Dispatcher implements DeliveryContext {
     if (!this.settings.autoCommit || this.halt === 'lost') return
     if (isFinal) this.#resolvePendingSeeks()
     try {
-      await (isFinal ? this.progress.commitFinal() : this.progress.commitResolved())
+      await this.progress.commitResolved()
     } catch (error) {
       if (isRebalanceError(error)) this.#fence(error as Error)
       // The offsets stay uncommitted, and are part of the next commit.
@@ -205,6 +205,7 @@ export class Dispatcher implements DeliveryContext {
     for (const state of idle) {
       const position = this.#reader.position(state)
       const { next } = state
+      if (position < next) state.handled = undefined
       if (position !== next) this.progress.resolve(state, position)
       if (position > next) this.#emitEmptyBatch(state, next)
     }
@@ -246,8 +247,8 @@ export class Dispatcher implements DeliveryContext {
       offset: (batch.records[0] as BatchRecord).offset,
       timeMs: systemClock.monotonic(),
     }
-    // If the reader has reset an offset that was out of range, `next` still has that offset. A
-    // rewind to it would cause another reset, which could skip this batch.
+    state.handled = { nextOffset: batch.nextOffset, leaderEpoch: batch.leaderEpoch }
+    // After a gap, `next` is still before it. A rewind to there would report the gap again.
     if (state.next !== start.offset) this.progress.resolve(state, start.offset)
     emitter.emit('START_BATCH_PROCESS', () => summaryOf(batch, endOffset))
     try {

@@ -2,15 +2,15 @@ import { unlessAborted } from '@naru/async'
 import { sleep } from '@naru/base'
 import {
   type AssignedGeneration,
-  formatPartition,
   type GroupMembership,
   type GroupProtocol,
   type JoinedGroup,
   type PartitionConsumer,
 } from '@naru/client'
-import { TopicWatch } from '@naru/client/internal'
+import { type GroupStart, TopicWatch } from '@naru/client/internal'
 import { systemClock } from '@naru/platform'
 import { type Connection, partitionMetadataOf, type Session } from '../session.ts'
+import { isRebalanceError } from '../translate-error.ts'
 import type { Assigner, Assignment, PartitionMetadata } from '../types/index.ts'
 import { AssignerProtocol, topicsOf } from './assigners.ts'
 import type { Controls } from './controls.ts'
@@ -23,8 +23,10 @@ export interface MemberOptions {
   readonly consumer: ConsumerSettings
   readonly settings: RunSettings
   readonly controls: Controls
-  /** The subscribed topics, and where each starts without a valid offset. */
-  readonly topics: ReadonlyMap<string, 'earliest' | 'latest'>
+  /** The subscribed topics. The member adds those that match one of `patterns` later. */
+  readonly topics: Set<string>
+  readonly patterns: readonly RegExp[]
+  readonly start: GroupStart
   /** Called after each join. */
   onJoined(): void
 }
@@ -51,7 +53,7 @@ export class GroupMember implements GroupProtocol {
   #failure: { readonly error: unknown } | undefined
 
   constructor(connection: Connection, options: MemberOptions) {
-    const { session, consumer, topics } = options
+    const { session, consumer } = options
     const { groupId } = consumer
     this.#options = options
     this.#connection = connection
@@ -61,12 +63,18 @@ export class GroupMember implements GroupProtocol {
     this.#assigners = consumer.assigners.map((create) =>
       create({ cluster, groupId, logger: session.logger }),
     )
-    const resetPositionOf = (topic: string) => topics.get(topic) ?? 'latest'
     // The deliveries have `process` spans, which take the place of the reader's.
     this.#reader = connection.client.partitionConsumer({
       ...consumer.fetch,
       groupId,
-      resetPositionOf,
+      onGap: ({ message, topic, partition, kind, offset, nextOffset }) => {
+        const offsets = { offset: String(offset), nextOffset: String(nextOffset) }
+        session.logger.error(message, { groupId, topic, partition, kind, ...offsets })
+      },
+      onOpenTransaction: ({ topic, partition, lastStableOffset }) => {
+        const fields = { groupId, topic, partition, offset: String(lastStableOffset) }
+        session.logger.info('The consumer is waiting for an open transaction', fields)
+      },
       tracing: false,
     })
     this.#membership = connection.client.groupMembership(consumer.membership, this)
@@ -105,10 +113,11 @@ export class GroupMember implements GroupProtocol {
   async protocols() {
     // The handlers of a lost generation must not overlap with those of the next.
     await this.#dispatcher?.idle()
+    await this.#options.start.prepare(this.#connection.cluster)
     this.#groupTopics = undefined
     this.#joinStartMs ||= systemClock.monotonic()
     return this.#assigners.map((assigner) => {
-      const { name, metadata } = assigner.protocol({ topics: [...this.#options.topics.keys()] })
+      const { name, metadata } = assigner.protocol({ topics: [...this.#options.topics] })
       this.#offered.set(name, assigner)
       return { name, metadata }
     })
@@ -120,7 +129,7 @@ export class GroupMember implements GroupProtocol {
       ...member,
       memberMetadata: metadata,
     }))
-    const topics = [...this.#options.topics.keys()]
+    const topics = [...this.#options.topics]
     const names = new Set([...topics, ...members.flatMap((member) => topicsOf(member) ?? [])])
     // Read first, so that a change during the assignment causes another one.
     const watch = new TopicWatch(cluster, {
@@ -227,7 +236,7 @@ export class GroupMember implements GroupProtocol {
       const payload = {
         ...member,
         assignedTopics,
-        topicsSubscribed: [...topics.keys()],
+        topicsSubscribed: [...topics],
         topicsNotSubscribed,
       }
       session.logger.warn('The consumer was assigned topics to which it is not subscribed', payload)
@@ -236,25 +245,29 @@ export class GroupMember implements GroupProtocol {
     return Object.fromEntries(entries.filter(([topic]) => topics.has(topic)))
   }
 
-  async #assignReader(assignment: Assignment): Promise<Progress> {
-    const { session, topics } = this.#options
+  /** Undefined if the generation has ended meanwhile. */
+  async #assignReader(assignment: Assignment): Promise<Progress | undefined> {
+    const { session, start } = this.#options
     const member = this.#membership.groupMetadata
     const partitions = Object.entries(assignment).flatMap(([topic, ids]) =>
       ids.map((partition) => ({ topic, partition })),
     )
-    const committed = await this.#reader.committed(partitions)
-    const known = new Set(committed.map(formatPartition))
-    const missing = partitions
-      .filter((entry) => !known.has(formatPartition(entry)))
-      .map((entry) => ({ ...entry, offset: topics.get(entry.topic) }))
-    const starts = committed.map(({ metadata, ...start }) => start)
-    await this.#reader.assign([...starts, ...missing])
-    const progress = new Progress(session, this.#reader, member)
-    for (const entry of missing) {
-      const state = progress.find(entry)
-      if (state !== undefined) state.startedAtEnd = entry.offset === 'latest'
+    try {
+      await this.#reader.assignAsMember(partitions, member, start)
+      return new Progress(session, this.#reader, member)
+    } catch (error) {
+      if (!isRebalanceError(session.retry.errorOf(error))) throw error
+      this.#membership.requestRejoin()
+      return undefined
     }
-    return progress
+  }
+
+  /** Returns whether the subscription or the group's partitions have changed. */
+  async #refreshTopics(): Promise<boolean> {
+    const { topics, patterns } = this.#options
+    const { size } = topics
+    for (const name of await matchingTopics(this.#connection, patterns)) topics.add(name)
+    return topics.size > size || ((await this.#groupTopics?.refresh()) ?? false)
   }
 
   /** Rebalances the group when topics or partitions are added. */
@@ -264,7 +277,7 @@ export class GroupMember implements GroupProtocol {
     for (;;) {
       await sleep(systemClock, consumer.topicRefreshIntervalMs, signal)
       if (signal.aborted) return
-      const hasChanged = await this.#groupTopics?.refresh().catch(({ message }: Error) => {
+      const hasChanged = await this.#refreshTopics().catch(({ message }: Error) => {
         if (!signal.aborted) session.logger.warn(`Cannot check for new partitions: ${message}`)
       })
       if (hasChanged) this.#membership.requestRejoin()
@@ -275,4 +288,15 @@ export class GroupMember implements GroupProtocol {
     const { groupId, memberId } = this.#membership.groupMetadata
     this.#options.session.emitter.emit('REBALANCING', () => ({ groupId, memberId }))
   }
+}
+
+/** The names of the topics that match any of the patterns. */
+export async function matchingTopics(
+  { cluster }: Connection,
+  patterns: readonly RegExp[],
+): Promise<string[]> {
+  if (patterns.length === 0) return []
+  const names = (await cluster.retry(() => cluster.topics())).map(({ name }) => name)
+  // Unlike `test`, `search` ignores the `lastIndex` of a global pattern.
+  return names.filter((name) => patterns.some((pattern) => name.search(pattern) >= 0))
 }

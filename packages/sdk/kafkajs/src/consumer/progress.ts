@@ -21,8 +21,10 @@ export interface PartitionState extends TopicPartition {
   next: bigint
   /** Whether `next` has changed since it was committed. */
   isDirty: boolean
-  /** Whether the group has no offset, and the partition was started at the end of its log. */
-  startedAtEnd: boolean
+  /** The leader epoch in which `next` was part of the log, to detect truncation; -1 if unknown. */
+  leaderEpoch: number
+  /** The end of the last batch that was passed to a handler. */
+  handled?: Pick<ConsumedBatch, 'nextOffset' | 'leaderEpoch'> | undefined
   /** Fetched batches that continue at `next`, or after the batch that is being handled. */
   queue: ConsumedBatch[]
   /** Whether the reader is ahead of the queue, and must return to `next`. */
@@ -48,12 +50,12 @@ export class Progress {
     this.#session = session
     this.#reader = reader
     this.#member = member
-    this.partitions = reader.positions().map(({ topic, partition, offset }) => ({
+    this.partitions = reader.positions().map(({ topic, partition, offset, leaderEpoch }) => ({
       topic,
       partition,
       next: offset,
       isDirty: false,
-      startedAtEnd: false,
+      leaderEpoch,
       queue: [],
       needsRewind: false,
       seeks: 0,
@@ -69,6 +71,9 @@ export class Progress {
   /** Sets the offset to commit. `count` is the number of messages that this resolves. */
   resolve(state: PartitionState, next: bigint, count = 0): void {
     state.next = next
+    // An offset beyond the batch may belong to a later epoch, which would look like a truncation.
+    state.leaderEpoch =
+      state.handled && next <= state.handled.nextOffset ? state.handled.leaderEpoch : -1
     state.isDirty = true
     this.#resolvedCount += count
   }
@@ -93,15 +98,6 @@ export class Progress {
     return this.#commits.run(() => this.#commit(this.#dirty()))
   }
 
-  /**
-   * Also commits the position of a partition that started at the end of its log without a committed
-   * offset. Its next owner would otherwise start at the new end, and skip the messages between.
-   */
-  commitFinal(): Promise<void> {
-    for (const state of this.partitions) state.isDirty ||= state.startedAtEnd
-    return this.commitResolved()
-  }
-
   commit(offsets: readonly OffsetToCommit[]): Promise<void> {
     return this.#commits.run(() => this.#commit(offsets))
   }
@@ -109,7 +105,12 @@ export class Progress {
   #dirty(): OffsetToCommit[] {
     return this.partitions
       .filter(({ isDirty }) => isDirty)
-      .map(({ topic, partition, next }) => ({ topic, partition, offset: next }))
+      .map(({ topic, partition, next, leaderEpoch }) => ({
+        topic,
+        partition,
+        offset: next,
+        leaderEpoch,
+      }))
   }
 
   async #commit(offsets: readonly OffsetToCommit[]): Promise<void> {
@@ -122,7 +123,6 @@ export class Progress {
     for (const committed of offsets) {
       const state = this.find(committed)
       if (state === undefined) continue
-      state.startedAtEnd = false
       if (committed.offset === state.next) state.isDirty = false
     }
     const { groupId, memberId, generationId: groupGenerationId } = this.#member

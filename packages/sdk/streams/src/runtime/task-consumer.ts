@@ -78,8 +78,7 @@ export function openConsumer(
     ...config.consumer,
     isolationLevel: 'read_committed',
     autoOffsetReset: 'earliest',
-    onOutOfRange: (position: Omit<InputGap, 'nextOffset'>, nextOffset: bigint) =>
-      onGap({ ...position, nextOffset }),
+    onGap,
     tracing: false,
   } as const
   const own = client.partitionConsumer({ ...options, groupId: config.applicationId })

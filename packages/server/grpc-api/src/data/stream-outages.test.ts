@@ -55,7 +55,7 @@ it('Consume ends when its broker cannot reach the coordinator', async () => {
     stream: { frames, signal, send: async () => {} } as never,
     topics: ['t'],
     consumer: { groupId: 'g' },
-    host: { expectsSuccessor: () => false, isNewPartition: () => false, requireSameTopics() {} },
+    host: { expectsSuccessor: () => false, requireSameTopics() {} },
     creditRecords: undefined,
     windowBytes: 8 << 20,
     queueBytes: 1 << 20,

@@ -1,0 +1,77 @@
+/** Applies `startOf` to a consumer group, which has no record of when it first started. */
+import type { Cluster } from '../cluster.ts'
+import type { Assignment, PartitionPosition } from '../consumer/assignment.ts'
+import { startOf } from '../consumer/start-rule.ts'
+import type { Position } from '../offsets.ts'
+import type { TopicPartition } from '../partition-views.ts'
+import { fetchOffsets } from './committed-offsets.ts'
+import { fetchSubscribed, type Subscription } from './topic-watch.ts'
+
+interface Options {
+  readonly groupId: string
+  readonly topics: Subscription
+  /** Where a group that is new to a topic starts in it. */
+  positionOf(topic: string): Position | 'none'
+  /** False if the application decides what is committed. */
+  readonly commitsStart: boolean
+}
+
+/**
+ * Chooses where a member starts in the partitions for which its group has no committed offset.
+ *
+ * A group is *new* to a topic that exists before the member joins, if the group has no offset in it
+ * then. All topics of a pattern count as one. This is looked up before the join, because afterward
+ * a member of a new group would see the offsets that its peers have just committed, and would take
+ * its own partitions for added ones.
+ */
+export class GroupStart {
+  readonly #options: Options
+  /** The topics to which the group is new, by name. Undefined before `prepare`. */
+  #initialTopics: Map<string, { topicId: string; partitionCount: number }> | undefined
+
+  constructor(options: Options) {
+    this.#options = options
+  }
+
+  /** Must have succeeded before the member's first join. Makes one attempt. */
+  async prepare(cluster: Cluster): Promise<void> {
+    if (this.#initialTopics !== undefined) return
+    const { groupId, topics } = this.#options
+    const existing = await fetchSubscribed(cluster, topics)
+    const connection = await cluster.broker(await cluster.coordinatorOf(groupId))
+    const offsets = await fetchOffsets(connection, groupId, { requireStable: false })
+    const started = new Set<string | null>(offsets.map(({ topic }) => topic))
+    const unstarted = existing.filter(({ name }) => !started.has(name))
+    const isStartedPattern = topics instanceof RegExp && unstarted.length < existing.length
+    this.#initialTopics = new Map()
+    for (const { name, topicId, partitions } of isStartedPattern ? [] : unstarted)
+      this.#initialTopics.set(name ?? '', { topicId, partitionCount: partitions.length })
+  }
+
+  /** Looks up the start offsets of partitions that have no committed one. */
+  async resolve(
+    assignment: Assignment,
+    partitions: readonly TopicPartition[],
+  ): Promise<PartitionPosition[]> {
+    const topicIds = await assignment.currentTopicIds(partitions)
+    const byPosition = Map.groupBy(partitions, ({ topic, partition }) => {
+      const initial = this.#initialTopics?.get(topic)
+      const isSameTopic = initial && initial.topicId === (topicIds.get(topic) ?? initial.topicId)
+      const initialCount = isSameTopic ? initial.partitionCount : 0
+      return startOf(partition, initialCount, this.#options.positionOf(topic))
+    })
+    const lookups = [...byPosition].map(([position, group]) => assignment.resolve(group, position))
+    return (await Promise.all(lookups)).flat()
+  }
+
+  /**
+   * Whether a result of `resolve` must be committed before the first delivery. If a member started
+   * at `latest` and failed before its first commit, its successor would resolve `latest` again, and
+   * skip everything that was written in between. Even with manual commits, only a start that every
+   * successor would choose too is left out.
+   */
+  needsCommit({ topic, offset }: PartitionPosition): boolean {
+    const { commitsStart, positionOf } = this.#options
+    return commitsStart || offset > 0n || positionOf(topic) !== 'earliest'
+  }
+}
