@@ -41,6 +41,7 @@ export const components: Readonly<Record<string, Component>> = {
     setup: [kafka, examples, python],
   },
   quorum: { packages: ['core/metadata', 'core/raft', 'server/consensus'] },
+  readers: { packages: [], setup: [examples] },
   registry: { packages: ['apps/registry', 'common/schemas', 'sdk/serdes'], setup: [kafka] },
   replication: { packages: ['core/partition', 'server/replicas', 'server/replication'] },
   'rest-proxy': { packages: ['apps/rest-proxy'], setup: [kafka] },
