@@ -141,7 +141,7 @@ async function uncleanElection(cluster: TestCluster, all: readonly Situation[]):
   for (const { admin, topic } of all) {
     const configs = { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' }
     await admin.alterTopicConfigs(topic, configs)
-    await admin.partitions.reassign([{ topic, partition: 0, replicas: [2, 3] }])
+    await admin.partitions.reassign({ topic, partition: 0 }, [2, 3])
   }
   await awaitIsr(2, 3)
   await follower.stop()
