@@ -36,9 +36,9 @@ export class AckRecorder {
     this.#loops = this.#byPartition.map((_, partition) => this.#loop(partition))
   }
 
-  /** Resolves once `count` records have been acknowledged in total. */
+  /** Resolves once `count` records have been acknowledged in total, or a send has failed. */
   until(count: number): Promise<void> {
-    if (this.acknowledged >= count) return Promise.resolve()
+    if (this.acknowledged >= count || !this.#isRunning) return Promise.resolve()
     return new Promise((resolve) => this.#waiters.push({ count, resolve }))
   }
 

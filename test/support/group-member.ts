@@ -101,6 +101,8 @@ export const kcat: ClientFamily = {
       ...reset,
       '-X',
       `heartbeat.interval.ms=${heartbeatInterval}`,
+      // Without it, kcat exits once it has lost each of its connections, as in a rolling restart.
+      '-E',
       '-q',
       '-u',
       '-f',

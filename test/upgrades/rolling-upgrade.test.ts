@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Client, connect } from '@naru/client'
 import { baselineLevel, latestLevel } from '@naru/metadata'
-import { Kafka, logLevel } from 'kafkajs'
 import { expect, it } from 'vitest'
 import { AckRecorder, lightLoad } from '../support/ack-recorder.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
-import { eventually } from '../support/eventually.ts'
+import { eventually, within } from '../support/eventually.ts'
+import { kcat } from '../support/group-member.ts'
 import { naru } from '../support/naru.ts'
 import { auditRecords } from '../support/record-audit.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
@@ -102,21 +102,19 @@ async function expectJobsKept(client: Client): Promise<void> {
   expect(await valuesOf(client, 'jobs')).toContain('next month')
 }
 
-/** Starts a group member that commits as it reads. Returns the positions that it has seen. */
-async function startGroupMember(bootstrap: string): Promise<Set<string> & AsyncDisposable> {
-  const kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.NOTHING })
-  const consumer = kafka.consumer({ groupId: 'billing', retry: { retries: 20 } })
-  const seen = new Set<string>()
-  await consumer.subscribe({ topic, fromBeginning: true })
-  await consumer.run({
-    eachBatch: async ({ batch }) => {
-      for (const { offset } of batch.messages) seen.add(`${batch.partition}@${offset}`)
-    },
-  })
-  return Object.assign(seen, { [Symbol.asyncDispose]: () => consumer.disconnect() })
+/**
+ * Starts a group member that commits as it reads. kafkajs is unsuitable: all outages of a run share
+ * its limit of retries, and its `disconnect` can wait forever after the brokers have changed.
+ */
+async function startGroupMember(bootstrap: string) {
+  const { read, leave } = await kcat.join({ bootstrap, group: 'billing', topic })
+  return {
+    countRead: () => new Set(read.map(({ partition, offset }) => `${partition}@${offset}`)).size,
+    [Symbol.asyncDispose]: () => within(90_000, 'the member leaves', leave()),
+  }
 }
 
-it.runIf(hasGitHistory).each(origins)(
+it.runIf(hasGitHistory && kcat.isAvailable).each(origins)(
   'rolls forward from $commit, back and forward under load, with a queue and a tiered topic',
   async ({ commit, level }) => {
     const old = await entryPointOf(commit)
@@ -134,7 +132,7 @@ it.runIf(hasGitHistory).each(origins)(
     await client.admin.createTopic(topic, { partitions, replicas: 3 })
     const recorder = new AckRecorder(client, { topic, partitions, ...lightLoad })
     recorder.start()
-    await using seen = await startGroupMember(cluster.bootstrap)
+    await using member = await startGroupMember(cluster.bootstrap)
     let restarts = 0
     const roll = async (
       broker: ClusterBroker,
@@ -203,11 +201,11 @@ it.runIf(hasGitHistory).each(origins)(
     expect(await retainsDeletion('after')).toBe(true)
     expect(await run('storage', 'verify')).toMatchObject({ code: 0 })
 
-    const acks = await recorder.stop()
+    const acks = await within(90_000, 'the last sends end', recorder.stop())
     expect(await auditRecords(cluster.bootstrap, topic, acks)).toEqual([])
     await eventually(
       'the group has read every record',
-      () => seen.size === recorder.acknowledged || undefined,
+      () => member.countRead() === recorder.acknowledged || undefined,
     )
     console.log(`${recorder.acknowledged} records acknowledged across ${restarts} restarts`)
   },
