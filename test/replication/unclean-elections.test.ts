@@ -121,7 +121,7 @@ it('elects an out-of-sync replica only once unclean leader election is enabled',
 
   for (const topic of topics) await write(second, topic, 'after', -1)
   // The position is in range again, so only its leader epoch reveals the truncation (KIP-320).
-  await expect(consumer.poll()).rejects.toMatchObject({ offset: 2n, divergentOffset: 1n })
+  await expect(consumer.poll()).rejects.toMatchObject({ offset: 2n, nextOffset: 1n })
   const events = await run(cluster, 'events', '--since', '10m')
   for (const topic of topics) {
     expect(events).toMatch(

@@ -272,16 +272,16 @@ describe('truncation detection (KIP-320)', () => {
   })
 
   it('rewinds to the divergent offset, although the position is in range', async () => {
-    const onTruncation = vi.fn()
-    await elect(1, { onTruncation })
+    const onGap = vi.fn()
+    await elect(1, { onGap })
     expect(await next()).toEqual(['x', 'y'])
-    expect(onTruncation.mock.calls).toMatchObject([[{ offset: 2n, divergentOffset: 1n }]])
+    expect(onGap.mock.calls).toMatchObject([[{ offset: 2n, kind: 'truncated', nextOffset: 1n }]])
   })
 
   it('fails until a seek if resets are disabled', async () => {
     await elect(1, { autoOffsetReset: 'none' })
-    await expect(next()).rejects.toThrow('t:0 at offset 2: the log was truncated to offset 1')
-    await expect(next()).rejects.toMatchObject({ divergentOffset: 1n })
+    await expect(next()).rejects.toThrow('Offset 2 of t:0 is not in the log')
+    await expect(next()).rejects.toMatchObject({ kind: 'truncated', nextOffset: 1n })
     await consumer.seek(p0, 1n)
     expect(await next()).toEqual(['x', 'y'])
   })
