@@ -124,6 +124,20 @@ it('creates a mirror, adds a topic, and shows its state and lag', async () => {
   await mirror.terminate('SIGKILL')
 })
 
+it('shows the offsets that were deleted before a group committed them', async () => {
+  const topic = 'clicks'
+  await client.admin.createTopic(topic, { partitions: 1 })
+  await using producer = client.producer()
+  await producer.sendAll(Array.from({ length: 30 }, () => ({ topic, value: 'x' })))
+  await client.admin.groups.resetOffsets('slow', { to: 10n, topics: [{ topic }] })
+  await client.admin.deleteRecords(topic, new Map([[0, 20n]]))
+  await page.goto('/#/groups')
+  await see('Behind log start')
+  await page.getByRole('link', { name: 'slow' }).click()
+  await see('10 (10 to 19)')
+  await audit(page, 'group-gap')
+})
+
 it('explains a service that does not respond, and a cluster without an authorizer', async () => {
   await page.goto('/#/sql')
   await see('The SQL server does not respond')

@@ -702,8 +702,12 @@ type GroupOffset struct {
 	Offset *int64 `protobuf:"varint,3,opt,name=offset,proto3,oneof" json:"offset,omitempty"`
 	// The partition's end offset. Unset if the leader is unavailable.
 	EndOffset *int64 `protobuf:"varint,4,opt,name=end_offset,json=endOffset,proto3,oneof" json:"end_offset,omitempty"`
-	// Consumer lag. Unset if the leader is unavailable.
-	Lag           *int64 `protobuf:"varint,5,opt,name=lag,proto3,oneof" json:"lag,omitempty"`
+	// Consumer lag, from the log start offset if no offset is committed. Unset if the leader is
+	// unavailable.
+	Lag *int64 `protobuf:"varint,5,opt,name=lag,proto3,oneof" json:"lag,omitempty"`
+	// How many offsets, from `offset` on, were deleted before the group committed them. They are not
+	// part of `lag`. For a share group, how many were deleted unfinished. Unset if there are none.
+	Deleted       *int64 `protobuf:"varint,6,opt,name=deleted,proto3,oneof" json:"deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -769,6 +773,13 @@ func (x *GroupOffset) GetEndOffset() int64 {
 func (x *GroupOffset) GetLag() int64 {
 	if x != nil && x.Lag != nil {
 		return *x.Lag
+	}
+	return 0
+}
+
+func (x *GroupOffset) GetDeleted() int64 {
+	if x != nil && x.Deleted != nil {
+		return *x.Deleted
 	}
 	return 0
 }
@@ -1194,17 +1205,20 @@ const file_naru_v1_group_proto_rawDesc = "" +
 	"\x16GetGroupOffsetsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"I\n" +
 	"\x17GetGroupOffsetsResponse\x12.\n" +
-	"\aoffsets\x18\x01 \x03(\v2\x14.naru.v1.GroupOffsetR\aoffsets\"\xbb\x01\n" +
+	"\aoffsets\x18\x01 \x03(\v2\x14.naru.v1.GroupOffsetR\aoffsets\"\xe6\x01\n" +
 	"\vGroupOffset\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1b\n" +
 	"\x06offset\x18\x03 \x01(\x03H\x00R\x06offset\x88\x01\x01\x12\"\n" +
 	"\n" +
 	"end_offset\x18\x04 \x01(\x03H\x01R\tendOffset\x88\x01\x01\x12\x15\n" +
-	"\x03lag\x18\x05 \x01(\x03H\x02R\x03lag\x88\x01\x01B\t\n" +
+	"\x03lag\x18\x05 \x01(\x03H\x02R\x03lag\x88\x01\x01\x12\x1d\n" +
+	"\adeleted\x18\x06 \x01(\x03H\x03R\adeleted\x88\x01\x01B\t\n" +
 	"\a_offsetB\r\n" +
 	"\v_end_offsetB\x06\n" +
-	"\x04_lag\"\x88\x01\n" +
+	"\x04_lagB\n" +
+	"\n" +
+	"\b_deleted\"\x88\x01\n" +
 	"\x10SeekGroupRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12!\n" +
 	"\x02to\x18\x02 \x01(\v2\x11.naru.v1.PositionR\x02to\x12\x16\n" +

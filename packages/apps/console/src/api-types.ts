@@ -284,6 +284,8 @@ export interface GroupSummary {
   readonly lag: Measure
   /** The age of the oldest record that is next to be consumed in any partition. */
   readonly lagMs: Measure
+  /** Whether a committed offset of a consumer group is before the start of its log. */
+  readonly hasGap: boolean
   /** Only for a share group of Naru whose configs the caller may describe. */
   readonly delivery: Delivery | undefined
 }
@@ -355,6 +357,8 @@ export interface Group extends Omit<GroupSummary, 'members'> {
     readonly end: string | undefined
     readonly lag: Measure
     readonly lagMs: Measure
+    /** As in `PartitionLag`. */
+    readonly deleted: string | undefined
   }[]
   readonly lagByTopic: readonly { readonly topic: string; readonly lag: Measure }[]
 }

@@ -54,6 +54,7 @@ export type {
   SettingProblem,
 } from './config-resolver.ts'
 export { namesOf, resolveSettings, typedValue } from './config-resolver.ts'
+export { consumerLagOf } from './consumer-lag.ts'
 export { expectedDeliveryTime, isDeliveryTime } from './delivery-time.ts'
 export type { DemotionReason, Impairment } from './demotion.ts'
 export { demotionReasons, impairmentByReason, impairments } from './demotion.ts'

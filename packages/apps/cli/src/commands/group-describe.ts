@@ -26,6 +26,7 @@ const partitionView: View<Partition> = {
     { name: 'committed', type: 'int64', value: ({ committed }) => committed },
     { name: 'end', type: 'int64', value: ({ end }) => end },
     { name: 'lag', type: 'int64', value: ({ lag }) => lag },
+    { name: 'deleted', type: 'int64', in: 'json', value: deletedCountOf },
     { name: 'client', type: 'string', value: ({ member }) => member?.clientId },
     { name: 'host', type: 'string', value: ({ member }) => member?.host },
     { name: 'member', type: 'string', in: 'wide', value: ({ member }) => member?.memberId },
@@ -78,11 +79,34 @@ command.action((groups, options) =>
       }))
       const description = { ...groupView, partitions }
       const text = () =>
-        `${formatHeader(description)}\n\n${table(partitionView, partitions, format)}`
+        [
+          formatHeader(description),
+          ...formatGaps(description),
+          '',
+          table(partitionView, partitions, format),
+        ].join('\n')
       return { rows: [description], text }
     })
   }),
 )
+
+/** Unknown, like the lag, while the partition has no leader. */
+function deletedCountOf({ deleted, lag }: PartitionLag): bigint | undefined {
+  return lag === undefined ? deleted : (deleted ?? 0n)
+}
+
+/** The deleted offsets of a share group are not one range; `naru queue describe` reports them. */
+function formatGaps({ type, partitions }: GroupDescription): string[] {
+  return partitions.flatMap((entry) => {
+    const { committed, deleted } = entry
+    if (type === 'share' || committed === undefined || deleted === undefined) return []
+    const text =
+      deleted === 1n
+        ? `offset ${committed} (a record or a transaction marker) was deleted before the group committed it`
+        : `${deleted} offsets (${committed} to ${committed + deleted - 1n}) were deleted before the group committed them`
+    return styled('yellow', `${formatPartition(entry)}: ${text}`)
+  })
+}
 
 function formatHeader({
   groupId,

@@ -53,6 +53,7 @@ export class GroupReader {
         end: entry.end?.toString(),
         lag: measured(entry.lag),
         lagMs: ages.get(entry) ?? null,
+        deleted: entry.deleted?.toString(),
       })),
       lagByTopic: [...Map.groupBy(lags, ({ topic }) => topic)].map(([topic, own]) => {
         return { topic, lag: totalLag(own) }
@@ -147,6 +148,7 @@ function summaryOf({ listing, view, lags, delivery }: Examined, ages: Ages): Gro
     topics: [...new Set(lags.map(({ topic }) => topic))],
     lag: totalLag(lags),
     lagMs: lags.length === 0 ? null : maxOf(lags.map((entry) => ages.get(entry) ?? null)),
+    hasGap: type !== 'share' && lags.some(({ deleted }) => deleted !== undefined),
     delivery,
   }
 }

@@ -221,6 +221,7 @@ export interface GroupOffset {
   readonly offset?: string | undefined
   readonly endOffset?: string | undefined
   readonly lag?: string | undefined
+  readonly deleted?: string | undefined
 }
 
 export interface GroupSummary {

@@ -118,13 +118,24 @@ export class GroupAdmin {
       type === 'share'
         ? await fetchStartOffsets(call.#cluster, groupId)
         : await call.offsets(groupId, { requireStable: false })
-    const lags = await Promise.all(
-      byTopic(positionsOf(members, offsets)).map(async ([topic, entries]) => {
-        const bounds = await call.#boundsOf(topic, entries)
-        return entries.map((entry) => lagAt(entry, type, bounds.get(entry.partition) ?? {}))
-      }),
+    const positions = positionsOf(members, offsets).sort(byPartition)
+    const bounds = new Map(
+      await Promise.all(
+        byTopic(positions).map(
+          async ([topic, entries]) => [topic, await call.#boundsOf(topic, entries)] as const,
+        ),
+      ),
     )
-    return lags.flat().sort(byPartition)
+    const lagsAt = (entries: typeof positions) =>
+      entries.map((entry) =>
+        lagAt(entry, type, bounds.get(entry.topic)?.get(entry.partition) ?? {}),
+      )
+    const lags = lagsAt(positions)
+    if (type === 'share' || lags.every(({ deleted }) => deleted === undefined)) return lags
+    // The group may have committed and then deleted records between the two reads, as Streams does
+    // in its repartition topics. Only an offset that was read after the log start proves a gap.
+    const latest = await call.offsets(groupId, { requireStable: false })
+    return lagsAt(positionsOf(members, latest).sort(byPartition))
   }
 
   /**

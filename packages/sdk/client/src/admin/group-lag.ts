@@ -1,5 +1,5 @@
 /** Derives the lag of groups from their offsets and the bounds of the logs. */
-import { max } from '@naru/base'
+import { consumerLagOf } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
 import { fetchOffsets } from '../groups/committed-offsets.ts'
@@ -21,7 +21,11 @@ export interface PartitionLag extends TopicPartition {
    * unfinished offsets, or undefined if it has no start offset yet.
    */
   readonly lag: bigint | undefined
-  /** For a share group, the offsets that were deleted unfinished. Absent if there are none. */
+  /**
+   * How many offsets, from `committed` on, were deleted before the group committed them. They are
+   * not part of `lag`, and may include transaction markers. For a share group, how many were
+   * deleted unfinished. Absent if there are none.
+   */
   readonly deleted?: bigint
 }
 
@@ -49,8 +53,8 @@ export function lagAt(
   if (first === undefined || end === undefined) return { ...base, end, lag: undefined }
   if (groupType === 'share')
     return { ...base, ...shareLagOf(offset, counts, { start: first, end }) }
-  const next = max(offset ?? first, first)
-  return { ...base, end, lag: next > end ? 0n : end - next }
+  const { lag, deleted } = consumerLagOf(offset, { start: first, end })
+  return { ...base, end, lag, ...(deleted > 0n && { deleted }) }
 }
 
 /**

@@ -43,6 +43,7 @@ export function offsetMessage({
   committed,
   end,
   lag,
+  deleted,
 }: PartitionLag): GroupOffset {
   return {
     topic,
@@ -50,5 +51,6 @@ export function offsetMessage({
     offset: committed?.toString(),
     endOffset: end?.toString(),
     lag: lag?.toString(),
+    deleted: deleted?.toString(),
   }
 }

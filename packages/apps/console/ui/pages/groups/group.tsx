@@ -2,7 +2,7 @@ import type { Group as GroupDetails } from '../../../src/api-types.ts'
 import { FormButton } from '../../components/dialog.tsx'
 import { Page, Stats, Tabs } from '../../components/layout.tsx'
 import { measureColumn, Quantity, Share } from '../../components/quantity.tsx'
-import { Loaded, State } from '../../components/status.tsx'
+import { Loaded, Notice, State } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
 import { path } from '../../lib/api.ts'
 import { formatAge, formatCount } from '../../lib/format.ts'
@@ -38,6 +38,12 @@ export function Group({ name }: { name: string }) {
       <Loaded query={query}>
         {(group) => (
           <>
+            {group.hasGap && (
+              <Notice tone="warn">
+                Offsets were deleted before this group committed them, so it may have missed
+                records.
+              </Notice>
+            )}
             <Stats
               items={{
                 State: <State value={group.state} />,
@@ -59,8 +65,19 @@ export function Group({ name }: { name: string }) {
   )
 }
 
-function Offsets({ group: { offsets, members } }: { group: GroupDetails }) {
-  type Offset = GroupDetails['offsets'][number]
+type Offset = GroupDetails['offsets'][number]
+
+const deletedColumn: Column<Offset> = {
+  title: 'Deleted offsets',
+  variant: 'number',
+  cell: ({ committed, deleted }) => {
+    if (committed === undefined || deleted === undefined) return '–'
+    const last = BigInt(committed) + BigInt(deleted) - 1n
+    return `${formatCount(deleted)} (${formatCount(committed)} to ${formatCount(last)})`
+  },
+}
+
+function Offsets({ group: { offsets, members, hasGap } }: { group: GroupDetails }) {
   const idOf = ({ topic, partition }: Offset) => `${topic}:${partition}`
   const owners = new Map(
     members.flatMap(({ clientId, assigned }) => assigned.map((id) => [id, clientId])),
@@ -75,6 +92,7 @@ function Offsets({ group: { offsets, members } }: { group: GroupDetails }) {
       variant: 'number',
       cell: ({ committed }) => formatCount(committed),
     },
+    ...(hasGap ? [deletedColumn] : []),
     { title: 'End offset', variant: 'number', cell: ({ end }) => formatCount(end) },
     measureColumn('Time lag', ({ lagMs }) => lagMs, formatAge),
     {

@@ -22,11 +22,16 @@ const noGroups = (
   </Empty>
 )
 
-export function GroupState({ state, delivery }: Pick<GroupSummary, 'state' | 'delivery'>) {
+export function GroupState({
+  state,
+  delivery,
+  hasGap,
+}: Pick<GroupSummary, 'state' | 'delivery' | 'hasGap'>) {
   return (
     <>
       <State value={delivery?.isPaused ? 'Paused' : state} />{' '}
       {delivery?.rateLimit && <Badge tone="info">Limit {delivery.rateLimit}</Badge>}
+      {hasGap && <Badge tone="warn">Behind log start</Badge>}
     </>
   )
 }
