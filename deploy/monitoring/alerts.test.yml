@@ -185,6 +185,32 @@ tests:
           - { labels: '{alertname="NaruConsumerLagging",consumergroup="stopped"}', value: 1 }
           - { labels: '{alertname="NaruConsumerStalled",consumergroup="stopped"}', value: 1 }
 
+  - name: groups that miss records, whether they stay behind the log or commit past the gap
+    interval: 1m
+    input_series:
+      - { series: 'naru_consumer_group_deleted_offsets{consumergroup="stopped"}', values: 0+0x4 9+0x15 }
+      - { series: 'naru_consumer_group_deleted_offsets{consumergroup="late-commit"}', values: 0+0x6 9 9 0+0x11 }
+      - { series: 'naru_consumer_group_deleted_offsets{consumergroup="marker"}', values: 0+0x4 1+0x15 }
+      - { series: 'kafka_consumergroup_lag_seconds{consumergroup="marker"}', values: 0+0x20 }
+      - { series: 'naru_consumer_group_deleted_offsets{consumergroup="one-record"}', values: 0+0x4 1+0x15 }
+      - { series: 'kafka_consumergroup_lag_seconds{consumergroup="one-record"}', values: 90+0x4 0+0x15 }
+      - { series: 'naru_partition_missed_offset{topic="a",instance="1"}', values: _x5 12+0x15 }
+      - { series: 'naru_partition_missed_offset{topic="a",instance="2"}', values: 3+0x20 }
+      - { series: 'kafka_consumergroup_current_offset{consumergroup="reset",topic="a"}', values: 10+0x4 90+0x15 }
+      - { series: 'kafka_consumergroup_current_offset{consumergroup="ahead",topic="a"}', values: 15+0x4 90+0x15 }
+      - { series: 'kafka_consumergroup_current_offset{consumergroup="purging",topic="b"}', values: 0+50x20 }
+    promql_expr_test:
+      - expr: &missed count by (consumergroup) (ALERTS{alertname="NaruConsumerMissedRecords",alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - { labels: '{consumergroup="stopped"}', value: 1 }
+          - { labels: '{consumergroup="one-record"}', value: 1 }
+          - { labels: '{consumergroup="reset"}', value: 1 }
+      - expr: *missed
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{consumergroup="stopped"}', value: 1 }
+
   - name: queues that lag, retry, cannot write dead letters or lose records
     interval: 1m
     input_series:

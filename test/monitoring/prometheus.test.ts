@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Client, connect } from '@naru/client'
 import { services } from '@naru/launcher/services'
+import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { httpAddress, scrape, startScrapedCluster } from '../support/scraped-cluster.ts'
 import { ServiceProcess } from '../support/service-process.ts'
@@ -127,6 +128,33 @@ it('a stalled consumer fires an alert for its group only', async () => {
   stalled.add('billing')
   await expect.poll(firing, poll).toEqual(['NaruConsumerStalled billing'])
   stalled.clear()
+  await expect.poll(firing, poll).toEqual([])
+})
+
+it('a kafkajs group fires an alert even after it has committed past a gap', async () => {
+  const topic = 'clicks'
+  await client.admin.createTopic(topic, { partitions: 1 })
+  await using producer = client.producer()
+  await producer.sendAll(Array.from({ length: 30 }, () => ({ topic, value: 'x' })))
+  await client.admin.groups.resetOffsets('slow', { to: 10n, topics: [{ topic }] })
+  await client.admin.groups.resetOffsets('done', { to: 30n, topics: [{ topic }] })
+  const isAt = (offset: number) =>
+    prometheus.query(`kafka_consumergroup_current_offset{consumergroup="slow"} == ${offset}`)
+  await expect.poll(() => isAt(10), poll).toHaveLength(1)
+  await client.admin.deleteRecords(topic, new Map([[0, 20n]]))
+
+  const kafka = new Kafka({ brokers: cluster.bootstrap.split(','), logLevel: logLevel.NOTHING })
+  const consumer = kafka.consumer({ groupId: 'slow', maxWaitTimeInMs: 200 })
+  resources.defer(() => consumer.disconnect())
+  await consumer.subscribe({ topic, fromBeginning: true })
+  await consumer.run({ eachMessage: async () => {} })
+  await expect.poll(() => isAt(30), poll).toHaveLength(1)
+  await consumer.disconnect()
+  const recentGaps = () =>
+    prometheus.query('max_over_time(naru_consumer_group_deleted_offsets[5s]) > 0')
+  await expect.poll(recentGaps, poll).toEqual([])
+  await expect.poll(firing, poll).toEqual(['NaruConsumerMissedRecords slow'])
+  await client.admin.deleteTopic(topic)
   await expect.poll(firing, poll).toEqual([])
 })
 

@@ -3,11 +3,14 @@ import type { ClusterBroker } from './cluster-broker.ts'
 import { reservePorts } from './reserved-ports.ts'
 import { type ClusterOptions, TestCluster } from './test-cluster.ts'
 
-export async function startScrapedCluster(options: ClusterOptions = {}): Promise<TestCluster> {
+export async function startScrapedCluster(
+  options: ClusterOptions & { readonly hasGrpc?: boolean } = {},
+): Promise<TestCluster> {
   await using resources = new AsyncDisposableStack()
   const cluster = resources.use(await TestCluster.prepare(options))
   for (const { settings } of cluster.brokers)
     settings.set('naru.http.listeners', `127.0.0.1:${await reservePorts(1)}`)
+  if (options.hasGrpc) await cluster.enableGrpc()
   await cluster.startAll()
   resources.move()
   return cluster

@@ -289,6 +289,29 @@ groups:
         annotations:
           summary: '{{ $labels.consumergroup }} has stopped committing on {{ $labels.topic }}'
 
+      - alert: NaruConsumerMissedRecords
+        # A single deleted offset is often a transaction marker, so it counts only if the group had
+        # a record waiting. The last clause finds a group that has since committed past the gap: it
+        # was recently at or before an offset whose fetch failed. The delay gives a consumer time
+        # to commit records that it read before their deletion.
+        expr: |
+          max by (job, consumergroup, topic) (
+            naru_consumer_group_deleted_offsets > 1
+            or (
+              naru_consumer_group_deleted_offsets == 1
+              and max_over_time(kafka_consumergroup_lag_seconds[10m]) > 60
+            )
+            or (
+              min_over_time(kafka_consumergroup_current_offset[10m])
+                <= on (job, topic, partition) group_left ()
+                  max by (job, topic, partition) (naru_partition_missed_offset)
+            )
+          )
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Records of {{ $labels.topic }} were deleted before {{ $labels.consumergroup }} committed them'
+
   - name: naru-queues
     rules:
       - alert: NaruQueueLagging

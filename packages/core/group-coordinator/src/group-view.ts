@@ -1,3 +1,5 @@
+import type { TopicId } from '@naru/model'
+import { consumerAssignment } from '@naru/protocol'
 import { type ClassicGroup, emptyBuffer, memberMetadata } from './classic/index.ts'
 import type { Group } from './group.ts'
 import type { CommittedOffset, GroupOffsets } from './offsets/index.ts'
@@ -11,6 +13,11 @@ export interface GroupSummary {
   readonly state: string
 }
 
+/** A classic member's assignment is client input, and may name partitions that do not exist. */
+type AssignedTopic = ({ readonly topic: string } | { readonly topicId: TopicId }) & {
+  readonly partitions: Iterable<number>
+}
+
 export interface GroupProgress {
   readonly groupId: string
   readonly memberCount: number
@@ -21,6 +28,8 @@ export interface GroupProgress {
     string,
     ReadonlyMap<number, Pick<CommittedOffset, 'offset' | 'topicId'>>
   >
+  /** One entry per member, decoded on demand so that the caller can pause. Iterable once. */
+  readonly assignments: Iterable<readonly AssignedTopic[]>
 }
 
 export interface GroupView extends GroupSummary {
@@ -46,7 +55,20 @@ export function toGroupProgress(group: Group, offsets: GroupOffsets): GroupProgr
     for (const { commitTimestamp } of partitions.values())
       lastActiveMs = Math.max(lastActiveMs, Number(commitTimestamp))
   }
-  return { groupId: group.groupId, memberCount: group.members.size, lastActiveMs, offsets }
+  const memberCount = group.members.size
+  // A generator would keep an evicted group in memory.
+  const assignments = memberCount === 0 ? [] : assignmentsOf(group)
+  return { groupId: group.groupId, memberCount, lastActiveMs, offsets, assignments }
+}
+
+function* assignmentsOf(group: Group): Generator<readonly AssignedTopic[]> {
+  if (group.kind !== 'classic') {
+    for (const { assignment } of [...group.members.values()])
+      yield Array.from(assignment.assigned, ([topicId, partitions]) => ({ topicId, partitions }))
+  } else if (group.protocolType === 'consumer') {
+    for (const { assignment } of [...group.members.values()])
+      yield consumerAssignment.tryDecode(assignment)?.assignedPartitions ?? []
+  }
 }
 
 export function toGroupView(group: ClassicGroup): GroupView {

@@ -92,6 +92,10 @@ const replication = {
   ),
   naru_unreachable_peers: gauge('Brokers with which this one cannot exchange records.'),
   kafka_topic_partition_current_offset: gauge('High watermark of a led partition.', ...partition),
+  naru_partition_missed_offset: gauge(
+    'Highest offset that a client has tried to fetch from this replica after its deletion.',
+    ...partition,
+  ),
   kafka_topic_partition_oldest_offset: gauge('Log start offset of a led partition.', ...partition),
 }
 
@@ -209,9 +213,16 @@ const controller = {
 const groups = {
   kafka_consumergroup_members: gauge('Members of a group.', 'consumergroup'),
   kafka_consumergroup_current_offset: gauge('Committed offset.', ...offset),
-  kafka_consumergroup_lag: gauge('High watermark minus committed offset.', ...offset),
+  kafka_consumergroup_lag: gauge(
+    'Offsets in the log from the committed one on; all, in an assigned partition without a commit.',
+    ...offset,
+  ),
   kafka_consumergroup_lag_seconds: gauge(
-    'Age of the first batch after the committed offset; 0 if there is none.',
+    'Age of the first batch of the lag; 0 if there is none.',
+    ...offset,
+  ),
+  naru_consumer_group_deleted_offsets: gauge(
+    'Offsets between the committed offset and a later log start offset.',
     ...offset,
   ),
 }

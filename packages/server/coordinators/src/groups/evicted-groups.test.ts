@@ -8,7 +8,7 @@ const partitions = (count: number) =>
 
 function groupOf(groupId: string, lastActiveMs: number, counts = [2]) {
   const offsets = new Map(counts.map((count, index) => [`t${index}`, partitions(count)]))
-  return { groupId, memberCount: 0, lastActiveMs, offsets }
+  return { groupId, memberCount: 0, lastActiveMs, offsets, assignments: [] }
 }
 
 const groupsOf = (evicted: EvictedGroups) =>

@@ -12,7 +12,7 @@ export interface BacklogQuery {
   readonly offset: bigint
 }
 
-export interface Backlog {
+interface Backlog {
   /** `unknown` if the broker is not the leader. */
   readonly highWatermark: bigint
   /**
@@ -44,8 +44,8 @@ export const backlogOperation = defineOperation({
   timeoutMs: 2_000,
 })
 
-/** Like `backlog`, with the log start offset, which the stored state of a share group lacks. */
-export const shareBacklogOperation = defineOperation({
+/** Like `backlog`, with the log start offset. Despite its name, it serves groups of all types. */
+export const boundedBacklogOperation = defineOperation({
   name: 'shareBacklog',
   request,
   response: struct({

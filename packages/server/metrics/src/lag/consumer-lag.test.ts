@@ -1,4 +1,4 @@
-import { TimeSlicer } from '@naru/base'
+import { max, TimeSlicer } from '@naru/base'
 import type { GroupProgress } from '@naru/coordinators'
 import { SimulatedClock } from '@naru/fakes'
 import { emptyImage, type PartitionImage } from '@naru/metadata'
@@ -7,7 +7,7 @@ import { BrokerOperations } from '@naru/rpc/operations'
 import { expect, it } from 'vitest'
 import type { MetricName } from '../catalog.ts'
 import { Samples } from '../samples.ts'
-import { backlogOperation, noRecords, unknown } from './backlog-protocol.ts'
+import { boundedBacklogOperation, noRecords, unknown } from './backlog-protocol.ts'
 import { ConsumerLag, collectLag } from './consumer-lag.ts'
 
 /** The leader has 100 records, one per second until now, and reads one timestamp per request. */
@@ -19,25 +19,36 @@ function setUp(
   const image = emptyImage()
   const partitions = [{ topicId, partition: 0, leader: 2 } as PartitionImage]
   image.topics.set('orders', { topicId, name: 'orders', partitions })
-  const leader = { isUp: true, reads: [] as bigint[], firstMarker: 100n, budget: 1 }
+  const leader = { isUp: true, reads: [] as bigint[], firstMarker: 100n, budget: 1, start: 0n }
   const callPeer = async (_: number, { payload }: { payload: Buffer }) => {
     let { budget } = leader
     const timestampOf = (offset: bigint) => {
       if (offset === unknown || budget-- <= 0) return unknown
       leader.reads.push(offset)
-      return offset >= leader.firstMarker ? noRecords : offset * 1_000n
+      return offset >= leader.firstMarker ? noRecords : max(offset, leader.start) * 1_000n
     }
-    const backlogs = backlogOperation.request
+    const backlogs = boundedBacklogOperation.request
       .decode(payload)
-      .queries.map(({ offset }) => ({ highWatermark: 100n, timestamp: timestampOf(offset) }))
-    return leader.isUp ? backlogOperation.response.encode({ backlogs }) : undefined
+      .queries.map(({ offset }) => ({
+        logStartOffset: leader.start,
+        highWatermark: 100n,
+        timestamp: timestampOf(offset),
+      }))
+    return leader.isUp ? boundedBacklogOperation.response.encode({ backlogs }) : undefined
   }
   function* progress() {
     for (const [groupId, offset] of Object.entries(groups)) {
       const times = { commitTimestamp: 0n, expireTimestamp: -1n }
       const committed = { offset, topicId, leaderEpoch: 0, metadata: '', ...times }
       const offsets = new Map([['orders', new Map([[0, committed]])]])
-      yield { groupId, memberCount: 1, lastActiveMs: 0, offsets, ...fields[groupId] }
+      yield {
+        groupId,
+        memberCount: 1,
+        lastActiveMs: 0,
+        offsets,
+        assignments: [],
+        ...fields[groupId],
+      }
     }
   }
   const clock = new SimulatedClock()
@@ -128,4 +139,35 @@ it('omits an offset of an earlier topic with the same name', async () => {
   const offsets = new Map([['orders', new Map([[0, { offset: 1n, topicId: 'deleted' }]])]])
   const { measure } = setUp({ group: 1n }, 10, { group: { offsets } })
   expect(await measure('kafka_consumergroup_current_offset')).toEqual({})
+})
+
+const unread = { offsets: new Map(), assignments: [[{ topic: 'orders', partitions: [0] }]] }
+
+it('separates deleted offsets from the lag, whose age follows the log start', async () => {
+  const { leader, measure } = setUp({ behind: 10n, level: 20n, unread: 0n }, 10, { unread })
+  leader.budget = 3
+  expect(await measure()).toEqual({ behind: 90, level: 80, unread: 100 })
+  leader.start = 20n
+  expect(await measure('naru_consumer_group_deleted_offsets')).toEqual({
+    behind: 10,
+    level: 0,
+    unread: 0,
+  })
+  expect(await measure('kafka_consumergroup_lag')).toEqual({ behind: 80, level: 80, unread: 80 })
+  expect(await measure()).toEqual({ behind: 80, level: 80, unread: 80 })
+  expect(await measure('kafka_consumergroup_current_offset')).toEqual({ behind: 10, level: 20 })
+  expect(leader.reads).toHaveLength(5)
+})
+
+it('omits what depends on the log start while that is unknown', async () => {
+  const { leader, measure } = setUp({ group: 10n, unread: 0n }, 10, { unread })
+  leader.start = unknown
+  expect(await measure('kafka_consumergroup_lag')).toEqual({ group: 90 })
+  expect(await measure('naru_consumer_group_deleted_offsets')).toEqual({})
+})
+
+it('gives no series to assigned partitions that are repeated or do not exist', async () => {
+  const assignment = ['orders', 'missing'].map((topic) => ({ topic, partitions: [0, 0, -1, 7] }))
+  const { measure } = setUp({ group: 10n }, 1, { group: { assignments: [assignment, assignment] } })
+  expect(await measure('kafka_consumergroup_lag')).toEqual({ group: 90 })
 })

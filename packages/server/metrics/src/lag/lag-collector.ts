@@ -3,7 +3,7 @@ import type { Partitions } from '@naru/replicas'
 import type { BrokerOperations } from '@naru/rpc/operations'
 import { memoize } from '../memoize.ts'
 import type { Samples } from '../samples.ts'
-import { backlogOperation, shareBacklogOperation } from './backlog-protocol.ts'
+import { backlogOperation, boundedBacklogOperation } from './backlog-protocol.ts'
 import { BacklogService } from './backlog-service.ts'
 import { ConsumerLag, type ConsumerLagOptions, collectLag } from './consumer-lag.ts'
 import { collectShareBacklog, ShareBacklog, type ShareBacklogOptions } from './share-backlog.ts'
@@ -26,7 +26,7 @@ export function lagCollector(sources: LagCollectorOptions): (samples: Samples) =
   operations.register(backlogOperation, async ({ queries }) => ({
     backlogs: await service.describe(queries),
   }))
-  operations.register(shareBacklogOperation, async ({ queries }) => ({
+  operations.register(boundedBacklogOperation, async ({ queries }) => ({
     backlogs: await service.describe(queries),
   }))
   const consumers = new ConsumerLag(options)

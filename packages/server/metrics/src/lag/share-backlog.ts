@@ -10,7 +10,7 @@ import type { ShareCoordinators, ShareProgress } from '@naru/shares'
 import type { LabelsOf } from '../catalog.ts'
 import type { Samples } from '../samples.ts'
 import { ageSeconds, BacklogLookups, maxGroupIdLength, type Position } from './backlog-lookups.ts'
-import { type BoundedBacklog, shareBacklogOperation, unknown } from './backlog-protocol.ts'
+import { unknown } from './backlog-protocol.ts'
 
 const names = [
   'naru_share_group_depth',
@@ -27,7 +27,7 @@ export interface ShareBacklogOptions {
   readonly maxSeries: number
 }
 
-interface SharePosition extends Position<BoundedBacklog> {
+interface SharePosition extends Position {
   readonly labels: LabelsOf<'naru_share_group_depth'>
   readonly progress: ShareProgress
 }
@@ -40,15 +40,11 @@ export interface ShareReport {
 
 export class ShareBacklog {
   readonly #options: ShareBacklogOptions
-  readonly #lookups: BacklogLookups<BoundedBacklog>
-  /** From the last measurement, so that the timestamp of a deleted record is looked up again. */
-  #logStarts = new Map<string, bigint | undefined>()
+  readonly #lookups: BacklogLookups
 
   constructor(options: ShareBacklogOptions) {
     this.#options = options
-    this.#lookups = new BacklogLookups(async (leader, queries) => {
-      return (await options.operations.call(leader, shareBacklogOperation, { queries }))?.backlogs
-    })
+    this.#lookups = new BacklogLookups(options.operations)
   }
 
   /** Sends one request to each leader. Calls must not overlap. */
@@ -60,9 +56,7 @@ export class ShareBacklog {
       for (const own of Map.groupBy(partitions, ({ topicId }) => topicId).values())
         this.#addTopic(report, groupId, own)
     }
-    const { positions } = report
-    await this.#lookups.measure(positions)
-    this.#logStarts = new Map(positions.map(({ key, backlog }) => [key, backlog?.logStartOffset]))
+    await this.#lookups.measure(report.positions)
     return report
   }
 
@@ -80,7 +74,7 @@ export class ShareBacklog {
       const leader = topic?.partitions[partition]?.leader
       if (topic === undefined || leader === undefined) continue
       const key = `${topicId} ${partition} ${sharegroup}`
-      const offset = max(startOffset, this.#logStarts.get(key) ?? 0n)
+      const offset = max(startOffset, 0n)
       const labels = { sharegroup, topic: topic.name, partition }
       report.positions.push({ labels, progress, key, topicId, partition, leader, offset })
     }

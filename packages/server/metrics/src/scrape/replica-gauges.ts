@@ -11,11 +11,13 @@ export async function collectReplicas(
   slicer: TimeSlicer,
 ): Promise<void> {
   const led = { total: 0, underReplicated: 0, underMinIsr: 0, reassigning: 0 }
+  samples.declare('naru_partition_missed_offset')
   for (const replica of replicas) {
     if (slicer.shouldYield()) await slicer.yield()
-    const { topic, topicId, partition, log } = replica
+    const { topic, topicId, partition, log, missedOffset } = replica
     const labels = { topic, partition }
     samples.add('kafka_log_log_size', labels, log.sizeBytes)
+    if (missedOffset >= 0n) samples.add('naru_partition_missed_offset', labels, missedOffset)
     const state = image.topicsById.get(topicId)?.partitions[partition]
     if (state === undefined || !replica.isLeading) continue
     const { isr, addingReplicas, removingReplicas } = state

@@ -63,6 +63,8 @@ export class LocalReplica {
   config: TopicConfig
   readonly deps: ReplicaDependencies
   readonly state: PartitionState
+  /** The highest offset that a client has tried to fetch after its deletion, or -1. */
+  missedOffset = -1n
   readonly #commits: CommitTracker
   #phase: ReplicaPhase = { name: 'unloaded' }
   #assignment: PartitionAssignment | undefined

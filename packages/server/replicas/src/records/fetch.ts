@@ -5,7 +5,7 @@
  * Old records of a tiered partition are only in its *remote log*, in an object store (the bucket).
  * Reading them returns nothing at first and starts a download, whose end wakes the fetch.
  */
-import { type Clock, TimeSlicer } from '@naru/base'
+import { type Clock, max, TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { isError, type KafkaError, kafkaErrors, type NodeId } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
@@ -182,6 +182,17 @@ function recordReads(request: FetchRequest, results: FetchedPartition[]): Fetche
   return results
 }
 
+/**
+ * A running consumer commits past a gap within seconds. Its committed offsets then look like those
+ * of one that read the records just in time, so the failed fetch is the only evidence of the gap.
+ */
+function recordMiss(replica: LocalReplica, view: ReadableReplica, fetchOffset: bigint): void {
+  // A consumer that has read everything may have committed the offset of a final transaction marker.
+  const mayBeFinalMarker = fetchOffset === view.highWatermark - 1n
+  if (fetchOffset < view.logStartOffset && !mayBeFinalMarker)
+    replica.missedOffset = max(replica.missedOffset, fetchOffset)
+}
+
 function isOutOfRange({ error }: FetchedPartition): boolean {
   return isError(error, kafkaErrors.OFFSET_OUT_OF_RANGE)
 }
@@ -260,6 +271,7 @@ function readPartition(
   const base = emptyResult(view)
   const divergence = validatePosition(view, partition)
   if (isError(divergence)) {
+    if (isError(divergence, kafkaErrors.OFFSET_OUT_OF_RANGE)) recordMiss(replica, view, fetchOffset)
     const isEarly = isError(divergence, kafkaErrors.OFFSET_NOT_AVAILABLE)
     return isEarly ? { ...base, error: divergence } : fetchError(divergence)
   }
