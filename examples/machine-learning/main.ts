@@ -39,7 +39,6 @@ await runExample(async () => {
   const collect = async () => {
     const options = {
       from: 'earliest',
-      isolationLevel: 'read_committed',
       valueDeserializer: serdes.json<Prediction>(),
     } as const
     for await (const { value } of client.consume(topics.predictions, options)) {

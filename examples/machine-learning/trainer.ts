@@ -11,7 +11,6 @@ export async function train(client: Client, onPublish: (model: Model) => void): 
   const valueDeserializer = serdes.json<LabeledObservation>()
   const records = client.consume(topics.training, {
     from: 'earliest',
-    isolationLevel: 'read_committed',
     valueDeserializer,
   })
   const rows: LabeledObservation[] = []

@@ -8,7 +8,6 @@ import type { OrderEvent, Status } from './shop.ts'
 function follow(client: Client, groupId: string, handle: (event: OrderEvent) => unknown) {
   const consumer = client.consumer({
     groupId,
-    isolationLevel: 'read_committed',
     valueDeserializer: serdes.json<OrderEvent>(),
   })
   // Delivery is at least once. A real service stores this with its other state.
@@ -20,7 +19,7 @@ function follow(client: Client, groupId: string, handle: (event: OrderEvent) => 
       await handle(event)
       versions.set(event.id, event.version)
     },
-    { autoOffsetReset: 'earliest', orderBy: 'key', concurrency: 32, attempts: 3 },
+    { orderBy: 'key', concurrency: 32, attempts: 3 },
   )
 }
 

@@ -25,13 +25,11 @@ export class NationalView {
   async run(client: Client): Promise<void> {
     const consumer = client.consumer({
       groupId: 'national-view',
-      // A mirror writes in transactions, which makes its copy exactly-once.
-      isolationLevel: 'read_committed',
       valueDeserializer: serdes.json<Flight>(),
       topicRefreshIntervalMs: 1000,
     })
     // The pattern also matches regions that are added later.
-    const records = consumer.subscribe(/\.departures$/, { autoOffsetReset: 'earliest' })
+    const records = consumer.subscribe(/\.departures$/)
     for await (const { topic, value: flight } of records) {
       if (flight === null) continue
       const { id, origin, destination } = flight

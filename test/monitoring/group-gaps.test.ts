@@ -96,7 +96,7 @@ it('reports the lag of a KIP-848 group that has a member but no commits', async 
     protocol: 'consumer',
     commit: 'manual',
   })
-  for await (const _ of consumer.subscribe('modern', { autoOffsetReset: 'earliest' })) {
+  for await (const _ of consumer.subscribe('modern')) {
     await client.admin.deleteRecords('modern', new Map([[0, 20n]]))
     await expectEverywhere('modern', 80, 0)
     expect(await client.admin.groups.offsets('modern')).toEqual([])

@@ -63,7 +63,7 @@ const drainShares = {
  *
  * await using client = await connect('localhost:9092,localhost:9093,localhost:9094')
  * const consumer = client.consumer({ groupId: 'shipping', valueDeserializer: serdes.string })
- * for await (const record of consumer.subscribe('orders', { autoOffsetReset: 'earliest' })) {
+ * for await (const record of consumer.subscribe('orders')) {
  *   console.log(record.value) // Counts as processed when the loop requests the next record.
  * }
  * ```
