@@ -83,6 +83,23 @@ it('admits a quiet topic at once beside a bulk load', async () => {
   expect(leader.admission.admit(backlog, 16_000, 1_000)).not.toBeInstanceOf(Promise)
 })
 
+it('admits a batch above the share of its topic before the waiting batches of a bulk load', async () => {
+  const leader = new Leader(600, 600)
+  for (let count = 0; count < 24; count++) leader.produce(500_000)
+  await leader.run(3_000)
+  const quiet = leader.produce(300_000, { topicId: 'quiet' })
+  await leader.run(2_000)
+  expect(quiet.bytes).toBeGreaterThan(0)
+})
+
+it('admits equal bytes of two topics, whatever their producers and batch sizes', async () => {
+  const leader = new Leader(1_000, 1_000)
+  for (let count = 0; count < 24; count++) leader.produce(400_000)
+  const single = leader.produce(2e6, { topicId: 'single' })
+  await leader.run(100_000)
+  expect(single.bytes / 100e6).toBeCloseTo(0.5, 1)
+})
+
 it.each([
   ['is 4 times slower', { speed: 2_500, minIsr: 2, expected: 2_500 }],
   ['is 20 times slower', { speed: 500, minIsr: 2, expected: 10_000 }],

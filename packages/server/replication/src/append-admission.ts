@@ -6,8 +6,12 @@
  * connections can append more than a link carries before their requests time out. A batch is
  * therefore *admitted* first, which takes room on each link that paces its partition.
  *
- * Invariant: the batches of a partition are admitted in arrival order. So are those of a link,
- * except that a batch within its topic's share goes ahead.
+ * Topics take turns by fair queuing. The waiting batches of each topic are laid end to end on a
+ * common scale of bytes, and are admitted in the order of their ends. For example, if a bulk load's
+ * batches end at 1, 2 and 3 MB, another topic's batch of 300 KB goes before all of them. A batch
+ * within its topic's share of a link needs no turn.
+ *
+ * Invariant: the batches of a partition are admitted in arrival order.
  */
 import type { Clock, Timer } from '@naru/base'
 import { kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
@@ -37,6 +41,8 @@ export interface AdmittedPartition {
 interface Waiter {
   readonly partition: AdmittedPartition
   readonly bytes: number
+  /** Where the batch ends on the scale of fair queuing. */
+  readonly endPosition: number
   readonly deadlineMs: number
   readonly resolve: (result: Result<Reservation>) => void
 }
@@ -50,8 +56,11 @@ export class AppendAdmission {
   readonly #clock: Clock
   readonly #targetDelayMs: number
   readonly #links = new Map<NodeId, FollowerLink>()
-  /** In arrival order. */
   #waiters: Waiter[] = []
+  /** Where the earliest waiting batch starts, and thus the first batch of another topic. */
+  #position = 0
+  /** Where the latest batch of each topic ends, if that is beyond `#position`. */
+  readonly #endPositions = new Map<TopicId, number>()
   /** The partitions and links for which a batch waits, and later ones must queue. */
   #contended = new Set<AdmittedPartition | FollowerLink>()
   #pollTimer: Timer | undefined
@@ -81,8 +90,11 @@ export class AppendAdmission {
   ): Reservation | Promise<Result<Reservation>> {
     const nowMs = this.#clock.monotonic()
     if (this.#fits(partition, bytes, nowMs)) return partition.reserve(bytes, nowMs)
+    const endPosition = (this.#endPositions.get(partition.topicId) ?? this.#position) + bytes
+    this.#endPositions.set(partition.topicId, endPosition)
+    const deadlineMs = nowMs + maxWaitMs
     return new Promise((resolve) =>
-      this.#enqueue({ partition, bytes, deadlineMs: nowMs + maxWaitMs, resolve }, nowMs),
+      this.#enqueue({ partition, bytes, endPosition, deadlineMs, resolve }, nowMs),
     )
   }
 
@@ -120,7 +132,7 @@ export class AppendAdmission {
 
   #admitWaiting(): void {
     const nowMs = this.#clock.monotonic()
-    const waiters = this.#waiters
+    const waiters = this.#waiters.sort((a, b) => a.endPosition - b.endPosition)
     this.#waiters = []
     this.#contended = new Set()
     this.#pollTimer?.cancel()
@@ -132,5 +144,15 @@ export class AppendAdmission {
       else if (nowMs >= deadlineMs) resolve(overloaded)
       else this.#enqueue(waiter, nowMs)
     }
+    this.#advancePosition()
+  }
+
+  #advancePosition(): void {
+    let position = Number.POSITIVE_INFINITY
+    for (const { endPosition, bytes } of this.#waiters)
+      position = Math.min(position, endPosition - bytes)
+    for (const [topicId, endPosition] of this.#endPositions)
+      if (endPosition <= position) this.#endPositions.delete(topicId)
+    this.#position = this.#waiters.length > 0 ? position : 0
   }
 }
