@@ -161,6 +161,12 @@ export class PartitionLeader {
     return this.#isr.maximal.includes(progress.nodeId) || this.#joining.has(progress)
   }
 
+  /** Whether this follower lacks committed records, and may join the ISR once it has them. */
+  isCatchingUp(progress: FollowerProgress): boolean {
+    if (this.#isr.members.includes(progress.nodeId)) return false
+    return progress.logEndOffset < this.#highWatermark && this.#policy.isEligible(progress)
+  }
+
   /** Whether `takeProposal` may return an ISR change. */
   get isProposalDue(): boolean {
     return (this.#isProposalDue || this.#mustEndRecovery) && !this.#isr.isPending
@@ -419,9 +425,9 @@ export class PartitionLeader {
   }
 
   #maybeExpandIsr(progress: FollowerProgress, nowMs: number): void {
-    const isCatchingUp =
+    const isJoining =
       this.#policy.isEligible(progress) && !this.#policy.hasLagged(progress, nowMs)
-    if (isCatchingUp) this.#joining.add(progress)
+    if (isJoining) this.#joining.add(progress)
     else this.#joining.delete(progress)
     if (this.#policy.mayJoin(progress)) this.#isProposalDue = true
   }

@@ -23,7 +23,7 @@ class Leader {
     const state = { nodeId: 1, isr, hasMinIsr: true, registration: { minIsr }, maxLagMs }
     const core = { ...state, followers: new Map() } as unknown as PartitionLeader
     const { admission, clock } = this
-    return { isr, backlog: new PartitionBacklog({ topicId, core, admission, clock }) }
+    return { isr, backlog: new PartitionBacklog({ topicId, core, feeds: [], admission, clock }) }
   }
 
   /** Starts a producer that writes to a new partition as fast as it is admitted. */

@@ -15,6 +15,7 @@
  */
 import type { Clock, Timer } from '@naru/base'
 import { kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
+import { CatchUpLink } from './catch-up-link.ts'
 import { FollowerLink } from './follower-link.ts'
 
 /** How long a full backlog takes to replicate. Half of it must cover a round trip and a flush. */
@@ -35,6 +36,8 @@ export interface AdmittedPartition {
   /** The links to the in-sync followers. */
   readonly links: readonly FollowerLink[]
   pacingLinks(nowMs: number): readonly FollowerLink[]
+  /** The links to the followers that are catching up, and fast enough to be waited for. */
+  pacingCatchUps(nowMs: number): readonly FollowerLink[]
   reserve(bytes: number, nowMs: number): Reservation
 }
 
@@ -56,6 +59,7 @@ export class AppendAdmission {
   readonly #clock: Clock
   readonly #targetDelayMs: number
   readonly #links = new Map<NodeId, FollowerLink>()
+  readonly #catchUps = new Map<NodeId, CatchUpLink>()
   #waiters: Waiter[] = []
   /** Where the earliest waiting batch starts, and thus the first batch of another topic. */
   #position = 0
@@ -77,6 +81,20 @@ export class AppendAdmission {
     const link = this.#links.get(nodeId) ?? new FollowerLink(this.#targetDelayMs)
     this.#links.set(nodeId, link)
     return link
+  }
+
+  catchUpLinkTo(nodeId: NodeId): CatchUpLink {
+    const link = this.#catchUps.get(nodeId) ?? new CatchUpLink(this.#targetDelayMs)
+    this.#catchUps.set(nodeId, link)
+    return link
+  }
+
+  /** Called when records are sent to a follower that is catching up. */
+  onCopied(nodeId: NodeId, bytes: number, nowMs: number): void {
+    const link = this.catchUpLinkTo(nodeId)
+    const wasFull = !link.hasRoom(nowMs)
+    link.onCopied(bytes, nowMs)
+    if (wasFull && link.hasRoom(nowMs)) this.wake()
   }
 
   /**
@@ -113,13 +131,15 @@ export class AppendAdmission {
     const fits = (link: FollowerLink) =>
       (link.hasRoom(nowMs) && !this.#contended.has(link)) ||
       link.isWithinShare(partition.topicId, bytes, nowMs)
+    if (!partition.pacingCatchUps(nowMs).every(fits)) return false
     // The first test spares a broker with idle links the comparison of their speeds.
     return partition.links.every(fits) || partition.pacingLinks(nowMs).every(fits)
   }
 
   /**
    * A batch holds its place on all of its links, including those with room. Otherwise one that
-   * needs two links could starve while other partitions fill them in turn.
+   * needs two links could starve while other partitions fill them in turn. But while it waits for
+   * a catch-up, it must not hold up the partitions whose followers are all in sync.
    */
   #enqueue(waiter: Waiter, nowMs: number): void {
     const { partition } = waiter
@@ -127,6 +147,9 @@ export class AppendAdmission {
     this.#pollTimer ??= this.#clock.setTimer(pollIntervalMs, () => this.wake())
     if (this.#contended.has(partition)) return
     this.#contended.add(partition)
+    const catchUps = partition.pacingCatchUps(nowMs)
+    for (const link of catchUps) this.#contended.add(link)
+    if (catchUps.some((link) => !link.hasRoom(nowMs))) return
     for (const link of partition.pacingLinks(nowMs)) this.#contended.add(link)
   }
 

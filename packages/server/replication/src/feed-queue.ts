@@ -32,6 +32,8 @@ export interface QueuedFeed {
 export class FeedQueue<Feed extends QueuedFeed> {
   /** Maintained by the feeds. */
   readonly unacknowledgedBytes: Record<TrafficClass, number> = { live: 0, catchUp: 0 }
+  /** Whether producers may be waiting for the catch-ups, which then get half of the bytes. */
+  isCatchUpUrgent = false
   readonly #rotations = { live: new TopicRotation<Feed>(), catchUp: new TopicRotation<Feed>() }
   /** The feeds with fragments, and the bytes that each has sent from its current place. */
   readonly #fragmented = new Map<Feed, number>()
@@ -66,8 +68,9 @@ export class FeedQueue<Feed extends QueuedFeed> {
 
   /** Records that a feed has sent `bytes`. It stays queued if it has fragments, or `isReady`. */
   endTurn(feed: Feed, bytes: number, isReady: boolean): void {
+    const weight = this.isCatchUpUrgent ? 1 : liveWeight
     if (this.#maySend('live') && this.#maySend('catchUp'))
-      this.#owedBytes += feed.trafficClass === 'live' ? bytes / liveWeight : -bytes
+      this.#owedBytes += feed.trafficClass === 'live' ? bytes / weight : -bytes
     if (!feed.hasFragments && !isReady) return void this.delete(feed)
     const sentBytes = (this.#fragmented.get(feed) ?? 0) + bytes
     const keepsPlace = feed.hasFragments && sentBytes < maxConsecutiveBytes

@@ -45,6 +45,8 @@ export class FollowerFeed implements Feed, QueuedFeed {
   readonly id: number
   readonly leaderReplica: LeaderReplica
   readonly progress: FollowerProgress
+  /** Whether a throttle of the leader or the follower applies. `FeedLimits` maintains it. */
+  isThrottled = false
   readonly #events: FeedEvents
   #nextOffset: bigint
   #sentHighWatermark: bigint
@@ -97,6 +99,10 @@ export class FollowerFeed implements Feed, QueuedFeed {
   /** Whether the high watermark depends on this follower. */
   get isAwaited(): boolean {
     return this.leaderReplica.core.isAwaited(this.progress)
+  }
+
+  get isCatchingUp(): boolean {
+    return !this.isThrottled && this.leaderReplica.core.isCatchingUp(this.progress)
   }
 
   /** Whether a disk read is in flight. `ready` is called when it completes. */

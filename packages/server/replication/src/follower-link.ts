@@ -20,7 +20,7 @@ const maxBudgetBytes = 32 << 20
 /** The time for a smaller backlog shows a link's latency, and not its speed. */
 const minBusyBytes = 64 << 10
 /** A link with a backlog counts as carrying nothing after this long without progress. */
-const stallMs = 500
+export const stallMs = 500
 /** A link this many times slower than its peers is sick. Disks are compared by the same factor. */
 const slownessFactor = 8
 
@@ -118,6 +118,10 @@ export class FollowerLink {
     this.#progressMs = nowMs
   }
 
+  protected get backlogByTopic(): ReadonlyMap<TopicId, number> {
+    return this.#backlogByTopic
+  }
+
   get #isBusy(): boolean {
     return this.#backlogBytes >= minBusyBytes
   }
@@ -147,6 +151,12 @@ export function neededFollowers(minIsr: number): number {
   return Math.max(1, minIsr - 1)
 }
 
+/** The speed below which a link is far slower than those of `links` that `minIsr` needs, if any. */
+export function minPacingSpeed(links: readonly FollowerLink[], minIsr: number, nowMs: number): number | undefined {
+  const speeds = links.map((link) => link.speed(nowMs) / slownessFactor).sort((a, b) => b - a)
+  return speeds[neededFollowers(minIsr) - 1]
+}
+
 /**
  * Selects the links that *pace* a partition's producers, from those to its in-sync followers.
  *
@@ -159,7 +169,6 @@ export function pacingLinks(
   { minIsr, maxLagMs }: { readonly minIsr: number; readonly maxLagMs: number },
   nowMs: number,
 ): FollowerLink[] {
-  const speeds = links.map((link) => link.speed(nowMs)).sort((a, b) => b - a)
-  const minSpeed = (speeds[neededFollowers(minIsr) - 1] ?? 0) / slownessFactor
+  const minSpeed = minPacingSpeed(links, minIsr, nowMs) ?? 0
   return links.filter((link) => link.speed(nowMs) >= minSpeed && link.silentMs(nowMs) <= maxLagMs)
 }

@@ -24,11 +24,11 @@ import {
 import type { BatchHeader } from '@naru/records'
 import type { AppendAdmission, Reservation } from './append-admission.ts'
 import { OffsetWaiters, type WaitCallback } from './offset-waiters.ts'
-import { PartitionBacklog } from './partition-backlog.ts'
+import { type PacingFeed, PartitionBacklog } from './partition-backlog.ts'
 import { type BatchCacheBudget, RecentBatches } from './recent-batches.ts'
 
 /** A follower that receives the appended batches. */
-export interface Feed {
+export interface Feed extends PacingFeed {
   /** The next offset to send. */
   readonly nextOffset: bigint
   readonly progress: FollowerProgress
@@ -81,7 +81,7 @@ export class LeaderReplica {
     this.log = options.log
     this.#options = options
     this.recent = new RecentBatches(options.recentBytes)
-    this.#backlog = new PartitionBacklog(options)
+    this.#backlog = new PartitionBacklog({ ...options, feeds: this.#feeds })
     this.#commitWaiters = new OffsetWaiters(options.clock)
     this.#writeWaiters = new OffsetWaiters(options.clock)
     this.#deletionWaiters = new OffsetWaiters(options.clock)

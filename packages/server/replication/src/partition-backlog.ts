@@ -3,13 +3,15 @@
  *
  * Invariant: an admitted batch is charged to the link of each in-sync follower, and leaves each
  * link exactly once: when it is rejected, when the follower acknowledges it or leaves the ISR, or
- * when the epoch ends. A leaked charge would block the link's producers for good.
+ * when the epoch ends. A leaked charge would block the link's producers for good. The charges to
+ * followers outside the ISR are not tracked here: see catch-up-link.ts.
  */
 import type { Clock } from '@naru/base'
 import type { NodeId, TopicId } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
 import type { AdmittedPartition, AppendAdmission, Reservation } from './append-admission.ts'
-import { type FollowerLink, neededFollowers, pacingLinks } from './follower-link.ts'
+import type { CatchUpLink } from './catch-up-link.ts'
+import { type FollowerLink, minPacingSpeed, neededFollowers, pacingLinks } from './follower-link.ts'
 
 /** A follower may take this many times as long for a batch as its peers, without lagging. */
 const transferTimeFactor = 4
@@ -32,9 +34,17 @@ interface Follower {
   readonly batches: Batch[]
 }
 
+export interface PacingFeed {
+  readonly progress: { readonly nodeId: NodeId }
+  /** Whether the follower is copying committed records, without a throttle, to join the ISR. */
+  readonly isCatchingUp: boolean
+}
+
 export interface PartitionBacklogOptions {
   readonly topicId: TopicId
   readonly core: PartitionLeader
+  /** The current subscriptions. The caller keeps them up to date. */
+  readonly feeds: Iterable<PacingFeed>
   readonly admission: AppendAdmission
   readonly clock: Clock
 }
@@ -66,9 +76,15 @@ export class PartitionBacklog implements AdmittedPartition {
     return pacingLinks(this.#links, { minIsr: registration.minIsr, maxLagMs }, nowMs)
   }
 
+  pacingCatchUps(nowMs: number): CatchUpLink[] {
+    const { minIsr } = this.#options.core.registration
+    return this.#catchUps().filter((link) => link.isPacing(minPacingSpeed(this.#links, minIsr, nowMs), nowMs))
+  }
+
   reserve(bytes: number, nowMs: number): Reservation {
     const followers = this.#followers
     for (const { link } of followers) link.charge(this.topicId, bytes, nowMs)
+    for (const link of this.#catchUps()) link.charge(this.topicId, bytes, nowMs)
     return {
       // No follower has to acknowledge offset 0, so a rejected batch is released at once.
       settle: (endOffset = 0n) => {
@@ -137,6 +153,14 @@ export class PartitionBacklog implements AdmittedPartition {
   close(): void {
     this.#isClosed = true
     this.onIsrChanged()
+  }
+
+  #catchUps(): CatchUpLink[] {
+    const { core, feeds, admission } = this.#options
+    const links: CatchUpLink[] = []
+    for (const { isCatchingUp, progress } of feeds)
+      if (isCatchingUp && core.hasMinIsr) links.push(admission.catchUpLinkTo(progress.nodeId))
+    return links
   }
 
   #followerOf(nodeId: NodeId): Follower | undefined {

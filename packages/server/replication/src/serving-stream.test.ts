@@ -20,6 +20,7 @@ class FakeLeader {
     logStartOffset: 0n,
     logEndOffset: 9n,
     isAwaited: (): boolean => true,
+    isCatchingUp: () => false,
   }
   readonly leaderReplica = {
     topicId: `topic-${++topicCount}`,

@@ -375,6 +375,9 @@ export class ServingStream implements StreamProgress {
     if (this.#window?.hasRoom(nowMs) === false) return { batches, bytes }
     const fragmentBytes = this.#window?.fragmentBytes ?? Number.POSITIVE_INFINITY
     const frameBytes = Math.min(fragmentBytes, maxFrameBytes)
+    const { admission } = this.#options
+    this.#ready.isCatchUpUrgent = admission.catchUpLinkTo(this.peer).isLimiting(nowMs)
+    let copiedBytes = 0
     while (bytes < frameBytes) {
       const feed = this.#ready.next()
       if (feed === undefined) break
@@ -384,9 +387,11 @@ export class ServingStream implements StreamProgress {
       for (const buffer of message?.records ?? []) bytes += buffer.length
       this.#ready.endTurn(feed, bytes - before, bytes > before && feed.hasMore)
       if (message === undefined) continue
+      if (feed.isCatchingUp) copiedBytes += bytes - before
       this.#offsetUpdates.delete(feed)
       batches.push(message)
     }
+    if (copiedBytes > 0) admission.onCopied(this.peer, copiedBytes, nowMs)
     const batchCount = batches.reduce((count, { records }) => count + records.length, 0)
     if (batchCount > 0) this.#singleBatchFrames = batchCount === 1 ? this.#singleBatchFrames + 1 : 0
     return { batches, bytes }
