@@ -60,6 +60,16 @@ it('fills a link with a short queue, also after its bandwidth and round trip cha
   )
 })
 
+it.each([
+  ['consumers take most of the bandwidth', { bytesPerMs: 150, forwardMs: 50, backMs: 1 }],
+  ['the follower becomes far slower', { bytesPerMs: 200, forwardMs: 1, backMs: 1 }],
+])('shortens the queue as soon as it has drained, after %s', (_, link) => {
+  const sender = new Sender()
+  sender.run({ bytesPerMs: 25_000, forwardMs: 1, backMs: 1 }, 1_000)
+  sender.run(link, 6_000)
+  expect(sender.run(link, 3_000).queuedMs).toBeLessThan(200)
+})
+
 it('keeps a link busy while the way back is congested', () => {
   const sender = new Sender()
   const link = { bytesPerMs: 12_500, forwardMs: 1, backMs: 1 }

@@ -13,7 +13,7 @@
  * batch therefore waits for about 25 ms, however large a copy runs beside it.
  */
 
-const minWindowBytes = 64 << 10
+const minWindowBytes = 32 << 10
 const initialWindowBytes = 256 << 10
 const maxWindowBytes = 16 << 20
 const receiptsPerWindow = 4
@@ -26,6 +26,11 @@ const maxGrowth = 3
 /** The weight of one receipt. The window shrinks more slowly, to ride out a lost packet. */
 const growthWeight = 1 / 4
 const shrinkWeight = 1 / 10
+/**
+ * A receipt that is this far above the target has the full weight. Receipts become rare when a link
+ * slows down: at a tenth per receipt, a window of 1 MB would block 1 Mbit/s for over a minute.
+ */
+const fullWeightExcessMs = 1_000
 /** A measurement may idle the link for a round trip. These intervals keep that cost below 5%. */
 const minMeasurementIntervalMs = 500
 const roundTripsPerMeasurement = 20
@@ -121,13 +126,14 @@ export class SendWindow {
     const factor = Math.min((unqueuedMs + targetMs) / roundTripMs, maxGrowth)
     // An unused window does not grow (RFC 7661). The factor applies to the window that caused the
     // delay. Applied to the current one, it would repeat earlier corrections, and oscillate.
-    if (wasLimited || factor < 1) this.#moveToward(windowBytes * factor)
+    if (wasLimited || factor < 1) this.#moveToward(windowBytes * factor, queuedMs - targetMs)
     this.#pendingBytes -= bytes
     return bytes
   }
 
-  #moveToward(idealBytes: number): void {
-    const weight = idealBytes > this.#windowBytes ? growthWeight : shrinkWeight
+  #moveToward(idealBytes: number, excessMs: number): void {
+    const usualWeight = idealBytes > this.#windowBytes ? growthWeight : shrinkWeight
+    const weight = Math.min(Math.max(usualWeight, excessMs / fullWeightExcessMs), 1)
     const bytes = this.#windowBytes + weight * (idealBytes - this.#windowBytes)
     this.#windowBytes = Math.min(Math.max(bytes, minWindowBytes), maxWindowBytes)
     this.#peakBytes = Math.max(this.#peakBytes, this.#windowBytes)
