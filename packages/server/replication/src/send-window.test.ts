@@ -14,30 +14,42 @@ class Sender {
   #nowMs = 0
   #idleAtMs = 0
 
-  /** Returns the used part of the bandwidth, and the mean wait of a frame in the queue. */
+  /** Returns the used part of the bandwidth, the mean wait in the queue, and the longest burst. */
   run({ bytesPerMs, forwardMs, backMs }: Link, ms: number) {
     const window = this.#window
     const totals = { bytes: 0, frames: 0, queuedMs: 0 }
+    const bytesByTime = new Map<number, number>()
     const send = (bytes: number) => {
       const startMs = Math.max(this.#idleAtMs, this.#nowMs)
       this.#idleAtMs = startMs + bytes / bytesPerMs
       const arrivalMs = (followerClockMs + this.#idleAtMs + forwardMs) | 0
       this.#receipts.push({ arrivalMs, returnMs: this.#idleAtMs + forwardMs + backMs })
       totals.bytes += bytes
+      bytesByTime.set(this.#nowMs, (bytesByTime.get(this.#nowMs) ?? 0) + bytes)
       totals.frames++
       totals.queuedMs += startMs - this.#nowMs
     }
     for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; ) {
-      while (window.hasRoom(this.#nowMs)) {
+      while (window.hasRoom(this.#nowMs) && window.pauseMs(this.#nowMs) === 0) {
         if (window.startMeasurement(this.#nowMs)) send(0)
         send(window.fragmentBytes)
         window.onSent(window.fragmentBytes, true, this.#nowMs)
+      }
+      const resumeMs = this.#nowMs + window.pauseMs(this.#nowMs)
+      const nextReceiptMs = this.#receipts[0]?.returnMs ?? Number.POSITIVE_INFINITY
+      if (resumeMs > this.#nowMs && resumeMs < nextReceiptMs) {
+        this.#nowMs = resumeMs
+        continue
       }
       const { arrivalMs, returnMs } = this.#receipts.shift()!
       this.#nowMs = Math.max(this.#nowMs, returnMs)
       window.onReceipt(arrivalMs, this.#nowMs)
     }
-    return { used: totals.bytes / bytesPerMs / ms, queuedMs: totals.queuedMs / totals.frames }
+    return {
+      used: totals.bytes / bytesPerMs / ms,
+      queuedMs: totals.queuedMs / totals.frames,
+      burstMs: Math.max(...bytesByTime.values()) / bytesPerMs,
+    }
   }
 }
 
@@ -68,6 +80,13 @@ it.each([
   sender.run({ bytesPerMs: 25_000, forwardMs: 1, backMs: 1 }, 1_000)
   sender.run(link, 6_000)
   expect(sender.run(link, 3_000).queuedMs).toBeLessThan(200)
+})
+
+it('sends no burst that would overflow a queue of half the round trip', () => {
+  const link = { bytesPerMs: 12_500, forwardMs: 50, backMs: 50 }
+  const { used, burstMs } = new Sender().run(link, 30_000)
+  expect(used).toBeGreaterThan(0.9)
+  expect(burstMs).toBeLessThan(50)
 })
 
 it('keeps a link busy while the way back is congested', () => {

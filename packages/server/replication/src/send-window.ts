@@ -16,16 +16,21 @@
 const minWindowBytes = 32 << 10
 const initialWindowBytes = 256 << 10
 const maxWindowBytes = 16 << 20
-const receiptsPerWindow = 4
+/** A long link divides its window into more frames, so that each is a burst of about `burstMs`. */
+const minFramesPerWindow = 4
+const maxFramesPerWindow = 12
+const burstMs = 10
+/** A longer round trip is probably a pause of a process, which must not delay later frames. */
+const maxPacedMs = 300
 /** A receipt costs CPU time. Within its target, the window grows until they are this far apart. */
 const receiptIntervalMs = 50
 /** The target is half a round trip plus this time, so that jitter does not leave the link idle. */
 const jitterMs = 20
 /** The largest factor by which the window grows in one round trip. */
 const maxGrowth = 3
-/** The weight of one receipt. The window shrinks more slowly, to ride out a lost packet. */
-const growthWeight = 1 / 4
-const shrinkWeight = 1 / 10
+/** The weight of a window's receipts together. It shrinks more slowly, to ride out a lost packet. */
+const growthWeight = 1
+const shrinkWeight = 0.4
 /**
  * A receipt that is this far above the target has the full weight. Receipts become rare when a link
  * slows down: at a tenth per receipt, a window of 1 MB would block 1 Mbit/s for over a minute.
@@ -60,10 +65,12 @@ export class SendWindow {
   /** The shortest round trip since the latest measurement. */
   #roundTripMs = 0
   #measuredMs = Number.NEGATIVE_INFINITY
+  /** When the frames so far would have been sent, at one window per round trip. */
+  #pacedUntilMs = Number.NEGATIVE_INFINITY
 
   /** The most record bytes that one partition may put in a frame. */
   get fragmentBytes(): number {
-    return Math.ceil(this.#windowBytes / receiptsPerWindow)
+    return Math.ceil(this.#windowBytes / this.#framesPerWindow)
   }
 
   /** Whether a frame with records may be sent. If not, a receipt is on its way. */
@@ -72,6 +79,16 @@ export class SendWindow {
     const hasCollapsed = this.#windowBytes <= Math.max(this.#peakBytes / 2, minWindowBytes)
     if (this.#intervalsSinceMeasurement(nowMs) >= (hasCollapsed ? 1 : maxIntervals)) return false
     return this.#pendingBytes < this.#windowBytes
+  }
+
+  /**
+   * How long the next frame with records must wait, so that a window is spread over a round trip.
+   *
+   * After a lost packet or a measurement, the whole window becomes free at once. TCP would send it
+   * in one burst, overflow a router whose queue is shorter than the round trip, and slow down.
+   */
+  pauseMs(nowMs: number): number {
+    return Math.max(0, Math.ceil(this.#pacedUntilMs - burstMs - nowMs))
   }
 
   /** Whether the next frame, with `bytes` of records, asks for a receipt. */
@@ -85,7 +102,7 @@ export class SendWindow {
    * The base delay changes with other traffic. If consumers fill a router's queue with 100 ms
    * of packets, for example, an outdated target is out of reach, and the window would stay at its
    * minimum. `hasRoom` therefore lets the link drain after the window has collapsed. Otherwise it
-   * does so rarely, because TCP follows a pause with a burst, which loses packets.
+   * does so rarely.
    */
   startMeasurement(nowMs: number): boolean {
     if (this.#pending.length > 0 || this.#intervalsSinceMeasurement(nowMs) < 1) return false
@@ -98,6 +115,8 @@ export class SendWindow {
   /** Records a frame with `bytes` of records. `hasMore`: whether others were ready to be sent. */
   onSent(bytes: number, hasMore: boolean, nowMs: number): void {
     const wantsReceipt = this.wantsReceipt(bytes)
+    const durationMs = (Math.min(this.#roundTripMs, maxPacedMs) * bytes) / this.#windowBytes
+    this.#pacedUntilMs = Math.max(this.#pacedUntilMs, nowMs) + durationMs
     this.#uncoveredBytes += bytes
     if (!wantsReceipt) return
     const wasLimited = hasMore || nowMs - this.#requestedMs < receiptIntervalMs
@@ -131,8 +150,13 @@ export class SendWindow {
     return bytes
   }
 
+  get #framesPerWindow(): number {
+    return Math.min(Math.max(this.#roundTripMs / burstMs, minFramesPerWindow), maxFramesPerWindow)
+  }
+
   #moveToward(idealBytes: number, excessMs: number): void {
-    const usualWeight = idealBytes > this.#windowBytes ? growthWeight : shrinkWeight
+    const usualWeight =
+      (idealBytes > this.#windowBytes ? growthWeight : shrinkWeight) / this.#framesPerWindow
     const weight = Math.min(Math.max(usualWeight, excessMs / fullWeightExcessMs), 1)
     const bytes = this.#windowBytes + weight * (idealBytes - this.#windowBytes)
     this.#windowBytes = Math.min(Math.max(bytes, minWindowBytes), maxWindowBytes)

@@ -95,6 +95,7 @@ export class ServingStream implements StreamProgress {
   #isPingPending = false
   #isClosed = false
   #lingerTimer: Timer | undefined
+  #pauseTimer: Timer | undefined
   #areOffsetsDue = false
   readonly #feedEvents: FeedEvents = {
     ready: (feed) => this.#markReady(feed),
@@ -368,11 +369,24 @@ export class ServingStream implements StreamProgress {
     if (hasNext) this.#schedule()
   }
 
+  /** If not, a receipt or a timer flushes again. */
+  #maySendRecords(nowMs: number): boolean {
+    if (this.#window === undefined) return true
+    if (!this.#window.hasRoom(nowMs)) return false
+    const pauseMs = this.#window.pauseMs(nowMs)
+    if (pauseMs === 0) return true
+    this.#pauseTimer ??= this.#options.clock.setTimer(pauseMs, () => {
+      this.#pauseTimer = undefined
+      this.#flush()
+    })
+    return false
+  }
+
   /** Fills a frame, if the send window has room. */
   #takeBatches(nowMs: number): { batches: OutgoingBatches[]; bytes: number } {
     const batches: OutgoingBatches[] = []
     let bytes = 0
-    if (this.#window?.hasRoom(nowMs) === false) return { batches, bytes }
+    if (!this.#maySendRecords(nowMs)) return { batches, bytes }
     const fragmentBytes = this.#window?.fragmentBytes ?? Number.POSITIVE_INFINITY
     const frameBytes = Math.min(fragmentBytes, maxFrameBytes)
     const { admission } = this.#options
@@ -424,6 +438,7 @@ export class ServingStream implements StreamProgress {
   #close(): void {
     this.#isClosed = true
     this.#lingerTimer?.cancel()
+    this.#pauseTimer?.cancel()
     this.#deferred.clear()
     const feeds = [...this.#feeds.values()]
     for (const feed of feeds) this.#drop(feed)
