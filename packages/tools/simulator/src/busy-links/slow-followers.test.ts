@@ -56,7 +56,9 @@ describe.each([
     it('a follower that is 50 times slower than its peer leaves the ISR', async () => {
       const { cluster, isrs, seenIsrs } = await slowDownFollower(50, healthyMs, batchBytes)
       // `replica.lag.time.max.ms`, and two of the intervals at which a leader checks it.
-      await cluster.waitFor('it leaves every ISR', 10_000, () =>
+      // With large batches, the last partition gets its next one only 3 s after the slowdown. The
+      // peer needs 1.5 s for it, so rule D12 allows 6 s, which may take one more interval.
+      await cluster.waitFor('it leaves every ISR', batchBytes < 1e6 ? 10_000 : 12_500, () =>
         isrs().every((isr) => isr === '1,2'),
       )
       expect([...seenIsrs]).toEqual(['1,2,3', '1,2'])
