@@ -425,8 +425,7 @@ export class PartitionLeader {
   }
 
   #maybeExpandIsr(progress: FollowerProgress, nowMs: number): void {
-    const isJoining =
-      this.#policy.isEligible(progress) && !this.#policy.hasLagged(progress, nowMs)
+    const isJoining = this.#policy.isEligible(progress) && !this.#policy.hasLagged(progress, nowMs)
     if (isJoining) this.#joining.add(progress)
     else this.#joining.delete(progress)
     if (this.#policy.mayJoin(progress)) this.#isProposalDue = true

@@ -2,7 +2,7 @@ import { SimulatedClock } from '@naru/fakes'
 import { isError } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
 import fc from 'fast-check'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { AppendAdmission, type Reservation } from './append-admission.ts'
 import { PartitionBacklog } from './partition-backlog.ts'
 
@@ -18,12 +18,18 @@ class Leader {
     this.links = speeds.map((bytesPerMs) => ({ bytesPerMs, idleAtMs: 0, maxDelayMs: 0 }))
   }
 
-  partition({ topicId = 'bulk', followers = [2, 3], minIsr = 2 } = {}) {
+  partition({
+    topicId = 'bulk',
+    followers = [2, 3],
+    minIsr = 2,
+    catchingUp = [] as number[],
+  } = {}) {
     const isr = { members: [1, ...followers] }
     const state = { nodeId: 1, isr, hasMinIsr: true, registration: { minIsr }, maxLagMs }
     const core = { ...state, followers: new Map() } as unknown as PartitionLeader
     const { admission, clock } = this
-    return { isr, backlog: new PartitionBacklog({ topicId, core, feeds: [], admission, clock }) }
+    const feeds = catchingUp.map((nodeId) => ({ isCatchingUp: true, progress: { nodeId } }))
+    return { isr, backlog: new PartitionBacklog({ topicId, core, feeds, admission, clock }) }
   }
 
   /** Starts a producer that writes to a new partition as fast as it is admitted. */
@@ -45,6 +51,14 @@ class Leader {
 
   run(ms: number): Promise<void> {
     return this.clock.drive(this.clock.sleep(ms))
+  }
+
+  /** Like `run`, while follower 3 copies old records. */
+  async copy(bytesPerMs: number, ms: number): Promise<void> {
+    for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 50) {
+      await this.run(50)
+      if (bytesPerMs > 0) this.admission.onCopied(3, 50 * bytesPerMs, this.clock.monotonic())
+    }
   }
 
   #send(nodeId: number, bytes: number, acknowledge: (nowMs: number) => void): void {
@@ -110,6 +124,51 @@ it.each([
   const producer = leader.produce(100_000, { minIsr })
   await leader.run(20_000)
   expect(Math.abs(producer.bytes / 20_000 / expected - 1)).toBeLessThan(0.15)
+})
+
+describe('while a follower catches up', () => {
+  const behind = { followers: [2], catchingUp: [3] }
+
+  it.each([
+    ['as fast as its peer', { speed: 6_000, expected: 4_000 }],
+    ['3 times slower', { speed: 2_000, expected: 1_333 }],
+    ['10 times slower', { speed: 600, expected: 6_000 }],
+    ['stuck', { speed: 0, expected: 6_000 }],
+  ])('sets the pace of producers if it is %s: %j', async (_, { speed, expected }) => {
+    const leader = new Leader(6_000)
+    const producer = leader.produce(100_000, behind)
+    await leader.copy(speed, 20_000)
+    expect(Math.abs(producer.bytes / 20_000 / expected - 1)).toBeLessThan(0.15)
+  })
+
+  it('does not make producers wait for what they wrote while it was too slow', async () => {
+    const leader = new Leader(6_000)
+    const producer = leader.produce(100_000, behind)
+    await leader.copy(100, 20_000)
+    producer.bytes = 0
+    await leader.copy(6_000, 5_000)
+    expect(producer.bytes / 5_000).toBeGreaterThan(3_000)
+  })
+
+  it('admits a quiet topic at once', async () => {
+    const leader = new Leader(6_000)
+    leader.produce(1e6, behind)
+    const { backlog } = leader.partition({ ...behind, topicId: 'quiet' })
+    for (let count = 0; count < 100; count++) {
+      await leader.copy(3_000, 100)
+      const reservation = leader.admission.admit(backlog, 16_000, 1_000) as Reservation
+      expect(reservation).not.toBeInstanceOf(Promise)
+      reservation.settle(undefined)
+    }
+  })
+
+  it('leaves the rest of the bandwidth to the partitions that are in sync', async () => {
+    const leader = new Leader(6_000)
+    leader.produce(1e6, behind)
+    const other = leader.produce(2e6, { topicId: 'other', followers: [2] })
+    await leader.copy(1_500, 20_000)
+    expect(other.bytes / 20_000).toBeGreaterThan(4_000)
+  })
 })
 
 it('remembers the speed of a link while it is idle or carries only small batches', () => {

@@ -51,7 +51,10 @@ export class CatchUpLink extends FollowerLink {
     }
     let remainingBytes = bytes * admittedPerCopiedByte
     for (const [index, [topicId, backlogBytes]] of backlogs.entries()) {
-      const partBytes = Math.min(backlogBytes, Math.floor(remainingBytes / (backlogs.length - index)))
+      const partBytes = Math.min(
+        backlogBytes,
+        Math.floor(remainingBytes / (backlogs.length - index)),
+      )
       this.onAcknowledged(topicId, partBytes, nowMs)
       remainingBytes -= partBytes
     }

@@ -160,3 +160,17 @@ it('sets a timer only while a feed is waiting', () => {
   harness.advance(100)
   expect(harness.timers).toBe(0)
 })
+
+it('marks a feed as throttled while the leader or the follower limits it', () => {
+  const [limits] = new Harness().limits as [FeedLimits]
+  const feed = feedOf(1)
+  const isThrottled = () => {
+    limits.allowedBytes(feed, frameBytes)
+    return feed.isThrottled
+  }
+  expect(isThrottled()).toBe(true)
+  feed.leaderReplica.isThrottled = false
+  expect(isThrottled()).toBe(false)
+  limits.setCredit(feed.id, rate)
+  expect(isThrottled()).toBe(true)
+})

@@ -31,6 +31,12 @@ it('gives a catch-up a fifth of a busy link, and all of an idle one', () => {
   expect(run(1)).toEqual(['live'])
 })
 
+it('gives a catch-up half of a busy link while producers wait for it', () => {
+  const { queue, run } = queueOf([feedOf('copy', 'catchUp'), feedOf('live')])
+  queue.isCatchUpUrgent = true
+  expect(run(100).filter((topic) => topic === 'copy')).toHaveLength(50)
+})
+
 it('divides a link among topics, not partitions', () => {
   const { run } = queueOf([...Array.from({ length: 48 }, () => feedOf('wide')), feedOf('narrow')])
   expect(run(100).filter((topic) => topic === 'narrow')).toHaveLength(50)

@@ -152,7 +152,11 @@ export function neededFollowers(minIsr: number): number {
 }
 
 /** The speed below which a link is far slower than those of `links` that `minIsr` needs, if any. */
-export function minPacingSpeed(links: readonly FollowerLink[], minIsr: number, nowMs: number): number | undefined {
+export function minPacingSpeed(
+  links: readonly FollowerLink[],
+  minIsr: number,
+  nowMs: number,
+): number | undefined {
   const speeds = links.map((link) => link.speed(nowMs) / slownessFactor).sort((a, b) => b - a)
   return speeds[neededFollowers(minIsr) - 1]
 }

@@ -78,7 +78,9 @@ export class PartitionBacklog implements AdmittedPartition {
 
   pacingCatchUps(nowMs: number): CatchUpLink[] {
     const { minIsr } = this.#options.core.registration
-    return this.#catchUps().filter((link) => link.isPacing(minPacingSpeed(this.#links, minIsr, nowMs), nowMs))
+    return this.#catchUps().filter((link) =>
+      link.isPacing(minPacingSpeed(this.#links, minIsr, nowMs), nowMs),
+    )
   }
 
   reserve(bytes: number, nowMs: number): Reservation {

@@ -33,7 +33,7 @@ const growthWeight = 1
 const shrinkWeight = 0.4
 /**
  * A receipt that is this far above the target has the full weight. Receipts become rare when a link
- * slows down: at a tenth per receipt, a window of 1 MB would block 1 Mbit/s for over a minute.
+ * slows down: at the usual weight, a window of 1 MB would block 1 Mbit/s for over a minute.
  */
 const fullWeightExcessMs = 1_000
 /** A measurement may idle the link for a round trip. These intervals keep that cost below 5%. */

@@ -148,8 +148,8 @@ const cores: readonly Mutation[] = [
     'D9: the high watermark waits for a follower about to join the ISR',
     partition('partition-leader'),
     {
-      from: '    if (isCatchingUp) this.#joining.add(progress)\n',
-      to: '    if (isCatchingUp) this.#joining.delete(progress)\n',
+      from: '    if (isJoining) this.#joining.add(progress)\n',
+      to: '    if (isJoining) this.#joining.delete(progress)\n',
     },
   ),
   rule(
