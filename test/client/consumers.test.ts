@@ -91,24 +91,20 @@ describeOnNaruAndKafka((broker) => {
   })
 
   it.each([
-    [1n, 2n],
-    [99n, 4n],
-  ])('by default, moves from the missing offset %s to %s and reports it', async (offset, next) => {
+    [1n, 'deleted'],
+    [99n, 'truncated'],
+  ])('by default, moves from the missing offset %s to the oldest record', async (offset, kind) => {
     const onError = vi.fn()
     await using client = await connect(broker.bootstrap, { onError })
     await write(topic, [0, 1, 2, 3])
     await client.admin.deleteRecords(topic, new Map([[0, 2n]]))
     await using consumer = client.partitionConsumer(fast)
     await consumer.assign([{ topic, partition: 0, offset }])
-    const first = take(consumer, 1)
-    await expect
-      .poll(() => onError.mock.calls.map(([error]) => error.message))
-      .toEqual([`Offset ${offset} of ${topic}:0 is not in the log; continuing at offset ${next}`])
-    await write(topic, [4])
-    expect(await first).toEqual([String(next)])
+    expect(await take(consumer, 1)).toEqual(['2'])
+    expect(onError.mock.calls.map(([gap]) => gap)).toMatchObject([{ kind, offset, nextOffset: 2n }])
   })
 
-  it('reports rebalances, offset resets, fetches and commits', async () => {
+  it('reports rebalances, gaps, fetches and commits', async () => {
     const types = new Set<string>()
     await using client = await connect(broker.bootstrap, { onEvent: ({ type }) => types.add(type) })
     await write(topic, [1])
@@ -122,7 +118,7 @@ describeOnNaruAndKafka((broker) => {
       // The start position of the other partition.
       'commit',
       'partitions-assigned',
-      'offset-reset',
+      'background-error',
       'fetch',
       'partitions-revoked',
     ]

@@ -82,7 +82,7 @@ it.each([
   ['consumer', { memberId: 'm' }, 'memberId must be unset with protocol classic'],
   ['consumer', { protocol: 'consumer', sessionTimeoutMs: 9_000 }, 'unset with protocol consumer'],
   ['consumer', { sessionTimeoutMs: 3_000 }, 'heartbeatIntervalMs must be less than'],
-  ['subscribe', { fromBeginning: true }, "use autoOffsetReset: 'earliest'"],
+  ['subscribe', { fromBeginning: true }, 'a new group starts there by default'],
   ['process', { concurrency: 0 }, 'concurrency must be'],
   ['process', { orderBy: 'partitions' }, 'orderBy must be'],
   ['createTopic', { numPartitions: 3 }, 'use partitions'],

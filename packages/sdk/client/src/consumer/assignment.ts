@@ -2,7 +2,7 @@
 import { min } from '@naru/base'
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
-import { type Position, resolvePosition } from '../offsets.ts'
+import { type EpochOffset, type Position, resolvePosition } from '../offsets.ts'
 import { byTopic, formatPartition, type TopicPartition } from '../partition-views.ts'
 import { Condition } from './condition.ts'
 import type { Trailer } from './decode.ts'
@@ -34,6 +34,8 @@ export interface Cursor extends PartitionPosition {
    * an unknown `leaderEpoch`, so that a reader that has seen no record yet notices a truncation.
    */
   firstFetchEpoch: number
+  /** The leader epoch of the last fetched batch, and where the fetch began that first had it. */
+  epochStart: EpochOffset | undefined
   /** The hidden batches at the end of the last fetch that had any. */
   trailer: Trailer | undefined
   /** False once the cursor is replaced or unassigned. */
@@ -129,6 +131,7 @@ export class Assignment {
       endOffset: previous?.endOffset,
       topicId: undefined,
       firstFetchEpoch: -1,
+      epochStart: undefined,
       trailer: undefined,
       isCurrent: true,
       isPaused: previous?.isPaused ?? false,
@@ -234,6 +237,7 @@ export class Assignment {
     moved.initialOffset = gap.nextOffset
     moved.leaderEpoch = -1
     moved.firstFetchEpoch = -1
+    moved.epochStart = undefined
     if (end !== undefined) moved.stopOffset = min(end.offset, moved.stopOffset ?? end.offset)
   }
 

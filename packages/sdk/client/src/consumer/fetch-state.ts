@@ -1,3 +1,4 @@
+import { min } from '@naru/base'
 import { kafkaErrors, zeroTopicId } from '@naru/model'
 import { batchesOf, readBatchHeader } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
@@ -98,6 +99,19 @@ export class FetchState {
     return transaction
   }
 
+  /**
+   * Where the leader's log differs from what was fetched, if it does, given its response about the
+   * position's epoch. It names an older epoch if it has nothing of that one. What was fetched in
+   * the missing epoch is then lost, even if the older one extends beyond the position.
+   */
+  divergence(leaderEpoch: number, endOffset: bigint): bigint | undefined {
+    const { epochStart } = this.cursor
+    const isEpochLost = epochStart && leaderEpoch >= 0 && leaderEpoch < epochStart.leaderEpoch
+    const isOfPosition = epochStart?.leaderEpoch === this.target.leaderEpoch
+    const end = isEpochLost && isOfPosition ? min(endOffset, epochStart.offset) : endOffset
+    return end >= 0n && end < this.target.offset ? end : undefined
+  }
+
   markValidated(): void {
     this.#validatedEpoch = this.target.currentLeaderEpoch
   }
@@ -106,6 +120,8 @@ export class FetchState {
   advancePast(bytes: Buffer): boolean {
     const position = positionAfter(bytes)
     if (position === undefined) return false
+    if (position.leaderEpoch !== this.cursor.epochStart?.leaderEpoch)
+      this.cursor.epochStart = { leaderEpoch: position.leaderEpoch, offset: this.target.offset }
     this.target = { ...this.target, ...position }
     this.markValidated()
     return true

@@ -198,14 +198,12 @@ export class Fetcher {
     const results = await channel.epochEndOffsets(states.map(({ target }) => target))
     const errors = new Map<FetchState, unknown>()
     for (const state of states) {
-      const { errorCode = -1, endOffset = -1n } = results.get(state.key) ?? {}
+      const { errorCode = -1, leaderEpoch = -1, endOffset = -1n } = results.get(state.key) ?? {}
+      const nextOffset = state.divergence(leaderEpoch, endOffset)
       if (errorCode !== 0)
         errors.set(state, brokerError(kafkaErrorByCode(errorCode), state.operation))
-      else if (endOffset >= 0n && endOffset < state.target.offset)
-        errors.set(
-          state,
-          new GapError({ ...state.target, kind: 'truncated', nextOffset: endOffset }),
-        )
+      else if (nextOffset !== undefined)
+        errors.set(state, new GapError({ ...state.target, kind: 'truncated', nextOffset }))
       else state.markValidated()
     }
     return errors

@@ -193,7 +193,8 @@ describe('fetching', () => {
     await start({ autoOffsetReset: 'none' })
     await consumer.seek(p0, 9n)
     await expect(next()).rejects.toMatchObject({ kafka: { name: 'OFFSET_OUT_OF_RANGE' } })
-    expect(brokers.fetches).toHaveLength(1)
+    const requested = brokers.fetches.flatMap(({ partitions }) => partitions)
+    expect(requested.filter(({ partition }) => partition === 0)).toHaveLength(1)
     await start({ autoOffsetReset: 0n })
     await consumer.seek(p0, 9n)
     expect(await next()).toEqual(['a'])
@@ -276,6 +277,30 @@ describe('truncation detection (KIP-320)', () => {
     await elect(1, { onGap })
     expect(await next()).toEqual(['x', 'y'])
     expect(onGap.mock.calls).toMatchObject([[{ offset: 2n, kind: 'truncated', nextOffset: 1n }]])
+  })
+
+  it('detects a truncation before the first record', async () => {
+    const onGap = vi.fn()
+    logs[0].append('a')
+    await start({ onGap })
+    await consumer.seek(p0, 1n)
+    while (consumer.lag(p0) === undefined) await brokers.time.drive(consumer.poll())
+    Object.assign(logs[0], { leader: 2, leaderEpoch: 6, batches: [] })
+    logs[0].append('x', 'y')
+    expect(await next()).toEqual(['x', 'y'])
+    expect(onGap.mock.calls).toMatchObject([[{ offset: 1n, nextOffset: 0n }]])
+  })
+
+  it('detects a leader whose older epoch extends beyond the position', async () => {
+    logs[0].leaderEpoch = 4
+    for (const value of 'axy') logs[0].append(value)
+    const { batches } = logs[0]
+    Object.assign(logs[0], { leaderEpoch: 5, batches: batches.slice(0, 1) })
+    logs[0].append('b')
+    await start({ onGap() {} })
+    for (const value of 'ab') expect(await next()).toEqual([value])
+    Object.assign(logs[0], { leader: 2, leaderEpoch: 6, batches })
+    expect(await next()).toEqual(['x'])
   })
 
   it('fails until a seek if resets are disabled', async () => {

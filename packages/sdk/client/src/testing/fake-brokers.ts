@@ -78,6 +78,7 @@ export class FakeBrokers extends Cluster {
     const request = async ({ key }: Api<never, unknown>, body: never) => {
       await this.time.sleep(1)
       if (key === apis.metadata.key) return this.#metadata()
+      if (key === apis.listOffsets.key) return this.#startOffsets()
       return key === apis.fetch.key ? this.#fetch(nodeId, body) : this.#epochEndOffsets(body)
     }
     return { request } as unknown as Connection
@@ -91,6 +92,15 @@ export class FakeBrokers extends Cluster {
       leaderEpoch,
     }))
     return { brokers: [], topics: [{ name: 't', topicId: 'id', errorCode: 0, partitions }] }
+  }
+
+  #startOffsets() {
+    const partitions = this.partitions.map((_, partitionIndex) => ({
+      partitionIndex,
+      errorCode: 0,
+      offset: 0n,
+    }))
+    return { topics: [{ partitions }] }
   }
 
   async #fetch(nodeId: number, request: FetchRequest) {
@@ -122,6 +132,7 @@ export class FakeBrokers extends Cluster {
       errorCode,
       preferredReadReplica,
       highWatermark: endOffset,
+      lastStableOffset: endOffset,
       records,
     }
   }
@@ -129,10 +140,15 @@ export class FakeBrokers extends Cluster {
   #epochEndOffsets({ topics }: RequestOf<typeof apis.offsetForLeaderEpoch>) {
     const partitions = topics[0]?.partitions.map(({ partition, leaderEpoch }) => {
       const { batches, endOffset } = this.partitions[partition] as FakePartition
-      const next = batches
-        .map((batch) => readBatchHeader(batch))
-        .find((header) => header.leaderEpoch > leaderEpoch)
-      return { partition, errorCode: 0, endOffset: next?.baseOffset ?? endOffset }
+      const headers = batches.map((batch) => readBatchHeader(batch))
+      const last = headers.findLast((header) => header.leaderEpoch <= leaderEpoch)
+      const next = headers.find((header) => header.leaderEpoch > leaderEpoch)
+      return {
+        partition,
+        errorCode: 0,
+        leaderEpoch: last?.leaderEpoch ?? leaderEpoch,
+        endOffset: next?.baseOffset ?? endOffset,
+      }
     })
     return { topics: [{ topic: 't', partitions }] }
   }
