@@ -109,6 +109,7 @@ describe('session timeout', () => {
   it('fires at its deadline despite floating-point rounding', () => {
     harness.nowMs = 8_000.137000001
     for (const nodeId of [1, 2, 3]) harness.heartbeat(nodeId)
+    harness.liveness.tick(harness.nowMs + 1_950)
     const { deadlineMs = 0 } = harness.liveness
     // A check based on this difference would rearm the timer forever.
     expect(deadlineMs - harness.nowMs).toBeLessThan(2_000)
@@ -124,7 +125,25 @@ describe('session timeout', () => {
     expect(harness.commands).toEqual(['fenceBroker 2 (session timeout)'])
   })
 
-  it('is not extended by a reconnect without a heartbeat', () => {
+  it('is preceded by probes once a heartbeat is overdue', () => {
+    harness.advance(5_000)
+    harness.advance(799, [1, 3])
+    expect(harness.probes).toBe(0)
+    harness.advance(5_000, [1, 3])
+    expect(harness.probes).toBe(12)
+  })
+
+  it('is at most doubled for an overdue broker that completes handshakes', () => {
+    for (let round = 0; round < 3; round++) {
+      harness.advance(1_333, [1, 3])
+      harness.handshake(2)
+    }
+    expect(harness.isFenced(2)).toBe(false)
+    harness.advance(1, [1, 3])
+    expect(harness.isFenced(2)).toBe(true)
+  })
+
+  it('is not extended by a reconnect before a heartbeat is overdue', () => {
     harness.closeStream(2)
     harness.handshake(2)
     harness.advance(1_999, [1, 3])

@@ -4,6 +4,12 @@
  * merely stops sending heartbeats is fenced after the session timeout, which is longer for a broker
  * that is repeatedly late.
  *
+ * Silence may be the fault of the connection. If clients overflow a queue in the network, and it
+ * drops a heartbeat and three retransmissions, TCP's backoff delays the fourth until about 4 s. A
+ * broker whose heartbeat is *overdue* is therefore probed on new connections, which have no backoff
+ * and take over the traffic. A broker that is frozen or cut off completes no handshake, and is
+ * fenced as soon as without the probes.
+ *
  * A *stream* is a broker's connection to the controller, and an *incarnation* is one run of its
  * process. Each heartbeat response renews the broker's *lease*: the time for which it may assume
  * that it has not been fenced, and so still leads its partitions.
@@ -14,6 +20,7 @@ import { fenceRequestedCause } from '../events/cause.ts'
 import type { BrokerImage } from '../image.ts'
 import {
   type BrokerSession,
+  maxTimeoutFactor,
   newSession,
   type SessionHeartbeat,
   type SessionState,
@@ -41,6 +48,13 @@ export const defaultTiming: LivenessTiming = {
 
 /** A broker is fenced if it applies none of the metadata that it lacks for this many timeouts. */
 const stalledMetadataTimeouts = 2
+/**
+ * When a heartbeat is overdue, and the interval between the probes from then on, as fractions of
+ * the session timeout. Congestion delays most of these 12 probes too, but one suffices.
+ */
+const overdueProbes = { after: 0.4, interval: 0.05 }
+/** With a short session timeout, ordinary jitter must not cause reconnects. */
+const minOverdueMs = 500
 
 export type LivenessOutput =
   | { readonly type: 'submit'; readonly nodeId: NodeId; readonly command: Command }
@@ -164,6 +178,7 @@ export class BrokerLiveness {
     if (this.#isMonitored(session))
       session.timeout.recordHeartbeat(nowMs - session.lastHeartbeatMs, nowMs)
     session.lastHeartbeatMs = nowMs
+    session.overdue = undefined
     session.metadataOffset = heartbeat.metadataOffset
     this.#markAlive(session, nowMs)
     if (this.#isMetadataStalled(session, heartbeat, nowMs)) this.#fence(session, 'metadata stalled')
@@ -205,8 +220,10 @@ export class BrokerLiveness {
   onHandshake(nodeId: NodeId, incarnationId: string, nowMs: number): void {
     const session = this.#sessions.get(nodeId)
     if (session === undefined) return
-    if (session.broker.incarnationId === incarnationId) this.#markAlive(session, nowMs)
-    else if (session.suspicion !== undefined) this.#fenceEarly(session, nowMs)
+    if (session.broker.incarnationId === incarnationId) {
+      if (session.overdue !== undefined) session.overdue.hasHandshake = true
+      this.#markAlive(session, nowMs)
+    } else if (session.suspicion !== undefined) this.#fenceEarly(session, nowMs)
   }
 
   /**
@@ -237,11 +254,14 @@ export class BrokerLiveness {
       this.#probe(session, nowMs)
       const { suspicion } = session
       // Use the same sum as `deadlineMs`: a difference could round down and miss the deadline.
-      if (nowMs >= session.lastHeartbeatMs + session.timeout.timeoutMs) {
+      if (nowMs >= this.#expiryMs(session)) {
         this.#fence(session, 'session timeout')
       } else if (suspicion !== undefined && nowMs >= suspicion.sinceMs + reconnectGraceMs) {
         if (suspicion.isClosed) this.#fenceEarly(session, nowMs)
         session.suspicion = undefined
+      } else if (nowMs >= this.#nextOverdueProbeMs(session)) {
+        session.overdue = { hasHandshake: false, ...session.overdue, lastProbeMs: nowMs }
+        this.#sendProbe(session)
       }
     }
   }
@@ -252,8 +272,8 @@ export class BrokerLiveness {
     let deadlineMs: number | undefined
     for (const session of this.#sessions.values()) {
       if (!this.#isMonitored(session)) continue
-      const { suspicion, lastHeartbeatMs } = session
-      let dueMs = lastHeartbeatMs + session.timeout.timeoutMs
+      const { suspicion } = session
+      let dueMs = Math.min(this.#expiryMs(session), this.#nextOverdueProbeMs(session))
       if (suspicion !== undefined) {
         const afterMs = probesAtMs[suspicion.probesSent] ?? reconnectGraceMs
         dueMs = Math.min(dueMs, suspicion.sinceMs + afterMs)
@@ -279,6 +299,19 @@ export class BrokerLiveness {
   /** Only unfenced remote brokers with no command in flight are monitored. */
   #isMonitored({ broker, pending }: BrokerSession): boolean {
     return broker.nodeId !== this.#self && !broker.isFenced && pending === undefined
+  }
+
+  /** A handshake shows that the process runs, but not that it works, so the extension is bounded. */
+  #expiryMs({ lastHeartbeatMs, overdue, timeout }: BrokerSession): number {
+    const maxTimeoutMs = maxTimeoutFactor * this.#timing.sessionTimeoutMs
+    return lastHeartbeatMs + (overdue?.hasHandshake ? maxTimeoutMs : timeout.timeoutMs)
+  }
+
+  #nextOverdueProbeMs({ lastHeartbeatMs, overdue }: BrokerSession): number {
+    const { sessionTimeoutMs } = this.#timing
+    const overdueMs = Math.max(overdueProbes.after * sessionTimeoutMs, minOverdueMs)
+    if (overdue === undefined) return lastHeartbeatMs + overdueMs
+    return overdue.lastProbeMs + overdueProbes.interval * sessionTimeoutMs
   }
 
   #markAlive(session: BrokerSession, nowMs: number): void {
@@ -362,12 +395,16 @@ export class BrokerLiveness {
   }
 
   #probe(session: BrokerSession, nowMs: number): void {
-    const { broker, suspicion } = session
+    const { suspicion } = session
     const { probesAtMs } = this.#timing
     if (suspicion === undefined) return
     const due = probesAtMs.filter((atMs) => suspicion.sinceMs + atMs <= nowMs).length
     if (due <= suspicion.probesSent) return
     suspicion.probesSent = due
+    this.#sendProbe(session)
+  }
+
+  #sendProbe({ broker }: BrokerSession): void {
     const { nodeId, incarnationId } = broker
     this.#outputs.push({ type: 'probe', nodeId, incarnationId })
   }

@@ -5,7 +5,7 @@ import type { BrokerImage } from '../image.ts'
 import type { HealthReport } from './health-report.ts'
 
 /** The session timeout of a broker that is repeatedly late rises to at most this multiple. */
-const maxTimeoutFactor = 2
+export const maxTimeoutFactor = 2
 
 /** A broker heartbeat, sent several times per second. */
 export interface SessionHeartbeat {
@@ -52,6 +52,8 @@ export interface Suspicion {
 export interface BrokerSession {
   broker: BrokerImage
   lastHeartbeatMs: number
+  /** What has happened since the next heartbeat became overdue. */
+  overdue: { lastProbeMs: number; hasHandshake: boolean } | undefined
   readonly timeout: AdaptiveTimeout
   /** `unknown`: a new controller has had no contact with the broker yet. */
   stream: 'unknown' | 'open' | 'closed'
@@ -84,6 +86,7 @@ export function newSession(
   return {
     broker,
     lastHeartbeatMs: nowMs,
+    overdue: undefined,
     timeout: new AdaptiveTimeout({ minMs, maxMs: maxTimeoutFactor * minMs }),
     stream,
     closedMs: undefined,
