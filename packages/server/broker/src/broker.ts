@@ -218,7 +218,8 @@ async function startBroker(
   components.watches = services.watches
   const directories = [...services.directories.values()]
   const { failedPaths } = storage
-  metrics.attach({ ...services, operations, fileSystem, directories, failedPaths })
+  const { admission } = local.replication.deps
+  metrics.attach({ ...services, admission, operations, fileSystem, directories, failedPaths })
   const cleanup = createCleanupTasks(options, services, disposables)
   const gate = new RequestGate()
   const addresses = await startClientListeners(options, services, { ...dependencies, gate, http })

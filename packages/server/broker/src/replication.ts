@@ -98,15 +98,16 @@ export function createReplication(
   const proposals = new IsrProposals({ nodeId, metadata, clock, logger })
   const diverged = new DivergedReplicas({ nodeId, metadata, clock })
   const repairs = new ReplicaRepairs({ ...options, metadata })
+  const appendDeps = appendDependencies(options)
   const deps: ReplicaDependencies = {
     nodeId,
     clock,
     logger,
     maxLagMs,
     recentBytes: new BatchCacheBudget(options.recentBatchBytes),
-    ...appendDependencies(options),
+    ...appendDeps,
     isTrusted: () => metadata.membership.hasValidLease,
-    brokers: brokersOf(metadata),
+    brokers: brokersOf(metadata, appendDeps.admission, clock),
     follow: (replica) => streams.follow(replica),
     unfollow: (replica) => streams.unfollow(replica),
     onLeadership: (replica) => state.server?.onLeadershipChange(replica),
@@ -195,10 +196,17 @@ function probedPeers(image: MetadataImage, self: NodeId): NodeId[] {
   return peers.map(({ nodeId }) => nodeId).toArray()
 }
 
-function brokersOf({ image, membership }: MetadataRuntime): ReplicaDependencies['brokers'] {
+function brokersOf(
+  { image, membership }: MetadataRuntime,
+  { congestion }: AppendAdmission,
+  clock: Clock,
+): ReplicaDependencies['brokers'] {
   const { brokers } = image
   return {
-    isReachable: (id) => !membership.unreachablePeers.includes(id),
+    // Congestion also makes the probes of an intact link time out.
+    isReachable: (id) =>
+      !membership.unreachablePeers.includes(id) ||
+      congestion.explainsDelayOf(id, clock.monotonic()),
     shareHost: (a, b) => shareHost(image, a, b),
     impairmentOf: (id, directoryId) => impairmentOf(image, id, directoryId),
     epochOf: (id) => brokers.get(id)?.brokerEpoch,

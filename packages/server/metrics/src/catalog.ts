@@ -83,6 +83,9 @@ const replication = {
   kafka_server_replicamanager_reassigningpartitions: gauge('Led partitions being reassigned.'),
   kafka_server_replicamanager_isrshrinks_total: counter('ISR shrinks of led partitions.'),
   kafka_server_replicamanager_isrexpands_total: counter('ISR expansions of led partitions.'),
+  naru_produce_paced_seconds_total: counter(
+    'Time during which acks=all batches waited to be appended. A rate near 1 means that replication limits the producers.',
+  ),
   naru_damaged_logs: gauge('Local logs with damage that has been found and is not yet repaired.'),
   naru_repaired_ranges_total: counter('Damaged ranges of local logs that were repaired.'),
   naru_demotion_warning: gauge(

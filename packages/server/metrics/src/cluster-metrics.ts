@@ -16,6 +16,7 @@ export interface ClusterSources extends Omit<DiskOptions, 'clock'>, TieringSourc
   readonly metadata: MetadataRuntime
   readonly partitions: Partitions
   readonly producerLimit: ProducerLimit
+  readonly admission: { readonly pacedMs: number }
   readonly repairs: ReplicaRepairs
   readonly groups: GroupCoordinators
   readonly transactions: TransactionCoordinators
@@ -55,6 +56,7 @@ export class ClusterMetrics {
     await collectSharePartitions(samples, sharePartitions, this.#slicer)
     await this.#collectDisks(samples)
     samples.set('naru_producer_state_utilization_ratio', this.#options.producerLimit.utilization)
+    samples.set('naru_produce_paced_seconds_total', this.#options.admission.pacedMs / 1_000)
     samples.set('naru_damaged_logs', repairs.damaged.length)
     samples.set('naru_repaired_ranges_total', repairs.repairedRanges)
     await collectTiering(samples, this.#options, { image, slicer: this.#slicer })

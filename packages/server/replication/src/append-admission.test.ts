@@ -71,6 +71,17 @@ class Leader {
   }
 }
 
+it('measures the time during which any batch waits', async () => {
+  const leader = new Leader(2_000, 2_000)
+  await leader.run(5_000)
+  expect(leader.admission.pacedMs).toBe(0)
+  leader.produce(16_000)
+  leader.produce(16_000)
+  await leader.run(3_000)
+  expect(leader.admission.pacedMs).toBeGreaterThan(2_900)
+  expect(leader.admission.pacedMs).toBeLessThanOrEqual(3_000)
+})
+
 it.each([
   [1, 1],
   [500, 1],

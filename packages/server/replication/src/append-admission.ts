@@ -16,6 +16,7 @@
 import type { Clock, Timer } from '@naru/base'
 import { kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
 import { CatchUpLink } from './catch-up-link.ts'
+import { CongestionDetector } from './congestion-detector.ts'
 import { FollowerLink } from './follower-link.ts'
 
 /** How long a full backlog takes to replicate. Half of it must cover a round trip and a flush. */
@@ -56,6 +57,7 @@ const overloaded = kafkaErrors.NOT_ENOUGH_REPLICAS.withMessage(
 )
 
 export class AppendAdmission {
+  readonly congestion = new CongestionDetector()
   readonly #clock: Clock
   readonly #targetDelayMs: number
   readonly #links = new Map<NodeId, FollowerLink>()
@@ -69,11 +71,18 @@ export class AppendAdmission {
   #contended = new Set<AdmittedPartition | FollowerLink>()
   #pollTimer: Timer | undefined
   #isScheduled = false
+  #pacedMs = 0
+  #pacedUpdatedMs = 0
 
   /** `maxLagMs`: `replica.lag.time.max.ms`. */
   constructor(clock: Clock, maxLagMs: number) {
     this.#clock = clock
     this.#targetDelayMs = Math.min(maxTargetDelayMs, maxLagMs / 5)
+  }
+
+  /** The total time during which at least one batch was waiting. */
+  get pacedMs(): number {
+    return this.#pacedMs
   }
 
   /** A link outlasts its streams, so that producers are also paced while a follower reconnects. */
@@ -108,6 +117,7 @@ export class AppendAdmission {
   ): Reservation | Promise<Result<Reservation>> {
     const nowMs = this.#clock.monotonic()
     if (this.#fits(partition, bytes, nowMs)) return partition.reserve(bytes, nowMs)
+    this.#recordPacing(nowMs)
     const endPosition = (this.#endPositions.get(partition.topicId) ?? this.#position) + bytes
     this.#endPositions.set(partition.topicId, endPosition)
     const deadlineMs = nowMs + maxWaitMs
@@ -153,8 +163,16 @@ export class AppendAdmission {
     for (const link of partition.pacingLinks(nowMs)) this.#contended.add(link)
   }
 
+  /** Must precede each change of `#waiters`. */
+  #recordPacing(nowMs: number): void {
+    if (this.#waiters.length > 0) this.#pacedMs += nowMs - this.#pacedUpdatedMs
+    this.#pacedUpdatedMs = nowMs
+    this.congestion.onPaced(nowMs)
+  }
+
   #admitWaiting(): void {
     const nowMs = this.#clock.monotonic()
+    this.#recordPacing(nowMs)
     const waiters = this.#waiters.sort((a, b) => a.endPosition - b.endPosition)
     this.#waiters = []
     this.#contended = new Set()

@@ -203,6 +203,8 @@ export class LeaderReplica {
 
   onFollowerDisconnected(progress: FollowerProgress): void {
     if (this.core.followers.get(progress.nodeId) !== progress) return
+    // A follower replaces a stream that has stalled, and congestion delays the new one too.
+    if (this.#options.admission.congestion.explainsDelayOf(progress.nodeId, this.#nowMs())) return
     this.core.markDisconnected(progress.nodeId)
     this.#maybePropose()
   }
@@ -216,6 +218,7 @@ export class LeaderReplica {
 
   tick(): void {
     this.#backlog.excuseTransferTime()
+    this.#backlog.excuseCongestion(this.#nowMs())
     this.#acks.tick(this.#nowMs())
     this.#afterUpdate(this.core.tick(this.#nowMs()))
   }

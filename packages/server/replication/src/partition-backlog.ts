@@ -17,6 +17,8 @@ import { type FollowerLink, minPacingSpeed, neededFollowers, pacingLinks } from 
 const transferTimeFactor = 4
 /** Clients give up on a request after this long by default, and Kafka on a follower. */
 const maxTransferMs = 30_000
+/** A follower that is stuck during congestion must leave the ISR before clients give up. */
+const maxCongestedLagMs = 25_000
 
 interface Batch {
   readonly endOffset: bigint
@@ -73,7 +75,14 @@ export class PartitionBacklog implements AdmittedPartition {
 
   pacingLinks(nowMs: number): FollowerLink[] {
     const { registration, maxLagMs } = this.#options.core
-    return pacingLinks(this.#links, { minIsr: registration.minIsr, maxLagMs }, nowMs)
+    const links = pacingLinks(this.#links, { minIsr: registration.minIsr, maxLagMs }, nowMs)
+    const { congestion } = this.#options.admission
+    // A link that congestion has stalled will resume, and its backlog must not grow meanwhile.
+    for (const { nodeId, link } of this.#followers) {
+      const isStalled = !links.includes(link) && link.speed(nowMs) === 0
+      if (isStalled && congestion.explainsDelayOf(nodeId, nowMs)) links.push(link)
+    }
+    return links
   }
 
   pacingCatchUps(nowMs: number): CatchUpLink[] {
@@ -133,6 +142,17 @@ export class PartitionBacklog implements AdmittedPartition {
       const allowedMs = Math.min(transferTimeFactor * oldest.transferMs, maxTransferMs)
       const extraMs = Math.max(0, allowedMs - maxLagMs)
       progress.excuseLagUntil(Math.min(oldest.admittedMs + extraMs, link.progressMs))
+    }
+  }
+
+  /** Extends `replica.lag.time.max.ms` while this broker's own network is congested (rule D12). */
+  excuseCongestion(nowMs: number): void {
+    const { core, admission } = this.#options
+    for (const { nodeId, batches } of this.#followers) {
+      const [oldest] = batches
+      if (oldest === undefined || !admission.congestion.explainsDelayOf(nodeId, nowMs)) continue
+      const untilMs = oldest.admittedMs + maxCongestedLagMs - core.maxLagMs
+      core.followers.get(nodeId)?.excuseLagUntil(Math.min(untilMs, nowMs))
     }
   }
 

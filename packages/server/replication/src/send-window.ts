@@ -68,6 +68,11 @@ export class SendWindow {
   /** When the frames so far would have been sent, at one window per round trip. */
   #pacedUntilMs = Number.NEGATIVE_INFINITY
 
+  /** When the next receipt was requested. */
+  get oldestRequestMs(): number | undefined {
+    return this.#pending[0]?.sentMs
+  }
+
   /** The most record bytes that one partition may put in a frame. */
   get fragmentBytes(): number {
     return Math.ceil(this.#windowBytes / this.#framesPerWindow)

@@ -184,6 +184,7 @@ export class ServingStream implements StreamProgress {
   #handleReceipt(arrivalMs: number): boolean {
     const { clock, admission, onViolation } = this.#options
     const nowMs = clock.monotonic()
+    admission.congestion.onReceipt(this.peer, this.#window?.oldestRequestMs ?? nowMs, nowMs)
     const bytes = this.#window?.onReceipt(arrivalMs, nowMs)
     if (bytes === undefined) {
       onViolation(`Node ${this.nodeId} sent more receipts than were requested`)

@@ -179,6 +179,8 @@ export class SimulatedStream {
   /** No traffic is delivered, although one end may still be open. */
   #isBlackholed = false
   #isFinished = false
+  /** By sending host. */
+  readonly #stalledUntilMs = new Map<string, number>()
   readonly #isHanging: boolean
   #cancelConnectTimer: () => void = () => {}
 
@@ -264,6 +266,11 @@ export class SimulatedStream {
     for (const side of [0, 1] as const) this.#dropAndClose(side)
   }
 
+  /** Delays what `host` sends on this stream, like TCP's backoff after repeated packet loss. */
+  stall(host: string, durationMs: number): void {
+    this.#stalledUntilMs.set(host, this.#env.clock.monotonic() + durationMs)
+  }
+
   /** Leaves the stream half-open at `survivor`, which may detect this when it sends. */
   makeHalfOpen(survivor: Side): void {
     const other = otherSide(survivor)
@@ -304,6 +311,9 @@ export class SimulatedStream {
 
   #localBlockReason(to: Side, item: Item): BlockReason | undefined {
     if (item.kind === 'open') return this.#isHanging ? 'hanging' : undefined
+    const stalledUntilMs = this.#stalledUntilMs.get(this.hosts[otherSide(to)]) ?? 0
+    const remainingMs = stalledUntilMs - this.#env.clock.monotonic()
+    if (remainingMs > 0) return remainingMs
     const end = this.#endOf(to)
     if (end?.isClosed === true) return this.#isBlackholed ? 'blackholed' : undefined
     return end?.process.state === 'stopped' ? 'stopped' : undefined
