@@ -2,7 +2,7 @@ import { SimulatedClock } from '@naru/fakes'
 import { isError } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
 import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { AppendAdmission, type Reservation } from './append-admission.ts'
 import { PartitionBacklog } from './partition-backlog.ts'
 
@@ -29,7 +29,7 @@ class Leader {
     const core = { ...state, followers: new Map() } as unknown as PartitionLeader
     const { admission, clock } = this
     const feeds = catchingUp.map((nodeId) => ({ isCatchingUp: true, progress: { nodeId } }))
-    return { isr, backlog: new PartitionBacklog({ topicId, core, feeds, admission, clock }) }
+    return { isr, core, backlog: new PartitionBacklog({ topicId, core, feeds, admission, clock }) }
   }
 
   /** Starts a producer that writes to a new partition as fast as it is admitted. */
@@ -70,6 +70,22 @@ class Leader {
     this.clock.setTimer(link.idleAtMs - nowMs + 2, () => acknowledge(this.clock.monotonic()))
   }
 }
+
+it.each([
+  { speed: 400, nextOffset: 0n, isExcused: true },
+  { speed: 400, nextOffset: 1n, isExcused: false },
+  { speed: 50, nextOffset: 0n, isExcused: false },
+])('excuses a wait only for an unsent batch on a comparable link: %o', async (options) => {
+  const leader = new Leader(500, options.speed)
+  const { core, backlog } = leader.partition()
+  const progress = { logEndOffset: 0n, excuseLagUntil: vi.fn() }
+  Object.assign(core, { followers: new Map([[3, progress]]) })
+  backlog.reserve(1_000, leader.clock.monotonic()).settle(1n)
+  leader.produce(16_000)
+  await leader.run(6_000)
+  backlog.excuseQueueing(3, options.nextOffset, leader.clock.monotonic())
+  expect(progress.excuseLagUntil).toHaveBeenCalledTimes(Number(options.isExcused))
+})
 
 it('measures the time during which any batch waits', async () => {
   const leader = new Leader(2_000, 2_000)

@@ -219,6 +219,8 @@ export class LeaderReplica {
   tick(): void {
     this.#backlog.excuseTransferTime()
     this.#backlog.excuseCongestion(this.#nowMs())
+    for (const { progress, nextOffset } of this.#feeds)
+      this.#backlog.excuseQueueing(progress.nodeId, nextOffset, this.#nowMs())
     this.#acks.tick(this.#nowMs())
     this.#afterUpdate(this.core.tick(this.#nowMs()))
   }

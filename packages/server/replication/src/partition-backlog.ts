@@ -145,6 +145,24 @@ export class PartitionBacklog implements AdmittedPartition {
     }
   }
 
+  /**
+   * Excuses the time that a batch waits to be sent on a link about as fast as its peers (rule D12).
+   * Each link chooses its own order. At 10 Mbit/s, a batch can thus take 1 s on one, and wait 5 s
+   * behind larger batches on the other.
+   */
+  excuseQueueing(nodeId: NodeId, nextOffset: bigint, nowMs: number): void {
+    const follower = this.#followerOf(nodeId)
+    const oldest = follower?.batches[0]
+    if (follower === undefined || oldest === undefined || oldest.endOffset <= nextOffset) return
+    const { link } = follower
+    const peers = this.#links.filter((peer) => peer !== link)
+    const peerSpeed = Math.max(0, ...peers.map((peer) => peer.speed(nowMs)))
+    if (peerSpeed === 0 || transferTimeFactor * link.speed(nowMs) < peerSpeed) return
+    const { followers, maxLagMs } = this.#options.core
+    const untilMs = oldest.admittedMs + maxTransferMs - maxLagMs
+    followers.get(nodeId)?.excuseLagUntil(Math.min(untilMs, link.progressMs))
+  }
+
   /** Extends `replica.lag.time.max.ms` while this broker's own network is congested (rule D12). */
   excuseCongestion(nowMs: number): void {
     const { core, admission } = this.#options
