@@ -234,7 +234,7 @@ export const clusterMutations: readonly Mutation[] = [
   {
     rule: 'sessions: fencing happens exactly at the scheduled deadline',
     file: metadata('brokers/broker-liveness'),
-    from: '      if (nowMs >= session.lastHeartbeatMs + session.timeout.timeoutMs) {\n',
+    from: '      if (nowMs >= this.#expiryMs(session)) {\n',
     to: '      if (nowMs - session.lastHeartbeatMs >= session.timeout.timeoutMs) {\n',
   },
   {
