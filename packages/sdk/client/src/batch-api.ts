@@ -39,7 +39,8 @@ export class BatchApi {
     options: Pick<FetchLimits, 'maxBytes' | 'maxWaitMs'> = {},
   ): Promise<Buffer> {
     checkOptions('fetchBatches', options, { maxBytes: is.number(0), maxWaitMs: is.number(0) })
-    return (await fetchBatches(this.#cluster, from, options)).batches
+    const limits = { ...options, isolationLevel: 'read_uncommitted' } as const
+    return (await fetchBatches(this.#cluster, from, limits)).batches
   }
 
   /**

@@ -146,7 +146,8 @@ export class Client implements AsyncDisposable {
    * Fetches once, for callers that keep track of offsets themselves. Resolves with the records from
    * `from.offset` on, in offset order, or with none if none arrives within `maxWaitMs`. Continue at
    * `nextOffset`, which can advance without records, past transaction markers and aborted records.
-   * Rejects with OFFSET_OUT_OF_RANGE if the offset is outside the log.
+   * If it does not advance, there is nothing more to read yet: the call waits out a quota, even
+   * beyond `maxWaitMs`. Rejects with a `GapError` if the offset is outside the log.
    */
   async fetch(from: FetchFrom, options: FetchLimits = {}): Promise<FetchedRecords> {
     checkArguments('fetch', arguments, {

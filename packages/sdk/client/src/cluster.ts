@@ -412,7 +412,11 @@ export class Cluster {
   }
 
   #wait(policy: BackoffPolicy, retries: number, signal?: AbortSignal): Promise<void> {
-    const delayMs = backoffMs({ ...policy, random: this.random }, retries)
+    return this.sleep(backoffMs({ ...policy, random: this.random }, retries), signal)
+  }
+
+  /** Resolves early if retries are stopped, or `signal` aborts. */
+  sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
     const signals = [this.closed, this.#scope.signal, signal].filter((entry) => entry !== undefined)
     const any = signals.length === 1 ? this.closed : AbortSignal.any(signals)
     return sleep(this.foregroundClock, delayMs, any)

@@ -29,7 +29,7 @@ export interface StoredBatch {
   readonly header: BatchHeader
 }
 
-const fetchMaxBytes = 256 << 10
+const limits = { maxBytes: 256 << 10, isolationLevel: 'read_uncommitted' } as const
 
 export function logsOf(cluster: Cluster): Logs {
   return {
@@ -37,7 +37,7 @@ export function logsOf(cluster: Cluster): Logs {
     cachedTopic: (name) => cluster.cachedTopic(name),
     offsets: (target, position) => resolvePosition(cluster, target, position),
     endOfEpoch: (at, leaderEpoch) => endOfEpoch(cluster.startCall(), at, leaderEpoch),
-    fetch: async (from) => (await fetchBatches(cluster, from, { maxBytes: fetchMaxBytes })).batches,
+    fetch: async (from) => (await fetchBatches(cluster, from, limits)).batches,
   }
 }
 

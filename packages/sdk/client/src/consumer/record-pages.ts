@@ -1,0 +1,82 @@
+/** Decodes a fetch in pages, which bound the memory that compressed records can expand to. */
+import { max } from '@naru/base'
+import type { StoredRecord } from '@naru/records'
+import type { TopicPartition } from '../partition-views.ts'
+import type { AbortedTransaction } from './aborted-transactions.ts'
+import { decodeChunks } from './decode.ts'
+import { type ReadBudget, retainedBytes } from './read-budget.ts'
+
+/** All visible records between the previous page and `nextOffset`. There may be none. */
+export interface RecordPage {
+  readonly records: readonly StoredRecord[]
+  readonly nextOffset: bigint
+}
+
+export interface EncodedRecords {
+  /** The first batch may start before the requested offset, and the last may be partial. */
+  readonly batches: Buffer
+  readonly aborted: readonly AbortedTransaction[]
+  /** Where the next fetch continues. */
+  readonly nextOffset: bigint
+}
+
+interface Start extends TopicPartition {
+  readonly offset: bigint
+}
+
+interface PageLimits {
+  readonly maxBytes: number
+  readonly budget: ReadBudget
+}
+
+/** Counted for each record and header besides its content, so that empty ones are limited too. */
+const overheadBytes = 16
+
+/**
+ * Returns a function that decodes the next page. The last page ends at `fetched.nextOffset`. The
+ * records before an unreadable batch are a page of their own, and the call after that rejects.
+ */
+export function pageDecoder(from: Start, fetched: EncodedRecords, limits: PageLimits) {
+  const pages = decodePages(from, fetched, limits)
+  const { batches } = fetched
+  return (): Promise<RecordPage> =>
+    limits.budget.decode(
+      () => pages.next().value,
+      ({ records }) => batches.length + retainedBytes(records, batches),
+    )
+}
+
+function* decodePages(
+  from: Start,
+  { batches, aborted, nextOffset }: EncodedRecords,
+  { maxBytes, budget }: PageLimits,
+): Generator<RecordPage, RecordPage> {
+  const cursor = { ...from, stopOffset: nextOffset }
+  const records: StoredRecord[] = []
+  let bytes = 0
+  try {
+    for (const chunk of decodeChunks(cursor, batches, aborted, budget.maxBatchBytes)) {
+      for (const record of chunk.records) {
+        const size = sizeOf(record)
+        if (bytes + size > maxBytes && records.length > 0) {
+          yield { records: records.splice(0), nextOffset: record.offset }
+          bytes = 0
+        }
+        bytes += size
+        records.push(record)
+      }
+    }
+  } catch (error) {
+    const last = records.at(-1)
+    if (last !== undefined) yield { records, nextOffset: max(cursor.offset, last.offset + 1n) }
+    throw error
+  }
+  return { records, nextOffset }
+}
+
+function sizeOf({ key, value, headers }: StoredRecord): number {
+  return [{ key, value }, ...headers].reduce(
+    (sum, part) => sum + overheadBytes + (part.key?.length ?? 0) + (part.value?.length ?? 0),
+    0,
+  )
+}
