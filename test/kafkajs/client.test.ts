@@ -137,7 +137,7 @@ describe('with a broker', () => {
         timeout: 60_000,
       })
       .toEqual(codecs)
-    const batches = [...batchesOf(await client[batchApi].fetchBatches(from))]
+    const batches = [...batchesOf((await client[batchApi].logs.fetchBatches(from, {})).batches)]
     expect(batches.map((batch) => compressionOf(readBatchHeader(batch).attributes))).toEqual([
       'gzip',
       'snappy',

@@ -217,7 +217,10 @@ describe('an offset-preserving mirror', { timeout: 120_000 }, () => {
     const filler = source.producer({ lingerMs: 200 })
     await eventually('the abort marker is removed', async () => {
       await filler.send({ topic, key: 'filler', value: '' })
-      const batches = await source[batchApi].fetchBatches({ topic, partition: 0, offset: 5n })
+      const { batches } = await source[batchApi].logs.fetchBatches(
+        { topic, partition: 0, offset: 5n },
+        { isolationLevel: 'read_uncommitted' },
+      )
       return batches.readBigInt64BE(0) === 7n || undefined
     })
     await source.admin.alterTopicConfigs(topic, { 'max.compaction.lag.ms': undefined })

@@ -6,9 +6,7 @@
  */
 import { hash } from 'node:crypto'
 import type { Client, TopicPartition } from '@naru/client'
-import { kafkaErrors } from '@naru/model'
-import { hasKafkaError } from './errors.ts'
-import { offsetOf } from './logs.ts'
+import { committedIn, offsetOf } from './logs.ts'
 import type { Mirror } from './mirror.ts'
 import { translatorOf } from './rollback/offset-pages.ts'
 import { type DeletedKeys, type Link, partitionKey } from './store.ts'
@@ -143,19 +141,9 @@ function hashOf(key: Buffer): number {
 
 /** Continues at the log start if retention overtakes the reader. */
 function readerOf(client: Client, at: TopicPartition, signal: AbortSignal): ReadLog {
-  const options = { partitions: [at.partition], untilEnd: true, isolationLevel, signal } as const
   return async function* (offset) {
-    let from = offset ?? (await offsetOf(client, at, 'earliest'))
-    while (true) {
-      try {
-        yield* client.consume(at.topic, { ...options, from })
-        return signal.throwIfAborted()
-      } catch (error) {
-        if (!hasKafkaError(error, kafkaErrors.OFFSET_OUT_OF_RANGE)) throw error
-        const start = await offsetOf(client, at, 'earliest')
-        if (start <= from) throw error
-        from = start
-      }
-    }
+    const from = offset ?? (await offsetOf(client, at, 'earliest'))
+    const end = await offsetOf(client, at, 'latest', isolationLevel)
+    yield* committedIn(client, at, [from, end], signal)
   }
 }

@@ -2,17 +2,20 @@
 
 import { retry } from '@naru/async'
 import { crc32c, max } from '@naru/base'
-import type { Client, IsolationLevel, Position, TopicPartition } from '@naru/client'
-import { batchApi } from '@naru/client/internal'
+import {
+  type Client,
+  GapError,
+  type IsolationLevel,
+  type Position,
+  type TopicPartition,
+} from '@naru/client'
+import { batchApi, readBatches, readPages, type StoredBatch } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import { foregroundClock } from '@naru/platform'
-import { type BatchHeader, batchesOf, type Record, readBatchHeader, recordsOf } from '@naru/records'
+import { type Record, recordsOf, type StoredRecord } from '@naru/records'
 import { hasKafkaError } from './errors.ts'
 
-export interface Batch {
-  readonly bytes: Buffer
-  readonly header: BatchHeader
-}
+export type Batch = StoredBatch
 
 /** Offsets from `from` up to, but excluding, `to`. */
 export interface Range {
@@ -44,34 +47,44 @@ export function retryAfterDeletion<T>(read: () => Promise<T>): Promise<T> {
   })
 }
 
-/** The batch that contains `offset`, unless compaction has removed its records. */
+/** The batch that contains `offset`, unless the log ends there or compaction has emptied it. */
 export async function batchAt(
   client: Client,
   at: TopicPartition,
   offset: bigint,
 ): Promise<Batch | undefined> {
-  const [bytes] = batchesOf(await client[batchApi].fetchBatches({ ...at, offset }, { maxBytes: 1 }))
-  if (bytes === undefined) return undefined
-  const header = readBatchHeader(bytes)
-  return header.recordCount > 0 && header.baseOffset <= offset ? { bytes, header } : undefined
+  const range = { ...at, from: offset, to: offset + 1n }
+  try {
+    const [batch] = await Array.fromAsync(
+      readBatches(client[batchApi].logs, range, { maxBytes: 1 }),
+    )
+    return batch
+  } catch (error) {
+    if (error instanceof GapError && error.kind === 'truncated' && error.nextOffset === offset)
+      return undefined
+    throw error
+  }
 }
 
-/** The batches with records or markers that overlap a range of offsets. */
-export async function* batchesIn(
+/** The batches with records or markers that overlap a range of offsets. Throws at a gap. */
+export function batchesIn(
   client: Client,
   at: TopicPartition,
-  { from, to }: Range,
+  range: Range,
 ): AsyncGenerator<Batch, undefined> {
-  for (let offset = from; offset < to; ) {
-    const requested = offset
-    for (const bytes of batchesOf(await client[batchApi].fetchBatches({ ...at, offset }))) {
-      const header = readBatchHeader(bytes)
-      if (header.recordCount > 0 && header.baseOffset < to) yield { bytes, header }
-      offset = header.lastOffset + 1n
-    }
-    if (offset === requested)
-      throw new Error(`Partition ${at.topic}:${at.partition} returned no batch at offset ${offset}`)
-  }
+  return readBatches(client[batchApi].logs, { ...at, ...range })
+}
+
+/** The committed records of a range, which must be stable. Skips deleted offsets. */
+export async function* committedIn(
+  client: Client,
+  at: TopicPartition,
+  [from, to]: readonly [number | bigint, number | bigint],
+  signal?: AbortSignal,
+): AsyncGenerator<StoredRecord, undefined> {
+  const range = { ...at, from: BigInt(from), to: BigInt(to) }
+  for await (const page of readPages(client[batchApi].logs, range, { skipsDeleted: true, signal }))
+    yield* page.records
 }
 
 /** The last of {@link batchesIn}. Searches backward, in windows of growing size. */

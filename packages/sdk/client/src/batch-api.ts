@@ -2,13 +2,8 @@ import { BulkGroups } from './bulk/bulk-groups.ts'
 import { BulkTopics } from './bulk/bulk-topics.ts'
 import { type BulkOptions, Dispatcher } from './bulk/dispatcher.ts'
 import type { Cluster } from './cluster.ts'
-import {
-  BatchConsumer,
-  type FetchFrom,
-  type FetchLimits,
-  type FetchOptions,
-  fetchBatches,
-} from './consumer/index.ts'
+import { BatchConsumer, type FetchOptions } from './consumer/index.ts'
+import { type LogSource, logSourceOf } from './consumer/log-source.ts'
 import { TopicReader, type TopicReaderOptions } from './consumer/topic-reader.ts'
 import type { Acks } from './encoded-batch.ts'
 import { HistoryGuard } from './history/history-guard.ts'
@@ -16,10 +11,6 @@ import { logsOf } from './history/logs.ts'
 import type { TopicPartition } from './partition-views.ts'
 import { writeBatch, writeMirrored } from './producer/index.ts'
 import type { TopicView } from './topic-view.ts'
-import { checkOptions, is } from './validation.ts'
-
-/** The key of a client's {@link BatchApi}: `client[batchApi]`. */
-export const batchApi: unique symbol = Symbol('batchApi')
 
 /** Encoded record batches and batched admin requests, for the services and the gRPC API. */
 export class BatchApi {
@@ -29,18 +20,9 @@ export class BatchApi {
     this.#cluster = cluster
   }
 
-  /**
-   * Like `Client.fetch`, but returns undecoded batches, including control batches and those of
-   * aborted transactions. The first may start before `from.offset`, and the last may be partial.
-   * It has no isolation level: use `batchConsumer` to skip aborted records.
-   */
-  async fetchBatches(
-    from: FetchFrom,
-    options: Pick<FetchLimits, 'maxBytes' | 'maxWaitMs'> = {},
-  ): Promise<Buffer> {
-    checkOptions('fetchBatches', options, { maxBytes: is.number(0), maxWaitMs: is.number(0) })
-    const limits = { ...options, isolationLevel: 'read_uncommitted' } as const
-    return (await fetchBatches(this.#cluster, from, limits)).batches
+  /** The cluster's partitions, for `readBatches` and `readPages`. */
+  get logs(): LogSource {
+    return logSourceOf(this.#cluster)
   }
 
   /**

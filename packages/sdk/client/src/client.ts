@@ -1,5 +1,6 @@
 import { Admin } from './admin/admin.ts'
-import { BatchApi, batchApi } from './batch-api.ts'
+import { BatchApi } from './batch-api.ts'
+import { batchApi } from './batch-api-key.ts'
 import type { Cluster, TopicView } from './cluster.ts'
 import {
   type ConsumedBatch,

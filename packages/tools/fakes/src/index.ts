@@ -1,4 +1,5 @@
 export { EventQueue } from './event-queue.ts'
+export { LogBroker, type Withholding } from './log-broker.ts'
 export { mount } from './mount.ts'
 export { healthyNetwork, type NetworkFaults, randomNetworkFaults } from './network-faults.ts'
 export {

@@ -4,7 +4,7 @@
  * recovery.
  */
 import { firstLeaderEpochOf, historyOf } from '@naru/model'
-import { assignOffset, encodeBatch, encodeMarker } from '@naru/records'
+import { assignOffset, encodeBatch, encodeMarker, fillerBatch } from '@naru/records'
 
 interface Partition {
   readonly topic: string
@@ -49,8 +49,38 @@ export class RestorableLog {
     return this.append({ type: 'record', producerId, key }, { type: 'commit', producerId }) - 1n
   }
 
+  /** At most two batches. As in Naru, an empty one covers the last offset if that is a gap. */
+  read(from: bigint, isCommitted: boolean) {
+    const {
+      entries,
+      lastStableOffset,
+      endOffset: highWatermark,
+      startOffset: logStartOffset,
+    } = this
+    const end = Number(isCommitted ? lastStableOffset : highWatermark)
+    const offsets = [...entries.keys()]
+      .slice(Number(from), end)
+      .filter((at) => entries[at]?.type !== 'gap' || at === end - 1)
+      .slice(0, 2)
+    const aborted = offsets
+      .filter((at) => isCommitted && this.#isAborted(at))
+      .map((at) => ({ producerId: entries[at]?.producerId as bigint, firstOffset: BigInt(at) }))
+    const batches = Buffer.concat(offsets.map((at) => this.batchAt(at)))
+    const nextOffset = BigInt(offsets.at(-1) ?? from - 1n) + 1n
+    return { batches, aborted, nextOffset, highWatermark, lastStableOffset, logStartOffset }
+  }
+
+  #isAborted(offset: number): boolean {
+    const [entry, ...later] = this.entries.slice(offset)
+    if (entry?.type !== 'record' || entry.producerId === undefined) return false
+    const own = later.filter(({ producerId }) => producerId === entry.producerId)
+    return own.find(({ type }) => type !== 'record')?.type === 'abort'
+  }
+
   batchAt(offset: number): Buffer {
     const { leaderEpoch, ...entry } = this.entries[offset] as RestorableLog['entries'][number]
+    if (entry.type === 'gap')
+      return fillerBatch({ baseOffset: BigInt(offset), leaderEpoch, lastOffsetDelta: 0 })
     const producer = { producerId: entry.producerId ?? -1n, producerEpoch: 0 }
     const key = entry.type === 'record' && entry.key ? Buffer.from(entry.key) : null
     const isTransactional = entry.producerId !== undefined
@@ -116,22 +146,27 @@ export class RestorableLogs {
     return new Map(target.partitions.map((index) => [index, this.log(target.topic, index)[field]]))
   }
 
-  async endOfEpoch({ topic, partition }: Partition, leaderEpoch: number): Promise<bigint> {
+  async highWatermark({ topic, partition }: Partition): Promise<bigint> {
+    return this.log(topic, partition).endOffset
+  }
+
+  async epochEnd({ topic, partition }: Partition, leaderEpoch: number) {
     this.reads++
     const { entries, endOffset } = this.log(topic, partition)
     const index = entries.findIndex((entry) => entry.leaderEpoch > leaderEpoch)
-    return index < 0 ? endOffset : BigInt(index)
+    const last = entries.findLast((entry) => entry.leaderEpoch <= leaderEpoch)
+    return {
+      leaderEpoch: last?.leaderEpoch ?? leaderEpoch,
+      endOffset: index < 0 ? endOffset : BigInt(index),
+    }
   }
 
-  /** Returns at most two batches. */
-  async fetch({ topic, partition, offset }: Partition & { offset: bigint }): Promise<Buffer> {
+  async fetchBatches({ topic, partition, offset }: Partition & { offset: bigint }) {
     this.reads++
     const log = this.log(topic, partition)
     if (offset < log.startOffset || offset > log.endOffset)
       throw new RangeError(`Offset ${offset} of ${topic}:${partition} is out of range`)
-    const offsets = log.entries
-      .keys()
-      .filter((at) => at >= offset && log.entries[at]?.type !== 'gap')
-    return Buffer.concat([...offsets.take(2).map((at) => log.batchAt(at))])
+    const topicId = this.#topics.get(topic)?.topicId as string
+    return { ...log.read(offset, false), topicId, currentLeaderEpoch: log.leaderEpoch }
   }
 }

@@ -1,6 +1,6 @@
 import type { Clock } from '@naru/base'
 import { formatPartition, NaruError, type PartitionLag } from '@naru/client'
-import type { ReadBudget } from '@naru/client/internal'
+import { batchApi, type ReadBudget, readPages } from '@naru/client/internal'
 import { type Measure, measured } from '@naru/monitoring'
 import { type Caller, HttpError } from '@naru/service-kit'
 import type { RecordMemory } from '../records/record-memory.ts'
@@ -10,6 +10,7 @@ const maxLookups = 100
 const maxDurationMs = 1000
 /** A fetch may return only a transaction marker, so finding a record can take several. */
 const maxFetches = 5
+const limits = { maxBytes: 1024, isolationLevel: 'read_uncommitted', isBestEffort: true } as const
 const maxCached = 10_000
 /** Limits how long a timestamp outlives its topic, or the caller's permission to read it. */
 const cacheMs = 60_000
@@ -70,15 +71,14 @@ export class RecordTimes {
     end: bigint,
     budget: ReadBudget,
   ): Promise<NextRecord> {
-    const limits = { maxBytes: 1024, isolationLevel: 'read_uncommitted', budget } as const
-    let offset = start
-    for (let fetches = 0; fetches < maxFetches && offset < end; fetches++) {
-      const fetched = await this.#caller.client.fetch({ topic, partition, offset }, limits)
-      const [record] = fetched.records
-      if (record !== undefined) return Number(record.timestamp)
-      offset = fetched.nextOffset
+    const { logs } = this.#caller.client[batchApi]
+    const range = { topic, partition, from: start, to: end }
+    let fetches = 0
+    for await (const { records, nextOffset } of readPages(logs, range, { ...limits, budget })) {
+      if (records[0] !== undefined) return Number(records[0].timestamp)
+      if (++fetches === maxFetches && nextOffset < end) return 'unknown'
     }
-    return offset < end ? 'unknown' : 'none'
+    return 'none'
   }
 
   #ageOf(next: NextRecord): Measure {

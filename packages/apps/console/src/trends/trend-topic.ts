@@ -1,5 +1,6 @@
-import { type Client, NaruError, type Producer, type TopicView } from '@naru/client'
-import { unlimitedBudget } from '@naru/client/internal'
+import { min } from '@naru/base'
+import { type Client, GapError, NaruError, type Producer, type TopicView } from '@naru/client'
+import { batchApi, readPages, unlimitedBudget } from '@naru/client/internal'
 import { trendRetentionMs } from './frame.ts'
 import type { Archive } from './recorder.ts'
 
@@ -11,7 +12,12 @@ const configs = {
   'segment.ms': String(3_600_000),
   'segment.bytes': String(16 << 20),
 }
-const limits = { maxBytes: 512 << 10, budget: { ...unlimitedBudget, maxBatchBytes: 4 << 20 } }
+const limits = {
+  maxBytes: 512 << 10,
+  budget: { ...unlimitedBudget, maxBatchBytes: 4 << 20 },
+  // Frames are not transactional, and another producer's open transaction must not hide them.
+  isolationLevel: 'read_uncommitted',
+} as const
 const unreadable = ['CORRUPT_MESSAGE', 'MESSAGE_TOO_LARGE', 'INVALID_RECORD']
 
 /** Saves the frames of the trend charts (frame.ts) in partition 0 of a topic. */
@@ -45,14 +51,22 @@ export class TrendTopic implements Archive, Disposable {
     const end = await bound('latest')
     // Retention or an unclean election may have removed the position.
     if (this.#offset === undefined || this.#offset > end) this.#offset = await bound('earliest')
-    for (let skip = 1n; this.#offset < end; ) {
-      const offset: bigint = this.#offset
-      const fetched = await this.#fetch(offset)
-      for (const { value } of fetched?.records ?? []) yield value
-      if (fetched?.nextOffset === offset) return
-      // An unreadable batch may span millions of offsets, so the skip doubles with each failure.
-      this.#offset = fetched?.nextOffset ?? (offset + skip < end ? offset + skip : end)
-      skip = fetched === undefined ? skip * 2n : 1n
+    const { logs } = this.#client[batchApi]
+    for (let from = this.#offset, skip = 1n; from < end; skip *= 2n) {
+      try {
+        for await (const page of readPages(logs, { topic, partition: 0, from, to: end }, limits)) {
+          for (const { value } of page.records) yield value
+          from = page.nextOffset
+          this.#offset = from
+          skip = 1n
+        }
+      } catch (error) {
+        if (error instanceof GapError) this.#offset = undefined
+        if (!NaruError.is(error) || !unreadable.includes(error.kafka?.name ?? '')) throw error
+        // An unreadable batch may span millions of offsets, so the skip doubles with each failure.
+        from = min(from + skip, end)
+        this.#offset = from
+      }
     }
   }
 
@@ -82,17 +96,5 @@ export class TrendTopic implements Archive, Disposable {
         if (!NaruError.is(error) || error.kafka?.name !== 'TOPIC_ALREADY_EXISTS') throw error
       })
     return admin.describeTopic(this.name)
-  }
-
-  /** Resolves with undefined for an unreadable batch. */
-  async #fetch(offset: bigint) {
-    try {
-      return await this.#client.fetch({ topic: this.name, partition: 0, offset }, limits)
-    } catch (error) {
-      const name = (NaruError.is(error) && error.kafka?.name) || ''
-      if (unreadable.includes(name)) return undefined
-      if (name === 'OFFSET_OUT_OF_RANGE') this.#offset = undefined
-      throw error
-    }
   }
 }

@@ -1,5 +1,5 @@
 import { batchApi } from '@naru/client/internal'
-import { encodeBatch, encodeMarker, recordsOf } from '@naru/records'
+import { encodeBatch, encodeMarker } from '@naru/records'
 import { describe, expect, it } from 'vitest'
 import { DivergenceError } from '../errors.ts'
 import type { WorkerContext } from '../mirror.ts'
@@ -54,13 +54,16 @@ function targetOf(scenario: Scenario) {
       const stop = position === 'earliest' ? /[^x]|$/ : isolationLevel ? /o|$/ : /$/
       return new Map([[0, BigInt(scenario.log.search(stop))]])
     },
-    async fetch({ offset }: { offset: bigint }) {
-      const batch = batchOf(scenario.log, offset)
-      const isVisible = /[cip]/.test(scenario.log.charAt(Number(offset)))
-      return { records: isVisible ? recordsOf(batch) : [], nextOffset: offset + 1n }
-    },
     [batchApi]: {
-      fetchBatches: async ({ offset }: { offset: bigint }) => batchOf(scenario.log, offset),
+      logs: {
+        fetchBatches: async ({ offset }: { offset: bigint }) => ({
+          batches: batchOf(scenario.log, offset),
+          aborted:
+            scenario.log[Number(offset)] === 'a' ? [{ producerId: 7n, firstOffset: offset }] : [],
+          nextOffset: offset + 1n,
+          currentLeaderEpoch: 0,
+        }),
+      },
     },
   }
 }

@@ -8,7 +8,7 @@ import { max } from '@naru/base'
 import { type Client, formatPartition, type TopicPartition } from '@naru/client'
 import { type BatchHeader, isTransactional } from '@naru/records'
 import { DivergenceError } from '../errors.ts'
-import { batchAt, checksumAt, offsetOf } from '../logs.ts'
+import { batchAt, checksumAt, committedIn, offsetOf } from '../logs.ts'
 
 const isolationLevel = 'read_committed'
 
@@ -65,18 +65,12 @@ async function firstCopiedRecord(
   at: TopicPartition,
   { from, to, isCompacted }: { from: bigint; to: bigint; isCompacted: boolean },
 ): Promise<bigint | undefined> {
-  for (let offset = from; offset < to; ) {
-    const requested = offset
-    const { records, nextOffset } = await target.fetch({ ...at, offset }, { isolationLevel })
-    for (const record of records) {
-      if (record.offset < offset || record.offset >= to) continue
-      const header = (await batchAt(target, at, record.offset))?.header
-      if (header !== undefined && mayBeCopy(header, isCompacted)) return record.offset
-      offset = (header?.lastOffset ?? record.offset) + 1n
-    }
-    offset = max(offset, nextOffset)
-    if (offset === requested)
-      throw new Error(`Partition ${formatPartition(at)} returned no batch at offset ${offset}`)
+  let checkedEnd = from
+  for await (const { offset } of committedIn(target, at, [from, to])) {
+    if (offset < checkedEnd) continue
+    const header = (await batchAt(target, at, offset))?.header
+    if (header !== undefined && mayBeCopy(header, isCompacted)) return offset
+    checkedEnd = (header?.lastOffset ?? offset) + 1n
   }
   return undefined
 }

@@ -57,7 +57,7 @@ async function copyFromOffset5(first: bigint, nextOffset: bigint) {
     },
   }
   const offsets = async () => new Map([[0, 0n]])
-  const target = { producer: () => producer, topic, offsets, admin }
+  const target = { producer: () => producer, topic, offsets, admin, [batchApi]: {} }
   const context = { clock, random: new SeededRandom(1), logger: silentLogger, target, store }
   const { signal } = new AbortController()
   const mirror = {

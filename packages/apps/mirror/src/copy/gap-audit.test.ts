@@ -1,4 +1,5 @@
 import { silentLogger } from '@naru/base'
+import { batchApi } from '@naru/client/internal'
 import { SimulatedClock } from '@naru/fakes'
 import { encodeBatch, fillerBatch } from '@naru/records'
 import { expect, it } from 'vitest'
@@ -26,11 +27,11 @@ function setUp({ policy = 'compact', sourceHasKey = true, state = 'mirroring' } 
     { name: 'delete.retention.ms', value: '1000' },
     { name: 'naru.mirror.state', value: state },
   ]
+  const fetchBatches = async () => ({ batches: encodeBatch([record]), aborted: [], nextOffset: 1n })
   const clientOf = (hasKey: boolean) => ({
     admin: { describeTopicConfigs: async () => configs },
-    offsets: async () => new Map([[0, 0n]]),
-    consume: (_: string, { from }: { from: unknown }) =>
-      hasKey && from === 0n ? [{ ...record, offset: 0n }] : [],
+    offsets: async (_: string, at: string) => new Map([[0, hasKey && at === 'latest' ? 1n : 0n]]),
+    [batchApi]: { logs: { fetchBatches } },
   })
   const stored = new Map<string, Audit>()
   const store = {

@@ -28,9 +28,15 @@ function logOf(text: string) {
   const client = {
     offsets: async (_: string, bound: keyof typeof bounds) => new Map([[0, BigInt(bounds[bound])]]),
     [batchApi]: {
-      async fetchBatches({ offset }: FetchFrom) {
-        fetched.push(Number(offset))
-        return batches[Number(offset)]
+      logs: {
+        async fetchBatches({ offset }: FetchFrom) {
+          fetched.push(Number(offset))
+          return {
+            batches: batches[Number(offset)],
+            nextOffset: offset + 1n,
+            currentLeaderEpoch: 0,
+          }
+        },
       },
     },
   } as unknown as Client

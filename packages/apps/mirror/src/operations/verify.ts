@@ -4,13 +4,13 @@
  */
 import { mapConcurrently, SerialQueue } from '@naru/async'
 import { max, min, sleep } from '@naru/base'
-import type { Client, TopicPartition } from '@naru/client'
-import { kafkaErrors } from '@naru/model'
+import { type Client, GapError, type TopicPartition } from '@naru/client'
+import { batchApi, readPages } from '@naru/client/internal'
 import type { StoredRecord } from '@naru/records'
 import { type Comparison, compareClusters } from '../comparison/comparison.ts'
 import { isRequested } from '../definition.ts'
 import { deletedKeysOf, describeDeletedKeys } from '../deleted-keys.ts'
-import { failbackGuide, hasKafkaError, messageOf, recreatedError } from '../errors.ts'
+import { failbackGuide, messageOf, recreatedError } from '../errors.ts'
 import { isSameRecord, offsetOf } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
 import { verifyRollback } from '../rollback/verify.ts'
@@ -44,11 +44,6 @@ const isolationLevel = 'read_committed'
 const concurrency = 8
 const markerWaitMs = 10_000
 const markerPollMs = 100
-
-/** The log start offset has passed a reader. */
-class OvertakenError extends Error {
-  override readonly name = 'OvertakenError'
-}
 
 interface Subject {
   readonly link: Link
@@ -142,23 +137,20 @@ async function compareRetained(
 ): Promise<void> {
   const { link, partition, isCompacted } = subject
   const [source, { target }] = [await mirror.source(), mirror.context]
+  const original = { topic: link.topic, partition }
+  const copy = { topic: link.targetTopic, partition }
   let spans = await spansOf(mirror, subject)
   const end = spans.at(-1)?.source[1] ?? 0n
   do {
     try {
       for (const span of spans) {
-        await using originals = read(source, { topic: link.topic, partition }, span.source, signal)
-        await using copies = read(
-          target,
-          { topic: link.targetTopic, partition },
-          span.target,
-          signal,
-        )
+        await using originals = read(source, original, span, { side: 'source', signal })
+        await using copies = read(target, copy, span, { side: 'target', signal })
         await compare(originals, copies, { ...span, isCompacted }, onMatch)
       }
       return
     } catch (error) {
-      if (!(error instanceof OvertakenError)) throw error
+      if (!(error instanceof GapError) || error.kind !== 'deleted') throw error
       spans = await spansOf(mirror, subject)
     }
   } while (spans.some(({ source: [from] }) => from < end))
@@ -222,32 +214,19 @@ async function untilStable({ context }: Mirror, at: TopicPartition, end: bigint)
 
 async function* read(
   client: Client,
-  { topic, partition }: TopicPartition,
-  [from, until]: Span['source'],
-  signal: AbortSignal,
+  at: TopicPartition,
+  span: Span,
+  { side, signal }: { side: 'source' | 'target'; signal: AbortSignal },
 ): AsyncGenerator<StoredRecord, undefined> {
-  if (from >= until) return
-  const options = { partitions: [partition], from, until, isolationLevel, signal } as const
-  let next = from
-  const requireRetained = async () => {
-    if (next < until && next < (await offsetOf(client, { topic, partition }, 'earliest')))
-      throw new OvertakenError(
-        `Offset ${next} of ${topic}:${partition} was deleted before it was read`,
-      )
-  }
+  const [from, to] = span[side]
   try {
-    for await (const record of client.consume(topic, options)) {
-      // A bounded reader begins at the log start if that has passed `from`.
-      if (next === from && record.offset > from) await requireRetained()
-      next = record.offset + 1n
-      yield record
-    }
-  } catch (error) {
-    if (hasKafkaError(error, kafkaErrors.OFFSET_OUT_OF_RANGE)) await requireRetained()
-    throw error
+    for await (const page of readPages(client[batchApi].logs, { ...at, from, to }, { signal }))
+      yield* page.records
+  } catch (cause) {
+    if (!(cause instanceof GapError) || cause.kind === 'deleted') throw cause
+    const message = `The log was ${cause.kind}: offset ${cause.offset} is missing on the ${side}`
+    throw new Error(message, { cause })
   }
-  signal.throwIfAborted()
-  await requireRetained()
 }
 
 /** Throws at the first difference. */

@@ -9,10 +9,9 @@
 import { type Client, formatPartition, type TopicPartition } from '@naru/client'
 import { targetEndOf } from '../copy/offset-runs.ts'
 import type { MirroredPartition } from '../copy/strategy.ts'
-import { offsetOf } from '../logs.ts'
+import { committedIn, offsetOf } from '../logs.ts'
 import type { WorkerContext } from '../mirror.ts'
 import { checkpointOf, type ForeignRecords, forkOf } from '../store.ts'
-import { committedIn } from './committed-records.ts'
 
 /** Counting stops here, which bounds the cost of a producer that has stayed on Kafka. */
 export const maxForeignRecords = 10_000

@@ -4,6 +4,7 @@
  * of a topic on Kafka, whose *address* is their offset in that topic.
  */
 import type { Transaction } from '@naru/client'
+import { batchApi, readPages } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import { compileParser } from '@naru/service-kit'
 import type { MirroredPartition } from '../copy/strategy.ts'
@@ -62,12 +63,10 @@ export function pageReader({ target }: WorkerContext, key: string): ReadPage {
   return async (address) => {
     const offset = BigInt(address)
     // The page is committed, but another open transaction could hide it from `read_committed`.
-    const fetched = await target
-      .fetch({ ...at, offset }, { isolationLevel: 'read_uncommitted', maxBytes: 1 })
-      .catch((error: unknown) => {
-        if (!hasKafkaError(error, kafkaErrors.OFFSET_OUT_OF_RANGE)) throw error
-      })
-    const record = fetched?.records.find((entry) => entry.offset === offset)
+    const options = { isolationLevel: 'read_uncommitted', maxBytes: 1, skipsDeleted: true } as const
+    const range = { ...at, from: offset, to: offset + 1n }
+    const [fetched] = await Array.fromAsync(readPages(target[batchApi].logs, range, options))
+    const record = fetched?.records[0]
     if (String(record?.key) === key) return parsePage(JSON.parse(String(record?.value)))
     throw new Error(`Topic ${offsetMapTopic} no longer has the page at offset ${offset}`)
   }

@@ -7,9 +7,10 @@
  * to an internal topic, in a partition that depends on the key alone. That write is deduplicated
  * too, so a retry gets the offset of the first claim, reads that plan, and follows it.
  */
+
 import { crc32 } from 'node:zlib'
 import { NaruError } from '@naru/client'
-import { IdempotencyKey } from '@naru/client/internal'
+import { batchApi, IdempotencyKey, readPages } from '@naru/client/internal'
 import { isError, kafkaErrors } from '@naru/model'
 import {
   compileParser,
@@ -98,8 +99,11 @@ export class KeyClaims {
     const records = [{ key: null, value, headers: [], timestamp: BigInt(proposal.timestamp) }]
     const offset = await key.write(client, target, { records, fingerprint })
     if (offset === undefined) throw keyReused()
-    const [first] = (await client.fetch({ ...target, offset }, { maxBytes: 1 })).records
-    if (first?.offset !== offset) throw unavailable('the claim is not readable yet')
+    const range = { ...target, from: offset, to: offset + 1n }
+    const limits = { maxBytes: 1, isolationLevel: 'read_uncommitted' } as const
+    const [page] = await Array.fromAsync(readPages(client[batchApi].logs, range, limits))
+    const first = page?.records[0]
+    if (first === undefined) throw unavailable(`the claim at offset ${offset} has been removed`)
     return parsePlan(JSON.parse(String(first.value)))
   }
 

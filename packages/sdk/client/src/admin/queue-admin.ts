@@ -2,7 +2,8 @@
 
 import { kafkaErrors } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
-import { fetchOnce } from '../consumer/single-fetch.ts'
+import { logSourceOf } from '../consumer/log-source.ts'
+import { readPages } from '../consumer/range-reader.ts'
 import type { ClientPort } from '../dead-letters/client-port.ts'
 import {
   type FailedJobs,
@@ -263,17 +264,19 @@ async function ageOf(
 ): Promise<number | undefined> {
   if (lag === 0n) return 0
   if (committed === undefined || end === undefined) return undefined
-  let offset = committed
+  const range = { topic, partition, from: committed, to: end }
+  const limits = { maxBytes: 1024, isolationLevel: 'read_uncommitted', isBestEffort: true } as const
+  let fetches = 0
   try {
-    for (let fetches = 0; fetches < maxAgeFetches && offset < end; fetches++) {
-      const fetched = await fetchOnce(cluster, { topic, partition, offset }, { maxBytes: 1024 })
-      const timestamp = fetched.records[0]?.timestamp
+    for await (const { records, nextOffset } of readPages(logSourceOf(cluster), range, limits)) {
+      const timestamp = records[0]?.timestamp
       if (timestamp !== undefined)
         return timestamp < 0n ? undefined : Math.max(0, cluster.clock.now() - Number(timestamp))
-      offset = fetched.nextOffset
+      if (++fetches === maxAgeFetches && nextOffset < end) return undefined
     }
+    return 0
   } catch (error) {
     if (!NaruError.is(error) || error.code === 'NARU_CLOSED') throw error
+    return undefined
   }
-  return offset < end ? undefined : 0
 }

@@ -5,8 +5,9 @@
 import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import { deliveryTimeOf } from '../consumer/delivery-time.ts'
+import { logSourceOf } from '../consumer/log-source.ts'
+import { readPages } from '../consumer/range-reader.ts'
 import type { ReadBudget } from '../consumer/read-budget.ts'
-import { fetchOnce } from '../consumer/single-fetch.ts'
 import { checkErrorCode, NaruError } from '../errors.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import { withCoordinator } from './describe-group.ts'
@@ -43,8 +44,8 @@ export interface DepthLimits {
 }
 
 const maxUnreadCount = 10_000n
-const maxFetches = 4
-const fetchLimits = { maxBytes: 1 << 20, isolationLevel: 'read_committed' } as const
+const maxPages = 4
+const fetchLimits = { maxBytes: 1 << 20, isBestEffort: true }
 
 /** By `formatPartition`. */
 export async function fetchDelayedCounts(
@@ -94,20 +95,22 @@ async function countUnread(
   { unreadOffset, unreadCount }: Counts,
   { budget, mayRead = () => true }: DepthLimits,
 ) {
-  if (unreadCount > maxUnreadCount) return { delayed: 0, gaps: 0n, isExact: false }
+  if (unreadCount > maxUnreadCount || !mayRead(topic))
+    return { delayed: 0, gaps: 0n, isExact: unreadCount === 0n }
   const end = unreadOffset + unreadCount
   const limits = { ...fetchLimits, budget }
   const nowMs = cluster.clock.now()
   let offset = unreadOffset
   let delayed = 0
   let jobCount = 0
+  let pages = 0
   try {
-    for (let fetches = 0; fetches < maxFetches && offset < end && mayRead(topic); fetches++) {
-      const fetched = await fetchOnce(cluster, { topic, partition, offset }, limits)
-      const jobs = fetched.records.filter((record) => record.offset < end)
-      jobCount += jobs.length
-      delayed += jobs.filter((job) => deliveryTimeOf(job) > nowMs).length
-      offset = fetched.nextOffset < end ? fetched.nextOffset : end
+    const range = { topic, partition, from: unreadOffset, to: end }
+    for await (const { records, nextOffset } of readPages(logSourceOf(cluster), range, limits)) {
+      jobCount += records.length
+      delayed += records.filter((job) => deliveryTimeOf(job) > nowMs).length
+      offset = nextOffset
+      if (++pages === maxPages || !mayRead(topic)) break
     }
   } catch (error) {
     if (!NaruError.is(error) || error.code === 'NARU_CLOSED') throw error

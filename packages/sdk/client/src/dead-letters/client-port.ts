@@ -1,6 +1,7 @@
 import type { ConfigAdmin } from '../admin/config-admin.ts'
 import type { CreateTopicOptions } from '../admin/create-topic.ts'
-import type { FetchedRecords, FetchFrom, FetchLimits } from '../consumer/single-fetch.ts'
+import type { batchApi } from '../batch-api-key.ts'
+import type { LogSource } from '../consumer/log-source.ts'
 import type { Position } from '../offsets.ts'
 import type { Producer, ProducerOptions } from '../producer/index.ts'
 import type { TopicView } from '../topic-view.ts'
@@ -13,7 +14,7 @@ export interface ClientPort {
     describeTopic(name: string): Promise<TopicView>
     createTopic(name: string, options: CreateTopicOptions): Promise<unknown>
   }
-  fetch(from: FetchFrom, options: FetchLimits): Promise<FetchedRecords>
+  readonly [batchApi]: { readonly logs: LogSource }
   offsets(
     topic: string,
     position: Position,

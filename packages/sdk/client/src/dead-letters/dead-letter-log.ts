@@ -7,12 +7,14 @@
  * letter that is redriven on its own gets a *mark*, which is deleted when the checkpoint passes it.
  */
 import type { StoredRecord } from '@naru/records'
+import { batchApi } from '../batch-api-key.ts'
+import { readPages } from '../consumer/range-reader.ts'
 import { NaruError } from '../errors.ts'
 import type { ProducerRecord } from '../producer/index.ts'
 import type { TopicView } from '../topic-view.ts'
 import type { ClientPort } from './client-port.ts'
-import { nextRecords } from './next-records.ts'
 import type { DeadLetterOptions } from './options.ts'
+import { waitingOptions } from './waiting.ts'
 
 const topicKey = 'errors.deadletterqueue.topic.name'
 
@@ -128,11 +130,9 @@ export class DeadLetterLog {
    * offset, where another group's open transaction would hide this group's latest checkpoint.
    */
   async *#read(topic: string, partition: number, start: bigint, end: bigint) {
-    const options = { ...this.#options, limits: { isolationLevel: 'read_committed' } } as const
-    for (let offset = start; offset < end; ) {
-      const fetched = await nextRecords(this.#client, { topic, partition, offset }, options)
-      yield* fetched.records.filter((record) => record.offset < end)
-      offset = fetched.nextOffset
-    }
+    const { logs } = this.#client[batchApi]
+    const range = { topic, partition, from: start, to: end }
+    for await (const page of readPages(logs, range, waitingOptions(this.#options)))
+      yield* page.records
   }
 }

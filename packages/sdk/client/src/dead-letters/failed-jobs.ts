@@ -1,7 +1,7 @@
 import { contentBytes, deadLetterOf, jobNameOf } from './dead-letter.ts'
 import type { DeadLetterLog } from './dead-letter-log.ts'
-import { isInterruption } from './next-records.ts'
 import type { FailedJob, FailedJobs, FailedJobsOptions } from './options.ts'
+import { isInterruption } from './waiting.ts'
 
 export async function listFailedJobs(
   log: DeadLetterLog,

@@ -9,9 +9,9 @@ import type { Producer, ProducerRecord } from '../producer/index.ts'
 import type { ClientPort } from './client-port.ts'
 import { contentBytes, type DeadLetter, deadLetterOf, jobNameOf } from './dead-letter.ts'
 import type { DeadLetterLog, LetterRange } from './dead-letter-log.ts'
-import { isInterruption } from './next-records.ts'
 import type { RedriveOptions, RedriveResult } from './options.ts'
 import { hasSameContent, SourceRecords } from './source-records.ts'
+import { isInterruption } from './waiting.ts'
 
 /** The limits of a transaction. They bound what an interruption can repeat, and its duration. */
 const maxRecords = 500

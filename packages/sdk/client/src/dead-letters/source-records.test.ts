@@ -1,31 +1,34 @@
+import { RestorableLogs, type Withholding } from '@naru/fakes'
 import { expect, it } from 'vitest'
-import type { ClientPort } from './client-port.ts'
+import { serve } from '../testing/served-logs.ts'
 import { SourceRecords } from './source-records.ts'
 
-const source = { topic: 'jobs', partition: 0, offset: 3n }
 const letter = { key: null, value: null, headers: [] }
-const original = { ...letter, offset: 3n, value: Buffer.from('job') }
 
-/** Recovers a letter without a copy from a broker that gives these responses in turn. */
-function recover(...responses: object[]) {
-  const client = {
-    admin: { findTopic: async () => ({ partitions: [{}] }) },
-    fetch: async () => responses.shift(),
-  } as unknown as ClientPort
-  return new SourceRecords(client, new Set(['jobs']), {}).recover({ source, ...letter })
+/** Recovers a letter without a copy. Offset 0 is deleted, 1 is compacted, and 2 is the last. */
+function recover(offset: bigint, ...withholdings: Withholding[]) {
+  const logs = new RestorableLogs({ jobs: 1 })
+  logs.log('jobs').append({ type: 'record' }, { type: 'gap' }, { type: 'record', key: 'job' })
+  logs.log('jobs').startOffset = 1n
+  const { client, clock, broker } = serve(logs)
+  broker.onFetch = () => withholdings.shift()
+  const source = { topic: 'jobs', partition: 0, offset }
+  const records = new SourceRecords(client, new Set(['jobs']), {})
+  return clock.drive(records.recover({ source, ...letter }))
 }
 
-it('a record is recovered after an empty fetch', async () => {
-  const recovery = await recover(
-    { records: [], nextOffset: 3n, highWatermark: 9n },
-    { records: [original], nextOffset: 4n, highWatermark: 9n },
-  )
-  expect(recovery).toMatchObject({ from: 'original', record: { value: original.value } })
-})
+it.each(['throttled', 'empty', 'lagging'] as const)(
+  'a record is recovered after a fetch that is %s',
+  async (withholding) => {
+    const record = { key: Buffer.from('job') }
+    expect(await recover(2n, withholding)).toMatchObject({ from: 'original', record })
+  },
+)
 
 it.each([
-  ['compacted', { records: [], nextOffset: 5n, highWatermark: 9n }],
-  ['at the end of the log', { records: [], nextOffset: 3n, highWatermark: 3n }],
-])('an offset that is %s has no record', async (_, response) => {
-  expect(await recover(response)).toMatchObject({ from: 'nowhere' })
+  ['deleted', 0n],
+  ['compacted', 1n],
+  ['at the end of the log', 3n],
+])('an offset that is %s has no record', async (_, offset) => {
+  expect(await recover(offset)).toMatchObject({ from: 'nowhere' })
 })

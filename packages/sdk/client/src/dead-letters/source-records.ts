@@ -3,13 +3,18 @@
  * record, and may have a copy of it, which is used if the original has been deleted.
  */
 import type { StoredRecord } from '@naru/records'
+import { batchApi } from '../batch-api-key.ts'
+import { GapError } from '../consumer/gap.ts'
+import { readPages } from '../consumer/range-reader.ts'
 import type { FetchFrom } from '../consumer/single-fetch.ts'
-import { NaruError } from '../errors.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import type { ClientPort } from './client-port.ts'
 import { type Content, copyContent, type DeadLetter } from './dead-letter.ts'
-import { nextRecords } from './next-records.ts'
 import type { DeadLetterOptions } from './options.ts'
+import { waitingOptions } from './waiting.ts'
+
+const limits = { maxBytes: 64 << 10, isolationLevel: 'read_uncommitted' } as const
+const readAheadOffsets = 4096n
 
 export type Recovery =
   | { readonly from: 'original' | 'copy'; readonly record: TopicPartition & Content }
@@ -69,22 +74,21 @@ export class SourceRecords {
       formatPartition(last.from) === formatPartition(source) &&
       source.offset >= last.from.offset &&
       source.offset < last.nextOffset
-    try {
-      if (!isFetched) this.#fetched = { from: source, ...(await this.#fetch(source)) }
-    } catch (error) {
-      if (NaruError.is(error) && error.kafka?.name === 'OFFSET_OUT_OF_RANGE') return undefined
-      throw error
-    }
+    if (!isFetched) this.#fetched = await this.#firstPage(source)
     return this.#fetched?.records.find(({ offset }) => offset === source.offset)
   }
 
-  /** A throttled fetch is empty, which does not show that the record is gone. */
-  #fetch(source: FetchFrom) {
-    return nextRecords(this.#client, source, {
-      ...this.#options,
-      limits: { maxBytes: 64 << 10, isolationLevel: 'read_uncommitted' },
-      isFinal: ({ highWatermark }) => highWatermark >= 0n && source.offset >= highWatermark,
-    })
+  /** Undefined if the offset is not in the log. */
+  async #firstPage(from: FetchFrom) {
+    const range = { ...from, from: from.offset, to: from.offset + readAheadOffsets }
+    const options = { ...waitingOptions(this.#options), ...limits }
+    try {
+      for await (const page of readPages(this.#client[batchApi].logs, range, options))
+        return { from, ...page }
+    } catch (error) {
+      if (!(error instanceof GapError)) throw error
+    }
+    return undefined
   }
 }
 

@@ -15,9 +15,10 @@ import {
   isTransactional,
   recordsOf,
 } from '@naru/records'
+import type { StoredBatch } from '../consumer/range-reader.ts'
 import { NaruError } from '../errors.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
-import { batchesFrom, type Logs, type StoredBatch } from './logs.ts'
+import { batchesFrom, type Logs } from './logs.ts'
 import type { Mark } from './marks.ts'
 
 /**
@@ -59,7 +60,7 @@ export async function compare(logs: Logs, log: RestoredPartition): Promise<strin
   const start = starts.get(partition) as bigint
   /** Where a history ends in the log. If the log has no epoch that old, that is its start. */
   const endOfHistory = async (history: number) =>
-    max(start, await logs.endOfEpoch(log, firstLeaderEpochOf(history + 1) - 1))
+    max(start, (await logs.epochEnd(log, firstLeaderEpochOf(history + 1) - 1)).endOffset)
 
   const furthest = furthestOf(marks)
   assert(

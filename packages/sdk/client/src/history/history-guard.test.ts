@@ -2,8 +2,10 @@ import { type RestorableLog, RestorableLogs } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { batchApi } from '../batch-api-key.ts'
 import { brokerError } from '../errors.ts'
 import { formatPartition } from '../partition-views.ts'
+import { serve } from '../testing/served-logs.ts'
 import { HistoryChangedError, HistoryGuard } from './history-guard.ts'
 import { decodeMarks, encodeMarks, type Mark, marksField, marksIn } from './marks.ts'
 
@@ -39,6 +41,19 @@ describe('after a restore', () => {
     )
     expect(await new HistoryGuard(logs).findMismatch(first)).toBeUndefined()
   })
+
+  it.each(['throttled', 'empty', 'lagging'] as const)(
+    'finds output whose position was lost, though every other fetch is %s',
+    async (withholding) => {
+      const { logs, first } = await twoCommits()
+      logs.restore()
+      const { client, clock, broker } = serve(logs)
+      let fetches = 0
+      broker.onFetch = () => (fetches++ % 2 === 1 ? withholding : undefined)
+      const mismatch = client[batchApi].historyGuard().findMismatch(first, () => 'transactions')
+      expect(await clock.drive(mismatch)).toEqual(expect.stringContaining('commit at offset 2'))
+    },
+  )
 
   it('waits for an open transaction, and then goes by its outcome', async () => {
     for (const type of ['commit', 'abort'] as const) {

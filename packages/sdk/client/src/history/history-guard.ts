@@ -68,7 +68,7 @@ export class HistoryGuard {
     const history = view === undefined ? 0 : historyIn(view, partition)
     if (history === 0) return false
     const starts = await this.#logs.offsets({ topic, partitions: [partition] }, 'earliest')
-    const end = await this.#logs.endOfEpoch(at, firstLeaderEpochOf(history) - 1)
+    const { endOffset: end } = await this.#logs.epochEnd(at, firstLeaderEpochOf(history) - 1)
     return end > (starts.get(partition) as bigint)
   }
 

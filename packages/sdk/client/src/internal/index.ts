@@ -1,7 +1,8 @@
 /** For Naru's own packages. Not part of the public API: any release may change it. */
 
 export { compress } from '@naru/records'
-export { type BatchApi, batchApi } from '../batch-api.ts'
+export type { BatchApi } from '../batch-api.ts'
+export { batchApi } from '../batch-api-key.ts'
 export { asError, type BulkOptions, type Result } from '../bulk/dispatcher.ts'
 export { Client } from '../client.ts'
 export { Cluster } from '../cluster.ts'
@@ -11,6 +12,7 @@ export { formatAddress } from '../connection/diagnosis.ts'
 export type { SaslMechanism } from '../connection/sasl-session.ts'
 export { type Cursor, isReadable } from '../consumer/assignment.ts'
 export type { BatchConsumer, BatchPoll, FetchedBatches } from '../consumer/batch-consumer.ts'
+export { readBatches, readPages, type StoredBatch } from '../consumer/range-reader.ts'
 export { type Budgeted, type ReadBudget, unlimitedBudget } from '../consumer/read-budget.ts'
 export { startOf } from '../consumer/start-rule.ts'
 export {

@@ -8,7 +8,7 @@
 import { createHash } from 'node:crypto'
 import { isError, kafkaErrors } from '@naru/model'
 import { type CompressionType, identityOfKey, type Record } from '@naru/records'
-import { batchApi } from '../batch-api.ts'
+import { batchApi } from '../batch-api-key.ts'
 import type { Client } from '../client.ts'
 import type { Acks } from '../encoded-batch.ts'
 import { NaruError } from '../errors.ts'
