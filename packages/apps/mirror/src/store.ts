@@ -40,6 +40,8 @@ const linkShape = Type.Object({
   /** Empty until the target topic exists. */
   targetTopicId: Type.String(),
   partitions: Type.Integer(),
+  /** The source's log start offsets when it was linked. Partitions added later start at 0. */
+  startOffsets: Type.Optional(Type.Array(Type.Integer())),
   /** The ids of the clusters through which the records have passed. */
   origins: Type.Array(Type.String()),
   isPromoted: Type.Boolean(),

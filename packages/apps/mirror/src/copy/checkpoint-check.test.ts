@@ -50,9 +50,9 @@ function targetOf(scenario: Scenario) {
     }),
     admin: { describeTopicConfigs: async () => configs, alterTopicConfigs: resolved },
     topic: async () => ({ topicId: link.targetTopicId }),
-    async offsets(_: string, position: string, __: number[], isolationLevel?: string) {
+    async offsets(_: string, position: string, [partition]: number[], isolationLevel?: string) {
       const stop = position === 'earliest' ? /[^x]|$/ : isolationLevel ? /o|$/ : /$/
-      return new Map([[0, BigInt(scenario.log.search(stop))]])
+      return new Map([[partition, BigInt(scenario.log.search(stop))]])
     },
     [batchApi]: {
       logs: {
@@ -68,7 +68,7 @@ function targetOf(scenario: Scenario) {
   }
 }
 
-function resume(scenario: Scenario) {
+function resume(scenario: Scenario, { partition = 0, sourceStart = 0n } = {}) {
   const get = () =>
     scenario.copied === 0
       ? undefined
@@ -78,10 +78,23 @@ function resume(scenario: Scenario) {
     checkpoints: { get, record: () => ({}) },
   }
   const context = { target: targetOf(scenario), store } as unknown as WorkerContext
-  return new TransactionalCopy(context).resume({ link, partition: 0 }, context.target, 0n)
+  return new TransactionalCopy(context).resume(
+    { link: { ...link, startOffsets: [2] }, partition },
+    context.target,
+    sourceStart,
+  )
 }
 
 describe('a prefixed copy', () => {
+  it.each([
+    { partition: 0, sourceStart: 2n, skippedOffsets: 0n },
+    { partition: 0, sourceStart: 5n, skippedOffsets: 3n },
+    { partition: 1, sourceStart: 5n, skippedOffsets: 5n },
+  ])('that is empty reports what was deleted since it was linked: %o', async (row) => {
+    const { sourceStart: offset, skippedOffsets } = row
+    expect(await resume({ log: '', copied: 0 }, row)).toMatchObject({ offset, skippedOffsets })
+  })
+
   it.each<[string, Scenario]>([
     ['is empty', { log: '', copied: 0 }],
     ['has only aborted records', { log: 'aa|', copied: 0 }],

@@ -263,6 +263,8 @@ export class Copier {
     const start = await offsetOf(source, task, 'earliest')
     task.sourceStart = start
     const copy = await this.#strategy.resume(task, source, start)
+    // Reported before anything else can fail, since the copy may already have moved past the gap.
+    if (copy.skippedOffsets > 0n) this.#reportSkipped(task, copy)
     const end = await offsetOf(source, task, 'latest')
     const { offset } = copy
     // The consumer detects a truncation by the leader epoch of the last record. If that is unknown,
@@ -273,7 +275,6 @@ export class Copier {
     if (offset > end)
       throw new DivergenceError(`The source was truncated from offset ${offset} to ${end}`)
     if (!this.#isCurrent(task)) return
-    if (copy.skippedOffsets > 0n) this.#reportSkipped(task, copy)
     if (copy.isEmpty) task.audit.onEmptyCopy()
     task.copy = copy
     task.position = offset

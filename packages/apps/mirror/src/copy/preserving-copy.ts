@@ -12,7 +12,12 @@ import { DivergenceError } from '../errors.ts'
 import { batchAt, batchesIn, isSameRecord, lastBatchIn, offsetOf, type Range } from '../logs.ts'
 import type { WorkerContext } from '../mirror.ts'
 import { AppendPlanner } from './append-planner.ts'
-import type { CopyStrategy, MirroredPartition, PartitionCopy } from './strategy.ts'
+import {
+  type CopyStrategy,
+  initialOffsetOf,
+  type MirroredPartition,
+  type PartitionCopy,
+} from './strategy.ts'
 
 /** The other partitions of the mirror wait while an append is retried. */
 const appendRetryMs = 2000
@@ -26,11 +31,12 @@ export class PreservingCopy implements CopyStrategy {
   }
 
   async resume(
-    { link: { topic }, partition }: MirroredPartition,
+    { link, partition }: MirroredPartition,
     source: Client,
     sourceStart: bigint,
   ): Promise<PartitionCopy> {
     const target = this.#target
+    const { topic } = link
     const at = { topic, partition }
     const start = await offsetOf(target, at, 'earliest')
     const end = await offsetOf(target, at, 'latest')
@@ -42,10 +48,11 @@ export class PreservingCopy implements CopyStrategy {
       const { baseOffset = sourceStart } = (await batchAt(source, at, sourceStart))?.header ?? {}
       await this.#append(at, planner.skipTo(baseOffset))
     }
+    const position = end === 0n ? initialOffsetOf({ link, partition }) : end
     return {
       offset: max(end, sourceStart),
       leaderEpoch,
-      skippedOffsets: end === 0n ? 0n : max(0n, sourceStart - end),
+      skippedOffsets: max(0n, sourceStart - position),
       isEmpty: end === 0n,
       write: async (fetched) => {
         for (const { bytes, nextOffset } of fetched) {

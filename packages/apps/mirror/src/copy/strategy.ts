@@ -12,6 +12,11 @@ export interface MirroredPartition {
   readonly partition: number
 }
 
+/** The position of a partition of which nothing has been copied. */
+export function initialOffsetOf({ link, partition }: MirroredPartition): bigint {
+  return BigInt(link.startOffsets?.[partition] ?? 0)
+}
+
 export interface SourcePosition {
   /** The next offset to copy. */
   readonly offset: bigint

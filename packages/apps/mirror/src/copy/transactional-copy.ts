@@ -43,7 +43,12 @@ import {
 import { changesToAccept, configValue, hasPolicy } from '../sync/topic-configs.ts'
 import { checkCopy, stableEndOf } from './checkpoint-check.ts'
 import { addRecord, maxRuns, targetEndOf } from './offset-runs.ts'
-import type { CopyStrategy, MirroredPartition, PartitionCopy } from './strategy.ts'
+import {
+  type CopyStrategy,
+  initialOffsetOf,
+  type MirroredPartition,
+  type PartitionCopy,
+} from './strategy.ts'
 
 /** Until it expires or is fenced, the transaction of a dead worker blocks the state topic. */
 const transactionTimeoutMs = 30_000
@@ -160,7 +165,8 @@ export class TransactionalCopy implements CopyStrategy {
       ? stableEndOf(target, copy)
       : offsetOf(target, copy, 'latest', this.isolationLevel))
     await store.state.awaitTransactions()
-    const initial = { offset: Number(sourceStart), leaderEpoch: -1, runs: [] }
+    const initialOffset = min(initialOffsetOf(at), sourceStart)
+    const initial = { offset: Number(initialOffset), leaderEpoch: -1, runs: [] }
     const checkpoint: Checkpoint = structuredClone(checkpointOf(store, link, partition) ?? initial)
     const configs = await target.admin.describeTopicConfigs(link.targetTopic)
     const copiedEnd = BigInt(targetEndOf(checkpoint.runs, fork?.target))

@@ -249,12 +249,15 @@ async function toReverse(
     const message = `Topic ${topic} is not the one that mirror ${original.mirror} has copied; check --url, or delete the topic to copy it again`
     throw new HttpError(409, message)
   }
-  const { clusterId } = await (await mirror.source()).admin.cluster.describe()
+  const source = await mirror.source()
+  const { clusterId } = await source.admin.cluster.describe()
+  const starts = await source.offsets(topic, 'earliest')
   const link = {
     ...original,
     topicId: primary.topicId,
     targetTopicId: view.topicId,
     partitions: Math.min(primary.partitions.length, view.partitions.length),
+    startOffsets: primary.partitions.map(({ partition }) => Number(starts.get(partition) ?? 0)),
     origins: [clusterId],
     isPromoted: false,
     epoch: (original.epoch ?? 0) + 1,

@@ -98,6 +98,7 @@ class TopicSync {
         targetTopic,
         targetTopicId: copy?.topicId ?? '',
         partitions: original.partitions.length,
+        startOffsets: original.partitions.map((log) => Number(known(log)?.start ?? 0)),
         origins,
         isPromoted: false,
         ...(definition.mode === 'rollback' && { forks: [] }),
