@@ -28,8 +28,10 @@ export class DivergenceError extends Error {
   }
 }
 
-export function recreatedError(link: Link): DivergenceError {
-  return new DivergenceError(`Source topic ${link.topic} was deleted and recreated`, link)
+/** `offset` is how far a partition of the deleted topic was copied, if that is known. */
+export function recreatedError(link: Link, offset?: bigint): DivergenceError {
+  const loss = offset === undefined ? '' : `; any records from offset ${offset} on were not copied`
+  return new DivergenceError(`Source topic ${link.topic} was deleted and recreated${loss}`, link)
 }
 
 export function deletedError(topic: string): Error {

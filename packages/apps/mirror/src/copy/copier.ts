@@ -46,6 +46,8 @@ interface Task extends MirroredPartition, TopicPartition {
   failures: number
   /** The source offset up to which `copy` has been given batches. */
   position: bigint
+  /** The source offset up to which the target has stored them. Unknown until the task has run. */
+  copiedOffset?: bigint
   /** The source's log start offset when the task last resumed. */
   sourceStart?: bigint
   /** The value of `sourceStart` when a read was last out of range. */
@@ -169,6 +171,7 @@ export class Copier {
         task.position = nextOffset
       }
       await copy.write(batches)
+      task.copiedOffset = task.position
       for (const { bytes } of batches) this.copiedBytes += bytes.length
     } catch (error) {
       this.#fail(task, error)
@@ -255,7 +258,7 @@ export class Copier {
     // A task that was dropped and created again may still have a write in flight.
     await this.#round
     const original = await source.admin.describeTopic(topic)
-    if (original.topicId !== link.topicId) throw recreatedError(link)
+    if (original.topicId !== link.topicId) throw recreatedError(link, task.copiedOffset)
     if ((await target.admin.findTopic(link.targetTopic))?.topicId !== link.targetTopicId)
       throw new Error(`Target topic ${link.targetTopic} was deleted`)
     // The source's end is read after the copy's position. Otherwise another worker could copy
@@ -278,6 +281,7 @@ export class Copier {
     if (copy.isEmpty) task.audit.onEmptyCopy()
     task.copy = copy
     task.position = offset
+    task.copiedOffset = offset
     task.sinceMs = clock.monotonic()
     this.#consumer?.assign({ topic, partition, offset, leaderEpoch })
   }
