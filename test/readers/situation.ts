@@ -89,7 +89,9 @@ export class Situation implements AsyncDisposable {
 
   /** Expects the records `before` a gap, its notice, and those `after` it unless the reader stops. */
   expectGap(before: string[], gap: Omit<Gap, 'topic' | 'partition'>, after: string[]) {
-    const ids = this.kind.atGap === 'stops' ? before : [...before, ...after]
+    const { atGap } = this.kind
+    const stops = gap.kind === 'deleted' ? atGap === 'stops' : atGap !== 'continues'
+    const ids = stops ? before : [...before, ...after]
     return this.expectRead(ids, [{ topic: this.topic, partition: 0, ...gap }])
   }
 

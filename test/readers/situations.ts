@@ -161,7 +161,10 @@ async function until(description: string, check: () => Promise<boolean>): Promis
 }
 
 /** Runs the table against each kind of reader, on a cluster of the calling file. */
-export function describeReaders(kinds: readonly ReaderKind[]): void {
+export function describeReaders(
+  kinds: readonly ReaderKind[],
+  { concurrent = true } = {},
+): () => Environment {
   let cluster: TestCluster
   let environment: Environment
 
@@ -177,7 +180,7 @@ export function describeReaders(kinds: readonly ReaderKind[]): void {
     await cluster?.[Symbol.asyncDispose]()
   })
 
-  describe.concurrent.each(kinds)('$name', (kind) => {
+  describe.each(kinds)('$name', { concurrent }, (kind) => {
     const rows = Object.entries(situations)
     if (kind.hasPatterns) rows.push(['reads a late topic of a pattern', latePattern])
     it.each(rows)('%s', async (_, run) => {
@@ -198,4 +201,6 @@ export function describeReaders(kinds: readonly ReaderKind[]): void {
   // Last, because it leaves a broker down.
   it('every reader reports an unclean election', () =>
     withAllReaders((all) => uncleanElection(cluster, all)))
+
+  return () => environment
 }
