@@ -23,6 +23,64 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// The cause of a gap.
+type GapKind int32
+
+const (
+	// Never sent.
+	GapKind_GAP_KIND_UNSPECIFIED GapKind = 0
+	// Retention or a deletion has removed the offsets from `offset` up to `next_offset`.
+	GapKind_GAP_KIND_DELETED GapKind = 1
+	// The log has lost its end, as in an unclean election. The offsets from `next_offset` on may now
+	// hold other records than the reader has seen there.
+	GapKind_GAP_KIND_TRUNCATED GapKind = 2
+	// The topic was deleted, with any records from `offset` on, and created again.
+	GapKind_GAP_KIND_RECREATED GapKind = 3
+)
+
+// Enum value maps for GapKind.
+var (
+	GapKind_name = map[int32]string{
+		0: "GAP_KIND_UNSPECIFIED",
+		1: "GAP_KIND_DELETED",
+		2: "GAP_KIND_TRUNCATED",
+		3: "GAP_KIND_RECREATED",
+	}
+	GapKind_value = map[string]int32{
+		"GAP_KIND_UNSPECIFIED": 0,
+		"GAP_KIND_DELETED":     1,
+		"GAP_KIND_TRUNCATED":   2,
+		"GAP_KIND_RECREATED":   3,
+	}
+)
+
+func (x GapKind) Enum() *GapKind {
+	p := new(GapKind)
+	*p = x
+	return p
+}
+
+func (x GapKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (GapKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_naru_v1_consumer_proto_enumTypes[0].Descriptor()
+}
+
+func (GapKind) Type() protoreflect.EnumType {
+	return &file_naru_v1_consumer_proto_enumTypes[0]
+}
+
+func (x GapKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use GapKind.Descriptor instead.
+func (GapKind) EnumDescriptor() ([]byte, []int) {
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{0}
+}
+
 // Request message for Fetch.
 type FetchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -126,8 +184,11 @@ type FetchResponse struct {
 	HighWatermark int64 `protobuf:"varint,3,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
 	// The partition's log start offset.
 	LogStartOffset int64 `protobuf:"varint,4,opt,name=log_start_offset,json=logStartOffset,proto3" json:"log_start_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The first offset of the oldest open transaction, or else the high watermark. At the default
+	// isolation level, a reader is at the end once `next_offset` has reached this offset.
+	LastStableOffset int64 `protobuf:"varint,5,opt,name=last_stable_offset,json=lastStableOffset,proto3" json:"last_stable_offset,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *FetchResponse) Reset() {
@@ -188,6 +249,13 @@ func (x *FetchResponse) GetLogStartOffset() int64 {
 	return 0
 }
 
+func (x *FetchResponse) GetLastStableOffset() int64 {
+	if x != nil {
+		return x.LastStableOffset
+	}
+	return 0
+}
+
 // Request message for Tail.
 type TailRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -197,16 +265,18 @@ type TailRequest struct {
 	Partitions []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
 	// Start position. Default: latest.
 	Position *Position `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
-	// Stops at the current end offset of each partition.
+	// Stops at the current end offset of each partition, or at an open transaction that hides it.
 	UntilEnd bool `protobuf:"varint,4,opt,name=until_end,json=untilEnd,proto3" json:"until_end,omitempty"`
 	// Maximum number of records; 0 for no limit.
 	Limit int64 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Isolation level.
 	IsolationLevel IsolationLevel `protobuf:"varint,6,opt,name=isolation_level,json=isolationLevel,proto3,enum=naru.v1.IsolationLevel" json:"isolation_level,omitempty"`
 	// The `cursor` of the last response that was processed. Replaces `position`.
-	Cursor        string `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Cursor string `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Reports gaps in the responses and continues after them, instead of failing.
+	ContinueAtGaps bool `protobuf:"varint,8,opt,name=continue_at_gaps,json=continueAtGaps,proto3" json:"continue_at_gaps,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TailRequest) Reset() {
@@ -288,16 +358,27 @@ func (x *TailRequest) GetCursor() string {
 	return ""
 }
 
+func (x *TailRequest) GetContinueAtGaps() bool {
+	if x != nil {
+		return x.ContinueAtGaps
+	}
+	return false
+}
+
 // Response message for Tail.
 type TailResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Records of one partition. Unset in messages that only report the cursor: at the start, after
-	// transaction markers, and at least every three seconds as a keepalive.
+	// Records of one partition. Unset in messages that only report the cursor or a notice: at the
+	// start, after transaction markers, and at least every three seconds as a keepalive.
 	Batch *PartitionRecords `protobuf:"bytes,1,opt,name=batch,proto3" json:"batch,omitempty"`
 	// The position after this message, in all partitions. Opaque. Empty until the start is known.
-	Cursor        string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// The gaps that `cursor` has just passed. Set only with `continue_at_gaps`.
+	Gaps []*Gap `protobuf:"bytes,3,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// Transactions that hold up the stream, or at which `until_end` ends it.
+	OpenTransactions []*OpenTransaction `protobuf:"bytes,4,rep,name=open_transactions,json=openTransactions,proto3" json:"open_transactions,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *TailResponse) Reset() {
@@ -344,6 +425,177 @@ func (x *TailResponse) GetCursor() string {
 	return ""
 }
 
+func (x *TailResponse) GetGaps() []*Gap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+func (x *TailResponse) GetOpenTransactions() []*OpenTransaction {
+	if x != nil {
+		return x.OpenTransactions
+	}
+	return nil
+}
+
+// A place where the log no longer continues what a reader has read. Offsets that compaction has
+// removed, transaction markers and aborted records are not gaps.
+type Gap struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Topic name.
+	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// Partition index.
+	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	// What has happened to the log.
+	Kind GapKind `protobuf:"varint,3,opt,name=kind,proto3,enum=naru.v1.GapKind" json:"kind,omitempty"`
+	// The reader's position.
+	Offset int64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
+	// Where reading can continue without skipping a record that still exists.
+	NextOffset    int64 `protobuf:"varint,5,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Gap) Reset() {
+	*x = Gap{}
+	mi := &file_naru_v1_consumer_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Gap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Gap) ProtoMessage() {}
+
+func (x *Gap) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_v1_consumer_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Gap.ProtoReflect.Descriptor instead.
+func (*Gap) Descriptor() ([]byte, []int) {
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Gap) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *Gap) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *Gap) GetKind() GapKind {
+	if x != nil {
+		return x.Kind
+	}
+	return GapKind_GAP_KIND_UNSPECIFIED
+}
+
+func (x *Gap) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *Gap) GetNextOffset() int64 {
+	if x != nil {
+		return x.NextOffset
+	}
+	return 0
+}
+
+// An open transaction, which hides the rest of a partition until it ends. A stream reports it once,
+// after waiting for five seconds.
+type OpenTransaction struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Topic name.
+	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// Partition index.
+	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The first offset of the transaction, at which the reader waits.
+	LastStableOffset int64 `protobuf:"varint,3,opt,name=last_stable_offset,json=lastStableOffset,proto3" json:"last_stable_offset,omitempty"`
+	// The end of the log, including the hidden records.
+	HighWatermark int64 `protobuf:"varint,4,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenTransaction) Reset() {
+	*x = OpenTransaction{}
+	mi := &file_naru_v1_consumer_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenTransaction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenTransaction) ProtoMessage() {}
+
+func (x *OpenTransaction) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_v1_consumer_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenTransaction.ProtoReflect.Descriptor instead.
+func (*OpenTransaction) Descriptor() ([]byte, []int) {
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *OpenTransaction) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *OpenTransaction) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *OpenTransaction) GetLastStableOffset() int64 {
+	if x != nil {
+		return x.LastStableOffset
+	}
+	return 0
+}
+
+func (x *OpenTransaction) GetHighWatermark() int64 {
+	if x != nil {
+		return x.HighWatermark
+	}
+	return 0
+}
+
 // Request message for Consume.
 type ConsumeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -366,7 +618,7 @@ type ConsumeRequest struct {
 
 func (x *ConsumeRequest) Reset() {
 	*x = ConsumeRequest{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[4]
+	mi := &file_naru_v1_consumer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -378,7 +630,7 @@ func (x *ConsumeRequest) String() string {
 func (*ConsumeRequest) ProtoMessage() {}
 
 func (x *ConsumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[4]
+	mi := &file_naru_v1_consumer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -391,7 +643,7 @@ func (x *ConsumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeRequest.ProtoReflect.Descriptor instead.
 func (*ConsumeRequest) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{4}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ConsumeRequest) GetFrame() isConsumeRequest_Frame {
@@ -538,13 +790,12 @@ type ConsumeStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Group id.
 	Group string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	// Topic names. If one does not exist or is deleted, the stream fails with NOT_FOUND.
+	// Topic names. The stream fails with NOT_FOUND if one does not exist, or if one is deleted and
+	// not created again within ten seconds.
 	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
-	// Start position in partitions without a valid committed offset (`auto.offset.reset`). The broker
-	// commits it before it sends Assigned, also with `manual_commit`. With `latest`, a partition that
-	// is added to an existing group's topic starts at its first record, if a stream is open then or
-	// opens within three minutes. Default: latest, except that a group whose next record has been
-	// deleted continues at the oldest remaining record.
+	// Where the group starts in a topic in which it has no offsets. A partition that is added later
+	// is always read from its beginning. The broker stores the start before it sends Assigned, also
+	// with `manual_commit`. Default: earliest.
 	AutoOffsetReset *Position `protobuf:"bytes,3,opt,name=auto_offset_reset,json=autoOffsetReset,proto3" json:"auto_offset_reset,omitempty"`
 	// Flow-control window: the maximum number of records per partition that are delivered but not yet
 	// processed. By default, the broker adapts it to what the member processes in about a second. Set
@@ -574,7 +825,7 @@ type ConsumeStart struct {
 
 func (x *ConsumeStart) Reset() {
 	*x = ConsumeStart{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[5]
+	mi := &file_naru_v1_consumer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -586,7 +837,7 @@ func (x *ConsumeStart) String() string {
 func (*ConsumeStart) ProtoMessage() {}
 
 func (x *ConsumeStart) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[5]
+	mi := &file_naru_v1_consumer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -599,7 +850,7 @@ func (x *ConsumeStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeStart.ProtoReflect.Descriptor instead.
 func (*ConsumeStart) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{5}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ConsumeStart) GetGroup() string {
@@ -675,8 +926,9 @@ func (x *ConsumeStart) GetMemberId() string {
 // Acknowledges all records before an offset.
 type Processed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The offset after the last processed record of each partition. An offset beyond the records that
-	// were delivered since the partition's last Assigned is ignored.
+	// The offset after the last processed record of each partition, or the `next_offset` of a Gap.
+	// An offset beyond what was delivered since the partition's last Assigned or Gap is ignored. Send
+	// each offset only once: after a truncation, it refers to other records.
 	Offsets       []*PartitionOffset `protobuf:"bytes,1,rep,name=offsets,proto3" json:"offsets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -684,7 +936,7 @@ type Processed struct {
 
 func (x *Processed) Reset() {
 	*x = Processed{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[6]
+	mi := &file_naru_v1_consumer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -696,7 +948,7 @@ func (x *Processed) String() string {
 func (*Processed) ProtoMessage() {}
 
 func (x *Processed) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[6]
+	mi := &file_naru_v1_consumer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -709,7 +961,7 @@ func (x *Processed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Processed.ProtoReflect.Descriptor instead.
 func (*Processed) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{6}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Processed) GetOffsets() []*PartitionOffset {
@@ -728,7 +980,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[7]
+	mi := &file_naru_v1_consumer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -740,7 +992,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[7]
+	mi := &file_naru_v1_consumer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -753,7 +1005,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{7}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{9}
 }
 
 // Suspends delivery from partitions. In-flight batches may still arrive.
@@ -767,7 +1019,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[8]
+	mi := &file_naru_v1_consumer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -779,7 +1031,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[8]
+	mi := &file_naru_v1_consumer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -792,7 +1044,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{8}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Pause) GetPartitions() []*TopicPartition {
@@ -813,7 +1065,7 @@ type Resume struct {
 
 func (x *Resume) Reset() {
 	*x = Resume{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[9]
+	mi := &file_naru_v1_consumer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -825,7 +1077,7 @@ func (x *Resume) String() string {
 func (*Resume) ProtoMessage() {}
 
 func (x *Resume) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[9]
+	mi := &file_naru_v1_consumer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -838,7 +1090,7 @@ func (x *Resume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resume.ProtoReflect.Descriptor instead.
 func (*Resume) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{9}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Resume) GetPartitions() []*TopicPartition {
@@ -862,7 +1114,7 @@ type Seek struct {
 
 func (x *Seek) Reset() {
 	*x = Seek{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[10]
+	mi := &file_naru_v1_consumer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +1126,7 @@ func (x *Seek) String() string {
 func (*Seek) ProtoMessage() {}
 
 func (x *Seek) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[10]
+	mi := &file_naru_v1_consumer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +1139,7 @@ func (x *Seek) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seek.ProtoReflect.Descriptor instead.
 func (*Seek) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{10}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Seek) GetPartition() *TopicPartition {
@@ -915,7 +1167,7 @@ type Released struct {
 
 func (x *Released) Reset() {
 	*x = Released{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[11]
+	mi := &file_naru_v1_consumer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -927,7 +1179,7 @@ func (x *Released) String() string {
 func (*Released) ProtoMessage() {}
 
 func (x *Released) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[11]
+	mi := &file_naru_v1_consumer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -940,7 +1192,7 @@ func (x *Released) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Released.ProtoReflect.Descriptor instead.
 func (*Released) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{11}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Released) GetPartitions() []*TopicPartition {
@@ -963,6 +1215,8 @@ type ConsumeResponse struct {
 	//	*ConsumeResponse_Revoked
 	//	*ConsumeResponse_Committed
 	//	*ConsumeResponse_Idle
+	//	*ConsumeResponse_Gap
+	//	*ConsumeResponse_OpenTransaction
 	Frame         isConsumeResponse_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -970,7 +1224,7 @@ type ConsumeResponse struct {
 
 func (x *ConsumeResponse) Reset() {
 	*x = ConsumeResponse{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[12]
+	mi := &file_naru_v1_consumer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1236,7 @@ func (x *ConsumeResponse) String() string {
 func (*ConsumeResponse) ProtoMessage() {}
 
 func (x *ConsumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[12]
+	mi := &file_naru_v1_consumer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1249,7 @@ func (x *ConsumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeResponse.ProtoReflect.Descriptor instead.
 func (*ConsumeResponse) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{12}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ConsumeResponse) GetFrame() isConsumeResponse_Frame {
@@ -1059,6 +1313,24 @@ func (x *ConsumeResponse) GetIdle() *Idle {
 	return nil
 }
 
+func (x *ConsumeResponse) GetGap() *Gap {
+	if x != nil {
+		if x, ok := x.Frame.(*ConsumeResponse_Gap); ok {
+			return x.Gap
+		}
+	}
+	return nil
+}
+
+func (x *ConsumeResponse) GetOpenTransaction() *OpenTransaction {
+	if x != nil {
+		if x, ok := x.Frame.(*ConsumeResponse_OpenTransaction); ok {
+			return x.OpenTransaction
+		}
+	}
+	return nil
+}
+
 type isConsumeResponse_Frame interface {
 	isConsumeResponse_Frame()
 }
@@ -1093,6 +1365,18 @@ type ConsumeResponse_Idle struct {
 	Idle *Idle `protobuf:"bytes,6,opt,name=idle,proto3,oneof"`
 }
 
+type ConsumeResponse_Gap struct {
+	// The partition continues at `next_offset`. Sent once its earlier records are processed. The
+	// broker commits nothing beyond the gap until Processed acknowledges it or a later record, so a
+	// member can stop by ending the stream.
+	Gap *Gap `protobuf:"bytes,7,opt,name=gap,proto3,oneof"`
+}
+
+type ConsumeResponse_OpenTransaction struct {
+	// A transaction holds up a partition. Needs no response.
+	OpenTransaction *OpenTransaction `protobuf:"bytes,8,opt,name=open_transaction,json=openTransaction,proto3,oneof"`
+}
+
 func (*ConsumeResponse_Assigned) isConsumeResponse_Frame() {}
 
 func (*ConsumeResponse_Batch) isConsumeResponse_Frame() {}
@@ -1105,6 +1389,10 @@ func (*ConsumeResponse_Committed) isConsumeResponse_Frame() {}
 
 func (*ConsumeResponse_Idle) isConsumeResponse_Frame() {}
 
+func (*ConsumeResponse_Gap) isConsumeResponse_Frame() {}
+
+func (*ConsumeResponse_OpenTransaction) isConsumeResponse_Frame() {}
+
 // Partitions were assigned, or their position has changed.
 type Assigned struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1116,7 +1404,7 @@ type Assigned struct {
 
 func (x *Assigned) Reset() {
 	*x = Assigned{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[13]
+	mi := &file_naru_v1_consumer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1128,7 +1416,7 @@ func (x *Assigned) String() string {
 func (*Assigned) ProtoMessage() {}
 
 func (x *Assigned) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[13]
+	mi := &file_naru_v1_consumer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1141,7 +1429,7 @@ func (x *Assigned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assigned.ProtoReflect.Descriptor instead.
 func (*Assigned) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{13}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Assigned) GetPartitions() []*PartitionOffset {
@@ -1168,7 +1456,7 @@ type ConsumedBatch struct {
 
 func (x *ConsumedBatch) Reset() {
 	*x = ConsumedBatch{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[14]
+	mi := &file_naru_v1_consumer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1180,7 +1468,7 @@ func (x *ConsumedBatch) String() string {
 func (*ConsumedBatch) ProtoMessage() {}
 
 func (x *ConsumedBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[14]
+	mi := &file_naru_v1_consumer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1193,7 +1481,7 @@ func (x *ConsumedBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumedBatch.ProtoReflect.Descriptor instead.
 func (*ConsumedBatch) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{14}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ConsumedBatch) GetTopic() string {
@@ -1237,7 +1525,7 @@ type Revoking struct {
 
 func (x *Revoking) Reset() {
 	*x = Revoking{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[15]
+	mi := &file_naru_v1_consumer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1537,7 @@ func (x *Revoking) String() string {
 func (*Revoking) ProtoMessage() {}
 
 func (x *Revoking) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[15]
+	mi := &file_naru_v1_consumer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1550,7 @@ func (x *Revoking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoking.ProtoReflect.Descriptor instead.
 func (*Revoking) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{15}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Revoking) GetPartitions() []*TopicPartition {
@@ -1290,7 +1578,7 @@ type Revoked struct {
 
 func (x *Revoked) Reset() {
 	*x = Revoked{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[16]
+	mi := &file_naru_v1_consumer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1302,7 +1590,7 @@ func (x *Revoked) String() string {
 func (*Revoked) ProtoMessage() {}
 
 func (x *Revoked) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[16]
+	mi := &file_naru_v1_consumer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1315,7 +1603,7 @@ func (x *Revoked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoked.ProtoReflect.Descriptor instead.
 func (*Revoked) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{16}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Revoked) GetPartitions() []*TopicPartition {
@@ -1334,7 +1622,7 @@ type Committed struct {
 
 func (x *Committed) Reset() {
 	*x = Committed{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[17]
+	mi := &file_naru_v1_consumer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1634,7 @@ func (x *Committed) String() string {
 func (*Committed) ProtoMessage() {}
 
 func (x *Committed) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[17]
+	mi := &file_naru_v1_consumer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1647,7 @@ func (x *Committed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Committed.ProtoReflect.Descriptor instead.
 func (*Committed) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{17}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{19}
 }
 
 // A keepalive on an idle stream. A client that receives no frame for several intervals should open
@@ -1375,7 +1663,7 @@ type Idle struct {
 
 func (x *Idle) Reset() {
 	*x = Idle{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[18]
+	mi := &file_naru_v1_consumer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1387,7 +1675,7 @@ func (x *Idle) String() string {
 func (*Idle) ProtoMessage() {}
 
 func (x *Idle) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[18]
+	mi := &file_naru_v1_consumer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1400,7 +1688,7 @@ func (x *Idle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Idle.ProtoReflect.Descriptor instead.
 func (*Idle) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{18}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{20}
 }
 
 // Request message for CommitOffsets.
@@ -1416,7 +1704,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[19]
+	mi := &file_naru_v1_consumer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1428,7 +1716,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[19]
+	mi := &file_naru_v1_consumer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1441,7 +1729,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{19}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CommitOffsetsRequest) GetGroup() string {
@@ -1467,7 +1755,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[20]
+	mi := &file_naru_v1_consumer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1479,7 +1767,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[20]
+	mi := &file_naru_v1_consumer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1492,7 +1780,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{20}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{22}
 }
 
 var File_naru_v1_consumer_proto protoreflect.FileDescriptor
@@ -1506,13 +1794,14 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12\x1b\n" +
 	"\tmax_bytes\x18\x04 \x01(\x05R\bmaxBytes\x124\n" +
 	"\bmax_wait\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\amaxWait\x12@\n" +
-	"\x0fisolation_level\x18\x06 \x01(\x0e2\x17.naru.v1.IsolationLevelR\x0eisolationLevel\"\xac\x01\n" +
+	"\x0fisolation_level\x18\x06 \x01(\x0e2\x17.naru.v1.IsolationLevelR\x0eisolationLevel\"\xda\x01\n" +
 	"\rFetchResponse\x12)\n" +
 	"\arecords\x18\x01 \x03(\v2\x0f.naru.v1.RecordR\arecords\x12\x1f\n" +
 	"\vnext_offset\x18\x02 \x01(\x03R\n" +
 	"nextOffset\x12%\n" +
 	"\x0ehigh_watermark\x18\x03 \x01(\x03R\rhighWatermark\x12(\n" +
-	"\x10log_start_offset\x18\x04 \x01(\x03R\x0elogStartOffset\"\xff\x01\n" +
+	"\x10log_start_offset\x18\x04 \x01(\x03R\x0elogStartOffset\x12,\n" +
+	"\x12last_stable_offset\x18\x05 \x01(\x03R\x10lastStableOffset\"\xa9\x02\n" +
 	"\vTailRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +
@@ -1522,10 +1811,25 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\tuntil_end\x18\x04 \x01(\bR\buntilEnd\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\x03R\x05limit\x12@\n" +
 	"\x0fisolation_level\x18\x06 \x01(\x0e2\x17.naru.v1.IsolationLevelR\x0eisolationLevel\x12\x16\n" +
-	"\x06cursor\x18\a \x01(\tR\x06cursor\"W\n" +
+	"\x06cursor\x18\a \x01(\tR\x06cursor\x12(\n" +
+	"\x10continue_at_gaps\x18\b \x01(\bR\x0econtinueAtGaps\"\xc0\x01\n" +
 	"\fTailResponse\x12/\n" +
 	"\x05batch\x18\x01 \x01(\v2\x19.naru.v1.PartitionRecordsR\x05batch\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"\xf5\x02\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12 \n" +
+	"\x04gaps\x18\x03 \x03(\v2\f.naru.v1.GapR\x04gaps\x12E\n" +
+	"\x11open_transactions\x18\x04 \x03(\v2\x18.naru.v1.OpenTransactionR\x10openTransactions\"\x98\x01\n" +
+	"\x03Gap\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12$\n" +
+	"\x04kind\x18\x03 \x01(\x0e2\x10.naru.v1.GapKindR\x04kind\x12\x16\n" +
+	"\x06offset\x18\x04 \x01(\x03R\x06offset\x12\x1f\n" +
+	"\vnext_offset\x18\x05 \x01(\x03R\n" +
+	"nextOffset\"\x9a\x01\n" +
+	"\x0fOpenTransaction\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12,\n" +
+	"\x12last_stable_offset\x18\x03 \x01(\x03R\x10lastStableOffset\x12%\n" +
+	"\x0ehigh_watermark\x18\x04 \x01(\x03R\rhighWatermark\"\xf5\x02\n" +
 	"\x0eConsumeRequest\x12-\n" +
 	"\x05start\x18\x01 \x01(\v2\x15.naru.v1.ConsumeStartH\x00R\x05start\x122\n" +
 	"\tprocessed\x18\x02 \x01(\v2\x12.naru.v1.ProcessedH\x00R\tprocessed\x12)\n" +
@@ -1566,14 +1870,16 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\bReleased\x127\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x17.naru.v1.TopicPartitionR\n" +
-	"partitions\"\xb3\x02\n" +
+	"partitions\"\x9c\x03\n" +
 	"\x0fConsumeResponse\x12/\n" +
 	"\bassigned\x18\x01 \x01(\v2\x11.naru.v1.AssignedH\x00R\bassigned\x12.\n" +
 	"\x05batch\x18\x02 \x01(\v2\x16.naru.v1.ConsumedBatchH\x00R\x05batch\x12/\n" +
 	"\brevoking\x18\x03 \x01(\v2\x11.naru.v1.RevokingH\x00R\brevoking\x12,\n" +
 	"\arevoked\x18\x04 \x01(\v2\x10.naru.v1.RevokedH\x00R\arevoked\x122\n" +
 	"\tcommitted\x18\x05 \x01(\v2\x12.naru.v1.CommittedH\x00R\tcommitted\x12#\n" +
-	"\x04idle\x18\x06 \x01(\v2\r.naru.v1.IdleH\x00R\x04idleB\a\n" +
+	"\x04idle\x18\x06 \x01(\v2\r.naru.v1.IdleH\x00R\x04idle\x12 \n" +
+	"\x03gap\x18\a \x01(\v2\f.naru.v1.GapH\x00R\x03gap\x12E\n" +
+	"\x10open_transaction\x18\b \x01(\v2\x18.naru.v1.OpenTransactionH\x00R\x0fopenTransactionB\a\n" +
 	"\x05frame\"D\n" +
 	"\bAssigned\x128\n" +
 	"\n" +
@@ -1598,7 +1904,12 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\x14CommitOffsetsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x122\n" +
 	"\aoffsets\x18\x02 \x03(\v2\x18.naru.v1.PartitionOffsetR\aoffsets\"\x17\n" +
-	"\x15CommitOffsetsResponse2\x92\x02\n" +
+	"\x15CommitOffsetsResponse*i\n" +
+	"\aGapKind\x12\x18\n" +
+	"\x14GAP_KIND_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10GAP_KIND_DELETED\x10\x01\x12\x16\n" +
+	"\x12GAP_KIND_TRUNCATED\x10\x02\x12\x16\n" +
+	"\x12GAP_KIND_RECREATED\x10\x032\x92\x02\n" +
 	"\x0fConsumerService\x126\n" +
 	"\x05Fetch\x12\x15.naru.v1.FetchRequest\x1a\x16.naru.v1.FetchResponse\x125\n" +
 	"\x04Tail\x12\x14.naru.v1.TailRequest\x1a\x15.naru.v1.TailResponse0\x01\x12@\n" +
@@ -1618,89 +1929,98 @@ func file_naru_v1_consumer_proto_rawDescGZIP() []byte {
 	return file_naru_v1_consumer_proto_rawDescData
 }
 
-var file_naru_v1_consumer_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_naru_v1_consumer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_naru_v1_consumer_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_naru_v1_consumer_proto_goTypes = []any{
-	(*FetchRequest)(nil),          // 0: naru.v1.FetchRequest
-	(*FetchResponse)(nil),         // 1: naru.v1.FetchResponse
-	(*TailRequest)(nil),           // 2: naru.v1.TailRequest
-	(*TailResponse)(nil),          // 3: naru.v1.TailResponse
-	(*ConsumeRequest)(nil),        // 4: naru.v1.ConsumeRequest
-	(*ConsumeStart)(nil),          // 5: naru.v1.ConsumeStart
-	(*Processed)(nil),             // 6: naru.v1.Processed
-	(*Commit)(nil),                // 7: naru.v1.Commit
-	(*Pause)(nil),                 // 8: naru.v1.Pause
-	(*Resume)(nil),                // 9: naru.v1.Resume
-	(*Seek)(nil),                  // 10: naru.v1.Seek
-	(*Released)(nil),              // 11: naru.v1.Released
-	(*ConsumeResponse)(nil),       // 12: naru.v1.ConsumeResponse
-	(*Assigned)(nil),              // 13: naru.v1.Assigned
-	(*ConsumedBatch)(nil),         // 14: naru.v1.ConsumedBatch
-	(*Revoking)(nil),              // 15: naru.v1.Revoking
-	(*Revoked)(nil),               // 16: naru.v1.Revoked
-	(*Committed)(nil),             // 17: naru.v1.Committed
-	(*Idle)(nil),                  // 18: naru.v1.Idle
-	(*CommitOffsetsRequest)(nil),  // 19: naru.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil), // 20: naru.v1.CommitOffsetsResponse
-	(*durationpb.Duration)(nil),   // 21: google.protobuf.Duration
-	(IsolationLevel)(0),           // 22: naru.v1.IsolationLevel
-	(*Record)(nil),                // 23: naru.v1.Record
-	(*Position)(nil),              // 24: naru.v1.Position
-	(*PartitionRecords)(nil),      // 25: naru.v1.PartitionRecords
-	(*PartitionOffset)(nil),       // 26: naru.v1.PartitionOffset
-	(*TopicPartition)(nil),        // 27: naru.v1.TopicPartition
-	(*MemberEpoch)(nil),           // 28: naru.v1.MemberEpoch
-	(*timestamppb.Timestamp)(nil), // 29: google.protobuf.Timestamp
+	(GapKind)(0),                  // 0: naru.v1.GapKind
+	(*FetchRequest)(nil),          // 1: naru.v1.FetchRequest
+	(*FetchResponse)(nil),         // 2: naru.v1.FetchResponse
+	(*TailRequest)(nil),           // 3: naru.v1.TailRequest
+	(*TailResponse)(nil),          // 4: naru.v1.TailResponse
+	(*Gap)(nil),                   // 5: naru.v1.Gap
+	(*OpenTransaction)(nil),       // 6: naru.v1.OpenTransaction
+	(*ConsumeRequest)(nil),        // 7: naru.v1.ConsumeRequest
+	(*ConsumeStart)(nil),          // 8: naru.v1.ConsumeStart
+	(*Processed)(nil),             // 9: naru.v1.Processed
+	(*Commit)(nil),                // 10: naru.v1.Commit
+	(*Pause)(nil),                 // 11: naru.v1.Pause
+	(*Resume)(nil),                // 12: naru.v1.Resume
+	(*Seek)(nil),                  // 13: naru.v1.Seek
+	(*Released)(nil),              // 14: naru.v1.Released
+	(*ConsumeResponse)(nil),       // 15: naru.v1.ConsumeResponse
+	(*Assigned)(nil),              // 16: naru.v1.Assigned
+	(*ConsumedBatch)(nil),         // 17: naru.v1.ConsumedBatch
+	(*Revoking)(nil),              // 18: naru.v1.Revoking
+	(*Revoked)(nil),               // 19: naru.v1.Revoked
+	(*Committed)(nil),             // 20: naru.v1.Committed
+	(*Idle)(nil),                  // 21: naru.v1.Idle
+	(*CommitOffsetsRequest)(nil),  // 22: naru.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil), // 23: naru.v1.CommitOffsetsResponse
+	(*durationpb.Duration)(nil),   // 24: google.protobuf.Duration
+	(IsolationLevel)(0),           // 25: naru.v1.IsolationLevel
+	(*Record)(nil),                // 26: naru.v1.Record
+	(*Position)(nil),              // 27: naru.v1.Position
+	(*PartitionRecords)(nil),      // 28: naru.v1.PartitionRecords
+	(*PartitionOffset)(nil),       // 29: naru.v1.PartitionOffset
+	(*TopicPartition)(nil),        // 30: naru.v1.TopicPartition
+	(*MemberEpoch)(nil),           // 31: naru.v1.MemberEpoch
+	(*timestamppb.Timestamp)(nil), // 32: google.protobuf.Timestamp
 }
 var file_naru_v1_consumer_proto_depIdxs = []int32{
-	21, // 0: naru.v1.FetchRequest.max_wait:type_name -> google.protobuf.Duration
-	22, // 1: naru.v1.FetchRequest.isolation_level:type_name -> naru.v1.IsolationLevel
-	23, // 2: naru.v1.FetchResponse.records:type_name -> naru.v1.Record
-	24, // 3: naru.v1.TailRequest.position:type_name -> naru.v1.Position
-	22, // 4: naru.v1.TailRequest.isolation_level:type_name -> naru.v1.IsolationLevel
-	25, // 5: naru.v1.TailResponse.batch:type_name -> naru.v1.PartitionRecords
-	5,  // 6: naru.v1.ConsumeRequest.start:type_name -> naru.v1.ConsumeStart
-	6,  // 7: naru.v1.ConsumeRequest.processed:type_name -> naru.v1.Processed
-	7,  // 8: naru.v1.ConsumeRequest.commit:type_name -> naru.v1.Commit
-	8,  // 9: naru.v1.ConsumeRequest.pause:type_name -> naru.v1.Pause
-	9,  // 10: naru.v1.ConsumeRequest.resume:type_name -> naru.v1.Resume
-	10, // 11: naru.v1.ConsumeRequest.seek:type_name -> naru.v1.Seek
-	11, // 12: naru.v1.ConsumeRequest.released:type_name -> naru.v1.Released
-	18, // 13: naru.v1.ConsumeRequest.idle:type_name -> naru.v1.Idle
-	24, // 14: naru.v1.ConsumeStart.auto_offset_reset:type_name -> naru.v1.Position
-	22, // 15: naru.v1.ConsumeStart.isolation_level:type_name -> naru.v1.IsolationLevel
-	21, // 16: naru.v1.ConsumeStart.processing_timeout:type_name -> google.protobuf.Duration
-	26, // 17: naru.v1.Processed.offsets:type_name -> naru.v1.PartitionOffset
-	27, // 18: naru.v1.Pause.partitions:type_name -> naru.v1.TopicPartition
-	27, // 19: naru.v1.Resume.partitions:type_name -> naru.v1.TopicPartition
-	27, // 20: naru.v1.Seek.partition:type_name -> naru.v1.TopicPartition
-	24, // 21: naru.v1.Seek.to:type_name -> naru.v1.Position
-	27, // 22: naru.v1.Released.partitions:type_name -> naru.v1.TopicPartition
-	13, // 23: naru.v1.ConsumeResponse.assigned:type_name -> naru.v1.Assigned
-	14, // 24: naru.v1.ConsumeResponse.batch:type_name -> naru.v1.ConsumedBatch
-	15, // 25: naru.v1.ConsumeResponse.revoking:type_name -> naru.v1.Revoking
-	16, // 26: naru.v1.ConsumeResponse.revoked:type_name -> naru.v1.Revoked
-	17, // 27: naru.v1.ConsumeResponse.committed:type_name -> naru.v1.Committed
-	18, // 28: naru.v1.ConsumeResponse.idle:type_name -> naru.v1.Idle
-	26, // 29: naru.v1.Assigned.partitions:type_name -> naru.v1.PartitionOffset
-	23, // 30: naru.v1.ConsumedBatch.records:type_name -> naru.v1.Record
-	28, // 31: naru.v1.ConsumedBatch.member:type_name -> naru.v1.MemberEpoch
-	27, // 32: naru.v1.Revoking.partitions:type_name -> naru.v1.TopicPartition
-	29, // 33: naru.v1.Revoking.deadline:type_name -> google.protobuf.Timestamp
-	27, // 34: naru.v1.Revoked.partitions:type_name -> naru.v1.TopicPartition
-	26, // 35: naru.v1.CommitOffsetsRequest.offsets:type_name -> naru.v1.PartitionOffset
-	0,  // 36: naru.v1.ConsumerService.Fetch:input_type -> naru.v1.FetchRequest
-	2,  // 37: naru.v1.ConsumerService.Tail:input_type -> naru.v1.TailRequest
-	4,  // 38: naru.v1.ConsumerService.Consume:input_type -> naru.v1.ConsumeRequest
-	19, // 39: naru.v1.ConsumerService.CommitOffsets:input_type -> naru.v1.CommitOffsetsRequest
-	1,  // 40: naru.v1.ConsumerService.Fetch:output_type -> naru.v1.FetchResponse
-	3,  // 41: naru.v1.ConsumerService.Tail:output_type -> naru.v1.TailResponse
-	12, // 42: naru.v1.ConsumerService.Consume:output_type -> naru.v1.ConsumeResponse
-	20, // 43: naru.v1.ConsumerService.CommitOffsets:output_type -> naru.v1.CommitOffsetsResponse
-	40, // [40:44] is the sub-list for method output_type
-	36, // [36:40] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	24, // 0: naru.v1.FetchRequest.max_wait:type_name -> google.protobuf.Duration
+	25, // 1: naru.v1.FetchRequest.isolation_level:type_name -> naru.v1.IsolationLevel
+	26, // 2: naru.v1.FetchResponse.records:type_name -> naru.v1.Record
+	27, // 3: naru.v1.TailRequest.position:type_name -> naru.v1.Position
+	25, // 4: naru.v1.TailRequest.isolation_level:type_name -> naru.v1.IsolationLevel
+	28, // 5: naru.v1.TailResponse.batch:type_name -> naru.v1.PartitionRecords
+	5,  // 6: naru.v1.TailResponse.gaps:type_name -> naru.v1.Gap
+	6,  // 7: naru.v1.TailResponse.open_transactions:type_name -> naru.v1.OpenTransaction
+	0,  // 8: naru.v1.Gap.kind:type_name -> naru.v1.GapKind
+	8,  // 9: naru.v1.ConsumeRequest.start:type_name -> naru.v1.ConsumeStart
+	9,  // 10: naru.v1.ConsumeRequest.processed:type_name -> naru.v1.Processed
+	10, // 11: naru.v1.ConsumeRequest.commit:type_name -> naru.v1.Commit
+	11, // 12: naru.v1.ConsumeRequest.pause:type_name -> naru.v1.Pause
+	12, // 13: naru.v1.ConsumeRequest.resume:type_name -> naru.v1.Resume
+	13, // 14: naru.v1.ConsumeRequest.seek:type_name -> naru.v1.Seek
+	14, // 15: naru.v1.ConsumeRequest.released:type_name -> naru.v1.Released
+	21, // 16: naru.v1.ConsumeRequest.idle:type_name -> naru.v1.Idle
+	27, // 17: naru.v1.ConsumeStart.auto_offset_reset:type_name -> naru.v1.Position
+	25, // 18: naru.v1.ConsumeStart.isolation_level:type_name -> naru.v1.IsolationLevel
+	24, // 19: naru.v1.ConsumeStart.processing_timeout:type_name -> google.protobuf.Duration
+	29, // 20: naru.v1.Processed.offsets:type_name -> naru.v1.PartitionOffset
+	30, // 21: naru.v1.Pause.partitions:type_name -> naru.v1.TopicPartition
+	30, // 22: naru.v1.Resume.partitions:type_name -> naru.v1.TopicPartition
+	30, // 23: naru.v1.Seek.partition:type_name -> naru.v1.TopicPartition
+	27, // 24: naru.v1.Seek.to:type_name -> naru.v1.Position
+	30, // 25: naru.v1.Released.partitions:type_name -> naru.v1.TopicPartition
+	16, // 26: naru.v1.ConsumeResponse.assigned:type_name -> naru.v1.Assigned
+	17, // 27: naru.v1.ConsumeResponse.batch:type_name -> naru.v1.ConsumedBatch
+	18, // 28: naru.v1.ConsumeResponse.revoking:type_name -> naru.v1.Revoking
+	19, // 29: naru.v1.ConsumeResponse.revoked:type_name -> naru.v1.Revoked
+	20, // 30: naru.v1.ConsumeResponse.committed:type_name -> naru.v1.Committed
+	21, // 31: naru.v1.ConsumeResponse.idle:type_name -> naru.v1.Idle
+	5,  // 32: naru.v1.ConsumeResponse.gap:type_name -> naru.v1.Gap
+	6,  // 33: naru.v1.ConsumeResponse.open_transaction:type_name -> naru.v1.OpenTransaction
+	29, // 34: naru.v1.Assigned.partitions:type_name -> naru.v1.PartitionOffset
+	26, // 35: naru.v1.ConsumedBatch.records:type_name -> naru.v1.Record
+	31, // 36: naru.v1.ConsumedBatch.member:type_name -> naru.v1.MemberEpoch
+	30, // 37: naru.v1.Revoking.partitions:type_name -> naru.v1.TopicPartition
+	32, // 38: naru.v1.Revoking.deadline:type_name -> google.protobuf.Timestamp
+	30, // 39: naru.v1.Revoked.partitions:type_name -> naru.v1.TopicPartition
+	29, // 40: naru.v1.CommitOffsetsRequest.offsets:type_name -> naru.v1.PartitionOffset
+	1,  // 41: naru.v1.ConsumerService.Fetch:input_type -> naru.v1.FetchRequest
+	3,  // 42: naru.v1.ConsumerService.Tail:input_type -> naru.v1.TailRequest
+	7,  // 43: naru.v1.ConsumerService.Consume:input_type -> naru.v1.ConsumeRequest
+	22, // 44: naru.v1.ConsumerService.CommitOffsets:input_type -> naru.v1.CommitOffsetsRequest
+	2,  // 45: naru.v1.ConsumerService.Fetch:output_type -> naru.v1.FetchResponse
+	4,  // 46: naru.v1.ConsumerService.Tail:output_type -> naru.v1.TailResponse
+	15, // 47: naru.v1.ConsumerService.Consume:output_type -> naru.v1.ConsumeResponse
+	23, // 48: naru.v1.ConsumerService.CommitOffsets:output_type -> naru.v1.CommitOffsetsResponse
+	45, // [45:49] is the sub-list for method output_type
+	41, // [41:45] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_naru_v1_consumer_proto_init() }
@@ -1709,7 +2029,7 @@ func file_naru_v1_consumer_proto_init() {
 		return
 	}
 	file_naru_v1_record_proto_init()
-	file_naru_v1_consumer_proto_msgTypes[4].OneofWrappers = []any{
+	file_naru_v1_consumer_proto_msgTypes[6].OneofWrappers = []any{
 		(*ConsumeRequest_Start)(nil),
 		(*ConsumeRequest_Processed)(nil),
 		(*ConsumeRequest_Commit)(nil),
@@ -1719,26 +2039,29 @@ func file_naru_v1_consumer_proto_init() {
 		(*ConsumeRequest_Released)(nil),
 		(*ConsumeRequest_Idle)(nil),
 	}
-	file_naru_v1_consumer_proto_msgTypes[12].OneofWrappers = []any{
+	file_naru_v1_consumer_proto_msgTypes[14].OneofWrappers = []any{
 		(*ConsumeResponse_Assigned)(nil),
 		(*ConsumeResponse_Batch)(nil),
 		(*ConsumeResponse_Revoking)(nil),
 		(*ConsumeResponse_Revoked)(nil),
 		(*ConsumeResponse_Committed)(nil),
 		(*ConsumeResponse_Idle)(nil),
+		(*ConsumeResponse_Gap)(nil),
+		(*ConsumeResponse_OpenTransaction)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_naru_v1_consumer_proto_rawDesc), len(file_naru_v1_consumer_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   21,
+			NumEnums:      1,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_naru_v1_consumer_proto_goTypes,
 		DependencyIndexes: file_naru_v1_consumer_proto_depIdxs,
+		EnumInfos:         file_naru_v1_consumer_proto_enumTypes,
 		MessageInfos:      file_naru_v1_consumer_proto_msgTypes,
 	}.Build()
 	File_naru_v1_consumer_proto = out.File

@@ -32,10 +32,12 @@ const (
 // Consumes records. Any broker serves all partitions and handles leader failover. See
 // naru.admin.v1.ClusterService for the error model.
 type ConsumerServiceClient interface {
-	// Fetches records from one partition, waiting up to `max_wait` if none are available.
+	// Fetches records from one partition, waiting up to `max_wait` if none are available. If the
+	// offset is not in the log, fails with OUT_OF_RANGE and a Gap among the error details.
 	Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error)
 	// Streams the records of a topic without a group. To resume after a failure, repeat the request
-	// on any broker with the last `cursor`. The stream fails rather than skip a record.
+	// on any broker with the last `cursor`. At a gap, the stream fails with OUT_OF_RANGE and a Gap
+	// among the error details, unless `continue_at_gaps` is set.
 	Tail(ctx context.Context, in *TailRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TailResponse], error)
 	// Consumes topics as a member of a consumer group, which may also contain Kafka clients. Delivery
 	// is at least once. When the client ends the stream, the broker commits the processed offsets and
@@ -113,10 +115,12 @@ func (c *consumerServiceClient) CommitOffsets(ctx context.Context, in *CommitOff
 // Consumes records. Any broker serves all partitions and handles leader failover. See
 // naru.admin.v1.ClusterService for the error model.
 type ConsumerServiceServer interface {
-	// Fetches records from one partition, waiting up to `max_wait` if none are available.
+	// Fetches records from one partition, waiting up to `max_wait` if none are available. If the
+	// offset is not in the log, fails with OUT_OF_RANGE and a Gap among the error details.
 	Fetch(context.Context, *FetchRequest) (*FetchResponse, error)
 	// Streams the records of a topic without a group. To resume after a failure, repeat the request
-	// on any broker with the last `cursor`. The stream fails rather than skip a record.
+	// on any broker with the last `cursor`. At a gap, the stream fails with OUT_OF_RANGE and a Gap
+	// among the error details, unless `continue_at_gaps` is set.
 	Tail(*TailRequest, grpc.ServerStreamingServer[TailResponse]) error
 	// Consumes topics as a member of a consumer group, which may also contain Kafka clients. Delivery
 	// is at least once. When the client ends the stream, the broker commits the processed offsets and

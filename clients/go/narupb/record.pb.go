@@ -27,7 +27,7 @@ const (
 type IsolationLevel int32
 
 const (
-	// Defaults to ISOLATION_LEVEL_READ_UNCOMMITTED.
+	// Defaults to ISOLATION_LEVEL_READ_COMMITTED.
 	IsolationLevel_ISOLATION_LEVEL_UNSPECIFIED IsolationLevel = 0
 	// Returns all records below the high watermark.
 	IsolationLevel_ISOLATION_LEVEL_READ_UNCOMMITTED IsolationLevel = 1
@@ -220,7 +220,7 @@ type PartitionRecords struct {
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	// Partition index.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Records in offset order. Compaction and transactions may leave offset gaps.
+	// Records in offset order. Compaction and transactions may leave offsets unused.
 	Records       []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -399,7 +399,7 @@ func (x *PartitionOffset) GetOffset() int64 {
 // A position in a partition.
 type Position struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Defaults to `latest`.
+	// Defaults to `earliest` for the start of a group, and to `latest` elsewhere.
 	//
 	// Types that are valid to be assigned to Position:
 	//

@@ -91,6 +91,8 @@ export interface ConsumeResponse {
   readonly revoked?: Revoked | undefined
   readonly committed?: Committed | undefined
   readonly idle?: Idle | undefined
+  readonly gap?: Gap | undefined
+  readonly openTransaction?: OpenTransaction | undefined
 }
 
 export interface ConsumeStart {
@@ -164,7 +166,22 @@ export interface FetchResponse {
   readonly nextOffset: string
   readonly highWatermark: string
   readonly logStartOffset: string
+  readonly lastStableOffset: string
 }
+
+export interface Gap {
+  readonly topic: string
+  readonly partition: number
+  readonly kind: GapKind
+  readonly offset: string
+  readonly nextOffset: string
+}
+
+export type GapKind =
+  | 'GAP_KIND_UNSPECIFIED'
+  | 'GAP_KIND_DELETED'
+  | 'GAP_KIND_TRUNCATED'
+  | 'GAP_KIND_RECREATED'
 
 export interface GetClusterRequest {
 }
@@ -308,6 +325,13 @@ export interface OffsetReset {
   readonly partition: number
   readonly offsetBefore?: string | undefined
   readonly offsetAfter: string
+}
+
+export interface OpenTransaction {
+  readonly topic: string
+  readonly partition: number
+  readonly lastStableOffset: string
+  readonly highWatermark: string
 }
 
 export interface PartialWrite {
@@ -470,11 +494,14 @@ export interface TailRequest {
   readonly limit: string
   readonly isolationLevel: IsolationLevel
   readonly cursor: string
+  readonly continueAtGaps: boolean
 }
 
 export interface TailResponse {
   readonly batch?: PartitionRecords | null | undefined
   readonly cursor: string
+  readonly gaps: readonly Gap[]
+  readonly openTransactions: readonly OpenTransaction[]
 }
 
 export interface Topic {
