@@ -7,6 +7,9 @@ from scripted import TIMEOUT, ScriptedTest
 import naru
 from naru._stream import Stream
 
+GAP = {"topic": "t", "partition": 1, "kind": "GAP_KIND_DELETED", "offset": 3, "next_offset": 7}
+TRANSACTION = {"topic": "t", "last_stable_offset": 3, "high_watermark": 5}
+
 
 def batch(partition: int, *offsets: int) -> object:
     return {"topic": "t", "partition": partition, "records": [{"offset": n} for n in offsets]}
@@ -53,6 +56,33 @@ class ConsumeTest(ScriptedTest):
         self.call.send(batch=batch(1, 7))
         self.assertEqual([self.next_offset() for _ in range(3)], [1, 2, 7])
         self.call.expect(processed=processed(0, 3))
+
+    def test_logs_and_acknowledges_a_gap(self) -> None:
+        self.call.send(gap=GAP)
+        self.wait_for_arrival()
+        with self.assertLogs("naru") as logs:
+            self.next_offset()
+        self.assertIn("gap in t/1 (deleted) from offset 3 to 7", logs.output[0])
+        self.call.expect(processed=processed(1, 7))
+
+    def test_leaves_without_acknowledging_a_gap_that_is_raised(self) -> None:
+        def stop(gap: naru.Gap) -> None:
+            raise gap
+
+        looping = self.spawn(lambda: list(self.client.consume("t", group="g", on_gap=stop)))
+        call = self.accept()
+        call.receive()
+        call.send(gap=GAP)
+        call.send(batch=batch(1, 7))
+        call.expect_half_close()
+        self.assertRaises(naru.Gap, looping.result, TIMEOUT)
+
+    def test_logs_an_open_transaction(self) -> None:
+        self.call.send(open_transaction=TRANSACTION)
+        self.wait_for_arrival()
+        with self.assertLogs("naru") as logs:
+            self.next_offset()
+        self.assertIn("hides t/0 from offset 3", logs.output[0])
 
     def test_reports_within_a_slow_batch(self) -> None:
         self.configure("_consumer", REPORT_INTERVAL=0)
@@ -134,6 +164,22 @@ class ConsumeTest(ScriptedTest):
 class TailTest(ScriptedTest):
     def offsets(self, *, until_end: bool = False) -> list[int]:
         return [record.offset for record in self.client.tail("t", until_end=until_end)]
+
+    def test_raises_a_gap_by_default(self) -> None:
+        offsets = self.spawn(self.offsets)
+        self.accept().send(gaps=[GAP])
+        self.assertRaises(naru.Gap, offsets.result, TIMEOUT)
+
+    def test_continues_after_the_notices_that_are_handled(self) -> None:
+        gaps, transactions = list[naru.Gap](), list[naru.OpenTransaction]()
+        records = self.client.tail("t", on_gap=gaps.append, on_open_transaction=transactions.append)
+        first = self.spawn(lambda: next(records))
+        call = self.accept()
+        call.send(gaps=[GAP], open_transactions=[TRANSACTION])
+        call.send(batch=batch(1, 7))
+        self.assertEqual(first.result(TIMEOUT).offset, 7)
+        self.assertEqual([(g.kind, g.offset, g.next_offset) for g in gaps], [("deleted", 3, 7)])
+        self.assertEqual(transactions, [naru.OpenTransaction("t", 0, 3, 5)])
 
     def test_resumes_at_the_last_cursor(self) -> None:
         offsets = self.spawn(self.offsets, until_end=True)

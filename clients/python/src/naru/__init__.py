@@ -3,6 +3,7 @@
 from naru._client import Client
 from naru._credentials import TLS
 from naru._errors import Error, ProduceError, Reject
+from naru._notices import Gap, OpenTransaction
 from naru._records import Delivery, Record, RecordMetadata
 
 __all__ = [
@@ -10,6 +11,8 @@ __all__ = [
     "Client",
     "Delivery",
     "Error",
+    "Gap",
+    "OpenTransaction",
     "ProduceError",
     "Record",
     "RecordMetadata",

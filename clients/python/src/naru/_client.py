@@ -14,12 +14,21 @@ from naru import _consumer, _worker
 from naru._cluster import Cluster, Retry
 from naru._credentials import TLS, channel_credentials
 from naru._errors import classify
+from naru._notices import Gap, Notices, OpenTransaction, stop, warn
 from naru._producer import Producer
-from naru._records import Data, Headers, Record, RecordMetadata, Start, encode, position
+from naru._records import (
+    Data,
+    Headers,
+    Record,
+    RecordMetadata,
+    Start,
+    encode,
+    isolation_level,
+    position,
+)
 from naru._stream import FIRST_FRAME_TIMEOUT
 from naru.v1.consumer_pb2 import ConsumeStart, TailRequest
 from naru.v1.queue_pb2 import ReceiveStart
-from naru.v1.record_pb2 import ISOLATION_LEVEL_READ_COMMITTED
 
 DEFAULT_ADDRESSES = "localhost:9192,localhost:9193,localhost:9194"
 
@@ -107,7 +116,9 @@ class Client:
         *,
         group: str,
         start: Start = "earliest",
-        read_committed: bool = False,
+        read_committed: bool = True,
+        on_gap: Callable[[Gap], object] | None = None,
+        on_open_transaction: Callable[[OpenTransaction], object] | None = None,
         processing_timeout: timedelta | None = None,
     ) -> Generator[Record, None, None]:
         """Yield this member's share of a group's records, at least once and in partition order.
@@ -116,9 +127,13 @@ class Client:
         generator commits the processed records and leaves the group.
 
         Args:
-            start: The position in partitions that have no committed offset, or whose next record
-                has been deleted.
+            start: Where a new group starts. A partition that is added later is always read from
+                its beginning.
             read_committed: Hides the records of open and aborted transactions.
+            on_gap: Called in the loop's thread if records were lost. Return to continue after the
+                gap, or raise to end the loop before it. By default, the gap is logged.
+            on_open_transaction: Called if a transaction has held up a partition for five seconds.
+                Raise to end the loop. By default, the transaction is logged.
             processing_timeout: How long one record may take before the member loses its
                 partitions. Default: 5 minutes.
 
@@ -131,10 +146,11 @@ class Client:
             topics=_listed(topics),
             member_id=str(uuid.uuid4()),
             auto_offset_reset=position(start),
-            isolation_level=ISOLATION_LEVEL_READ_COMMITTED if read_committed else None,
+            isolation_level=isolation_level(read_committed),
             processing_timeout=processing_timeout,
         )
-        return _consumer.consume(self._cluster, request)
+        notices = Notices(on_gap or warn, on_open_transaction or warn)
+        return _consumer.consume(self._cluster, request, notices)
 
     def tail(
         self,
@@ -142,7 +158,9 @@ class Client:
         *,
         start: Start = "latest",
         until_end: bool = False,
-        read_committed: bool = False,
+        read_committed: bool = True,
+        on_gap: Callable[[Gap], object] | None = None,
+        on_open_transaction: Callable[[OpenTransaction], object] | None = None,
     ) -> Generator[Record, None, None]:
         """Yield each record of a topic once, in partition order, without a group.
 
@@ -150,18 +168,25 @@ class Client:
             start: The position in each partition, as of the start of the iteration.
             until_end: Stops at the end of the topic instead of waiting for more records.
             read_committed: Hides the records of open and aborted transactions.
+            on_gap: Called in the loop's thread if records were lost. Return to continue after the
+                gap, or raise to end the loop. By default, the gap is raised.
+            on_open_transaction: Called if a transaction has held up a partition for five seconds,
+                or if `until_end` stops at one. Raise to end the loop. By default, it is logged.
 
         Raises:
-            Error: A retry cannot help, or continuing would skip records.
+            Gap: Records were lost, and there is no `on_gap`.
+            Error: A retry cannot help, as with an unknown topic.
         """
         self._cluster.check_open()
         request = TailRequest(
             topic=topic,
             position=position(start),
             until_end=until_end,
-            isolation_level=ISOLATION_LEVEL_READ_COMMITTED if read_committed else None,
+            continue_at_gaps=True,
+            isolation_level=isolation_level(read_committed),
         )
-        return _consumer.tail(self._cluster, request)
+        notices = Notices(on_gap or stop, on_open_transaction or warn)
+        return _consumer.tail(self._cluster, request, notices)
 
     def work(
         self,

@@ -5,6 +5,7 @@ from collections import deque
 from collections.abc import Generator, Iterable, Iterator
 
 from naru._cluster import Cluster, Retry
+from naru._notices import Notices
 from naru._records import Record, decode
 from naru._stream import EndOfStream, Stream
 from naru.v1 import consumer_pb2 as pb
@@ -15,7 +16,9 @@ REPORT_INTERVAL = 0.1
 _IDLE = pb.ConsumeRequest(idle={})
 
 
-def tail(cluster: Cluster, request: pb.TailRequest) -> Generator[Record, None, None]:
+def tail(
+    cluster: Cluster, request: pb.TailRequest, notices: Notices
+) -> Generator[Record, None, None]:
     retry = Retry(cluster, f"tail {request.topic}")
     while not cluster.closed.is_set():
         with (
@@ -27,6 +30,10 @@ def tail(cluster: Cluster, request: pb.TailRequest) -> Generator[Record, None, N
         ):
             try:
                 while frame := stream.receive():
+                    for gap in frame.gaps:
+                        notices.gap(gap)
+                    for transaction in frame.open_transactions:
+                        notices.open_transaction(transaction)
                     for record in frame.batch.records:
                         if cluster.closed.is_set():
                             return
@@ -38,7 +45,9 @@ def tail(cluster: Cluster, request: pb.TailRequest) -> Generator[Record, None, N
                 raise
 
 
-def consume(cluster: Cluster, start: pb.ConsumeStart) -> Generator[Record, None, None]:
+def consume(
+    cluster: Cluster, start: pb.ConsumeStart, notices: Notices
+) -> Generator[Record, None, None]:
     retry = Retry(cluster, f"consume in group {start.group}")
     while not cluster.closed.is_set():
         with (
@@ -46,7 +55,7 @@ def consume(cluster: Cluster, start: pb.ConsumeStart) -> Generator[Record, None,
             Stream(ConsumerServiceStub(channel).Consume, retry, idle=_IDLE) as stream,
         ):
             stream.send(pb.ConsumeRequest(start=start))
-            session = _Session(stream)
+            session = _Session(stream, notices)
             with cluster.reader(session.leave):
                 try:
                     yield from session
@@ -57,8 +66,11 @@ def consume(cluster: Cluster, start: pb.ConsumeStart) -> Generator[Record, None,
 class _Session:
     """The state of one Consume stream. Neither records nor progress carry over to the next."""
 
-    def __init__(self, stream: Stream[pb.ConsumeRequest, pb.ConsumeResponse]) -> None:
+    def __init__(
+        self, stream: Stream[pb.ConsumeRequest, pb.ConsumeResponse], notices: Notices
+    ) -> None:
         self._stream = stream
+        self._notices = notices
         # Each batch with the index of its next record.
         self._batches = deque[tuple[pb.ConsumedBatch, int]]()
         self._unreported: Record | None = None
@@ -94,6 +106,12 @@ class _Session:
         match frame.WhichOneof("frame"):
             case "batch" if frame.batch.records:
                 self._batches.append((frame.batch, 0))
+            case "gap":
+                # The broker sends it only after the partition's earlier records are processed.
+                self._notices.gap(frame.gap)
+                self._acknowledge(frame.gap.topic, frame.gap.partition, frame.gap.next_offset)
+            case "open_transaction":
+                self._notices.open_transaction(frame.open_transaction)
             case "assigned":
                 self._drop(frame.assigned.partitions)
             case "revoking":
@@ -120,8 +138,9 @@ class _Session:
 
     def _report(self) -> None:
         if last := self._unreported:
-            offset = PartitionOffset(
-                topic=last.topic, partition=last.partition, offset=last.offset + 1
-            )
-            self._stream.send(pb.ConsumeRequest(processed=pb.Processed(offsets=[offset])))
+            self._acknowledge(last.topic, last.partition, last.offset + 1)
             self._unreported = None
+
+    def _acknowledge(self, topic: str, partition: int, next_offset: int) -> None:
+        offset = PartitionOffset(topic=topic, partition=partition, offset=next_offset)
+        self._stream.send(pb.ConsumeRequest(processed=pb.Processed(offsets=[offset])))

@@ -81,6 +81,12 @@ def position(start: Start) -> pb.Position:
     raise ValueError(f"start must be 'earliest', 'latest' or a datetime, got {start!r}")
 
 
+def isolation_level(read_committed: bool) -> pb.IsolationLevel:
+    if read_committed:
+        return pb.ISOLATION_LEVEL_READ_COMMITTED
+    return pb.ISOLATION_LEVEL_READ_UNCOMMITTED
+
+
 def _value(message: pb.Record | pb.Header) -> bytes | None:
     return message.value if message.HasField("value") else None
 
