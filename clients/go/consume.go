@@ -15,6 +15,7 @@ const progressInterval = 100 * time.Millisecond
 // Consume joins a consumer group, and calls handle for one record at a time, in the order of each
 // partition. A new group starts at the first record. Delivery is at least once: a record is
 // processed when handle returns nil, and the most recent ones repeat after a broker failure.
+// If records were lost, Consume logs the [Gap] and continues, unless [OnGap] decides otherwise.
 //
 // Consume runs until ctx ends, and returns nil, or until handle fails, and returns its error.
 // In both cases it commits the processed records and leaves the group.
@@ -24,9 +25,11 @@ func (c *Client) Consume(
 	// With the same member id, a new stream takes over the partitions of the former one at once.
 	start := &narupb.ConsumeStart{
 		Group: group, Topics: topics, AutoOffsetReset: earliest, MemberId: rand.Text(),
+		IsolationLevel: readCommitted,
 	}
+	config := &consumeConfig{start, notices{c.logGap, c.logOpenTransaction}}
 	for _, opt := range opts {
-		opt.consume(start)
+		opt.consume(config)
 	}
 	// The handler's error bypasses the retries, although it may be a gRPC status as well.
 	var handlerErr error
@@ -37,7 +40,7 @@ func (c *Client) Consume(
 		}
 		a.detach()
 		stream.Send(&narupb.ConsumeRequest{Frame: &narupb.ConsumeRequest_Start{Start: start}})
-		m := &member{stream: stream, turn: time.Now()}
+		m := &member{stream: stream, notices: config.notices, turn: time.Now()}
 		frames := receiveAll(a, stream.Recv)
 		defer leave(a, stream, frames, func(*narupb.ConsumeResponse) {})
 		defer m.report()
@@ -46,12 +49,15 @@ func (c *Client) Consume(
 			if len(frames) > 0 || len(m.queue) == 0 {
 				select {
 				case frame := <-frames:
-					m.apply(frame)
+					handlerErr = m.apply(ctx, frame)
 				case <-time.After(idleInterval):
 					stream.Send(&narupb.ConsumeRequest{Frame: &narupb.ConsumeRequest_Idle{}})
 				case <-ctx.Done():
 				}
-			} else if handlerErr = m.processNext(ctx, handle); handlerErr != nil {
+			} else {
+				handlerErr = m.processNext(ctx, handle)
+			}
+			if handlerErr != nil {
 				return ctx.Err()
 			}
 		}
@@ -66,17 +72,29 @@ func (c *Client) Consume(
 // A member is the state of one Consume stream. Nothing of it carries over to the next stream.
 type member struct {
 	stream   narupb.ConsumerService_ConsumeClient
+	notices  notices
 	queue    []*narupb.ConsumedBatch // unprocessed records; no batch is empty
 	progress *narupb.PartitionOffset // unreported progress in the first batch, or nil
 	turn     time.Time               // when the current turn began
 }
 
-func (m *member) apply(response *narupb.ConsumeResponse) {
+func (m *member) apply(ctx context.Context, response *narupb.ConsumeResponse) error {
 	switch frame := response.GetFrame().(type) {
 	case *narupb.ConsumeResponse_Batch:
 		if len(frame.Batch.Records) > 0 {
 			m.queue = append(m.queue, frame.Batch)
 		}
+	case *narupb.ConsumeResponse_Gap:
+		// The broker sends it only after the partition's earlier records are processed.
+		g := frame.Gap
+		if err := m.notices.gap(ctx, g); err != nil {
+			return err
+		}
+		m.report()
+		m.progress = &narupb.PartitionOffset{Topic: g.Topic, Partition: g.Partition, Offset: g.NextOffset}
+		m.report()
+	case *narupb.ConsumeResponse_OpenTransaction:
+		return m.notices.openTransaction(ctx, frame.OpenTransaction)
 	case *narupb.ConsumeResponse_Assigned:
 		for _, p := range frame.Assigned.Partitions {
 			m.drop(p.Topic, p.Partition)
@@ -90,6 +108,7 @@ func (m *member) apply(response *narupb.ConsumeResponse) {
 			Released: &narupb.Released{Partitions: frame.Revoking.Partitions},
 		}})
 	}
+	return nil
 }
 
 func (m *member) drop(topic string, partition int32) {

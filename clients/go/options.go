@@ -12,10 +12,10 @@ import (
 type ProduceOption interface{ produce(*narupb.ProduceRequest) }
 
 // A ConsumeOption configures [Client.Consume].
-type ConsumeOption interface{ consume(*narupb.ConsumeStart) }
+type ConsumeOption interface{ consume(*consumeConfig) }
 
 // A TailOption configures [Client.Tail].
-type TailOption interface{ tail(*narupb.TailRequest) }
+type TailOption interface{ tail(*tailConfig) }
 
 // A WorkOption configures [Client.Work].
 type WorkOption interface{ work(*narupb.ReceiveStart) }
@@ -25,6 +25,18 @@ type ReadOption interface {
 	ConsumeOption
 	TailOption
 }
+
+type consumeConfig struct {
+	*narupb.ConsumeStart
+	notices
+}
+
+type tailConfig struct {
+	*narupb.TailRequest
+	notices
+}
+
+const readCommitted = narupb.IsolationLevel_ISOLATION_LEVEL_READ_COMMITTED
 
 // ToPartition is a [ProduceOption] that chooses the partition, whatever the key.
 type ToPartition int32
@@ -48,18 +60,18 @@ var earliest = &narupb.Position{Position: &narupb.Position_Earliest{}}
 
 type from struct{ position *narupb.Position }
 
-func (f from) consume(s *narupb.ConsumeStart) { s.AutoOffsetReset = f.position }
-func (f from) tail(r *narupb.TailRequest)     { r.Position = f.position }
+func (f from) consume(s *consumeConfig) { s.AutoOffsetReset = f.position }
+func (f from) tail(r *tailConfig)       { r.Position = f.position }
 
-// ReadCommitted excludes the records of open and aborted transactions.
-func ReadCommitted() ReadOption {
-	return isolation{narupb.IsolationLevel_ISOLATION_LEVEL_READ_COMMITTED}
+// ReadUncommitted includes the records of open and aborted transactions.
+func ReadUncommitted() ReadOption {
+	return isolation{narupb.IsolationLevel_ISOLATION_LEVEL_READ_UNCOMMITTED}
 }
 
 type isolation struct{ level narupb.IsolationLevel }
 
-func (i isolation) consume(s *narupb.ConsumeStart) { s.IsolationLevel = i.level }
-func (i isolation) tail(r *narupb.TailRequest)     { r.IsolationLevel = i.level }
+func (i isolation) consume(s *consumeConfig) { s.IsolationLevel = i.level }
+func (i isolation) tail(r *tailConfig)       { r.IsolationLevel = i.level }
 
 // UntilEnd stops at the end of the topic instead of waiting for new records. Combine it with
 // [FromEarliest] or [FromTime].
@@ -67,7 +79,7 @@ func UntilEnd() TailOption { return untilEnd{} }
 
 type untilEnd struct{}
 
-func (untilEnd) tail(r *narupb.TailRequest) { r.UntilEnd = true }
+func (untilEnd) tail(r *tailConfig) { r.UntilEnd = true }
 
 // Concurrency is a [WorkOption]: how many handlers may run at once, from 1 (the default) to 1,000.
 type Concurrency int32
@@ -84,6 +96,6 @@ func (n Attempts) work(s *narupb.ReceiveStart) { s.Attempts = (*int32)(&n) }
 // broker delivers its record again. The default is five minutes.
 type ProcessingTimeout time.Duration
 
-func (t ProcessingTimeout) consume(s *narupb.ConsumeStart) { s.ProcessingTimeout = t.toProto() }
-func (t ProcessingTimeout) work(s *narupb.ReceiveStart)    { s.ProcessingTimeout = t.toProto() }
-func (t ProcessingTimeout) toProto() *durationpb.Duration  { return durationpb.New(time.Duration(t)) }
+func (t ProcessingTimeout) consume(s *consumeConfig)      { s.ProcessingTimeout = t.toProto() }
+func (t ProcessingTimeout) work(s *narupb.ReceiveStart)   { s.ProcessingTimeout = t.toProto() }
+func (t ProcessingTimeout) toProto() *durationpb.Duration { return durationpb.New(time.Duration(t)) }

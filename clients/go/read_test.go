@@ -134,7 +134,8 @@ func TestConsume(t *testing.T) {
 		s.end(codes.Aborted)
 		r.finish(5, nil)
 		s = c.accept(batch(0, 2))
-		s.match(s.first, "start {group: 'g' topics: 't' auto_offset_reset {earliest {}} member_id: '"+id+"'}")
+		s.match(s.first, "start {group: 'g' topics: 't' auto_offset_reset {earliest {}} member_id: '"+id+
+			"' isolation_level: ISOLATION_LEVEL_READ_COMMITTED}")
 		r.finish(2, nil)
 		s.expect(processed(0, 3))
 	})
@@ -164,13 +165,13 @@ func TestConsume(t *testing.T) {
 
 func TestTail(t *testing.T) {
 	script(t, "resumes at the cursor, with its options", func(t *testing.T, c *cluster) {
-		r := c.tail(naru.FromTime(time.UnixMilli(5)), naru.ReadCommitted(), naru.UntilEnd())
+		r := c.tail(naru.FromTime(time.UnixMilli(5)), naru.ReadUncommitted(), naru.UntilEnd())
 		c.accept("cursor: 'a'", "cursor: 'b'"+batch(0, 1, 2)).end(codes.Internal)
 		r.finish(1, nil)
 		r.finish(2, nil)
 		s := c.accept()
 		s.match(s.first, `topic: 't' cursor: 'b' position {timestamp_ms: 5} until_end: true
-			isolation_level: ISOLATION_LEVEL_READ_COMMITTED`)
+			isolation_level: ISOLATION_LEVEL_READ_UNCOMMITTED continue_at_gaps: true`)
 		s.end(codes.OK)
 		equal(t, <-r.done, nil)
 	})

@@ -10,15 +10,18 @@ import (
 
 // Tail reads a topic without a group, by default only its new records. The iterator yields each
 // record once, in the order of its partition, also across broker failures. An error, such as that
-// of ctx, ends the iteration.
+// of ctx, ends the iteration. So does a [Gap], unless [OnGap] decides otherwise.
 func (c *Client) Tail(
 	ctx context.Context, topic string, opts ...TailOption,
 ) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
-		request := &narupb.TailRequest{Topic: topic}
+		request := &narupb.TailRequest{Topic: topic, IsolationLevel: readCommitted, ContinueAtGaps: true}
+		config := &tailConfig{request, notices{stopAtGap, c.logOpenTransaction}}
 		for _, opt := range opts {
-			opt.tail(request)
+			opt.tail(config)
 		}
+		// A callback's error bypasses the retries.
+		var noticeErr error
 		err := c.read(ctx, "tail "+topic, func(ctx context.Context, a *attempt) error {
 			stream, err := narupb.NewConsumerServiceClient(a.conn).Tail(a.ctx, request)
 			if err != nil {
@@ -32,6 +35,9 @@ func (c *Client) Tail(
 				if err != nil {
 					return err
 				}
+				if noticeErr = config.all(ctx, response); noticeErr != nil {
+					return nil
+				}
 				for _, record := range response.Batch.GetRecords() {
 					if err := ctx.Err(); err != nil {
 						return err
@@ -43,7 +49,7 @@ func (c *Client) Tail(
 				request.Cursor = cmp.Or(response.Cursor, request.Cursor)
 			}
 		})
-		if err != nil {
+		if err := cmp.Or(err, noticeErr); err != nil {
 			yield(Record{}, cmp.Or(ctx.Err(), err))
 		}
 	}
