@@ -24,7 +24,7 @@ from naru.v1.producer_pb2 import (
     TransactStep,
 )
 from naru.v1.producer_pb2_grpc import ProducerServiceStub
-from naru.v1.record_pb2 import ISOLATION_LEVEL_READ_COMMITTED, PartitionOffset, Position, Record
+from naru.v1.record_pb2 import PartitionOffset, Record
 
 group, instance, source, *targets = sys.argv[1:]
 name = f"{group}-{instance}"
@@ -112,8 +112,6 @@ def run(channel: grpc.Channel) -> None:
             group=group,
             member_id=name,
             topics=[source],
-            auto_offset_reset=Position(earliest={}),
-            isolation_level=ISOLATION_LEVEL_READ_COMMITTED,
             manual_commit=True,
             credit_records=500,  # Per partition. Bounds the size of a transaction.
         )
@@ -122,6 +120,8 @@ def run(channel: grpc.Channel) -> None:
             # An idle stream has a frame every three seconds. A revocation needs no code: it
             # completes when the batches before it are processed.
             frames = consumer.receive(timeout=8)
+            for gap in (frame.gap for frame in frames if frame.HasField("gap")):
+                print(f"records were lost:\n{gap}", file=sys.stderr)
             if batches := [frame.batch for frame in frames if frame.HasField("batch")]:
                 step = transaction_for(batches)
                 producer.send(TransactRequest(step=step))

@@ -4,13 +4,25 @@ import { type Batch, follow } from './calls.ts'
 
 const [topic, group] = process.argv.slice(2)
 // With the same member id, a new stream takes over the partitions of the failed one at once.
-const start = { group, topics: [topic], autoOffsetReset: { earliest: {} }, memberId: randomUUID() }
+const start = { group, topics: [topic], memberId: randomUUID() }
 
-await follow<{ batch?: Batch }>('naru.v1.ConsumerService/Consume', {
+interface Gap {
+  partition: number
+  kind: string
+  offset: string
+  nextOffset: string
+}
+
+await follow<{ batch?: Batch; gap?: Gap }>('naru.v1.ConsumerService/Consume', {
   start: () => ({ start }),
   // `revoking` needs no response: a revocation completes once the delivered records are processed,
   // and the broker delivers only about a second of work ahead.
-  handle({ batch }, send) {
+  handle({ batch, gap }, send) {
+    if (gap) {
+      console.error('records were lost:', gap)
+      const { partition, nextOffset: offset } = gap
+      send({ processed: { offsets: [{ topic, partition, offset }] } })
+    }
     if (!batch) return
     const { partition, records } = batch
     let reportedMs = performance.now()
