@@ -37,6 +37,7 @@ it.each([
   ['an offset beyond 63 bits', `id:2:${(2n ** 63n).toString(36)}.0`],
   ['an epoch beyond 31 bits', 'id:2:0.zzzzzz'],
   ['a million digits', `id:2:${'1'.repeat(1e6)}.0`],
+  ['a million entries of a former topic', `former:zzzzzz:${'0.0,'.repeat(1e6)}0.0`],
   ['more entries than partitions', `id:2:${'0.0,'.repeat(1e6)}0.0`],
 ])('rejects a cursor with %s', (_, text) => {
   expect(() => parseCursor(text, topic)).toThrow('The cursor must be one that a stream has sent')

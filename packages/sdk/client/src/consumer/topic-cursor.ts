@@ -7,6 +7,7 @@
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { NaruError } from '../errors.ts'
 import type { PartitionPosition } from './assignment.ts'
+import { startOf } from './start-rule.ts'
 
 export interface TopicIdentity {
   readonly name: string
@@ -22,6 +23,8 @@ export interface TopicCursor {
 }
 
 const radix = 36
+/** Bounds the work for the cursor of a deleted topic, whose partition count is unknown. */
+const maxFormerPositions = 10_000
 const headerPattern = /^([\w-]{1,36}):([\da-z]{1,6}):/
 const entryPattern = /^(?:([\da-z]{1,6})=)?([\da-z]{1,13})\.(-1|[\da-z]{1,6})$/
 
@@ -43,19 +46,23 @@ export class CursorFormatter {
   }
 }
 
-/** Parses an untrusted cursor of `topic`, whose partition count bounds the work. */
+/**
+ * Parses an untrusted cursor of `topic`, whose partition count bounds the work. If the topic was
+ * recreated, the result has the id of the former one.
+ */
 export function parseCursor(text: string, topic: TopicIdentity): TopicCursor {
   const malformed = () =>
     invalid('cursor', `The cursor must be one that a stream has sent, got ${text.slice(0, 80)}`)
   const [header, topicId = '', count = ''] = headerPattern.exec(text) ?? []
   if (header === undefined) throw malformed()
-  requireSameTopic(topic, topicId)
   const partitionCount = Number.parseInt(count, radix)
-  if (partitionCount > topic.partitionCount) throw unknownPartition(topic, partitionCount - 1)
+  if (topicId === topic.topicId && partitionCount > topic.partitionCount)
+    throw unknownPartition(topic, partitionCount - 1)
   const positions: PartitionPosition[] = []
-  for (const entry of text.slice(header.length).split(',', partitionCount + 1)) {
+  const maxPositions = Math.min(partitionCount, Math.max(topic.partitionCount, maxFormerPositions))
+  for (const entry of text.slice(header.length).split(',', maxPositions + 1)) {
     const [, index, digits, epoch = ''] = entryPattern.exec(entry) ?? []
-    if (digits === undefined) throw malformed()
+    if (digits === undefined || positions.length === maxPositions) throw malformed()
     const next = (positions.at(-1)?.partition ?? -1) + 1
     const partition = index === undefined ? next : Number.parseInt(index, radix)
     const offset = parseBigInt(digits)
@@ -64,7 +71,7 @@ export function parseCursor(text: string, topic: TopicIdentity): TopicCursor {
     if (offset >= 2n ** 63n || leaderEpoch >= 2 ** 31) throw malformed()
     positions.push({ topic: topic.name, partition, offset, leaderEpoch })
   }
-  return { topic: { ...topic, partitionCount }, positions }
+  return { topic: { ...topic, topicId, partitionCount }, positions }
 }
 
 export interface PartitionSelection {
@@ -87,29 +94,19 @@ export function selectPartitions(
   throw invalid('partitions', message)
 }
 
-/**
- * Where a cursor continues in each of `partitions`. A partition that was added since starts at
- * offset 0, not at its log start offset, so that reading fails if records were deleted unread.
- */
+/** Where a cursor continues in each of `partitions`. Some may have been added since. */
 export function continueAt(
   { topic, positions }: TopicCursor,
   partitions: readonly number[],
 ): PartitionPosition[] {
   const known = new Map(positions.map((position) => [position.partition, position]))
   return partitions.map((partition) => {
-    if (partition >= topic.partitionCount)
-      return { topic: topic.name, partition, offset: 0n, leaderEpoch: -1 }
-    const position = known.get(partition)
-    if (position !== undefined) return position
+    const start = startOf(partition, topic.partitionCount, known.get(partition))
+    if (start === 0n) return { topic: topic.name, partition, offset: start, leaderEpoch: -1 }
+    if (start !== undefined) return start
     const message = `The cursor has no position in partition ${partition}; select only partitions of the stream that sent it`
     throw invalid('cursor', message)
   })
-}
-
-export function requireSameTopic(topic: TopicIdentity, topicId: string): void {
-  if (topicId === topic.topicId) return
-  const message = `The cursor belongs to another topic, or ${topic.name} was recreated`
-  throw rejection(kafkaErrors.INCONSISTENT_TOPIC_ID, message)
 }
 
 export function unknownTopic(topic: string): NaruError {

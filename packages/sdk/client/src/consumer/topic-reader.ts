@@ -10,7 +10,7 @@ import { brokerError, hasKafkaError, isOutage, NaruError } from '../errors.ts'
 import { type EpochOffset, logEnds, type Position, resolvePosition } from '../offsets.ts'
 import { Assignment, type PartitionPosition } from './assignment.ts'
 import { readOperation } from './decode.ts'
-import { stopAtGap } from './gap.ts'
+import { type Gap, GapError, type OpenTransaction, stopAtGap } from './gap.ts'
 import { defaultMaxIdleWaitMs, type FetchOptions, isolationOf } from './read-options.ts'
 import { advance, batchOf, type PendingRecords, Reader } from './reader.ts'
 import {
@@ -18,14 +18,14 @@ import {
   continueAt,
   type PartitionSelection,
   parseCursor,
-  requireSameTopic,
   selectPartitions,
-  type TopicCursor,
   type TopicIdentity,
   unknownTopic,
 } from './topic-cursor.ts'
 
-export interface TopicReaderOptions extends FetchOptions, PartitionSelection {
+export interface TopicReaderOptions
+  extends Omit<FetchOptions, 'onOpenTransaction'>,
+    PartitionSelection {
   readonly topic: string
   /** The cursor to resume at, or empty to start at `from`. */
   readonly cursor: string
@@ -47,18 +47,19 @@ const watchIntervalMs = 2_000
 /** The readers of one client and topic share a metadata response for this long. */
 const metadataMaxAgeMs = 1_000
 const metadataPropagationMs = 1_000
+/** How long a deleted topic may take to be created again, which is a gap rather than an error. */
+const maxAbsenceMs = 3_000
 
 /** Whether a `TopicReader` that has failed with `error` may succeed later, or at another broker. */
 export function isReadOutage(error: unknown): error is NaruError {
-  const { INCONSISTENT_TOPIC_ID, CORRUPT_MESSAGE } = kafkaErrors
-  return isOutage(error) && !hasKafkaError(error, INCONSISTENT_TOPIC_ID, CORRUPT_MESSAGE)
+  return isOutage(error) && !hasKafkaError(error, kafkaErrors.CORRUPT_MESSAGE)
 }
 
 /**
  * Follows added partitions, and never skips a record. Instead, opening and reading fail with:
  * - UNKNOWN_TOPIC_OR_PARTITION if the topic or a selected partition does not exist;
- * - INCONSISTENT_TOPIC_ID if the topic was recreated;
- * - OFFSET_OUT_OF_RANGE if a position is outside the log, or was truncated (KIP-320);
+ * - a `GapError`, which the caller can pass to `skip`;
+ * - OFFSET_OUT_OF_RANGE if `from` is beyond the end;
  * - INVALID_REQUEST if the cursor is malformed, or lacks a selected partition.
  *
  * The reader stays usable after an outage.
@@ -67,48 +68,51 @@ export class TopicReader implements Disposable {
   readonly #cluster: Cluster
   readonly #options: TopicReaderOptions
   readonly #assignment: Assignment
-  readonly #formatter = new CursorFormatter()
+  #formatter = new CursorFormatter()
   readonly #closing = new AbortController()
+  /** The unreported transactions, by partition. */
+  readonly #openTransactions = new Map<number, OpenTransaction>()
   #topic: TopicIdentity
+  /** The topic that has replaced `#topic`, until the caller skips that gap. */
+  #successor: TopicIdentity | undefined
   #reader: Reader<Buffer, Buffer> | undefined
   #hasNewPartitions = false
   #failure: unknown
 
   static async open(cluster: Cluster, options: TopicReaderOptions): Promise<TopicReader> {
-    const { cursor, untilEnd } = options
-    const isolationLevel = isolationOf(options)
+    const { cursor } = options
     const call = cluster.withSignal(options.signal).startCall()
-    const { topic, partitions, resumed } = await checkTopic(call, options, (current) => ({
-      topic: current,
-      resumed: cursor === '' ? undefined : parseCursor(cursor, current),
-      partitions: selectPartitions(current, options),
-    }))
-    const target = { topic: topic.name, partitions, isolationLevel }
-    let positions = resumed
-      ? continueAt(resumed, partitions)
-      : await startAt(call, partitions, { ...options, isolationLevel })
-    // An open-ended read that resumes skips this lookup, in which one offline partition would delay
-    // all others. Its fetches validate the positions instead.
-    if (resumed === undefined || untilEnd)
-      positions = anchor(positions, await logEnds(call, topic.name, partitions))
-    const stopOffsets = untilEnd ? await resolvePosition(call, target, 'latest') : undefined
-    return new TopicReader(cluster, options, { topic, positions }, stopOffsets)
+    const { topic, partitions, resumed } = await checkTopic(call, options, (current) => {
+      const parsed = cursor === '' ? undefined : parseCursor(cursor, current)
+      const { topicId } = parsed?.topic ?? current
+      return {
+        topicId,
+        topic: current,
+        resumed: parsed,
+        partitions: selectPartitions(current, options),
+      }
+    })
+    const reader = new TopicReader(cluster, options, topic)
+    if (resumed !== undefined && resumed.topic.topicId !== topic.topicId) {
+      reader.#topic = resumed.topic
+      reader.#successor = topic
+      reader.#assign(options.partitions ? continueAt(resumed, partitions) : resumed.positions)
+    } else {
+      // A read that resumes looks nothing up, because one offline partition would delay all others.
+      reader.#assign(
+        resumed ? continueAt(resumed, partitions) : await startAt(call, partitions, options),
+      )
+      await reader.#findStops(partitions)
+    }
+    void reader.#watchTopic()
+    return reader
   }
 
-  private constructor(
-    cluster: Cluster,
-    options: TopicReaderOptions,
-    { topic, positions }: TopicCursor,
-    stopOffsets: ReadonlyMap<number, bigint> | undefined,
-  ) {
+  private constructor(cluster: Cluster, options: TopicReaderOptions, topic: TopicIdentity) {
     this.#cluster = cluster.withSignal(this.#closing.signal)
     this.#options = options
     this.#topic = topic
     this.#assignment = new Assignment(cluster, { onGap: stopAtGap })
-    this.#assign(positions)
-    for (const cursor of this.#assignment.cursors)
-      cursor.stopOffset = stopOffsets?.get(cursor.partition)
-    void this.#watchTopic()
   }
 
   /** The position after the records that were passed to `advance`. */
@@ -117,7 +121,7 @@ export class TopicReader implements Disposable {
   }
 
   get isAtEnd(): boolean {
-    if (!this.#options.untilEnd) return false
+    if (!this.#options.untilEnd || this.#successor !== undefined) return false
     return this.#assignment.cursors.every(({ offset, stopOffset = 0n }) => offset >= stopOffset)
   }
 
@@ -129,12 +133,18 @@ export class TopicReader implements Disposable {
    */
   async peek(timeoutMs = Infinity): Promise<Pending | undefined> {
     if (this.#failure !== undefined) throw this.#failure
+    if (this.#successor !== undefined) throw new GapError(this.#recreationGaps[0] as Gap)
     this.#reader ??= new Reader(this.#cluster, this.#assignment, {
       ...this.#options,
       maxIdleWaitMs: defaultMaxIdleWaitMs,
+      onOpenTransaction: (open) => {
+        this.#openTransactions.set(open.partition, open)
+        this.#assignment.changed.notify()
+      },
     })
     const reader = this.#reader
     const { progress } = reader
+    const { size: openCount } = this.#openTransactions
     let isExpired = timeoutMs <= 0
     const expire = () => {
       isExpired = true
@@ -142,9 +152,12 @@ export class TopicReader implements Disposable {
     }
     const hasTimer = !isExpired && timeoutMs !== Infinity
     const timer = hasTimer ? this.#cluster.clock.setTimer(timeoutMs, expire) : undefined
-    const hasTopicChanged = () => this.#hasNewPartitions || this.#failure !== undefined
-    const isDone = () =>
-      isExpired || reader.progress !== progress || hasTopicChanged() || this.isAtEnd
+    const hasNews = () =>
+      this.#hasNewPartitions ||
+      this.#openTransactions.size > openCount ||
+      this.#successor !== undefined ||
+      this.#failure !== undefined
+    const isDone = () => isExpired || reader.progress !== progress || hasNews() || this.isAtEnd
     try {
       const pending = await reader.next(this.#options.signal, isDone)
       // A new partition would otherwise wait for the long poll that is in flight to its leader.
@@ -162,6 +175,40 @@ export class TopicReader implements Disposable {
     if (records.length === 0) return
     advance(pending, records.at(-1))
     this.#cluster.tracing?.forConsumer({})?.tracer?.receive(batchOf(pending.cursor, records))
+  }
+
+  /**
+   * Moves the cursor past the gap at which `peek` has just failed. Returns the gaps that it has
+   * passed, which for a recreated topic are those of all partitions.
+   */
+  async skip(gap: Gap): Promise<Gap[]> {
+    const successor = this.#successor
+    if (successor === undefined) {
+      this.#assign([{ ...gap, offset: gap.nextOffset, leaderEpoch: -1 }])
+      if (gap.kind === 'truncated') await this.#findStops([gap.partition])
+      return [gap]
+    }
+    const gaps = this.#recreationGaps
+    const partitions = selectPartitions(successor, this.#options)
+    this.dropReadAhead()
+    this.#assignment.delete(gaps)
+    this.#openTransactions.clear()
+    this.#formatter = new CursorFormatter()
+    this.#topic = successor
+    this.#successor = undefined
+    this.#assign(
+      continueAt({ topic: { ...successor, partitionCount: 0 }, positions: [] }, partitions),
+    )
+    await this.#findStops(partitions)
+    return gaps
+  }
+
+  /** Returns each transaction once that holds up the reader, or at which `untilEnd` has stopped. */
+  takeOpenTransactions(): OpenTransaction[] {
+    if (this.#options.untilEnd && !this.isAtEnd) return []
+    const transactions = [...this.#openTransactions.values()]
+    this.#openTransactions.clear()
+    return transactions
   }
 
   /**
@@ -198,6 +245,30 @@ export class TopicReader implements Disposable {
     this.#closing.abort()
   }
 
+  get #recreationGaps(): Gap[] {
+    return this.#assignment.cursors.map(({ topic, partition, offset }) => {
+      return { topic, partition, kind: 'recreated', offset, nextOffset: 0n }
+    })
+  }
+
+  /** With `untilEnd`, looks up where the partitions end. */
+  async #findStops(partitions: readonly number[]): Promise<void> {
+    const { topic, untilEnd, signal } = this.#options
+    if (!untilEnd) return
+    const call = this.#cluster.withSignal(signal).startCall()
+    // In this order, only an open transaction can put a stop below the high watermark.
+    const ends = await logEnds(call, topic, partitions)
+    const target = { topic, partitions, isolationLevel: isolationOf(this.#options) }
+    for (const [partition, lastStableOffset] of await resolvePosition(call, target, 'latest')) {
+      const { offset: highWatermark } = ends.get(partition) as EpochOffset
+      const cursor = this.#assignment.require({ topic, partition })
+      // A position beyond the end is still fetched, which finds its gap.
+      cursor.stopOffset = cursor.offset > highWatermark ? cursor.offset + 1n : lastStableOffset
+      if (lastStableOffset < highWatermark)
+        this.#openTransactions.set(partition, { topic, partition, lastStableOffset, highWatermark })
+    }
+  }
+
   #assign(positions: readonly PartitionPosition[]): void {
     for (const position of positions) {
       const cursor = this.#assignment.set(position, position.offset, position.leaderEpoch)
@@ -213,15 +284,23 @@ export class TopicReader implements Disposable {
         // The fetches report an outage if it affects them.
         if (!isReadOutage(error)) this.#failure = error
       })
+      this.#assignment.changed.notify()
     }
-    this.#assignment.changed.notify()
   }
 
   async #refreshTopic(maxAgeMs: number): Promise<void> {
-    const topic = await checkTopic(this.#cluster, { ...this.#options, maxAgeMs }, (current) => {
-      requireSameTopic(current, this.#topic.topicId)
-      return current
+    const { topicId } = this.#topic
+    const find = () =>
+      checkTopic(this.#cluster, { ...this.#options, maxAgeMs }, (topic) => ({ topic, topicId }))
+    const { topic } = await find().catch(async (error: unknown) => {
+      if (!hasKafkaError(error, kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)) throw error
+      await sleep(this.#cluster.clock, maxAbsenceMs, this.#options.signal)
+      return find()
     })
+    // The caller may have skipped to the successor meanwhile.
+    if (topicId !== this.#topic.topicId) return
+    if (topic.topicId !== topicId) this.#successor = topic
+    if (this.#successor !== undefined) return
     const { partitionCount } = this.#topic
     if (topic.partitionCount <= partitionCount || this.#options.untilEnd) return
     const added = selectPartitions(topic, this.#options).filter((index) => index >= partitionCount)
@@ -236,16 +315,18 @@ export class TopicReader implements Disposable {
     const topicErrors = [UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID, INCONSISTENT_TOPIC_ID]
     if (!hasKafkaError(error, kafkaErrors.OFFSET_OUT_OF_RANGE, ...topicErrors)) return error
     await this.#refreshTopic(0)
-    if (!hasKafkaError(error, ...topicErrors)) return error
+    if (this.#successor !== undefined) return new GapError(this.#recreationGaps[0] as Gap)
+    const isStale = error instanceof GapError && error.kind === 'recreated'
+    if (!isStale && !hasKafkaError(error, ...topicErrors)) return error
     return brokerError(kafkaErrors.LEADER_NOT_AVAILABLE, `read topic ${this.#topic.name}`)
   }
 }
 
 /**
- * Calls `check` with the topic's metadata. Reports a mismatch only if it persists with current
- * metadata, because the topic may just have been created or extended through another broker.
+ * Calls `check` with the topic's metadata, and again with current metadata if something is missing
+ * or `check` expects another `topicId`. The topic may just have changed through another broker.
  */
-async function checkTopic<T>(
+async function checkTopic<T extends { topic: TopicIdentity; topicId: string }>(
   cluster: Cluster,
   { topic: name, syncMetadata, signal, maxAgeMs = 0 }: TopicReaderOptions & { maxAgeMs?: number },
   check: (topic: TopicIdentity) => T,
@@ -257,10 +338,10 @@ async function checkTopic<T>(
   }
   if (validateTopicName(name) !== undefined) throw unknownTopic(name)
   try {
-    return await attempt({ maxAgeMs })
+    const result = await attempt({ maxAgeMs })
+    if (result.topicId === result.topic.topicId) return result
   } catch (error) {
-    const { UNKNOWN_TOPIC_OR_PARTITION, INCONSISTENT_TOPIC_ID } = kafkaErrors
-    if (!hasKafkaError(error, UNKNOWN_TOPIC_OR_PARTITION, INCONSISTENT_TOPIC_ID)) throw error
+    if (!hasKafkaError(error, kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)) throw error
   }
   if (syncMetadata === undefined) await sleep(cluster.clock, metadataPropagationMs, signal)
   else if (!(await syncMetadata()))
@@ -268,31 +349,24 @@ async function checkTopic<T>(
   return attempt({ maxAgeMs: 0 })
 }
 
+/**
+ * Resolves the start position, and gives it the leader's epoch. A client that started at the end
+ * and has seen no record could otherwise not detect a truncation when it resumes.
+ */
 async function startAt(
   cluster: Cluster,
   partitions: readonly number[],
-  { topic, from, isolationLevel }: TopicReaderOptions,
+  options: TopicReaderOptions,
 ): Promise<PartitionPosition[]> {
-  const offsets = await resolvePosition(cluster, { topic, partitions, isolationLevel }, from)
+  const { topic, from } = options
+  const target = { topic, partitions, isolationLevel: isolationOf(options) }
+  const offsets = await resolvePosition(cluster, target, from)
+  const ends = await logEnds(cluster, topic, partitions)
   return partitions.map((partition) => {
-    return { topic, partition, offset: offsets.get(partition) as bigint, leaderEpoch: -1 }
-  })
-}
-
-/**
- * Rejects positions beyond the end, and gives the leader's epoch to those without one. A reader
- * that started at the end and has seen no record could otherwise not detect a truncation.
- */
-function anchor(
-  positions: readonly PartitionPosition[],
-  ends: ReadonlyMap<number, EpochOffset>,
-): PartitionPosition[] {
-  return positions.map((position) => {
-    const { offset, leaderEpoch } = ends.get(position.partition) as EpochOffset
-    if (position.offset > offset) {
-      const message = `the log ends at offset ${offset}`
-      throw brokerError(kafkaErrors.OFFSET_OUT_OF_RANGE, readOperation(position), { message })
-    }
-    return position.leaderEpoch < 0 ? { ...position, leaderEpoch } : position
+    const { offset: end, leaderEpoch } = ends.get(partition) as EpochOffset
+    const position = { topic, partition, offset: offsets.get(partition) as bigint, leaderEpoch }
+    if (position.offset <= end) return position
+    const message = `the log ends at offset ${end}`
+    throw brokerError(kafkaErrors.OFFSET_OUT_OF_RANGE, readOperation(position), { message })
   })
 }
