@@ -14,6 +14,7 @@ beforeAll(async () => {
   broker = await BrokerProcess.start([
     'naru.grpc.listeners=127.0.0.1:0',
     'offsets.topic.num.partitions=1',
+    'transaction.state.log.num.partitions=1',
     'group.initial.rebalance.delay.ms=0',
     'group.consumer.min.heartbeat.interval.ms=200',
     'group.consumer.heartbeat.interval.ms=200',
@@ -90,19 +91,62 @@ it.each(['classic', 'consumer'] as const)(
       autoCommitIntervalMs: 600_000,
       onAssigned,
     })
-    consumer.process(topic, () => {}).catch(assigned.reject)
+    consumer.process(topic, () => {}, { autoOffsetReset: 'latest' }).catch(assigned.reject)
     expect(await assigned.promise).toEqual([3n])
   },
 )
 
-it('continues at the oldest remaining record by default if its next one was deleted', async () => {
+it.each([
+  ['DELETED', 1n, 'the gap', 3n],
+  ['DELETED', 1n, 'a later record', 4n],
+  ['TRUNCATED', 9n, 'the gap', 3n],
+])('repeats a %s gap at %s until %s is acknowledged', async (kind, offset, _, processed) => {
   const topic = await topicWith(5)
   await using nonMember = client.partitionConsumer({ groupId: topic })
-  await nonMember.commit([{ topic, partition: 0, offset: 1n }])
+  await nonMember.commit([{ topic, partition: 0, offset }])
   await client.admin.deleteRecords(topic, new Map([[0, 3n]]))
-  using member = join(topic, { autoOffsetReset: undefined }, { autoProcess: true })
-  await member.until('the remaining records', () => member.values.length === 2)
-  expect(offsetsOf(member, 0)).toEqual([3, 4])
+  for (const offsets of [[], [{ topic, partition: 0, offset: String(processed) }]]) {
+    using member = join(topic, latest)
+    await member.until('the remaining records', () => member.values.length === 2)
+    expect(member.stream.all('gap')).toEqual([
+      { topic, partition: 0, kind: `GAP_KIND_${kind}`, offset: String(offset), nextOffset: '3' },
+    ])
+    member.stream.send({ processed: { offsets } })
+    await member.leave()
+  }
+  expect(await committed(topic)).toEqual([processed])
+})
+
+it('reports an open transaction, at which Fetch and a bounded Tail end', async () => {
+  const topic = await topicWith(1)
+  using stub = new GrpcStub(broker.grpcAddress, 'ConsumerService')
+  await using producer = client.producer({ transactionalId: topic })
+  await producer.transaction(async (transaction) => {
+    await transaction.send({ topic, partition: 0, value: 'open' })
+    const open = { lastStableOffset: '1', highWatermark: '2' }
+    using member = join(topic)
+    const following = stub.serverStream('Tail', { topic })
+    const bounded = await Array.fromAsync(
+      stub.watch('Tail', { topic, position: { earliest: {} }, untilEnd: true }),
+    )
+    expect(bounded.at(-1)).toMatchObject({ openTransactions: [open] })
+    expect(await stub.call('Fetch', { topic })).toMatchObject({ ...open, nextOffset: '1' })
+    expect(await member.stream.waitFor('openTransaction')).toMatchObject(open)
+    expect(
+      await following.until('the notice', () => following.all('openTransactions').flat()[0]),
+    ).toMatchObject(open)
+    following.call.cancel()
+  })
+})
+
+it('fails Fetch and Tail with the gap in the error details', async () => {
+  const topic = await topicWith(5)
+  await client.admin.deleteRecords(topic, new Map([[0, 3n]]))
+  using stub = new GrpcStub(broker.grpcAddress, 'ConsumerService')
+  const gap = { topic, partition: 0, kind: 'GAP_KIND_DELETED', offset: '1', nextOffset: '3' }
+  await expect(stub.call('Fetch', { topic, offset: 1 })).rejects.toMatchObject({ code: 11, gap })
+  const tail = stub.serverStream('Tail', { topic, position: { offset: 1 } })
+  expect(await tail.ended).toMatchObject({ code: 11, gap })
 })
 
 it('reads a partition that is added later from its first record', async () => {
@@ -128,7 +172,7 @@ it('reads a partition that was added between two streams, unless the group is ne
   expect((await committed(`${topic}-new`)).sort()).toEqual([1n, 2n])
 })
 
-it('fails when its topic is recreated, and commits no offset of the old one', async () => {
+it('reports a recreated topic, and commits no offset of the old one', async () => {
   const topic = await topicWith(5)
   using member = join(topic)
   await member.until('the records', () => member.values.length === 5)
@@ -137,15 +181,25 @@ it('fails when its topic is recreated, and commits no offset of the old one', as
   await append(topic, 0, 8)
   for (const batch of member.batches) member.process(batch)
   member.stream.send({ commit: {} })
-  expect(await member.stream.ended).toMatchObject({
-    code: 5,
-    details: `Topic ${topic} was deleted`,
-  })
+  expect(await member.stream.waitFor('gap')).toMatchObject({ kind: 'GAP_KIND_RECREATED' })
+  await member.until('all new records', () => member.values.length === 13)
+  await member.leave()
   using successor = join(topic)
   await successor.until('all new records', () => successor.values.length === 8)
 })
 
-it('ends a stream whose position is reset while it has records', async () => {
+it('fails when its topic stays deleted', async () => {
+  const topic = await topicWith(1)
+  using member = join(topic)
+  await member.stream.waitFor('batch')
+  await client.admin.deleteTopic(topic)
+  expect(await member.stream.ended).toMatchObject({
+    code: 5,
+    details: `Topic ${topic} was deleted`,
+  })
+})
+
+it('sends a gap only after the earlier records are processed, and commits those', async () => {
   const topic = await topicWith(1)
   const partitions = [{ topic, partition: 0 }]
   using member = join(topic)
@@ -155,8 +209,12 @@ it('ends a stream whose position is reset while it has records', async () => {
   await append(topic, 0, 4)
   await client.admin.deleteRecords(topic, new Map([[0, 3n]]))
   member.stream.send({ resume: { partitions } })
-  expect(await member.stream.ended).toMatchObject({ code: 10 })
-  expect(await committed(topic)).toEqual([3n])
+  await member.stream.waitFor('idle', member.stream.all('idle').length)
+  expect(member.stream.all('gap')).toEqual([])
+  for (const batch of member.batches) member.process(batch)
+  expect(await member.stream.waitFor('gap')).toMatchObject({ offset: '1', nextOffset: '3' })
+  await member.leave()
+  expect(await committed(topic)).toEqual([1n])
 })
 
 it('keeps a member that needs longer for its window than processing_timeout', async () => {

@@ -24,7 +24,7 @@ export class GrpcMember implements Disposable {
       this.values.push(...batch.records.map(({ value }) => String(value)))
       if (this.autoProcess) this.process(batch)
     })
-    this.stream.send({ start: { autoOffsetReset: { earliest: {} }, ...start } })
+    this.stream.send({ start })
   }
 
   get batches(): readonly Batch[] {

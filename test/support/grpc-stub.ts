@@ -45,6 +45,8 @@ export interface CallStatus {
   readonly field: string
   /** The indexes in the `written` bitmap of naru.v1.PartialWrite, if the status has one. */
   readonly written?: readonly number[]
+  /** The naru.v1.Gap, if the status has one. */
+  readonly gap?: Message
 }
 
 export class GrpcStub implements Disposable {
@@ -161,18 +163,26 @@ function toCallStatus({ code, details, metadata }: grpc.StatusObject): CallStatu
   const reason = /google\.rpc\.ErrorInfo.*?([A-Z][A-Z_]{3,})/s.exec(String(status))?.[1] ?? ''
   const bytes = Buffer.from(status ?? '')
   const result = { code, details, reason, field: violatedField(bytes) }
+  if (bytes.includes('naru.v1.Gap')) return { ...result, gap: detailOf(bytes, 'naru.v1.Gap') }
   return bytes.includes(partialWrite) ? { ...result, written: writtenIndexes(bytes) } : result
 }
 
 const partialWrite = 'naru.v1.PartialWrite'
 
-function writtenIndexes(status: Buffer): number[] {
-  const types = loadSync([files.ProducerService, 'google/rpc/status.proto'], options)
+function detailOf(status: Buffer, name: string): Message {
+  const types = loadSync(
+    [files.ProducerService, files.ConsumerService, 'google/rpc/status.proto'],
+    options,
+  )
   const decode = (type: string, bytes: unknown) =>
     (types[type] as MessageTypeDefinition<Message, Message>).deserialize(bytes as Buffer)
   const details = decode('google.rpc.Status', status)['details'] as Message[]
-  const detail = details.find((each) => each['type_url'] === `type.googleapis.com/${partialWrite}`)
-  const bitmap = decode(partialWrite, detail?.['value'])['written'] as Buffer
+  const detail = details.find((each) => each['type_url'] === `type.googleapis.com/${name}`)
+  return decode(name, detail?.['value'])
+}
+
+function writtenIndexes(status: Buffer): number[] {
+  const bitmap = detailOf(status, partialWrite)['written'] as Buffer
   return [...Array(8 * bitmap.length).keys()].filter(
     (n) => bitmap.readUInt8(n >> 3) & (1 << (n % 8)),
   )

@@ -10,6 +10,14 @@ export interface ErrorDetails {
   readonly records?: readonly RecordError[]
   /** Bitmaps of the records that a failed write has stored, and may have stored. */
   readonly partialWrite?: { readonly written: Buffer; readonly unknown: Buffer }
+  /** Why a read cannot continue at `offset`, and where it can. */
+  readonly gap?: {
+    readonly topic: string
+    readonly partition: number
+    readonly kind: 'deleted' | 'truncated' | 'recreated'
+    readonly offset: bigint
+    readonly nextOffset: bigint
+  }
 }
 
 export interface RecordError {

@@ -355,7 +355,7 @@ describe('consumer (KIP-848)', () => {
 
   const hostThat = (expectsSuccessor: boolean): MemberHost => ({
     expectsSuccessor: () => expectsSuccessor,
-    requireSameTopics() {},
+    cursorToCommit: () => undefined,
   })
 
   it.each([

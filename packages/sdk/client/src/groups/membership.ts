@@ -1,3 +1,4 @@
+import type { Cursor } from '../consumer/assignment.ts'
 import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import type { TopicPartition } from '../partition-views.ts'
 
@@ -30,10 +31,10 @@ export interface MemberHost {
   /** Whether a static member that stops now keeps its assignment for a successor. */
   expectsSuccessor(): boolean
   /**
-   * Throws if a subscribed topic was deleted. Commits name their topic, so an offset of the old one
-   * would make the group skip the first records of a new one with that name.
+   * The cursor whose progress is committed in place of the current one, or undefined for none. The
+   * member reads on after a gap, but must not commit past it until the client has seen it.
    */
-  requireSameTopics(): void
+  cursorToCommit(current: Cursor): Cursor | undefined
 }
 
 /** Applies assignment changes to the partitions that a member consumes. */

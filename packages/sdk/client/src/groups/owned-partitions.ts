@@ -260,7 +260,11 @@ export class OwnedPartitions {
   /** Commits everything that was processed. */
   commit(partitions = this.partitions): Promise<void> {
     return this.#commit(() => {
-      const points = this.#processed(this.assignment.select(partitions))
+      const { host } = this.#options
+      const current = this.assignment.select(partitions)
+      const points = this.#processed(
+        host ? current.flatMap((c) => host.cursorToCommit(c) ?? []) : current,
+      )
       return [...points].map(pastTrailer).filter((point) => this.#isAdvance(point))
     })
   }
@@ -414,7 +418,6 @@ export class OwnedPartitions {
     await this.#coordinator.inOrder(async () => {
       if (selectPoints().length === 0) return
       const connection = await this.#coordinator.connection()
-      this.#options.host?.requireSameTopics()
       // Selected again, so that the offsets belong to the generation that commits them.
       const offsets = new Map(
         selectPoints().map(([cursor, { offset, leaderEpoch = -1, metadata }]) => [

@@ -1,5 +1,5 @@
 /** Maps errors of the internal Kafka client to call errors. */
-import type { NaruError, NaruErrorCode } from '@naru/client'
+import { GapError, type NaruError, type NaruErrorCode } from '@naru/client'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 
 const kafkaErrorByClientCode: Readonly<Record<NaruErrorCode, KafkaError>> = {
@@ -14,12 +14,9 @@ const kafkaErrorByClientCode: Readonly<Record<NaruErrorCode, KafkaError>> = {
   NARU_OVERLOADED: kafkaErrors.THROTTLING_QUOTA_EXCEEDED,
 }
 
-export function toKafkaError({
-  code,
-  kafka = kafkaErrorByClientCode[code],
-  message,
-  outcome,
-}: NaruError): KafkaError {
+export function toKafkaError(error: NaruError): KafkaError {
+  const { code, kafka = kafkaErrorByClientCode[code], message, outcome } = error
+  if (error instanceof GapError) return kafka.withMessage(message).withDetails({ gap: error })
   // Many clients automatically retry transient errors, so an operation that may have been applied
   // must not be reported as one.
   const isIndeterminate =

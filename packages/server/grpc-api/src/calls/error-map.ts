@@ -215,7 +215,7 @@ function detailsOf(
   message: string,
   requestId: string,
 ): StatusDetail[] {
-  const { field, metadata = {}, retryAfterMs, records = [], partialWrite } = error.details
+  const { field, metadata = {}, retryAfterMs, records = [], partialWrite, gap } = error.details
   const truncatedMetadata = Object.fromEntries(
     Object.entries(metadata).map(([name, value]) => [name, truncate(value, maxValueBytes)]),
   )
@@ -235,6 +235,7 @@ function detailsOf(
     details.push({ type: 'RetryInfo', retryAfterMs: retryAfterMs ?? defaultRetryAfterMs })
   }
   if (partialWrite !== undefined) details.push({ type: 'PartialWrite', ...partialWrite })
+  if (gap !== undefined) details.push({ type: 'Gap', gap })
   if (field !== undefined) {
     details.push({ type: 'BadRequest', violations: [{ field, description: message }] })
   } else if (records.length > 0) {

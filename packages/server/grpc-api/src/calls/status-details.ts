@@ -1,7 +1,8 @@
 /** Encodes `google.rpc.Status` and its details. */
+import type { Gap } from '@naru/client'
 import { loadStatusCodec } from '@naru/proto'
 import type { PartialWrite } from '@naru/proto/v1'
-import { bytes, encoder } from '@naru/rpc'
+import { bytes, encoder, int32, int64, text } from '@naru/rpc'
 import { durationOf } from './proto-time.ts'
 
 export type StatusDetail =
@@ -22,6 +23,7 @@ export type StatusDetail =
     }
   | { readonly type: 'RequestInfo'; readonly requestId: string }
   | ({ readonly type: 'PartialWrite' } & PartialWrite)
+  | { readonly type: 'Gap'; readonly gap: Gap }
 
 // Loaded up front, so that reporting an error needs no file descriptor.
 const status = loadStatusCodec('Status')
@@ -34,6 +36,16 @@ const partialWrite = encoder<Record<keyof PartialWrite, readonly Buffer[]>>({
   written: bytes(1),
   unknown: bytes(2),
 })
+const gap = encoder<Omit<Gap, 'kind'> & { kind: number }>({
+  topic: text(1),
+  partition: int32(2),
+  kind: int32(3),
+  offset: int64(4),
+  nextOffset: int64(5),
+})
+/** The values of `naru.v1.GapKind`. */
+const gapKinds = { deleted: 1, truncated: 2, recreated: 3 }
+const ownTypes = new Set(['PartialWrite', 'Gap'])
 
 export function encodeStatus(
   code: number,
@@ -41,7 +53,7 @@ export function encodeStatus(
   details: readonly StatusDetail[],
 ): Buffer {
   const packed = details.map((detail) => ({
-    type_url: `type.googleapis.com/${detail.type === 'PartialWrite' ? 'naru.v1' : 'google.rpc'}.${detail.type}`,
+    type_url: `type.googleapis.com/${ownTypes.has(detail.type) ? 'naru.v1' : 'google.rpc'}.${detail.type}`,
     value: encodeDetail(detail),
   }))
   return status.serialize({ code, message, details: packed })
@@ -55,6 +67,8 @@ function encodeDetail(detail: StatusDetail): Buffer {
       return retryInfo.serialize({ retryDelay: durationOf(detail.retryAfterMs) })
     case 'BadRequest':
       return badRequest.serialize({ fieldViolations: detail.violations })
+    case 'Gap':
+      return gap.encode({ ...detail.gap, kind: gapKinds[detail.gap.kind] }, Buffer.alloc)
     case 'Help':
       return help.serialize(detail)
     case 'PartialWrite':

@@ -28,11 +28,13 @@ export type ProduceResponse = With<v1.ProduceResponse, { records: readonly Recor
 
 export type FetchResponse = With<
   v1.FetchResponse,
-  WithStoredRecords & { nextOffset: bigint; highWatermark: bigint; logStartOffset: bigint }
+  WithStoredRecords &
+    Record<'nextOffset' | 'highWatermark' | 'logStartOffset' | 'lastStableOffset', bigint>
 >
 
 export type PartitionRecords = With<v1.PartitionRecords, WithStoredRecords>
-export type TailResponse = With<v1.TailResponse, { batch: PartitionRecords }>
+export type TailResponse = Partial<With<v1.TailResponse, { batch: PartitionRecords }>> &
+  Pick<v1.TailResponse, 'cursor'>
 
 export type ProcessedOffset = With<v1.PartitionOffset, { offset: bigint }>
 export type Processed = With<v1.Processed, { offsets: readonly ProcessedOffset[] }>

@@ -11,10 +11,11 @@ import type { BidiStream } from '../calls/duplex-call.ts'
 import { KeepaliveSender } from '../calls/keepalive-sender.ts'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
+import { shutdownError } from '../calls/stream-call.ts'
 import type { ConsumeRequest, ConsumeResponse } from './codec-types.ts'
-import { createMemberHost } from './member-host.ts'
 import { parseIsolation, parsePosition } from './position.ts'
 import { StreamMember } from './stream-member.ts'
+import { SubscribedTopics } from './subscribed-topics.ts'
 import { lookupSubscription, processingTimeoutMsOf, validateSubscription } from './subscription.ts'
 
 const maxCreditRecords = 1_000_000
@@ -35,7 +36,11 @@ export async function consume(
 ): Promise<KafkaError | undefined> {
   if (start === undefined)
     return invalidField('start', 'The first message of the stream must be start')
-  const autoOffsetReset = parsePosition(start.autoOffsetReset, 'start.auto_offset_reset')
+  const autoOffsetReset = parsePosition(
+    start.autoOffsetReset,
+    'start.auto_offset_reset',
+    'earliest',
+  )
   const isolationLevel = parseIsolation(start.isolationLevel, 'start.isolation_level')
   const invalid = validateSubscription(start, maxCreditRecords)
   if (invalid !== undefined) return invalid
@@ -46,30 +51,22 @@ export async function consume(
   await sender.send({ idle: {} })
   const topics = await lookupSubscription(metadata, start.topics)
   if (isError(topics)) return topics
-  const host = await createMemberHost(stream, {
-    start,
-    autoOffsetReset,
-    topics,
-    image: metadata.image,
-    clock,
-  })
   if (signal.aborted) return undefined
   const member = new StreamMember(caller.client, {
     clock,
     stream: { ...stream, send: (frame) => sender.send(frame) },
-    topics: start.topics,
+    topics: new SubscribedTopics(start.topics, metadata.image),
     creditRecords: start.creditRecords || undefined,
     windowBytes: 4 * fetchMaxBytes,
     queueBytes: fetchMaxBytes / 2,
     consumer: {
       ...optionsFrom(start),
-      // Unlike an explicit `latest`, the client's default skips no records after a deleted offset.
-      autoOffsetReset: start.autoOffsetReset ? autoOffsetReset : undefined,
+      autoOffsetReset,
       isolationLevel,
       fetchMaxBytes,
       budget,
     },
-    host,
+    expectsSuccessor: () => start.instanceId !== '' || signal.reason === shutdownError,
   })
   return await member.run()
 }

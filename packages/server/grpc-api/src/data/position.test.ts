@@ -25,7 +25,7 @@ it.each([
 })
 
 it('parses known isolation levels and rejects unknown ones', () => {
-  const names = ['ISOLATION_LEVEL_UNSPECIFIED', 'ISOLATION_LEVEL_READ_COMMITTED']
-  expect(names.map((name) => parseIsolation(name))).toEqual(['read_uncommitted', 'read_committed'])
+  const names = ['ISOLATION_LEVEL_UNSPECIFIED', 'ISOLATION_LEVEL_READ_UNCOMMITTED']
+  expect(names.map((name) => parseIsolation(name))).toEqual(['read_committed', 'read_uncommitted'])
   expect(parseIsolation(7 as never)).toMatchObject({ details: { field: 'isolation_level' } })
 })

@@ -5,16 +5,18 @@ import type { Result } from '@naru/model'
 import type { IsolationLevel, Position as PositionMessage } from '@naru/proto/v1'
 import { invalidField } from '../calls/rejection.ts'
 
-/** `field` is the request field that holds the message. An absent position means latest. */
+/** `field` is the request field that holds the message. An absent position means `fallback`. */
 export function parsePosition(
   message: PositionMessage | null | undefined,
   field: string,
+  fallback: Position = 'latest',
 ): Result<Position> {
-  const { earliest, offset, timestampMs, last } = message ?? {}
+  const { earliest, latest, offset, timestampMs, last } = message ?? {}
   const [name, rawValue] = Object.entries({ offset, timestamp_ms: timestampMs, last }).find(
     ([, value]) => value !== undefined,
   ) ?? ['', undefined]
-  if (rawValue === undefined) return earliest === undefined ? 'latest' : 'earliest'
+  if (earliest !== undefined) return 'earliest'
+  if (rawValue === undefined) return latest === undefined ? fallback : 'latest'
   const value = BigInt(rawValue)
   if (value < 0n)
     return invalidField(`${field}.${name}`, `${field}.${name} must be >= 0, got ${value}`)
@@ -24,7 +26,7 @@ export function parsePosition(
 }
 
 const isolationLevels: Readonly<Record<string, ClientIsolationLevel>> = {
-  ISOLATION_LEVEL_UNSPECIFIED: 'read_uncommitted',
+  ISOLATION_LEVEL_UNSPECIFIED: 'read_committed',
   ISOLATION_LEVEL_READ_UNCOMMITTED: 'read_uncommitted',
   ISOLATION_LEVEL_READ_COMMITTED: 'read_committed',
 } satisfies Record<IsolationLevel, ClientIsolationLevel>

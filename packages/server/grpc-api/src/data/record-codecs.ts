@@ -68,6 +68,7 @@ const fetchResponse = encoder<types.FetchResponse>({
   nextOffset: int64(2),
   highWatermark: int64(3),
   logStartOffset: int64(4),
+  lastStableOffset: int64(5),
 })
 
 const partitionRecords = encoder<types.PartitionRecords>({
@@ -76,7 +77,8 @@ const partitionRecords = encoder<types.PartitionRecords>({
   records: repeated(3, recordKind),
 })
 
-const tailResponse = encoder<types.TailResponse>({
+/** The `TailResponse` variant that carries records. */
+const tailResponse = encoder<Pick<types.TailResponse, 'batch' | 'cursor'>>({
   batch: optional(1, partitionRecords),
   cursor: text(2),
 })
@@ -168,7 +170,9 @@ export const producerCodecs = {
 export const consumerCodecs = {
   Fetch: { response: (response: types.FetchResponse) => encodePooled(fetchResponse, response) },
   Tail: {
-    response: releasingRecords((frame: types.TailResponse) => encodePooled(tailResponse, frame)),
+    response: releasingRecords(
+      (frame: types.TailResponse) => frame.batch && encodePooled(tailResponse, frame),
+    ),
   },
   Consume: {
     request: (bytes: Buffer): types.ConsumeRequest | undefined => {

@@ -71,6 +71,15 @@ export class SendWindow {
     return this.#queue.length === 0 && this.#freeRecords > 0 && this.#freeBytes > 0
   }
 
+  /** Whether the client has processed every record that was added. */
+  get isDrained(): boolean {
+    return this.#queue.length === 0 && this.#unprocessed.length === 0
+  }
+
+  get hasProcessedAny(): boolean {
+    return this.#processedRecords > 0
+  }
+
   /** Sending after every acknowledgement would shrink the batches to one record (RFC 813). */
   get isHalfEmpty(): boolean {
     return 2 * this.#freeRecords >= this.#size && this.#freeBytes >= this.#unprocessedBytes

@@ -8,9 +8,9 @@
  * has room but nothing is queued. A cursor is *saturated*, and is not fetched, if its queue is
  * full.
  *
- * The difficulty is that a position can jump, through a rebalance or a seek, while records for the
- * old position are still queued. Every jump therefore creates a new cursor with an empty window,
- * and an `assigned` frame announces its start offset to the client.
+ * The difficulty is that a position can jump, through a rebalance, a seek or a gap, while records
+ * for the old position are still queued. Every jump therefore creates a new cursor with an empty
+ * window, and an `assigned` or `gap` frame announces its start offset to the client.
  *
  * Invariant: records are sent only for a partition's current cursor, and only after the start of
  * that cursor has been announced.
@@ -23,12 +23,12 @@
 import { assert, type Clock, sleep } from '@naru/base'
 import {
   formatPartition,
+  type Gap,
   type GroupConsumerOptions,
   type SubscribeOptions,
   type TopicPartition,
 } from '@naru/client'
 import {
-  brokerError,
   type Cursor,
   type ForwardingClient,
   type GroupSession,
@@ -41,8 +41,10 @@ import { timestampOf } from '../calls/proto-time.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { ConsumeRequest, ConsumeResponse, MemberEpoch, Processed } from './codec-types.ts'
 import { encodeRecords } from './encoded-records.ts'
+import { gapMessage, openTransactionMessage } from './notice-messages.ts'
 import { parsePosition } from './position.ts'
 import { SendWindow, type WindowLimits } from './send-window.ts'
+import type { SubscribedTopics } from './subscribed-topics.ts'
 
 /**
  * How long a partition with a full queue may hold up the others. After that, the rest of its fetch
@@ -58,9 +60,9 @@ const partitionsLost = kafkaErrors.UNKNOWN_MEMBER_ID.withMessage(
 export interface StreamMemberOptions extends Omit<WindowLimits, 'partitionCount'> {
   readonly clock: Clock
   readonly stream: Pick<BidiStream<ConsumeRequest, ConsumeResponse>, 'frames' | 'send' | 'signal'>
-  readonly topics: readonly string[]
+  readonly topics: Pick<SubscribedTopics, 'names' | 'check' | 'isDeleted'>
   readonly consumer: GroupConsumerOptions & SubscribeOptions
-  readonly host: MemberHost
+  readonly expectsSuccessor: MemberHost['expectsSuccessor']
 }
 
 export class StreamMember {
@@ -68,8 +70,10 @@ export class StreamMember {
   readonly #session: GroupSession<Buffer, Buffer>
   /** The window of each cursor whose start has been announced to the client. */
   readonly #windows = new WeakMap<Cursor, SendWindow>()
-  /** The partitions of which records were sent since their start was announced. */
-  readonly #delivering = new Set<string>()
+  /** For a cursor that has reached a gap: continues once its window is drained. */
+  readonly #onDrained = new WeakMap<Cursor, () => void>()
+  /** For a cursor that starts after an unacknowledged gap: its start, and the cursor before. */
+  readonly #unacknowledged = new WeakMap<Cursor, { nextOffset: bigint; before: Cursor }>()
   readonly #leaving = new AbortController()
   readonly #lost = Promise.withResolvers<KafkaError>()
   /** Resolves when the transport can take another batch. */
@@ -80,7 +84,7 @@ export class StreamMember {
   /** Joins the group. The caller must call `run`. */
   constructor(client: ForwardingClient, options: StreamMemberOptions) {
     this.#options = options
-    const { clock, stream, topics, consumer, host } = options
+    const { clock, stream, topics, consumer, expectsSuccessor } = options
     // If the callbacks awaited their frames, a client that stops reading would block the group.
     const settings: typeof consumer = {
       ...consumer,
@@ -92,8 +96,18 @@ export class StreamMember {
       },
       onRevoked: (partitions) => void stream.send({ revoked: { partitions } }),
       onLost: () => this.#lost.resolve(partitionsLost),
+      onGap: (gap) => this.#crossGap(gap),
+      onOpenTransaction: (open) =>
+        void stream.send({ openTransaction: openTransactionMessage(open) }),
     }
-    this.#session = client.joinGroup(topics, settings, host)
+    this.#session = client.joinGroup(topics.names, settings, {
+      expectsSuccessor,
+      cursorToCommit: (current) => {
+        const cursor = this.#unacknowledged.get(current)?.before ?? current
+        // The commit would fail, and end the stream before it can report a recreation.
+        return topics.isDeleted(cursor.topicId ?? '') ? undefined : cursor
+      },
+    })
   }
 
   /**
@@ -114,14 +128,16 @@ export class StreamMember {
     }
   }
 
-  /** Ends the stream if one of its topics is deleted, even while no records arrive. */
-  async #watchTopics(): Promise<undefined> {
-    const { clock, host } = this.#options
+  /** Ends the stream if one of its topics stays deleted, which would look like an idle topic. */
+  async #watchTopics(): Promise<KafkaError | undefined> {
+    const { clock, topics } = this.#options
     const { signal } = this.#leaving
     while (!signal.aborted) {
-      host.requireSameTopics()
+      const rejection = topics.check(clock.monotonic())
+      if (rejection !== undefined) return rejection
       await sleep(clock, topicCheckIntervalMs, signal)
     }
+    return undefined
   }
 
   async #deliverAll(): Promise<undefined> {
@@ -138,9 +154,7 @@ export class StreamMember {
     const pending = await session.next()
     if (pending === undefined || !isReadable(pending.cursor)) return
     const { cursor, records } = pending
-    this.#options.host.requireSameTopics()
-    if (!this.#windows.has(cursor)) await this.#announceReset(cursor)
-    this.#delivering.add(formatPartition(cursor))
+    if (!this.#windows.has(cursor)) await this.#announce([cursor])
     const window = this.#windows.get(cursor) as SendWindow
     let from = 0
     while (from < records.length && isReadable(cursor) && !session.isStopping) {
@@ -197,28 +211,41 @@ export class StreamMember {
   }
 
   /**
-   * Handles a cursor that the consumer has created by itself, because the log no longer has the
-   * previous position. If the client has already received records of the partition, the stream ends
-   * with an error. After a truncation, new records reuse the old offsets, and a late
-   * acknowledgement of the old records would mark the new ones as processed.
+   * Moves a partition past a gap, once the client has processed the records before it. After a
+   * truncation, new records reuse the old offsets, and a late acknowledgement of the old records
+   * would mark the new ones as processed.
    */
-  #announceReset(cursor: Cursor): Promise<void> {
-    const name = formatPartition(cursor)
-    if (!this.#delivering.has(name)) return this.#announce([cursor])
-    const message = `records were deleted or truncated, so a new stream continues at offset ${cursor.offset}`
-    throw brokerError(kafkaErrors.FENCED_MEMBER_EPOCH, `keep the position in ${name}`, { message })
+  async #crossGap(gap: Gap): Promise<void> {
+    // The group may have revoked the partitions of a recreated topic already.
+    const [cursor] = this.#cursorsOf([gap])
+    if (cursor !== undefined) {
+      if (this.#windows.get(cursor)?.isDrained === false)
+        await new Promise<void>((resolve) => this.#onDrained.set(cursor, resolve))
+      if (!cursor.isCurrent) return
+      const { nextOffset } = gap
+      const next = this.#session.owned.assignment.set(cursor, nextOffset)
+      this.#addWindow(next)
+      // No offset of a deleted topic is left for a later stream to start at.
+      if (gap.kind !== 'recreated') {
+        next.topicId = cursor.topicId
+        const before = this.#unacknowledged.get(cursor)?.before ?? cursor
+        this.#unacknowledged.set(next, { nextOffset, before })
+      }
+    }
+    void this.#options.stream.send({ gap: gapMessage(gap) })
+  }
+
+  #addWindow(cursor: Cursor): void {
+    const { assignment } = this.#session.owned
+    const limits = { ...this.#options, partitionCount: () => assignment.size }
+    this.#windows.set(cursor, new SendWindow(limits))
   }
 
   /** Sends the start offsets of the cursors that are new to the client. */
   async #announce(cursors: readonly Cursor[]): Promise<void> {
     const added = cursors.filter((cursor) => !this.#windows.has(cursor))
     if (added.length === 0) return
-    const { assignment } = this.#session.owned
-    const limits = { ...this.#options, partitionCount: () => assignment.size }
-    for (const cursor of added) {
-      this.#windows.set(cursor, new SendWindow(limits))
-      this.#delivering.delete(formatPartition(cursor))
-    }
+    for (const cursor of added) this.#addWindow(cursor)
     const partitions = added.map(({ topic, partition, offset }) => {
       return { topic, partition, offset: String(offset) }
     })
@@ -257,8 +284,12 @@ export class StreamMember {
     for (const entry of offsets) {
       const [cursor] = this.#cursorsOf([entry])
       const window = cursor && this.#windows.get(cursor)
-      window?.markProcessed(entry.offset, nowMs)
-      if (cursor && window?.isHalfEmpty) void this.#sendQueued(cursor, window)
+      if (cursor === undefined || window === undefined) continue
+      window.markProcessed(entry.offset, nowMs)
+      if (window.hasProcessedAny || entry.offset === this.#unacknowledged.get(cursor)?.nextOffset)
+        this.#unacknowledged.delete(cursor)
+      if (window.isDrained) this.#onDrained.get(cursor)?.()
+      if (window.isHalfEmpty) void this.#sendQueued(cursor, window)
     }
   }
 

@@ -31,6 +31,7 @@ it('Tail repeats its cursor while a lookup is stuck, and then ends as unavailabl
     cursor: 'id:1:0.0',
     limit: '0',
     untilEnd: false,
+    continueAtGaps: false,
     isolationLevel: 'ISOLATION_LEVEL_UNSPECIFIED',
   }
   const messages: unknown[] = []
@@ -53,9 +54,9 @@ it('Consume ends when its broker cannot reach the coordinator', async () => {
   const member = new StreamMember(client, {
     clock,
     stream: { frames, signal, send: async () => {} } as never,
-    topics: ['t'],
+    topics: { names: ['t'], check: () => undefined, isDeleted: () => false },
     consumer: { groupId: 'g' },
-    host: { expectsSuccessor: () => false, requireSameTopics() {} },
+    expectsSuccessor: () => false,
     creditRecords: undefined,
     windowBytes: 8 << 20,
     queueBytes: 1 << 20,

@@ -1,7 +1,7 @@
 /** `Tail`: streams the records of a topic without a consumer group. */
 
 import type { Clock } from '@naru/base'
-import type { Client } from '@naru/client'
+import { type Client, GapError } from '@naru/client'
 import {
   batchApi,
   isReadOutage,
@@ -12,6 +12,7 @@ import { isError, kafkaErrors, type Result } from '@naru/model'
 import type { TailRequest } from '@naru/proto/v1'
 import { invalidField } from '../calls/rejection.ts'
 import type { TailResponse } from './codec-types.ts'
+import { gapMessage, openTransactionMessage } from './notice-messages.ts'
 import { parseIsolation, parsePosition } from './position.ts'
 import { chunkRecords } from './record-chunks.ts'
 
@@ -73,7 +74,7 @@ async function* read(client: Client, request: TailRequest, options: TailOptions)
   const selection = { topic, partitions, cursor, from, untilEnd, isolationLevel }
   try {
     using reader = await client[batchApi].topicReader({ ...options, ...selection })
-    yield* messagesOf(reader, Number(request.limit) || Infinity, options.signal)
+    yield* messagesOf(reader, request, options.signal)
   } catch (error) {
     if (!isReadOutage(error)) throw error
     // If this broker is cut off from the leaders, the caller must resume at another one.
@@ -81,12 +82,26 @@ async function* read(client: Client, request: TailRequest, options: TailOptions)
   }
 }
 
-async function* messagesOf(reader: TopicReader, limit: number, signal: AbortSignal): Messages {
-  let remaining = limit
+async function* messagesOf(
+  reader: TopicReader,
+  request: TailRequest,
+  signal: AbortSignal,
+): Messages {
+  let remaining = Number(request.limit) || Infinity
   let { cursor } = reader
   yield { cursor }
   while (!signal.aborted && !reader.isAtEnd) {
-    const pending = await reader.peek()
+    const pending = await reader.peek().catch((error: unknown) => {
+      if (error instanceof GapError && request.continueAtGaps) return error
+      throw error
+    })
+    yield* openTransactionsOf(reader, cursor)
+    if (pending instanceof GapError) {
+      const gaps = (await reader.skip(pending)).map(gapMessage)
+      cursor = reader.cursor
+      yield { gaps, cursor }
+      continue
+    }
     if (pending === undefined) {
       const previous = cursor
       cursor = reader.cursor
@@ -103,4 +118,10 @@ async function* messagesOf(reader: TopicReader, limit: number, signal: AbortSign
       if (remaining === 0) return
     }
   }
+  yield* openTransactionsOf(reader, cursor)
+}
+
+function openTransactionsOf(reader: TopicReader, cursor: string): TailResponse[] {
+  const openTransactions = reader.takeOpenTransactions().map(openTransactionMessage)
+  return openTransactions.length > 0 ? [{ openTransactions, cursor }] : []
 }
