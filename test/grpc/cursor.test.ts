@@ -37,11 +37,15 @@ interface Request {
   readonly cursor?: string
   readonly partitions?: readonly number[]
   readonly limit?: number
+  readonly continueAtGaps?: boolean
+  readonly untilEnd?: boolean
 }
 
 /** What a stream has delivered so far. */
 class Received {
   readonly values: string[] = []
+  /** The kinds of the gaps that it has passed. */
+  readonly gaps: string[] = []
   cursor = ''
   /** The gRPC status, or its equivalent. */
   end: string | undefined
@@ -66,7 +70,8 @@ function tail(request: Request = {}): Received {
   const received = new Received()
   const call = stub.openStream('Tail', { topic, ...request })
   onTestFinished(() => call.cancel())
-  call.on('data', ({ batch, cursor }) => {
+  call.on('data', ({ batch, cursor, gaps }) => {
+    for (const { kind } of gaps) received.gaps.push(kind.replace('GAP_KIND_', '').toLowerCase())
     for (const { value } of batch?.records ?? []) received.values.push(String(value))
     received.cursor = cursor
   })
@@ -81,15 +86,20 @@ const statusByErrorCode: Record<number, string> = {
   40002: 'INVALID_ARGUMENT',
   40401: 'NOT_FOUND',
   40402: 'NOT_FOUND',
-  40950: 'FAILED_PRECONDITION',
   41650: 'OUT_OF_RANGE',
 }
 
-function events({ cursor = '', partitions = [], limit = 1000 }: Request = {}): Received {
+function events({
+  cursor = '',
+  partitions = [],
+  limit = 1000,
+  continueAtGaps,
+}: Request = {}): Received {
   const received = new Received()
   const abort = new AbortController()
   onTestFinished(() => abort.abort())
   const query = [`format=string&limit=${limit}`, ...partitions.map((index) => `partition=${index}`)]
+  if (continueAtGaps) query.push('on_gap=continue')
   const statusOf = (json: string) => statusByErrorCode[JSON.parse(json).error_code] ?? json
   const read = async () => {
     const options = { headers: { 'last-event-id': cursor }, signal: abort.signal }
@@ -104,7 +114,8 @@ function events({ cursor = '', partitions = [], limit = 1000 }: Request = {}): R
       received.reconnects = line === 'event: failure'
       if (line.startsWith('id:')) received.cursor = field
       if (line.startsWith('data: ['))
-        for (const { value } of JSON.parse(field)) received.values.push(value)
+        for (const { value, kind } of JSON.parse(field))
+          received[kind ? 'gaps' : 'values'].push(kind ?? value)
     }
     return 'OK'
   }
@@ -165,7 +176,7 @@ describe.each([
 
   it.each([
     ['the topic is deleted', () => client.admin.deleteTopic(topic), 'NOT_FOUND'],
-    ['the topic is recreated', recreate, 'FAILED_PRECONDITION'],
+    ['the topic is recreated', recreate, 'OUT_OF_RANGE'],
   ])('fails during a read and on resuming if %s', async (_change, change, end) => {
     const during = await open().started()
     await change()
@@ -191,6 +202,27 @@ describe.each([
   ])('rejects a cursor that %s', async (_fault, suffix, end) => {
     const cursor = (await open().started()).cursor.replace(/:.*/, suffix)
     expect(await open({ cursor }).ended()).toMatchObject(rejected(end))
+  })
+
+  it.each([
+    ['deleted records', () => writeAndDelete(0), ['deleted'], ['kept']],
+    ['a recreation', recreate, ['recreated', 'recreated'], ['new', 'new']],
+  ])('reports %s once and continues, if asked to', async (_change, change, gaps, values) => {
+    const { cursor } = await open().started()
+    await change()
+    const resumed = await open({ cursor, continueAtGaps: true, limit: values.length }).ended()
+    expect(resumed).toMatchObject({ end: 'OK', gaps, values })
+    await produce(1, 'next')
+    expect((await open({ cursor: resumed.cursor, limit: 1 }).ended()).values).toEqual(['next'])
+  })
+
+  it('continues in a topic that is recreated during the read, if asked to', async () => {
+    const during = await open({ continueAtGaps: true, limit: 2 }).started()
+    await recreate()
+    expect(await during.ended()).toMatchObject({
+      gaps: ['recreated', 'recreated'],
+      values: ['new', 'new'],
+    })
   })
 
   it('reports an unknown partition or topic', async () => {
@@ -220,6 +252,13 @@ describe.each([
     await produce(0, 'b')
     expect((await open({ cursor, partitions: [0], limit: 1 }).ended()).values).toEqual(['b'])
   })
+})
+
+it('a bounded Tail reports a position beyond the end, and finishes', async () => {
+  await produce(0, 'a')
+  const cursor = (await tail().started()).cursor.replace(/:.*/, ':2:9.0,0.0')
+  const bounded = await tail({ cursor, continueAtGaps: true, untilEnd: true }).ended()
+  expect(bounded).toMatchObject({ end: 'OK', gaps: ['truncated'], values: ['a'] })
 })
 
 it('both interfaces detect a log that was truncated and has grown again', async () => {

@@ -14,7 +14,6 @@ export const codes = {
   formatMismatch: 40601,
   consumerExists: 40902,
   illegalState: 40903,
-  topicRecreated: 40950,
   offsetOutOfRange: 41650,
   keySchemaMissing: 42201,
   valueSchemaMissing: 42202,

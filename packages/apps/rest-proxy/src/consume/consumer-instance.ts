@@ -15,7 +15,6 @@ import { type ReaderOptions, type ReadLimits, RecordReader } from './record-read
 import { Subscription } from './subscription.ts'
 
 export interface InstanceOptions extends ReaderOptions {
-  readonly groupId: string
   readonly autoCommit: boolean
   readonly requestTimeoutMs: number
 }
@@ -39,6 +38,10 @@ export class ConsumerInstance {
     const isolationLevel = context.config['consumer.isolation.level']
     this.#offsets = context.client.partitionConsumer({ groupId, autoOffsetReset, isolationLevel })
     this.#lease = context.caller.retain()
+  }
+
+  get notices(): RecordReader['notices'] {
+    return this.#reader.notices
   }
 
   get topics(): string[] {
@@ -101,6 +104,9 @@ export class ConsumerInstance {
     // The coordinator does not check that a member owns the partitions that it commits, so a former
     // owner could overwrite the progress of the new one.
     if (this.#subscription !== undefined) this.#requireAssigned(offsets)
+    // The positions carry their topic ids, so that no offset is stored for a recreated topic.
+    this.#offsets.unassign()
+    await this.#offsets.assign(this.#reader.positions)
     await this.#offsets.commit(offsets, this.#subscription?.groupMetadata)
   }
 

@@ -1,6 +1,6 @@
 /** A topic as Server-Sent Events. The proxy keeps no state between connections. */
 import { type MemoryHolder, type MemoryKind, sleep } from '@naru/base'
-import { NaruError } from '@naru/client'
+import { GapError, NaruError } from '@naru/client'
 import { batchApi, isReadOutage, type TopicReader } from '@naru/client/internal'
 import { addGauge, CallerLimit, HttpError, Type } from '@naru/service-kit'
 import { type CallerContext, forCaller, type ProxyContext, stages } from '../context.ts'
@@ -8,6 +8,7 @@ import { codes, errorBody, toProxyError } from '../errors.ts'
 import { type Format, formats, schemaTypes } from '../formats.ts'
 import { MeteredResponse } from '../http/metered-response.ts'
 import { acts, int32, listOf, name, oneOf, toTimestamp } from '../http/shapes.ts'
+import { renderGap, renderOpenTransaction } from './notices.ts'
 import { fetchMaxBytes, memoryBackoffMs } from './record-reader.ts'
 import { renderRecord } from './render.ts'
 import { SheddingBudget } from './shedding-budget.ts'
@@ -31,6 +32,7 @@ const schema = {
       from: Type.String({ examples: ['earliest', 'latest', '2026-01-01T00:00:00Z'] }),
       partition: listOf(int32),
       limit: int32,
+      on_gap: oneOf(['fail', 'continue']),
       last_event_id: Type.String(),
     }),
   ),
@@ -63,18 +65,29 @@ export function addEventStream(context: ProxyContext): void {
         fetchMaxBytes,
         budget,
       })
-      using stream = new EventStream(forCaller(context, request), { reader, budget, format })
+      const continuesAtGaps = query.on_gap === 'continue'
+      using stream = new EventStream(forCaller(context, request), {
+        reader,
+        budget,
+        format,
+        continuesAtGaps,
+      })
       if (cursor !== '') await stream.requireResumable()
       await stream.sendTo(response, limit)
     } catch (cause) {
       const error = toStreamError(cause)
+      const body = failureBody(error, cause)
+      if (!response.hasBegun && cause instanceof GapError) {
+        await reply.code(error.statusCode).type('application/json').send(body)
+        return
+      }
       const isReconnecting = headers['last-event-id'] !== undefined
       if (!response.hasBegun && !(isReconnecting && isReadOutage(cause))) throw error
       if (response.hasBegun && error.statusCode >= 500)
         context.logger.error('stream-failed', { topic: params.topic, err: error })
       // An EventSource gives up at an error status, but reconnects when a stream ends.
       response.begin('text/event-stream')
-      await response.write(`event: failure\ndata: ${JSON.stringify(errorBody(error))}\n\n`)
+      await response.write(`event: failure\ndata: ${body}\n\n`)
     }
   })
 }
@@ -83,6 +96,7 @@ interface Source {
   readonly reader: TopicReader
   readonly budget: SheddingBudget
   readonly format: Format
+  readonly continuesAtGaps: boolean
 }
 
 class EventStream implements MemoryHolder<MemoryKind>, Disposable {
@@ -111,6 +125,7 @@ class EventStream implements MemoryHolder<MemoryKind>, Disposable {
       } of reader.preview(previewTimeoutMs))
         if (first) await renderRecord(cursor, first, format, this.#context.schemas)
     } catch (error) {
+      if (this.#maySkip(error)) return
       // The error of a schema registry that is busy or down says nothing about the record.
       const isRegistryBusy =
         !NaruError.is(error) && [429, 503].includes(toProxyError(error).statusCode)
@@ -137,13 +152,16 @@ class EventStream implements MemoryHolder<MemoryKind>, Disposable {
     for (let remaining = limit; remaining > 0 && !response.signal.aborted; ) {
       const { records, error } = await this.#read(remaining, heartbeatMs - clock.monotonic())
       remaining -= records.length
-      if (error !== undefined) this.#dropReadAhead()
+      if (error !== undefined && !this.#maySkip(error)) this.#dropReadAhead()
       if (records.length > 0) await send(`data: [${records}]`)
       else if (clock.monotonic() >= heartbeatMs || reader.cursor !== sentId)
         await send(positionFields)
-      if (error === undefined) continue
-      if (!isTemporary(error)) throw error
-      await sleep(clock, memoryBackoffMs, response.signal)
+      const open = reader.takeOpenTransactions().map(renderOpenTransaction)
+      if (open.length > 0) await send(`event: open_transaction\ndata: [${open}]`)
+      if (this.#maySkip(error))
+        await send(`event: gap\ndata: [${(await reader.skip(error)).map(renderGap)}]`)
+      else if (isTemporary(error)) await sleep(clock, memoryBackoffMs, response.signal)
+      else if (error !== undefined) throw error
     }
   }
 
@@ -194,6 +212,10 @@ class EventStream implements MemoryHolder<MemoryKind>, Disposable {
     }
   }
 
+  #maySkip(error: unknown): error is GapError {
+    return error instanceof GapError && this.#source.continuesAtGaps
+  }
+
   #dropReadAhead(): void {
     this.#source.reader.dropReadAhead()
     this.#source.budget.releaseDecoded()
@@ -205,11 +227,14 @@ function isTemporary(error: unknown): boolean {
   return isReadOutage(error) || NaruError.is(error, 'NARU_OVERLOADED')
 }
 
+function failureBody(error: HttpError, cause: unknown): string {
+  const json = JSON.stringify(errorBody(error))
+  return cause instanceof GapError ? `${json.slice(0, -1)},"gap":${renderGap(cause)}}` : json
+}
+
 function toStreamError(cause: unknown): HttpError {
   const error = toProxyError(cause)
   const kafka = NaruError.is(cause) ? cause.kafka : undefined
-  if (kafka?.name === 'INCONSISTENT_TOPIC_ID')
-    return new HttpError(codes.topicRecreated, error.message)
   if (error.errorCode === codes.topicNotFound && kafka?.details.metadata?.['partition'])
     return new HttpError(codes.partitionNotFound, error.message)
   return error

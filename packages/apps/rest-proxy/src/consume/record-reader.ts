@@ -2,12 +2,14 @@ import { type MemoryHolder, type MemoryKind, sleep } from '@naru/base'
 import {
   type ConsumedBatch,
   formatPartition,
+  type GapError,
   NaruError,
   type PartitionConsumer,
   type TopicPartition,
 } from '@naru/client'
 import { type CallerContext, stages } from '../context.ts'
 import { type Format, schemaTypes } from '../formats.ts'
+import { NoticeHeader, renderGap, renderOpenTransaction } from './notices.ts'
 import { renderRecord } from './render.ts'
 import { SheddingBudget } from './shedding-budget.ts'
 
@@ -15,12 +17,15 @@ export interface ReadPosition extends TopicPartition {
   /** The offset of the next record to return. */
   readonly offset: bigint
   readonly leaderEpoch?: number
+  /** The topic to which the offset refers, once it was fetched. */
+  readonly sourceTopicId?: string | undefined
 }
 
 export interface ReaderOptions {
   readonly format: Format
-  /** Undefined is like `latest`, but continues at the oldest record if the next one is deleted. */
-  readonly autoOffsetReset: 'earliest' | 'latest' | 'none' | undefined
+  readonly groupId: string
+  /** Where a new group starts. With `none`, it fails, and so does a read at a gap. */
+  readonly autoOffsetReset: 'earliest' | 'latest' | 'none'
   readonly fetchMinBytes?: number
 }
 
@@ -35,7 +40,10 @@ export interface ReadLimits {
 interface ReadAhead {
   readonly consumer: PartitionConsumer
   readonly budget: SheddingBudget
+  /** The gaps that the consumer has passed. They may lie behind the records of `batch`. */
+  readonly gaps: GapError[]
   batch?: ConsumedBatch | undefined
+  batchTopicId?: string | undefined
   /** The number of records of `batch` that were taken. */
   taken: number
 }
@@ -50,6 +58,11 @@ export const memoryBackoffMs = 250
  */
 export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
   transferredBytes = 0
+  /** By the name of their response header. */
+  readonly notices = {
+    'naru-gaps': new NoticeHeader(),
+    'naru-open-transactions': new NoticeHeader(),
+  }
   readonly #context: CallerContext
   readonly #options: ReaderOptions
   readonly #positions = new Map<string, ReadPosition>()
@@ -78,9 +91,17 @@ export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
     this.#dropReadAhead()
   }
 
-  remove(partitions: readonly TopicPartition[] = this.positions): void {
-    for (const partition of partitions) this.#positions.delete(formatPartition(partition))
+  /** Returns the last positions in the partitions. */
+  remove(partitions: readonly TopicPartition[] = this.positions): ReadPosition[] {
+    const removed = partitions.flatMap((entry) => this.#positions.get(formatPartition(entry)) ?? [])
+    for (const position of removed) this.#positions.delete(formatPartition(position))
     this.#dropReadAhead()
+    return removed
+  }
+
+  report(gap: GapError): void {
+    this.#context.logger.warn('consumer-gap', { groupId: this.#options.groupId, err: gap })
+    this.notices['naru-gaps'].add(renderGap(gap))
   }
 
   /** Waits for records; there are none after a timeout or an abort. One call at a time. */
@@ -123,6 +144,7 @@ export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
     const ahead = this.#ahead ?? (await this.#startReadAhead())
     const records: string[] = []
     const passed: ReadPosition[] = []
+    const gaps: GapError[] = []
     using rendered = memory.charge(stages.sending, 0)
     let failure: unknown
     try {
@@ -130,9 +152,20 @@ export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
         const { batch } = ahead
         const record = batch?.records[ahead.taken]
         if (batch === undefined || record === undefined) {
-          if (await refill(ahead, records.length > 0 ? 0 : timeoutMs, signal)) continue
-          // The consumer's positions also pass transaction markers and follow offset resets.
-          passed.push(...ahead.consumer.positions())
+          const hasBatch = await refill(ahead, records.length > 0 ? 0 : timeoutMs, signal)
+          for (const gap of ahead.gaps.splice(0)) {
+            gaps.push(gap)
+            passed.push(
+              withTopicId(ahead, {
+                topic: gap.topic,
+                partition: gap.partition,
+                offset: gap.nextOffset,
+              }),
+            )
+          }
+          if (hasBatch) continue
+          // The consumer's positions also pass transaction markers.
+          passed.push(...ahead.consumer.positions().map((position) => withTopicId(ahead, position)))
           break
         }
         if (slicer.shouldYield()) await slicer.yield()
@@ -143,7 +176,13 @@ export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
         records.push(json)
         ahead.taken++
         const { topic, partition, leaderEpoch } = batch
-        passed.push({ topic, partition, offset: record.offset + 1n, leaderEpoch })
+        passed.push({
+          topic,
+          partition,
+          offset: record.offset + 1n,
+          leaderEpoch,
+          sourceTopicId: ahead.batchTopicId,
+        })
       }
     } catch (error) {
       failure = error
@@ -154,6 +193,7 @@ export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
     // The records before a failure are returned first. The next call encounters it again.
     if (failure !== undefined && records.length === 0) throw failure
     this.#advance(passed)
+    for (const gap of gaps) this.report(gap)
     this.transferredBytes += rendered.bytes
     return records
   }
@@ -167,14 +207,20 @@ export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
     const { autoOffsetReset, fetchMinBytes } = this.#options
     const budget = new SheddingBudget(memory)
     const isolationLevel = config['consumer.isolation.level']
+    const gaps: GapError[] = []
     const consumer = client.partitionConsumer({
-      autoOffsetReset,
+      onGap: (gap) => {
+        if (autoOffsetReset === 'none') throw gap
+        gaps.push(gap)
+      },
+      onOpenTransaction: (open) =>
+        this.notices['naru-open-transactions'].add(renderOpenTransaction(open)),
       isolationLevel,
       fetchMinBytes,
       fetchMaxBytes,
       budget,
     })
-    const ahead = { consumer, budget, taken: 0 }
+    const ahead = { consumer, budget, gaps, taken: 0 }
     this.#ahead = ahead
     await consumer.assign(this.positions)
     return ahead
@@ -187,11 +233,16 @@ export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
   }
 }
 
+function withTopicId({ consumer }: ReadAhead, position: ReadPosition): ReadPosition {
+  return { ...position, sourceTopicId: consumer.topicIdOf(position) }
+}
+
 /** Returns whether another batch has arrived. */
 async function refill(ahead: ReadAhead, timeoutMs: number, signal: AbortSignal): Promise<boolean> {
   ahead.batch = undefined
   ahead.taken = 0
   // With a budget, a poll returns at most one batch.
   ahead.batch = (await ahead.consumer.poll({ timeoutMs, signal }))[0]
+  ahead.batchTopicId = ahead.batch && ahead.consumer.topicIdOf(ahead.batch)
   return ahead.batch !== undefined
 }

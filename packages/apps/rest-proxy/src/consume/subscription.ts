@@ -1,11 +1,16 @@
 import { checkPatternSize, sleep } from '@naru/base'
-import type { ConsumerGroupMetadata, GroupConsumer } from '@naru/client'
+import {
+  type ConsumerGroupMetadata,
+  formatPartition,
+  GapError,
+  type GroupConsumer,
+  type TopicPartition,
+} from '@naru/client'
 import { HttpError } from '@naru/service-kit'
 import type { CallerContext } from '../context.ts'
-import type { ReaderOptions, RecordReader } from './record-reader.ts'
+import type { ReaderOptions, ReadPosition, RecordReader } from './record-reader.ts'
 
 export interface SubscriptionOptions extends ReaderOptions {
-  readonly groupId: string
   readonly topics: readonly string[] | RegExp
 }
 
@@ -18,6 +23,8 @@ export class Subscription {
   readonly #reader: RecordReader
   readonly #options: SubscriptionOptions
   readonly #closing = new AbortController()
+  /** The last position in each partition that was read and then taken away. */
+  readonly #released = new Map<string, ReadPosition>()
   readonly #running: Promise<void>
   #member: GroupConsumer | undefined
   #failure: unknown
@@ -59,7 +66,7 @@ export class Subscription {
         this.#failure = error
       })
       this.#member = undefined
-      this.#reader.remove()
+      this.#release()
       await sleep(this.#context.clock, rejoinBackoffMs, signal)
     }
   }
@@ -78,19 +85,51 @@ export class Subscription {
       commit: 'manual',
       isolationLevel: config['consumer.isolation.level'],
       strategies: ['cooperative-sticky', 'range'],
-      onAssigned: (partitions) => {
+      onAssigned: async (partitions) => {
         member.pause(partitions)
-        this.#reader.seek(partitions)
+        await this.#reportRecreated(partitions)
+        const positions = await this.#withLeaderEpochs(partitions)
+        if (!lost.signal.aborted) this.#reader.seek(positions)
       },
-      onRevoked: (partitions) => this.#reader.remove(partitions),
+      onRevoked: (partitions) => this.#release(partitions),
       onLost: () => {
-        this.#reader.remove()
+        this.#release()
         lost.abort()
       },
     })
     this.#member = member
     const signal = AbortSignal.any([this.#closing.signal, lost.signal])
     await member.batches(topics, { autoOffsetReset, signal }).next()
+  }
+
+  #release(partitions?: readonly TopicPartition[]): void {
+    for (const position of this.#reader.remove(partitions))
+      if (position.sourceTopicId !== undefined)
+        this.#released.set(formatPartition(position), position)
+  }
+
+  /** A group revokes a deleted topic and later assigns the new one, so no fetch would notice. */
+  async #reportRecreated(assigned: readonly TopicPartition[]): Promise<void> {
+    for (const [name, positions] of Map.groupBy(this.#released.values(), ({ topic }) => topic)) {
+      if (!assigned.some(({ topic }) => topic === name)) continue
+      const current = await this.#context.client.admin.findTopic(name)
+      for (const position of positions) {
+        this.#released.delete(formatPartition(position))
+        if (position.sourceTopicId !== current?.topicId)
+          this.#reader.report(new GapError({ ...position, kind: 'recreated', nextOffset: 0n }))
+      }
+    }
+  }
+
+  /** The committed leader epochs reveal a truncation that has happened since the commit. */
+  async #withLeaderEpochs(starts: readonly ReadPosition[]): Promise<ReadPosition[]> {
+    const { groups } = this.#context.client.admin
+    const committed = await groups.offsets(this.#options.groupId, { requireStable: false })
+    const byName = new Map(committed.map((entry) => [formatPartition(entry), entry]))
+    return starts.map((start) => {
+      const entry = byName.get(formatPartition(start))
+      return entry?.offset === start.offset ? { ...start, leaderEpoch: entry.leaderEpoch } : start
+    })
   }
 }
 

@@ -172,6 +172,9 @@ function addRecordsRoute(context: ProxyContext, instances: ConsumerInstances): v
         maxBytes: max_bytes > 0 ? Math.min(max_bytes, maxBytes) : maxBytes,
         signal: AbortSignal.any([response.signal, deleted]),
       })
+      for (const [header, notices] of Object.entries(consumer.notices))
+        if (!notices.isEmpty && !response.signal.aborted)
+          reply.raw.setHeader(header, notices.take())
       response.begin(mediaTypeOf(format))
       return `[${records}]`
     })

@@ -78,13 +78,10 @@ export function instanceOptionsOf(
     if (!/^(-1|\d{1,9})$/.test(value)) throw invalid(key, 'an integer in [-1, 999999999]')
     return value === '-1' ? fallback : Number(value)
   }
-  const isResetUnset = (body['auto.offset.reset'] ?? null) === null
   return {
     groupId,
     format: choice('format', formats),
-    autoOffsetReset: isResetUnset
-      ? undefined
-      : choice('auto.offset.reset', ['latest', 'earliest', 'none']),
+    autoOffsetReset: choice('auto.offset.reset', ['latest', 'earliest', 'none']),
     autoCommit: choice('auto.commit.enable', ['true', 'false']) === 'true',
     // With 0, a long poll would fetch in a busy loop.
     fetchMinBytes: Math.max(1, integer('fetch.min.bytes', 1)),

@@ -36,7 +36,7 @@ export class Cors {
     const isListed = origin !== '*' && this.#origins.has(origin)
     if (!isListed && !this.#origins.has('*')) return false
     raw.setHeader('access-control-allow-origin', isListed ? origin : '*')
-    raw.setHeader('access-control-expose-headers', 'Retry-After')
+    raw.setHeader('access-control-expose-headers', 'Retry-After, Naru-Gaps, Naru-Open-Transactions')
     if (isListed) raw.setHeader('access-control-allow-credentials', 'true')
     // Any page can make a browser attach the password that it has cached for this service.
     else if (/^basic\b/i.test(authorization)) return false

@@ -54,6 +54,11 @@ export interface PartitionStart extends TopicPartition {
   readonly offset?: Position | undefined
   /** The leader epoch that was stored with an absolute `offset`, to detect truncation. */
   readonly leaderEpoch?: number | undefined
+  /**
+   * The topic to which an absolute `offset` refers, to detect its recreation.
+   * @internal
+   */
+  readonly sourceTopicId?: string | undefined
 }
 
 /** Limits how long one `poll` waits, and how much it returns. */
@@ -153,10 +158,11 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
     for (const start of partitions) checkStart(start)
     const lookups = [...Map.groupBy(partitions, ({ offset }) => offset)].map(
       async ([position, entries]) => {
-        const starts = isAbsolute(position)
+        const starts: (PartitionStart & { offset: bigint })[] = isAbsolute(position)
           ? entries.map((entry) => ({ ...entry, offset: position }))
           : await this.#resolve(entries, position)
-        for (const start of starts) this.#assignment.set(start, start.offset, start.leaderEpoch)
+        for (const start of starts)
+          this.#assignment.set(start, start.offset, start.leaderEpoch).topicId = start.sourceTopicId
       },
     )
     await Promise.all(lookups)
@@ -179,6 +185,14 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
       member,
     )
     await this.assign([...committed, ...chosen])
+  }
+
+  /**
+   * The `sourceTopicId` of a partition's position, once it was fetched.
+   * @internal
+   */
+  topicIdOf(partition: TopicPartition): string | undefined {
+    return this.#assignment.topicIdOf(partition)
   }
 
   /** Removes partitions, by default all, and discards their buffered records. */
