@@ -837,7 +837,7 @@ type ListOffsetsRequest struct {
 	Partitions []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
 	// The position to resolve. Default: latest.
 	Position *Position `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
-	// With READ_COMMITTED, latest is the last stable offset.
+	// By default, latest is the last stable offset. With READ_UNCOMMITTED, it is the high watermark.
 	IsolationLevel IsolationLevel `protobuf:"varint,4,opt,name=isolation_level,json=isolationLevel,proto3,enum=naru.v1.IsolationLevel" json:"isolation_level,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
