@@ -115,9 +115,14 @@ export class TopicReader implements Disposable {
     this.#assignment = new Assignment(cluster, { onGap: stopAtGap })
   }
 
-  /** The position after the records that were passed to `advance`. */
+  /** The position after the records passed to `advance`, and the markers behind them. */
   get cursor(): string {
-    return this.#formatter.format({ topic: this.#topic, positions: this.#assignment.cursors })
+    const positions = this.#assignment.cursors.map((cursor) => {
+      const { trailer } = cursor
+      if (trailer?.offset !== cursor.offset) return cursor
+      return { ...cursor, offset: trailer.nextOffset, leaderEpoch: trailer.leaderEpoch }
+    })
+    return this.#formatter.format({ topic: this.#topic, positions })
   }
 
   get isAtEnd(): boolean {
