@@ -127,6 +127,7 @@ describe('records', () => {
           nextOffset: '4',
           highWatermark: '4',
           logStartOffset: '0',
+          lastStableOffset: '4',
         })
         const tail = stubFor(3, 'ConsumerService').serverStream('Tail', {
           topic,

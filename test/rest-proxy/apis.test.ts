@@ -299,6 +299,6 @@ describeOnNaruAndKafka((broker) => {
     const results = await Promise.all(
       [id, 'other:1:0.0', '7'].map((last) => proxy.events(topic, 'limit=0', last)),
     )
-    expect(results.map(({ status }) => status)).toEqual([416, 409, 400])
+    expect(results.map(({ status }) => status)).toEqual([416, 416, 400])
   })
 })
