@@ -13,7 +13,14 @@ import { smallInternalTopics } from '../support/internal-topics.ts'
 import { isExtended } from '../support/run-length.ts'
 import { callJson } from '../support/service-process.ts'
 import { root } from '../support/sources.ts'
-import { executeSql, fromEarliest, openQuery, postJson, queryRows } from '../support/sql-client.ts'
+import {
+  executeSql,
+  fromEarliest,
+  fromLatest,
+  openQuery,
+  postJson,
+  queryRows,
+} from '../support/sql-client.ts'
 
 const guide = 'docs/guides/SQL.md'
 const reference = 'docs/reference/services/sql.md'
@@ -378,7 +385,7 @@ describe('statements', () => {
 })
 
 describe('persistent queries', () => {
-  it('start at the end of a stream as of their statement, and can be paused and replaced', async () => {
+  it('with latest, start at the end as of their statement, and can be paused and replaced', async () => {
     const sums = (where: string) =>
       `CREATE OR REPLACE TABLE sums AS SELECT k, SUM(v) AS total FROM numbers WHERE ${where} GROUP BY k;`
     const [, { commandStatus }] = await executeSql(
@@ -387,6 +394,7 @@ describe('persistent queries', () => {
         insert('numbers', ['a', 100]) +
         sums('v > 0') +
         insert('numbers', ['a', 1]),
+      fromLatest,
     )
     const total = () => queryRows(server, "SELECT total FROM sums WHERE k = 'a'")
     await expect.poll(total, poll).toEqual([[1]])
@@ -461,9 +469,12 @@ describe('persistent queries', () => {
        INSERT INTO annals (k, ts) VALUES ('a', ${Date.UTC(2021, 0)});
        CREATE STREAM kept_annals AS SELECT * FROM annals;
        CREATE STREAM brief_annals WITH (RETENTION_MS=60000) AS SELECT * FROM annals;`,
-      fromEarliest,
     )
-    const [live] = await executeSql(server, 'CREATE STREAM live_annals AS SELECT * FROM annals;')
+    const [live] = await executeSql(
+      server,
+      'CREATE STREAM live_annals AS SELECT * FROM annals;',
+      fromLatest,
+    )
     expect(JSON.stringify(kept.warnings)).toMatch(/without a time limit.*2021-01-01/)
     expect([brief.warnings, live.warnings]).toEqual([[], []])
     expect(await client.admin.describeTopicConfigs('KEPT_ANNALS')).toContainEqual(
@@ -782,4 +793,19 @@ it('a push query never sends a tombstone as a row of NULLs', async () => {
   expect(await Promise.all(['/query-stream', '/query-stream?tombstones=true'].map(rowsOf))).toEqual(
     ['["a",1] ["b",null] ["c",3]', '["a",1] ["b",null] {"tombstone":["a",null]}'],
   )
+})
+
+it('a pull query of a stream hides aborted rows, and ends at an open transaction', async () => {
+  await executeSql(server, stream('pending'))
+  await using producer = client.producer({ transactionalId: 'pending' })
+  const write = async (v: number) => {
+    const transaction = await producer.beginTransaction()
+    await transaction.send({ topic: 'pending', key: 'k', value: JSON.stringify({ v }) })
+    return transaction
+  }
+  await (await write(1)).abort()
+  await (await write(2)).commit()
+  const open = await write(3)
+  expect(await sortedRows('SELECT v FROM pending')).toEqual([[2]])
+  await open.abort()
 })

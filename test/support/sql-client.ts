@@ -7,6 +7,7 @@ interface Server {
 }
 
 export const fromEarliest = { 'auto.offset.reset': 'earliest' }
+export const fromLatest = { 'auto.offset.reset': 'latest' }
 
 export function postJson(
   { url }: Server,

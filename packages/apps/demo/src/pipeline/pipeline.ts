@@ -95,9 +95,7 @@ export class Pipeline {
     await registry.call('POST', `/subjects/${this.flightsTopic}-value/versions`, {
       schema: flightSchema,
     })
-    const streamsProperties = { 'auto.offset.reset': 'earliest' }
-    for (const { create } of sources)
-      await sql.call('POST', '/ksql', { ksql: create, streamsProperties })
+    for (const { create } of sources) await sql.call('POST', '/ksql', { ksql: create })
     for (const sink of this.#sinks) {
       await connect.call('PUT', `/connectors/${sink}/config`, {
         'connector.class': 'FileStreamSink',

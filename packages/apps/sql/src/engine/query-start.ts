@@ -2,6 +2,7 @@
 import { type Catalog, hasSupportedState } from '../catalog/catalog.ts'
 import type { Source } from '../catalog/source.ts'
 import { hasStreamState } from '../plan/stream-state.ts'
+import { startPositionOf } from '../start-position.ts'
 import { parseTimestamp } from '../types/text.ts'
 import { replan } from './compile-query.ts'
 import type { AnalyzedQuery } from './persistent-query.ts'
@@ -80,5 +81,18 @@ export async function staleRowWarnings(sink: Source, environment: Environment): 
   if (sink.kind !== 'TABLE' || !(await environment.hasRecords?.(sink.topic))) return []
   return [
     `Topic ${sink.topic} already has rows. Readers of ${sink.name} see them until the query writes the same keys. To start empty, run DROP TABLE ${sink.name} DELETE TOPIC, and create the table again.`,
+  ]
+}
+
+/** A stream that was dropped without its topic, and is created again, would get its rows twice. */
+export async function repeatedRowWarnings(
+  sink: Source,
+  environment: Environment,
+): Promise<string[]> {
+  const isReplay = startPositionOf('persistent', environment.properties) === 'earliest'
+  if (sink.kind !== 'STREAM' || !isReplay || !(await environment.hasRecords?.(sink.topic)))
+    return []
+  return [
+    `Topic ${sink.topic} already has rows, which the query may repeat, because it starts at the earliest record. To start empty, run DROP STREAM ${sink.name} DELETE TOPIC, and create the stream again.`,
   ]
 }

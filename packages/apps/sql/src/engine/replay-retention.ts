@@ -1,4 +1,5 @@
 import type { Source } from '../catalog/source.ts'
+import { startPositionOf } from '../start-position.ts'
 import type { Environment, NewTopic, QueryStart } from './plan.ts'
 
 /**
@@ -22,7 +23,7 @@ export async function withReplayRetention(
   if (!topic?.configs['cleanup.policy']?.includes('delete') || 'retention.ms' in topic.configs)
     return unchanged
   const since = start !== undefined && 'timestamp' in start ? start.timestamp : undefined
-  const isEarliest = environment.properties['ksql.streams.auto.offset.reset'] === 'earliest'
+  const isEarliest = startPositionOf('persistent', environment.properties) === 'earliest'
   if (start === undefined ? !isEarliest : since === undefined) return unchanged
   for (const source of sources.filter(({ kind, window }) => kind === 'STREAM' || window)) {
     const time = await environment.findOldRow?.(source, backfillAgeMs, since)

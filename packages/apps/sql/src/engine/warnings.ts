@@ -1,7 +1,9 @@
 /** Warns of a valid statement that interacts with other queries in a way that is easy to miss. */
+
 import type { Catalog, PersistentQuery } from '../catalog/catalog.ts'
 import { tableWritersOf } from '../catalog/lineage.ts'
 import type { Source } from '../catalog/source.ts'
+import { startPositionOf } from '../start-position.ts'
 import type { Environment, StatementPlan } from './plan.ts'
 
 export function withWarnings(
@@ -10,7 +12,7 @@ export function withWarnings(
   { properties }: Environment,
 ): StatementPlan {
   const { sources = [], queries = [] } = plan.command ?? {}
-  const readsBacklog = plan.start || properties['ksql.streams.auto.offset.reset'] === 'earliest'
+  const readsBacklog = plan.start || startPositionOf('persistent', properties) === 'earliest'
   const warnings = [
     ...sources.flatMap(([, source]) => (source ? lagWarnings(source, catalog) : [])),
     ...queries.flatMap(([id, query]) =>

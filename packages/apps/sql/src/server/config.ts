@@ -6,6 +6,7 @@ import { resolveConfig } from '@naru/service-kit/thread'
 import { type Properties, stateTtlKey } from '../catalog/catalog.ts'
 import { didYouMean, SqlError } from '../errors.ts'
 import { allSemantics, semanticsKey } from '../semantics.ts'
+import { offsetResetKey } from '../start-position.ts'
 import {
   deadLetterTopicKey,
   failurePolicies,
@@ -40,12 +41,13 @@ export const queryKeys = {
     default: '',
     documentation: 'An existing topic for the records that fail under the policy `dead-letter`.',
   },
-  'ksql.streams.auto.offset.reset': {
+  [offsetResetKey]: {
     type: 'string',
-    default: 'latest',
-    oneOf: ['earliest', 'latest'],
+    default: '',
+    oneOf: ['', 'earliest', 'latest'],
     isCaseInsensitive: true,
-    documentation: 'Where a new query starts in a stream.',
+    documentation:
+      'Where a new query starts in a stream. If empty, a persistent query with standard semantics starts at the earliest record, and any other at the end.',
   },
   'ksql.streams.processing.guarantee': {
     type: 'string',

@@ -14,6 +14,7 @@ import { isRowQuery } from '../../engine/row-query.ts'
 import { SqlError } from '../../errors.ts'
 import type { Expression, Query, SourceRelation, Statement, StatementOf } from '../../parser/ast.ts'
 import { nodesOf, sourceRelationsOf } from '../../parser/queries.ts'
+import { startPositionOf } from '../../start-position.ts'
 import type { Backend } from '../backend.ts'
 import { authorizeSources } from '../permissions.ts'
 import { ThreadLostError } from '../threads/errors.ts'
@@ -68,7 +69,7 @@ export async function runQuery(
       : pullApart(backend, request, catalog)
   }
   const id = isPush ? transient.newId('SCALABLE_PUSH_QUERY') : transient.newPullId()
-  const from = isPush ? properties['ksql.streams.auto.offset.reset'] : 'earliest'
+  const from = isPush ? startPositionOf('push', properties) : 'earliest'
   return readTopic(backend, request, { id, text, source, from }, (thread, position) =>
     thread.run('queryTopic', { ...request.job(id), ...position }, request.options(catalog)),
   )

@@ -1,4 +1,5 @@
 /** Push queries with state, or of tables. Each is a Streams application of its own. */
+
 import { addAbortListener } from 'node:events'
 import { NaruError } from '@naru/client'
 import { HttpError } from '@naru/service-kit/thread'
@@ -7,6 +8,7 @@ import { compilePushQuery } from '../../engine/compile-query.ts'
 import { skippedVersionWarnings } from '../../engine/input-order.ts'
 import { checkTopics } from '../../engine/persistent-query.ts'
 import { isRowQuery } from '../../engine/row-query.ts'
+import { startPositionOf } from '../../start-position.ts'
 import { followUpstream, type Upstream } from '../cluster/hosted-queries.ts'
 import { startAt } from '../cluster/start-offsets.ts'
 import { type Application, createStreams, silenceWarning } from '../cluster/streams.ts'
@@ -68,7 +70,7 @@ export async function queryTopology(
     // Only persistent queries are authorized to write.
     'naru.query.late.rows.topic': '',
   })
-  if (properties['ksql.streams.auto.offset.reset'] === 'latest') {
+  if (startPositionOf('push', properties) === 'latest') {
     // Joins and aggregates need all rows of a table, so a table starts at its end only if the query
     // just filters and projects it.
     const isCopy = isRowQuery(statement.query, environment.functions)

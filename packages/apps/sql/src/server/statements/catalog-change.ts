@@ -3,12 +3,14 @@
  * schemas, appends its command to the command topic, and only then deletes what it drops. If
  * another server appends first, the attempt is *lost*, and the statement is planned again.
  */
+
 import { NaruError } from '@naru/client'
 import { fence } from '@naru/streams/internal'
 import type { Catalog, PersistentQuery } from '../../catalog/catalog.ts'
 import type { StatementPlan } from '../../engine/plan.ts'
 import type { CatalogStatement } from '../../engine/plan-statement.ts'
 import { SqlError } from '../../errors.ts'
+import { startPositionOf } from '../../start-position.ts'
 import type { Backend } from '../backend.ts'
 import { deletedInputWarnings, startAfter, startAt } from '../cluster/start-offsets.ts'
 import { authorize, authorizeSources, permissionsOf } from '../permissions.ts'
@@ -135,7 +137,7 @@ async function commit(
   for (const query of created) {
     const applicationId = backend.applications.newId(query.id)
     applications.push([query.id, applicationId])
-    if (!plan.start && session.properties['ksql.streams.auto.offset.reset'] === 'earliest') continue
+    if (!plan.start && startPositionOf('persistent', session.properties) === 'earliest') continue
     onFailure(() => backend.applications.remove(applicationId))
     await commitStart(backend, catalog, plan, query, applicationId)
   }
