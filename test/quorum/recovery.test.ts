@@ -36,7 +36,8 @@ async function send(client: Client, topic: string, ...values: string[]): Promise
 }
 
 async function read(client: Client, topic: string): Promise<string[]> {
-  const records = await Array.fromAsync(client.consume(topic, { from: 'earliest', untilEnd: true }))
+  const options = { from: 'earliest', untilEnd: true, isolationLevel: 'read_uncommitted' } as const
+  const records = await Array.fromAsync(client.consume(topic, options))
   return records.map(({ value }) => String(value))
 }
 

@@ -28,7 +28,10 @@ const acl = {
 
 async function read(client: Client, topic: string): Promise<string[]> {
   const options = { from: 'earliest', untilEnd: true, valueDeserializer: serdes.string } as const
-  const records = await Array.fromAsync(client.consume(topic, options))
+  // The default would hide an aborted record that a restore has kept.
+  const records = await Array.fromAsync(
+    client.consume(topic, { ...options, isolationLevel: 'read_uncommitted' }),
+  )
   return records.map(({ offset, value }) => `${offset}:${value}`)
 }
 

@@ -46,7 +46,11 @@ beforeEach(async () => {
 })
 
 const stored = async (name = topic) =>
-  (await Array.fromAsync(client.consume(name, { ...whole, tracing: false }))).map(headersOf)
+  (
+    await Array.fromAsync(
+      client.consume(name, { ...whole, isolationLevel: 'read_uncommitted', tracing: false }),
+    )
+  ).map(headersOf)
 
 /** Writes one batch, with a record for each of these remote traces. */
 async function writeTraces(...traces: number[]): Promise<void> {

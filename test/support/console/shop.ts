@@ -58,7 +58,10 @@ export async function openShop(client: Client): Promise<AsyncDisposable> {
   const consumer = client.consumer({ groupId: 'billing' })
   const stop = new AbortController()
   const consuming = (async () => {
-    for await (const _ of consumer.subscribe('orders', { signal: stop.signal }));
+    for await (const _ of consumer.subscribe('orders', {
+      autoOffsetReset: 'latest',
+      signal: stop.signal,
+    }));
   })().catch(() => {})
   resources.defer(() => consuming)
   resources.defer(() => stop.abort())

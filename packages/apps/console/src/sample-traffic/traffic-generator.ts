@@ -89,8 +89,7 @@ export class TrafficGenerator implements AsyncDisposable {
 
   async #consume(client: Client): Promise<void> {
     const consumer = client.consumer({ groupId: sampleGroup, autoCommitIntervalMs: 1000 })
-    for await (const _ of consumer.subscribe(sampleTopic, { autoOffsetReset: 'earliest' }))
-      this.#consumed++
+    for await (const _ of consumer.subscribe(sampleTopic)) this.#consumed++
   }
 }
 

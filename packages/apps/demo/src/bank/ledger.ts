@@ -44,7 +44,6 @@ export class Balances {
       from: 'earliest',
       untilEnd: true,
       partitions: selected,
-      isolationLevel: 'read_committed',
     })
     for await (const { key, value } of records)
       balances.#byAccount.set(serdes.int32.deserialize(key as Buffer), Number(value))

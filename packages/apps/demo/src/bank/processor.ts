@@ -28,8 +28,6 @@ async function processOrders(settings: BankSettings, partition: number): Promise
   const balances = await Balances.read(client, settings, [partition])
   const consumer = client.partitionConsumer({
     groupId,
-    isolationLevel: 'read_committed',
-    autoOffsetReset: 'earliest',
     keyDeserializer: serdes.int32,
     valueDeserializer: serdes.json<Order>(),
   })

@@ -41,7 +41,6 @@ type Offsets = ReadonlyMap<number, bigint>
 
 type Context = Pick<ServiceContext, 'client' | 'clock' | 'logger'>
 
-const isolationLevel = 'read_committed'
 const retryBackoffMs = 1000
 /**
  * A store is mostly idle, and a new record ends the wait at once. A longer wait would cost more
@@ -72,7 +71,6 @@ export class CompactedTopic implements AsyncDisposable {
     this.#context = context
     this.#options = options
     this.#consumer = context.client.partitionConsumer({
-      isolationLevel,
       fetchMaxWaitMs,
       autoOffsetReset: 'none',
       tracing: false,
@@ -166,7 +164,7 @@ export class CompactedTopic implements AsyncDisposable {
   #lastStableOffsets(): Promise<Offsets> {
     this.#nextLookup ??= this.#lookups.run(() => {
       this.#nextLookup = undefined
-      return this.#endOffsets(isolationLevel)
+      return this.#endOffsets('read_committed')
     })
     return this.#nextLookup
   }

@@ -13,11 +13,13 @@ export const driver: Driver = {
     const consumer = client.consumer({
       groupId,
       commit: 'manual',
+      // As in the other clients of the comparison.
+      isolationLevel: 'read_uncommitted',
       fetchMaxBytes: fetchSettings.maxBytes,
       maxPartitionFetchBytes: fetchSettings.maxPartitionBytes,
       fetchMaxWaitMs: fetchSettings.maxWaitMs,
     })
-    const options = { autoOffsetReset: 'earliest', signal } as const
+    const options = { signal }
     if (operation === 'consume') {
       for await (const { value } of consumer.subscribe(topic, options)) onValue(value)
       return

@@ -62,7 +62,7 @@ command.action(async (options) => {
     )
     for (let id = 0; id < keyCount; id++)
       await producer.send({ topic: customers, key: `${id}`, value: '{"name":"Ada"}' })
-    const results = client.consume(query, { from: 'earliest', isolationLevel: 'read_committed' })
+    const results = client.consume(query, { from: 'earliest' })
     const samples: number[] = []
     for (let index = 0; index <= options.rows; index++) {
       await sleep(pauseMs)

@@ -92,7 +92,6 @@ class RestRun {
       const options = {
         from: 'earliest',
         untilEnd: true,
-        isolationLevel: 'read_committed',
       } as const
       const actual = await Array.fromAsync(this.#server.client.consume(topic, options), (record) =>
         decodeRecord({ ...record, timestamp: Number(record.timestamp) }, this.#formatOf(topic)),

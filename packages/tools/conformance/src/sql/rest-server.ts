@@ -69,7 +69,9 @@ export async function awaitProcessing(
       const from = await client.offsets(topic, 'earliest')
       for (const entry of committed)
         if (entry.topic === topic) from.set(entry.partition, entry.offset)
-      for await (const _ of client.consume(topic, { from, untilEnd: true, fetchMaxWaitMs: 1 }))
+      // The records of an open transaction are a backlog too.
+      const options = { from, untilEnd: true, isolationLevel: 'read_uncommitted' } as const
+      for await (const _ of client.consume(topic, { ...options, fetchMaxWaitMs: 1 }))
         return undefined
     }
     return committed.map(({ offset }) => offset).join()

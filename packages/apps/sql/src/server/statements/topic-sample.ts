@@ -11,7 +11,12 @@ import { timestampReader } from '../../topology/source-rows.ts'
  */
 const maxPartitions = 16
 const limits = { maxRecords: 500, timeoutMs: 1000 }
-const fetchLimits = { fetchMaxBytes: 1 << 20, fetchMaxWaitMs: 50 }
+/** Uncommitted records also show how a topic is written, and must not hide those behind them. */
+const fetchOptions = {
+  isolationLevel: 'read_uncommitted',
+  fetchMaxBytes: 1 << 20,
+  fetchMaxWaitMs: 50,
+} as const
 const maxParsedPerPartition = 10
 
 /** The first batch of some partitions. Ends early if the topic cannot be read. */
@@ -25,7 +30,7 @@ async function* sample(
     const filled = [...bounds].filter(([, { start, end }]) => start < end).slice(0, maxPartitions)
     if (filled.length === 0) return
     const offset = since === undefined ? 'earliest' : { timestamp: BigInt(since) }
-    await using consumer = client.partitionConsumer({ ...fetchLimits, tracing: false })
+    await using consumer = client.partitionConsumer({ ...fetchOptions, tracing: false })
     await consumer.assign(filled.map(([partition]) => ({ topic, partition, offset })))
     while (consumer.assignment.length > 0) {
       const batches = await consumer.poll(limits)
