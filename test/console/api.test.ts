@@ -63,6 +63,19 @@ function search(topic: string, user: string, options: object, signal: AbortSigna
   })
 }
 
+it('reports the records that were deleted before a search resumed', async () => {
+  const topic = 'expiring'
+  await client.admin.createTopic(topic, { partitions: 1 })
+  await using producer = client.producer()
+  await producer.sendAll(['a', 'b', 'c', 'd'].map((value) => ({ topic, value })))
+  await client.admin.deleteRecords(topic, new Map([[0, 3n]]))
+  const read = async (options: object) => (await search(topic, superUser, options)).text()
+  expect(await read({ position: { 0: '1' } })).toContain(
+    'Offsets 1 to 2 of expiring:0 were deleted',
+  )
+  expect(await read({})).not.toContain('deleted')
+})
+
 it('accepts the host name that it advertises', async () => {
   expect(advertised.hostname).toBe(hostname().toLowerCase())
   const headers = { host: advertised.host, ...basicAuth('alice') }

@@ -257,6 +257,8 @@ export interface RecordsFrame {
   readonly scanned: number
   /** Scanned records that are left out because a filter could not decode them. */
   readonly undecoded: number
+  /** Describes the offsets that were deleted or replaced before the search read them. */
+  readonly gaps: readonly string[]
   /** Records between `position` and the end of the topic. */
   readonly remaining: number
 }

@@ -1,6 +1,6 @@
 /** Reads a range of a topic, or follows it, and keeps the records that match a filter. */
 import { type Clock, sleep, TimeSlicer } from '@naru/base'
-import type { BatchRecord } from '@naru/client'
+import type { BatchRecord, GapError } from '@naru/client'
 import type { ReadBudget } from '@naru/client/internal'
 import type { Caller } from '@naru/service-kit'
 import type { RecordsFrame, TopicRecord } from '../api-types.ts'
@@ -10,10 +10,7 @@ import type { Search } from './search-request.ts'
 import { SearchedPartitions } from './searched-partitions.ts'
 
 /** With a budget, a reader holds about one batch per broker. */
-export const readOptions = {
-  isolationLevel: 'read_committed',
-  fetchMaxBytes: 1 << 20,
-} as const
+export const readOptions = { fetchMaxBytes: 1 << 20 }
 
 const previewLength = 300
 const frameIntervalMs = 100
@@ -35,11 +32,9 @@ export async function* searchRecords(
 ): AsyncGenerator<RecordsFrame> {
   const { follow = false, limit = Infinity } = search
   const matcher = new RecordMatcher(topic, search, decoder)
-  await using consumer = client.partitionConsumer({
-    ...readOptions,
-    budget,
-    autoOffsetReset: 'earliest',
-  })
+  const gaps: string[] = []
+  const onGap = ({ message }: GapError) => void gaps.push(message)
+  await using consumer = client.partitionConsumer({ ...readOptions, budget, onGap })
   const partitions = new SearchedPartitions({ client, consumer, topic, search })
   await partitions.assignAvailable()
   if (follow) void partitions.assignOnRecovery(clock, signal)
@@ -58,7 +53,7 @@ export async function* searchRecords(
     (!follow && partitions.remaining === 0)
   const slicer = new TimeSlicer(clock)
   let progress = partitions.progress()
-  yield { records: [], scanned: 0, undecoded: 0, ...progress }
+  yield { records: [], scanned: 0, undecoded: 0, gaps: [], ...progress }
   while (!isDone()) {
     const records: TopicRecord[] = []
     let scanned = 0
@@ -78,9 +73,10 @@ export async function* searchRecords(
       }
     }
     const hasRecovered = partitions.unavailable.length < progress.unavailable.length
-    if (scanned > 0 || hasRecovered || isDone()) {
+    if (scanned > 0 || gaps.length > 0 || hasRecovered || isDone()) {
       progress = partitions.progress()
-      yield { records, scanned, undecoded: matcher.undecoded - undecodedBefore, ...progress }
+      const undecoded = matcher.undecoded - undecodedBefore
+      yield { records, scanned, undecoded, gaps: gaps.splice(0), ...progress }
     }
     await sleep(clock, Math.max(0, deadlineMs - clock.monotonic()), signal)
   }

@@ -35,8 +35,10 @@ export class SearchedPartitions {
   get remaining(): number {
     const { consumer, topic, search } = this.#source
     return sum([...this.#ends], ([partition, initialEnd]) => {
-      const end = search.follow ? consumer.endOffset({ topic, partition }) : undefined
-      return Math.max(0, Number((end ?? initialEnd) - consumer.position({ topic, partition })))
+      const current = consumer.endOffset({ topic, partition }) ?? initialEnd
+      // A truncated log may never reach its initial end again.
+      const end = search.follow ? current : min(current, initialEnd)
+      return Math.max(0, Number(end - consumer.position({ topic, partition })))
     })
   }
 
@@ -94,16 +96,15 @@ export class SearchedPartitions {
       backlog[filter || where ? 'filtered' : 'unfiltered'] / this.#ids.length,
     )
     const requested = (id: number, end: bigint) => {
-      const resumeOffset = this.#resumeOffsetOf(id)
-      if (resumeOffset !== null) return BigInt(resumeOffset)
       if (from === 'newest') return end - BigInt(perPartition)
       if (typeof from === 'object' && 'offset' in from) return min(BigInt(from.offset), end)
       return byTime.get(id) ?? end
     }
     await consumer.assign(
       [...ends].map(([partition, end]) => {
-        const offset = max(requested(partition, end), earliest.get(partition) ?? 0n)
-        return { topic, partition, offset }
+        const first = max(requested(partition, end), earliest.get(partition) ?? 0n)
+        // A position that has left the log is kept, so that the consumer reports the gap.
+        return { topic, partition, offset: BigInt(this.#resumeOffsetOf(partition) ?? first) }
       }),
     )
     for (const [id, end] of ends) this.#ends.set(id, end)

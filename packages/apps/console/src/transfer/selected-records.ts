@@ -1,5 +1,5 @@
 import { max, min, pluralize, sleep, TimeSlicer } from '@naru/base'
-import type { BatchRecord, Position } from '@naru/client'
+import type { BatchRecord, GapError, Position } from '@naru/client'
 import { HttpError } from '@naru/service-kit'
 import { toConsoleError } from '../http/errors.ts'
 import { RecordMatcher } from '../records/matcher.ts'
@@ -38,6 +38,8 @@ export class SelectedRecords {
   #ranges: readonly Range[] = []
   /** The partitions whose range ends early, at an open transaction. */
   #unstable: readonly number[] = []
+  /** Describes the first deleted offsets of each partition. */
+  readonly #gaps = new Map<number, string>()
   #matches = 0
   /** Why reading ended early. */
   #interruption: string | undefined
@@ -61,12 +63,17 @@ export class SelectedRecords {
   /** Yields regularly, with or without matches. A failure ends it, and appears in `problems`. */
   async *chunks(): AsyncGenerator<Chunk> {
     const { caller, budget, signal } = this.#reader
+    const onGap = (gap: GapError) => {
+      if (gap.kind !== 'deleted') throw gap
+      this.#gaps.set(gap.partition, this.#gaps.get(gap.partition) ?? `${gap.message}.`)
+    }
+    const shared = { ...readOptions, budget, signal, onGap }
     this.#interruption = 'Reading was stopped.'
     try {
       for (const range of this.#ranges) {
         const { partition, from, until } = range
         if (from >= until) continue
-        const options = { ...readOptions, partitions: [partition], from, until, budget, signal }
+        const options = { ...shared, partitions: [partition], from, until }
         for await (const { records } of caller.client.consumeBatches(this.#topic, options)) {
           if (!(yield* this.#select(range, records))) return
         }
@@ -97,6 +104,7 @@ export class SelectedRecords {
     const missing = this.#interruption === undefined ? chosen - this.scanned : 0
     return [
       this.#interruption,
+      ...(chosen === 0 ? this.#gaps.values() : []),
       this.#unstable.length > 0 &&
         `An open transaction hides the newest messages of partition ${this.#unstable.join(', ')}.`,
       undecoded > 0 && `The filter could not decode ${pluralize(undecoded, 'message')}.`,

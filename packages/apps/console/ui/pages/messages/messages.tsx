@@ -27,7 +27,7 @@ export function Messages({ topic }: { topic: TopicShape }) {
 function Results({ topic, search }: { topic: TopicShape; search: Search }) {
   const isTail = search.from === 'newest'
   const isPaused = useParam('paused') !== '' && isTail
-  const { records, scanned, undecoded, remaining, unavailable, isReading, error, loadMore } =
+  const { records, scanned, undecoded, gaps, remaining, unavailable, isReading, error, loadMore } =
     useRecords(topic, search, isPaused)
   const rows = useMemo(() => {
     const ordered = records.toSorted((a, b) => a.timestampMs - b.timestampMs)
@@ -65,6 +65,7 @@ function Results({ topic, search }: { topic: TopicShape; search: Search }) {
       </div>
       {error && <LoadError error={error} />}
       {unavailable.length > 0 && <Unavailable partitions={unavailable} />}
+      {gaps.length > 0 && <Notice tone="warn">{gaps.join('. ')}.</Notice>}
       {undecoded > 0 && (
         <Notice tone="warn">
           The filter could not decode {plural(undecoded, 'message')}, so matches may be missing.

@@ -21,6 +21,7 @@ export interface Results {
   readonly records: readonly TopicRecord[]
   readonly scanned: number
   readonly undecoded: number
+  readonly gaps: readonly string[]
   readonly remaining: number
   readonly unavailable: readonly number[]
   readonly isReading: boolean
@@ -29,6 +30,7 @@ export interface Results {
 
 /** Beyond this number, the records that were read first are dropped. */
 const maxRecords = 5000
+const maxGaps = 10
 const recordsPerLoad = 500
 /** A hidden tab catches up periodically instead of holding a connection. */
 const hiddenIntervalMs = 5000
@@ -36,6 +38,7 @@ const initial: Results = {
   records: [],
   scanned: 0,
   undecoded: 0,
+  gaps: [],
   remaining: 0,
   unavailable: [],
   isReading: true,
@@ -89,12 +92,13 @@ export function useRecords(
 
 function append(
   last: Results,
-  { records, scanned, undecoded, remaining, unavailable }: RecordsFrame,
+  { records, scanned, undecoded, gaps, remaining, unavailable }: RecordsFrame,
 ): Results {
   return {
     records: [...last.records, ...records].slice(-maxRecords),
     scanned: last.scanned + scanned,
     undecoded: last.undecoded + undecoded,
+    gaps: [...last.gaps, ...gaps].slice(-maxGaps),
     remaining,
     unavailable,
     isReading: true,
