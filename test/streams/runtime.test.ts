@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
+import { silentLogger } from '@naru/base'
 import { connect, partitionForKey, serdes } from '@naru/client'
 import { defaultBootstrap } from '@naru/model'
 import {
@@ -591,6 +592,21 @@ describeOnNaruAndKafka((broker) => {
     expect(await undrained()).toEqual(source)
   })
 
+  it('logs an open transaction that holds it up, and commits leader epochs', async () => {
+    const app = await application()
+    await app.send()
+    await using producer = broker.client.producer({ transactionalId: `${app.id}-writer` })
+    const transaction = await producer.beginTransaction()
+    await transaction.send({ topic: app.topic, key: 'a', value: '1' })
+    const events: string[] = []
+    const logger = { ...silentLogger, warn: (event: string) => void events.push(event) }
+    await expectCounts(await app.start(count, { logger }), 1)
+    await poll(() => events).toContain('streams-open-transaction')
+    await transaction.abort()
+    const offsets = await broker.client.admin.groups.offsets(app.id)
+    expect(offsets.map(({ leaderEpoch }) => leaderEpoch >= 0)).toEqual([true, true])
+  })
+
   it('applies its error policy to deleted records, and to an input that was created again', async () => {
     const { admin } = broker.client
     const app = await application()
@@ -617,11 +633,14 @@ describeOnNaruAndKafka((broker) => {
     await app.send()
     await admin.deleteRecords(app.topic, await broker.client.offsets(app.topic, 'latest'))
     await app.send()
-    await expectGap(/at offset (\d+): Offsets \1 to \d+ were deleted before they were read/, 2)
+    await expectGap(
+      /at offset (\d+): Offsets \1 to \d+ of \S+ were deleted before they were read/,
+      2,
+    )
     await admin.deleteTopic(app.topic)
     await poll(() => admin.groups.offsets(app.id)).toEqual([])
     await (await application(app.id)).send()
-    await expectGap(/was deleted and created again/, 3)
+    await expectGap(/was deleted and recreated/, 3)
   })
 
   it('keeps open windows of any age in their changelog, and purges the expired ones', async () => {

@@ -30,21 +30,6 @@ export class MisplacedKeyError extends Error {
   override readonly name = 'MisplacedKeyError'
 }
 
-/**
- * The `cause` of a `ProcessingError` if records were deleted before they were read, or their topic
- * was created again. Compaction and transaction markers are not such gaps.
- */
-export class MissingInputError extends Error {
-  override readonly name = 'MissingInputError'
-  /** Where the partition continues. */
-  readonly nextOffset: bigint
-
-  constructor(message: string, nextOffset: bigint) {
-    super(message)
-    this.nextOffset = nextOffset
-  }
-}
-
 /** A topic would not accept a record that a step wrote to it, or to the store that it backs. */
 export class RejectedWriteError extends Error {
   override readonly name = 'RejectedWriteError'

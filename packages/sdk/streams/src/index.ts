@@ -42,7 +42,6 @@ export { StreamsBuilder } from './dsl/streams-builder.ts'
 export type { ProcessingStage, RecordPosition } from './errors.ts'
 export {
   MisplacedKeyError,
-  MissingInputError,
   ProcessingError,
   StateStoreError,
   StoreUnavailableError,

@@ -1,5 +1,6 @@
+import { GapError } from '@naru/client'
 import { expect, it } from 'vitest'
-import { MissingInputError, StreamsBuilder } from '../index.ts'
+import { StreamsBuilder } from '../index.ts'
 import { TaskHarness } from '../testing/task-harness.ts'
 import type { TaskOptions } from './ports.ts'
 
@@ -17,7 +18,7 @@ async function afterGap(isRepartitioned: boolean, options: Partial<TaskOptions> 
   harness.add(topic, ['k', '0'])
   await harness.commit()
   const record = { offset: 5n, key: null, value: Buffer.from('5'), timestamp: 0, headers: [] }
-  harness.task.addGap({ topic, partition: 3, offset: 1n, nextOffset: 5n })
+  harness.task.addGap({ topic, partition: 3, kind: 'deleted', offset: 1n, nextOffset: 5n })
   harness.task.addRecords(topic, [record], { nextOffset: 6n, isCaughtUp: true })
   return { harness, topic }
 }
@@ -26,8 +27,10 @@ it.each([false, true])('no commit passes deleted input (repartitioned: %s)', asy
   const { harness, topic } = await afterGap(isInternal)
   await expect(harness.task.flush()).rejects.toMatchObject({
     stage: 'read',
-    message: expect.stringContaining(`${topic}-3 at offset 1: Offsets 1 to 4 were deleted`),
-    cause: expect.any(MissingInputError),
+    message: expect.stringContaining(
+      `${topic}-3 at offset 1: Offsets 1 to 4 of ${topic}:3 were deleted`,
+    ),
+    cause: expect.any(GapError),
   })
   expect([harness.values(), harness.task.hasStoppedAtRecord]).toEqual([['0'], false])
 })

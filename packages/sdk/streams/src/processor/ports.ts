@@ -131,6 +131,8 @@ export interface TaskOffset {
   readonly topic: string
   readonly partition: number
   readonly offset: bigint
+  /** Lets the next owner of the task detect a truncation of the log (KIP-320). */
+  readonly leaderEpoch?: number
   /** The event-time progress of the task and its operators. */
   readonly metadata: string
 }

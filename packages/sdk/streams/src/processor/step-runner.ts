@@ -1,6 +1,6 @@
 import { isAssertionFailure } from '@naru/base'
+import { GapError } from '@naru/client'
 import {
-  MissingInputError,
   ProcessingError,
   type ProcessingStage,
   type RecordPosition,
@@ -271,7 +271,7 @@ export class StepRunner implements Journal {
     const continues =
       this.#isSkippable && (onError ? onError(error) === 'continue' : deadLetterTopic !== undefined)
     this.onFailure?.(step, continues)
-    if (!continues && error.cause instanceof MissingInputError)
+    if (!continues && error.stage === 'read' && error.cause instanceof GapError)
       error.message += `. To continue at offset ${error.cause.nextOffset}, skip failed records or reset the group's offset`
     if (!continues) throw error
     this.metrics.failedRecords++

@@ -4,12 +4,14 @@
  * which is work too large for one commit (pending-work.ts), or a *tick*, which lets an operator
  * close windows when event time has advanced without a record for it (node-time.ts).
  */
+
 import { assert } from '@naru/base'
+import type { Gap } from '@naru/client'
 import type { StateStore } from '../state/state-store.ts'
 import { formerInputsOf } from '../topology/plan.ts'
 import type { Input } from './input.ts'
 import { progressStep } from './input-merge.ts'
-import { gapStep, type InputGap } from './missing-input.ts'
+import { gapStep } from './missing-input.ts'
 import type {
   EndOffsets,
   FetchProgress,
@@ -189,7 +191,7 @@ export class StreamTask {
   }
 
   /** Applies the error policy to missing input, before any further record or commit. */
-  addGap(gap: InputGap): void {
+  addGap(gap: Gap): void {
     this.#scope.runner.defer([gapStep(gap)])
     this.#hasUncommittedWork = true
   }

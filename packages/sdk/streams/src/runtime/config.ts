@@ -8,8 +8,8 @@ import { defaultLogger } from './default-logger.ts'
 
 interface Settings {
   /**
-   * `exactly_once` commits output, state and offsets in one transaction. Read its output with
-   * `read_committed`. Default: `exactly_once`.
+   * `exactly_once` commits output, state and offsets in one transaction. Kafka's clients must read
+   * its output with `read_committed`. Default: `exactly_once`.
    */
   readonly processingGuarantee: 'at_least_once' | 'exactly_once'
   /** Default: 100 ms, or 1 s under at-least-once. */
@@ -24,7 +24,7 @@ interface Settings {
   readonly acceptableRecoveryLag: number
   /** The replication factor of internal topics. Default: -1, the cluster's default. */
   readonly replicationFactor: number
-  /** Where to start in an input partition without a committed offset. Default: `earliest`. */
+  /** Where a new application starts. Later partitions are read in full. Default: `earliest`. */
   readonly autoOffsetReset: 'earliest' | 'latest'
   /**
    * Whether windows, joins and stateful processors get their input in the order of event time, also

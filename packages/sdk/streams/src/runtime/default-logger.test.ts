@@ -16,9 +16,9 @@ it('without a logger, other warnings go to stderr too, each at a bounded rate', 
   const { logger } = resolveConfig({ applicationId: 'app', bootstrap: '' })
   logger.warn('streams-join-before-first-version', { task: '0_0' })
   logger.warn('streams-join-before-first-version', { task: '0_1' })
-  logger.warn('streams-late-record', { count: 1 })
+  logger.warn('streams-late-record', { count: 1, offset: 2n })
   expect(print.mock.calls.map((call) => format(...call))).toEqual([
     '[naru] streams-join-before-first-version {"task":"0_0"}',
-    '[naru] streams-late-record {"count":1}',
+    '[naru] streams-late-record {"count":1,"offset":"2"}',
   ])
 })

@@ -21,6 +21,10 @@ export const defaultLogger: Logger = {
     const now = systemClock.monotonic()
     if (now < (printedAt.get(event) ?? -Infinity) + intervalMs) return
     printedAt.set(event, now)
-    console.error('[naru] %s %j', event, fields)
+    const printable = Object.entries(fields).map(([name, value]) => [
+      name,
+      typeof value === 'bigint' ? String(value) : value,
+    ])
+    console.error('[naru] %s %j', event, Object.fromEntries(printable))
   },
 }

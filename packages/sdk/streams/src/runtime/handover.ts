@@ -59,8 +59,8 @@ async function hasUnprocessed(
   if (offset >= end) return false
   const leads = channelLeadsOf(metadata ?? '')
   await using consumer = client.partitionConsumer({
-    isolationLevel: 'read_committed',
-    autoOffsetReset: 'earliest',
+    // Tasks purge the records that they have processed.
+    onGap() {},
     tracing: false,
   })
   await consumer.assign([{ ...source, offset }])

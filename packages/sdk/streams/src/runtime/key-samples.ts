@@ -65,8 +65,8 @@ async function sample(
   if (starts.length === 0) return keys
   await using consumer = client.partitionConsumer({
     ...fetchLimits,
-    isolationLevel: 'read_committed',
-    autoOffsetReset: 'earliest',
+    // The task that reads the partition reports the gap.
+    onGap() {},
     tracing: false,
   })
   await consumer.assign(starts)

@@ -1,5 +1,11 @@
-import { min } from '@naru/base'
-import { type Client, type ConsumedBatch, formatPartition, type TopicPartition } from '@naru/client'
+import { type Logger, min } from '@naru/base'
+import {
+  type Client,
+  type ConsumedBatch,
+  formatPartition,
+  type Gap,
+  type TopicPartition,
+} from '@naru/client'
 import { historyOf } from '@naru/model'
 import { type ByteStore, MemoryByteStore } from '../state/byte-store.ts'
 import { StateCache } from '../state/state-cache.ts'
@@ -38,6 +44,7 @@ interface LocalStateOptions {
   readonly consumer: TaskConsumer
   readonly deployment: Deployment
   readonly directory: StateDirectory
+  readonly logger: Logger
   readonly cacheMaxBytes: number
   readonly onRestore: (progress: RestoreProgress) => void
 }
@@ -112,8 +119,13 @@ export class LocalState {
   }
 
   /** Ignores a partition that no replica follows. */
-  skipPurged(source: TopicPartition): void {
-    this.#followers.get(formatPartition(source))?.store.skipPurged()
+  addGap({ topic, partition, kind, offset, nextOffset }: Gap): void {
+    const store = this.#followers.get(formatPartition({ topic, partition }))?.store
+    if (store === undefined) return
+    if (kind !== 'truncated') store.skipPurged()
+    // Tasks purge the expired entries of their own changelogs.
+    if (kind === 'deleted' && store.definition.changelogConfig !== undefined) return
+    this.#options.logger.warn('streams-store-gap', { topic, partition, kind, offset, nextOffset })
   }
 
   async checkpoint(

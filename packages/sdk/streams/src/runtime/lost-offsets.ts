@@ -45,8 +45,8 @@ async function findCommittedRecord(
       if (end === 0n) continue
       const source = { topic, partition }
       await using consumer = client.partitionConsumer({
-        isolationLevel: 'read_committed',
-        autoOffsetReset: 'earliest',
+        // Any remaining record will do.
+        onGap() {},
         tracing: false,
       })
       await consumer.assign([{ ...source, offset: 'earliest' }])

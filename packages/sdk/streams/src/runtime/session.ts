@@ -69,12 +69,13 @@ export class Session {
       this.tasks.addGap(gap),
     )
     const producer = new StreamsProducer(client, consumer, config, directory.processId, deployment)
-    const { cacheMaxBytes } = config
+    const { cacheMaxBytes, logger } = config
     const state = new LocalState({
       client,
       consumer,
       deployment,
       directory,
+      logger,
       cacheMaxBytes,
       onRestore,
     })

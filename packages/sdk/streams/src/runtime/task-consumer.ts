@@ -1,6 +1,13 @@
 import { addAbortListener } from 'node:events'
-import type { Client, PartitionConsumer, TopicPartition } from '@naru/client'
-import type { InputGap } from '../processor/missing-input.ts'
+import {
+  type Client,
+  formatPartition,
+  type Gap,
+  type OpenTransaction,
+  type PartitionConsumer,
+  type TopicPartition,
+} from '@naru/client'
+import type { TaskOffset } from '../processor/ports.ts'
 import type { StreamsConfig } from './config.ts'
 import type { Deployment } from './deployment.ts'
 
@@ -14,6 +21,7 @@ export type TaskConsumer = Pick<
   | 'resume'
   | 'seek'
   | 'position'
+  | 'positions'
   | 'lag'
   | 'poll'
   | 'commit'
@@ -48,6 +56,7 @@ function splitConsumer(
     resume: divided('resume'),
     seek: (partition, position) => consumerOf(partition).seek(partition, position),
     position: (partition) => consumerOf(partition).position(partition),
+    positions: () => consumers.flatMap((consumer) => consumer.positions()),
     lag: (partition) => consumerOf(partition).lag(partition),
     async poll({ signal, ...options } = {}) {
       // The first poll that returns ends the other, whose records must not be dropped.
@@ -70,19 +79,41 @@ export function openConsumer(
   inputClient: Client | undefined,
   { plan }: Deployment,
   config: StreamsConfig,
-  onGap: (gap: InputGap) => void,
+  onGap: (gap: Gap) => void,
 ): TaskConsumer {
+  const { applicationId } = config
+  const topics = [...plan.inputTopics, ...plan.globalStores.map(({ topic }) => topic)]
   const options = {
     fetchMaxWaitMs: 100,
     fetchMaxBytes: 4 << 20,
     ...config.consumer,
     isolationLevel: 'read_committed',
-    autoOffsetReset: 'earliest',
     onGap,
+    onOpenTransaction(transaction: OpenTransaction) {
+      // Internal topics have the application's own transactions, which last a commit interval.
+      if (!topics.includes(transaction.topic)) return
+      config.logger.warn('streams-open-transaction', { applicationId, ...transaction })
+      return config.consumer?.onOpenTransaction?.(transaction)
+    },
     tracing: false,
   } as const
-  const own = client.partitionConsumer({ ...options, groupId: config.applicationId })
+  const own = client.partitionConsumer({ ...options, groupId: applicationId })
   if (inputClient === undefined) return own
-  const topics = [...plan.inputTopics, ...plan.globalStores.map(({ topic }) => topic)]
   return splitConsumer(own, inputClient.partitionConsumer(options), topics)
+}
+
+/**
+ * Adds the consumer's leader epochs to offsets that are about to be committed. The consumer may be
+ * ahead of a task, in a later epoch. That never causes a false truncation, as an earlier one would.
+ */
+export function withLeaderEpochs(
+  consumer: TaskConsumer,
+  offsets: readonly TaskOffset[],
+): TaskOffset[] {
+  const positions = new Map(consumer.positions().map((it) => [formatPartition(it), it]))
+  return offsets.map((entry) => {
+    const position = positions.get(formatPartition(entry))
+    const isKnown = position !== undefined && entry.offset <= position.offset
+    return isKnown ? { ...entry, leaderEpoch: position.leaderEpoch } : entry
+  })
 }

@@ -23,11 +23,11 @@ import {
   type ConsumedBatch,
   type ConsumerGroupMetadata,
   formatPartition,
+  type Gap,
   type TopicPartition,
 } from '@naru/client'
-import { clientTracing } from '@naru/client/internal'
+import { clientTracing, startOf } from '@naru/client/internal'
 import { FutureLimit } from '../processor/future-limit.ts'
-import type { InputGap } from '../processor/missing-input.ts'
 import type { EndOffsets, TaskOffset } from '../processor/ports.ts'
 import { SourceTimes } from '../processor/source-times.ts'
 import { StreamTask } from '../processor/stream-task.ts'
@@ -41,7 +41,7 @@ import { type LocalTask, type RestoringPhase, statusOf, type TaskStatus } from '
 import type { PositionMarks, TaskMarks } from './position-marks.ts'
 import { expiredOffsetsOf, type PurgeOffset } from './purge-offsets.ts'
 import type { StreamsProducer } from './streams-producer.ts'
-import type { TaskConsumer } from './task-consumer.ts'
+import { type TaskConsumer, withLeaderEpochs } from './task-consumer.ts'
 
 /** How long one task runs before the next one has its turn, checked every `stepsPerCheck` steps. */
 const timeSliceMs = 10
@@ -73,7 +73,7 @@ export class TaskSet {
   readonly sourceTimes: SourceTimes
   /** The `completedWork` of each task at its last commit. */
   readonly #committedWork = new WeakMap<StreamTask, number>()
-  #gaps: InputGap[] = []
+  #gaps: Gap[] = []
   readonly #options: TaskSetOptions
   readonly #slicer: TimeSlicer
   readonly #alignment = new Alignment()
@@ -171,11 +171,8 @@ export class TaskSet {
     for (const { task } of this.#running()) task.repeatProgress()
   }
 
-  /**
-   * Notes that the consumer has skipped offsets that were deleted before it read them. The next
-   * `addRecords` passes the gap to the task, together with the position after it.
-   */
-  addGap(gap: InputGap): void {
+  /** The next `addRecords` passes the gap to its task, together with the position after it. */
+  addGap(gap: Gap): void {
     this.#gaps.push(gap)
   }
 
@@ -186,7 +183,7 @@ export class TaskSet {
     // A restore of the cluster can look like a gap. In that case this call throws, and the next
     // session compares the stored positions with the restored logs (see `PositionMarks`).
     if (gaps.length > 0) marks.requireSameHistory()
-    for (const gap of gaps) state.skipPurged(gap)
+    for (const gap of gaps) state.addGap(gap)
     for (const batch of batches) state.apply(batch)
     for (const { spec, task } of this.#running()) {
       for (const input of spec.inputs) {
@@ -245,7 +242,7 @@ export class TaskSet {
    * @returns The offsets in internal topics below which no task needs a record any more.
    */
   async commit(member: ConsumerGroupMetadata): Promise<PurgeOffset[]> {
-    const { client, config, deployment, producer, state, marks } = this.#options
+    const { client, config, consumer, deployment, producer, state, marks } = this.#options
     const deadline = config.clock.monotonic() + jobShare * config.transactionTimeoutMs
     const isOverdue = () => config.clock.monotonic() >= deadline
     marks.requireSameHistory()
@@ -263,7 +260,7 @@ export class TaskSet {
     const checked = checkUnchanged(client, changed.length > 0 ? guardedTopicsOf(deployment) : [])
     checked.catch(() => {})
     const offsetsOf = (written: Parameters<typeof marks.attach>[1]) =>
-      checked.then(() => marks.attach(commits, written))
+      checked.then(async () => withLeaderEpochs(consumer, await marks.attach(commits, written)))
     const endOffsetOf = changed.length > 0 ? await producer.commit(offsetsOf, member) : undefined
     for (const { spec, task } of changed) {
       if (this.#hasAdvanced(task)) this.advancedTasks.add(spec.id)
@@ -317,6 +314,9 @@ export class TaskSet {
     const held = this.#alignment.update(writers, config.clock.monotonic())
     for (const { spec, task } of running) {
       for (const input of spec.inputs) {
+        const isOfInput = (gap: Gap) => formatPartition(gap) === formatPartition(input)
+        // After a seek, the consumer would take the new log for the one that the task has read.
+        if (this.#gaps.some((gap) => gap.kind !== 'deleted' && isOfInput(gap))) continue
         // A task that is far ahead of its peers in event time is paused. An input without lag is
         // still fetched, or the task would miss its new records and consider it idle.
         const isHeld = held.has(spec.id) && consumer.lag(input) !== 0n
@@ -324,8 +324,8 @@ export class TaskSet {
         if (offset === undefined) consumer.pause([input])
         else consumer.resume([input])
         if (offset === undefined || offset === consumer.position(input)) continue
-        // The consumer finds a gap again if the task still needs those offsets.
-        this.#gaps = this.#gaps.filter((gap) => formatPartition(gap) !== formatPartition(input))
+        // The consumer finds deleted offsets again if the task still needs them.
+        this.#gaps = this.#gaps.filter((gap) => !isOfInput(gap))
         await consumer.seek(input, offset)
       }
     }
@@ -384,16 +384,16 @@ export class TaskSet {
       config.logger.warn('streams-state-without-offsets', { task: local.spec.id })
     }
     const { plan, recreatedInputs, initialCounts } = deployment
-    const offsetOf = (topic: string) => committed.find((offset) => offset.topic === topic)?.offset
+    const offsetOf = (topic: string) => committed.find((offset) => offset.topic === topic)
     const isWhole = (topic: string) =>
       plan.repartitionTopics.has(topic) || recreatedInputs.has(topic)
-    // Every record of an added partition was written after the application had started, so one
-    // that has been deleted is a gap.
-    const isAdded = (topic: string) => partition >= (initialCounts.get(topic) ?? Infinity)
-    const initialOf = (topic: string) => (isAdded(topic) ? 0n : config.autoOffsetReset)
-    const startOf = (topic: string) =>
-      offsetOf(topic) ?? (isWhole(topic) ? 'earliest' : initialOf(topic))
-    await consumer.assign(inputs.map((input) => ({ ...input, offset: startOf(input.topic) })))
+    const initialOf = (topic: string) =>
+      isWhole(topic)
+        ? 'earliest'
+        : startOf(partition, initialCounts.get(topic) ?? Infinity, config.autoOffsetReset)
+    await consumer.assign(
+      inputs.map((input) => offsetOf(input.topic) ?? { ...input, offset: initialOf(input.topic) }),
+    )
     const replicas = [...local.replicas, ...this.#globals]
     this.sourceTimes.update(committed)
     const task = new StreamTask({
@@ -414,8 +414,8 @@ export class TaskSet {
     local.phase = { state: 'running', task, marks }
     for (const input of inputs) {
       if (!recreatedInputs.has(input.topic) || offsetOf(input.topic) !== undefined) continue
-      const offset = consumer.position(input)
-      task.addGap({ ...input, offset, nextOffset: offset, isRecreated: true })
+      // The former position was deleted with the topic.
+      task.addGap({ ...input, kind: 'recreated', offset: 0n, nextOffset: consumer.position(input) })
     }
     // Gives the task offsets to commit, even if only its punctuators produce output.
     this.addRecords([])

@@ -197,7 +197,8 @@ export class SimulatedTask {
   #fetch(topic: string, from: bigint, maxRecords: number): boolean {
     const { partition } = this.options
     const start = this.#topics.startOf(topic, partition)
-    if (from < start) this.task.addGap({ topic, partition, offset: from, nextOffset: start })
+    if (from < start)
+      this.task.addGap({ topic, partition, kind: 'deleted', offset: from, nextOffset: start })
     const offset = from < start ? start : from
     const { records, ...progress } = this.#topics.fetch(topic, partition, offset, maxRecords)
     this.task.addRecords(topic, records, progress)

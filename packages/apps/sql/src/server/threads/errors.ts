@@ -1,8 +1,8 @@
 import { AssertionError, isAssertionFailure } from '@naru/base'
+import { GapError } from '@naru/client'
 import { HttpError } from '@naru/service-kit/thread'
 import {
   MisplacedKeyError,
-  MissingInputError,
   ProcessingError,
   type RecordPosition,
   TopologyError,
@@ -72,7 +72,7 @@ function withHint(error: Error): string {
       ? `${cause.message}. Declare the source with ${remedy}`
       : `${message}: give the source ${remedy}, or give it PARTITIONER = 'CUSTOM'`
   }
-  if (cause instanceof MissingInputError)
+  if (error instanceof ProcessingError && cause instanceof GapError)
     return `${message}: replace the query under the failure policy 'skip', or run \`naru group seek\` and RESUME`
   return message
 }
