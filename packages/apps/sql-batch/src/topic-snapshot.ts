@@ -1,9 +1,8 @@
-import { type BatchRecord, type Client, formatPartition } from '@naru/client'
+import { type BatchRecord, type Client, formatPartition, type OpenTransaction } from '@naru/client'
 import { BatchError } from './errors.ts'
 import type { Decoded, RecordDecoder } from './record-decoder.ts'
 import type { StagingFiles } from './staging-files.ts'
 
-const isolationLevel = 'read_committed'
 const fetchMaxBytes = 4 << 20
 
 /** The last stable offset of each partition of a topic. */
@@ -25,7 +24,7 @@ export interface LoadListener {
 }
 
 export async function takeSnapshot(client: Client, topic: string): Promise<TopicSnapshot> {
-  return { topic, endOffsets: await client.offsets(topic, 'latest', undefined, isolationLevel) }
+  return { topic, endOffsets: await client.offsets(topic, 'latest', undefined, 'read_committed') }
 }
 
 /** Turns the records of one topic into the rows of a table. */
@@ -76,7 +75,11 @@ export async function stageSnapshot(
   const partitions = [...endOffsets.keys()]
   const positions = new Map(await client.offsets(topic, 'earliest', partitions))
   const total = distance(positions, endOffsets)
-  const options = { partitions, isolationLevel, fetchMaxBytes, signal, untilEnd: true } as const
+  const onOpenTransaction = (open: OpenTransaction) =>
+    deps.onWarning?.(
+      `An open transaction hides the records of ${formatPartition(open)} from offset ${open.lastStableOffset} on`,
+    )
+  const options = { partitions, onOpenTransaction, fetchMaxBytes, signal, untilEnd: true } as const
   const undecodable = { count: 0, first: '' }
   let records = 0
   for await (const batch of client.consumeBatches(topic, { ...options, from: 'earliest' })) {

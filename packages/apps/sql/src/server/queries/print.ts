@@ -8,7 +8,7 @@ import { maxRecordBytes } from '../../functions/limits.ts'
 import type { Call } from '../threads/channel.ts'
 import type { Executor } from '../threads/executor.ts'
 import { type Chunk, type Cursor, offsetsOf, type TopicJob } from './result.ts'
-import { fetchOptions } from './topic-query.ts'
+import { fetchOptionsOf } from './topic-query.ts'
 
 interface PrintJob extends TopicJob {
   readonly topic: string
@@ -19,7 +19,7 @@ interface PrintJob extends TopicJob {
 }
 
 export async function printTopic(
-  { registry, slicer, clientOf }: Executor,
+  { context, registry, slicer, clientOf }: Executor,
   { id, topic, interval, limit, headers, cursors, sentCount }: PrintJob,
   { signal, emit }: Call<Chunk>,
 ): Promise<string> {
@@ -31,7 +31,7 @@ export async function printTopic(
   let count = sentCount ?? 0
   await emit({ text: '', count, cursors: [] })
   if (count >= maxCount) return ''
-  const options = { ...fetchOptions, from: offsetsOf(cursors), signal }
+  const options = { ...fetchOptionsOf(context, id), from: offsetsOf(cursors), signal }
   for await (const record of client.consume(topic, options)) {
     const { partition, offset } = record
     moved.set(partition, { partition, offset: offset + 1n, rows: 0 })

@@ -1,4 +1,5 @@
 /** Queries that filter and project the records of one topic. They need only a consumer. */
+import type { FetchOptions } from '@naru/client'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { compileRowQuery } from '../../engine/row-query.ts'
 import { writeResult } from '../http/result-writer.ts'
@@ -16,7 +17,13 @@ import {
   type TopicJob,
 } from './result.ts'
 
-export const fetchOptions = { isolationLevel: 'read_committed', fetchMaxBytes: 1 << 20 } as const
+export function fetchOptionsOf({ logger }: Executor['context'], queryId: string): FetchOptions {
+  return {
+    fetchMaxBytes: 1 << 20,
+    onOpenTransaction: (transaction) =>
+      logger.warn('query-open-transaction', { queryId, ...transaction }),
+  }
+}
 
 const maxBatchRows = 100
 
@@ -39,6 +46,7 @@ export async function queryTopic(
   const client = await executor.clientOf(job, resources)
   const rowsOf = recordProcessor(runtime, query)
   const starts = new Map(cursors.map((cursor) => [cursor.partition, cursor]))
+  const fetchOptions = fetchOptionsOf(executor.context, id)
   const batches = async function* (): AsyncGenerator<ResultRow[]> {
     const options = { ...fetchOptions, from: offsetsOf(cursors), untilEnd: !isContinuous, signal }
     for await (const { partition, records } of client.consumeBatches(query.source.topic, options)) {
