@@ -145,18 +145,18 @@ interface OffsetRange extends TopicPartition {
 
 /**
  * Whether the range has records that a sink has yet to read. Comparing offsets is not enough,
- * because a sink never commits past the transaction markers and aborted records at a log's end.
+ * because a sink may stay before the transaction markers and aborted records at a log's end.
  */
 export async function hasRecords(
   client: Client,
   { topic, partition, from, until }: OffsetRange,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const isolationLevel = 'read_committed'
-  const stable = await client.offsets(topic, 'latest', [partition], isolationLevel)
+  const stable = await client.offsets(topic, 'latest', [partition], 'read_committed')
   if ((stable.get(partition) ?? 0n) < until) return true
   const range = { partitions: [partition], from: from ?? 'earliest', until } as const
-  const options = { ...range, isolationLevel, signal, tracing: false } as const
+  // The sink's own consumer reports a gap.
+  const options = { ...range, signal, tracing: false, onGap() {} }
   for await (const _ of client.consume(topic, options)) return true
   signal.throwIfAborted()
   return false

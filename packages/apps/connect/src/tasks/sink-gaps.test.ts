@@ -1,16 +1,40 @@
-import { silentLogger } from '@naru/base'
-import { expect, it, vi } from 'vitest'
-import { isLoss } from './sink-gaps.ts'
+import { type Gap, GapError } from '@naru/client'
+import { expect, it } from 'vitest'
+import { isLoss, startPositionOf } from './sink-gaps.ts'
 
-it('stops a copying sink at deleted records unless its config accepts that, and logs other gaps', () => {
-  const logger = { ...silentLogger, warn: vi.fn() }
-  const skipTo = (next: bigint, keepsCopies: boolean, resolved = {}) => {
-    const plan = { resolved, connector: { requiresAllRecords: () => keepsCopies } } as never
-    return isLoss({ plan, logger }, { topic: 't', partition: 0, offset: 3n }, next)
-  }
-  expect(skipTo(5n, true)).toBe(true)
-  expect(skipTo(4n, true)).toBe(false)
-  expect(skipTo(5n, false)).toBe(false)
-  expect(skipTo(5n, true, { 'consumer.override.auto.offset.reset': 'earliest' })).toBe(false)
-  expect(logger.warn).toHaveBeenCalledTimes(3)
+const resetKey = 'consumer.override.auto.offset.reset'
+
+function planOf(keepsCopies: boolean, reset?: string) {
+  const connector = { requiresAllRecords: () => keepsCopies }
+  return {
+    connector,
+    resolved: { [resetKey]: reset },
+    settings: { [resetKey]: reset ?? 'earliest' },
+  } as never
+}
+
+function loses(plan: never, gap: Partial<Gap> = {}, cleanupPolicy = 'delete') {
+  const client = {
+    admin: { configs: { describe: async () => [{ value: cleanupPolicy }] } },
+  } as never
+  const deleted = { topic: 't', partition: 0, kind: 'deleted', offset: 3n, nextOffset: 5n } as const
+  return isLoss({ plan, client }, new GapError({ ...deleted, ...gap }))
+}
+
+it('stops a copying sink at deleted records unless its config accepts that', async () => {
+  expect(await loses(planOf(true))).toBe(true)
+  expect(await loses(planOf(true), { nextOffset: 4n })).toBe(false)
+  expect(await loses(planOf(false))).toBe(false)
+  expect(await loses(planOf(true, 'earliest'))).toBe(false)
 })
+
+it('requires the first record of a topic for a new copy, unless the topic is compacted', async () => {
+  const gap = { offset: 0n, nextOffset: 1n }
+  expect([planOf(true), planOf(false)].map(startPositionOf)).toEqual([0n, 'earliest'])
+  expect(await loses(planOf(true), gap)).toBe(true)
+  expect(await loses(planOf(true), gap, 'compact')).toBe(false)
+})
+
+it.each(['deleted', 'truncated', 'recreated'] as const)('fails at a %s gap with none', (kind) =>
+  expect(loses(planOf(false, 'none'), { kind })).rejects.toMatchObject({ kind }),
+)

@@ -1,12 +1,12 @@
 /**
- * Decides what a sink does at a *gap*: records that retention deleted before the sink read them.
- * Most sinks log it and continue. A sink that keeps a *copy* of a database table would silently
- * lack rows, so it stops, unless its config explicitly sets `auto.offset.reset`.
+ * Decides what a sink does at a *gap* (decision 0023). Most sinks log it and continue. A sink that
+ * keeps a *copy* of a database table would silently lack rows after deleted records, so it stops
+ * there, unless its config explicitly sets `auto.offset.reset`.
  */
-import type { Logger } from '@naru/base'
-import { type Client, formatPartition, NaruError } from '@naru/client'
+import { type Client, formatPartition, type GapError, NaruError } from '@naru/client'
 import { ConnectError, type PartitionOffset } from '@naru/connect-api'
 import type { SinkPlan } from '../config/planner.ts'
+import type { TaskRun } from './task.ts'
 
 const resetKey = 'consumer.override.auto.offset.reset'
 
@@ -36,20 +36,27 @@ export class PartialCopyError extends ConnectError {
 }
 
 /**
- * A sink's position is out of range, and it would continue at `nextOffset`. Returns whether it
- * requires the records in between, and otherwise logs the gap.
+ * Where a new sink starts. With `earliest`, a copy would commit the start of the log, and never
+ * learn that the records before it are gone. At offset 0, every owner of the partition finds a gap.
  */
-export function isLoss(
-  { plan, logger }: { readonly plan: SinkPlan; readonly logger: Logger },
-  position: PartitionOffset,
-  nextOffset: bigint,
-): boolean {
-  const [partition, { offset }] = [formatPartition(position), position]
-  // A gap of one offset does not count. A sink does not commit past a final transaction marker, so
-  // when an idle topic expires, its log starts one offset after the sink's position.
-  if (nextOffset > offset + 1n && requiresAllRecords(plan)) return true
-  logger.warn('sink-offset-reset', { partition, from: String(offset), to: String(nextOffset) })
-  return false
+export function startPositionOf(plan: SinkPlan) {
+  return requiresAllRecords(plan) ? 0n : plan.settings[resetKey]
+}
+
+/**
+ * Resolves with whether the sink requires the records in a gap. Otherwise, it may continue.
+ * @throws GapError if the sink's config asks it to stop at any gap.
+ */
+export async function isLoss(
+  { plan, client }: Pick<TaskRun<SinkPlan>, 'plan' | 'client'>,
+  gap: GapError,
+): Promise<boolean> {
+  if (plan.settings[resetKey] === 'none') throw gap
+  if (gap.kind !== 'deleted' || !requiresAllRecords(plan)) return false
+  if (gap.offset === 0n) return !(await keepsEveryKey(client, gap.topic))
+  // A gap of one offset does not count. An offset that a sink keeps in its target is before a final
+  // transaction marker, so when an idle topic expires, its log starts one offset later.
+  return gap.nextOffset > gap.offset + 1n
 }
 
 /** Whether the topic has the last record of each key, wherever its log starts. */

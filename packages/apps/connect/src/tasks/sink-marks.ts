@@ -65,7 +65,7 @@ interface Positions {
  * Checks the positions of newly assigned partitions, whether the group or the sink has stored them.
  * Returns those that have no mark of the current history, which the caller must commit. The next
  * check would otherwise mistake the sink's new progress for a position from before the restore.
- * Positions from `auto.offset.reset` were never stored, and are left out.
+ * A start position that the consumer has not committed is left out.
  *
  * @throws ConnectError if a position is beyond the records that a restore has left.
  */

@@ -26,6 +26,7 @@ async function runIdle(commit: Mock, assignments: number): Promise<void> {
     admin: { groups: { offsets: async () => [] } },
     consumer: ({ onAssigned }: { onAssigned(partitions: object[]): Promise<void> }) => ({
       commit: async (offsets: object[]) => offsets.length > 0 && commit(offsets),
+      pastMarkers() {},
       async *batches() {
         for (let count = 0; count < assignments; count++) {
           await onAssigned([position])

@@ -9,11 +9,12 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { SerialQueue } from '@naru/async'
-import { assert, sleep } from '@naru/base'
+import { assert, min, sleep } from '@naru/base'
 import {
   type AssignedPartition,
   type ConsumedRecord,
   formatPartition,
+  type GapError,
   type GroupBatch,
   type GroupConsumer,
   type TopicPartition,
@@ -33,6 +34,7 @@ import { describeRecord, ErrorHandler } from './error-handler.ts'
 import { isTransient, messageOf } from './failures.ts'
 import { type Decoded, RecordPipeline } from './record-pipeline.ts'
 import { openReporter, type Report } from './reporter.ts'
+import { startPositionOf } from './sink-gaps.ts'
 import { checkPositions, checkStoredOffset, commitMarked, withMarks } from './sink-marks.ts'
 import { SinkSpans } from './sink-spans.ts'
 import { TableRecovery } from './table-recovery.ts'
@@ -74,6 +76,8 @@ class SinkRunner {
   readonly #failure = new AbortController()
   /** For each open partition, the position after the last successful `put`. */
   readonly #consumed = new Map<string, PartitionOffset>()
+  /** For each partition, the last position whose leader epoch is known. */
+  readonly #epochs = new Map<string, { offset: bigint; leaderEpoch: number }>()
   /** The batches that were fetched during a `put`. The next `put` delivers them together. */
   #pending: GroupBatch[] = []
   /** The undecoded records of the current `put`. */
@@ -104,6 +108,8 @@ class SinkRunner {
       fetchMaxBytes: settings['consumer.override.fetch.max.bytes'],
       maxPartitionFetchBytes: settings['consumer.override.max.partition.fetch.bytes'],
       topicRefreshIntervalMs: settings['consumer.override.metadata.max.age.ms'],
+      onOpenTransaction: (transaction) =>
+        run.logger.warn('sink-open-transaction', { ...transaction }),
       onAssigned: (partitions) => this.#call((task) => this.#open(task, partitions)),
       onRevoked: async (partitions) => {
         await this.#call((task) => this.#commit(task))
@@ -144,10 +150,7 @@ class SinkRunner {
     const signal = AbortSignal.any([this.#run.signal, this.#failure.signal, ended.signal])
     const topics =
       settings.topics.length > 0 ? settings.topics : fullMatch(settings['topics.regex'])
-    const autoOffsetReset = settings['consumer.override.auto.offset.reset']
-    const onGap = (gap: PartitionOffset & { nextOffset: bigint }) =>
-      this.#tables.onOutOfRange(gap, gap.nextOffset)
-    const options = { signal, autoOffsetReset, onGap }
+    const options = { signal, autoOffsetReset: startPositionOf(plan), onGap: this.#onGap }
     const ticking = this.#tick(signal)
     void this.#tables.watch(this.#task, signal).catch((error) => this.#failure.abort(error))
     try {
@@ -168,6 +171,20 @@ class SinkRunner {
       await this.#close([...this.#consumed.values()].map(partitionOf))
     }
     this.#failure.signal.throwIfAborted()
+  }
+
+  readonly #onGap = async (gap: GapError): Promise<void> => {
+    const { topic, partition, kind, offset, nextOffset } = gap
+    this.#run.logger.warn('sink-gap', { topic, partition, kind, offset, nextOffset })
+    if (await this.#tables.stopAtLoss(gap)) return
+    // Follows the puts of the earlier records. A commit of the old position would repeat the notice
+    // after a restart, or skip the first records of a recreated topic.
+    await this.#call(async () => {
+      const name = formatPartition(gap)
+      this.#epochs.delete(name)
+      if ((this.#consumed.get(name)?.offset ?? -1n) >= min(offset, nextOffset))
+        this.#consumed.set(name, { topic, partition, offset: nextOffset })
+    })
   }
 
   /** Never rejects: the first failure ends the run, and later calls are skipped. */
@@ -210,7 +227,12 @@ class SinkRunner {
     const { client, plan, spec } = this.#run
     const groupId = sinkGroupOf(plan.resolved)
     const committed = await client.admin.groups.offsets(groupId, { requireStable: false })
-    await this.#tables.open(partitions, [...committed, ...supplied])
+    const added = new Set(partitions.map(formatPartition))
+    for (const entry of committed)
+      if (added.has(formatPartition(entry))) this.#epochs.set(formatPartition(entry), entry)
+    // The consumer may have just committed its start position, which has no mark.
+    const marked = committed.filter(({ metadata }) => metadata !== '')
+    this.#tables.open(partitions, [...marked, ...supplied])
     const positions = { assigned: partitions, supplied, committed }
     await this.#commitOffsets(await checkPositions(this.#guard, spec.connector, positions))
   }
@@ -223,6 +245,7 @@ class SinkRunner {
       // Again, because a queued `open` may have added them since.
       this.#tables.close(partitions)
       this.#waits.close(partitions)
+      for (const partition of partitions) this.#epochs.delete(formatPartition(partition))
       const open = partitions.filter((partition) =>
         this.#consumed.delete(formatPartition(partition)),
       )
@@ -245,6 +268,8 @@ class SinkRunner {
     // Restart if the cluster was restored while the task ran. A sink that stores offsets in its
     // target would otherwise label those of the new records with the history before the restore.
     this.#guard.requireSameHistory(batches.map(({ topic }) => topic))
+    for (const { nextOffset: offset, leaderEpoch, ...batch } of batches)
+      this.#epochs.set(formatPartition(batch), { offset, leaderEpoch })
     const all = batches.flatMap(({ topic, partition, records }) =>
       records.map(({ offset, timestamp, key, value, headers }) => ({
         topic,
@@ -318,7 +343,15 @@ class SinkRunner {
   async #commit(task: SinkTask): Promise<void> {
     const stored = await this.#stored(task)
     this.#tables.onStored(stored)
-    if (this.#consumed.size > 0) await this.#commitOffsets(stored)
+    if (this.#consumed.size > 0) await this.#commitOffsets(stored.map(this.#pastMarkers))
+  }
+
+  /** An offset before a final transaction marker would look like a gap once that has expired. */
+  readonly #pastMarkers = (position: PartitionOffset): PartitionOffset => {
+    const past = this.#consumer.pastMarkers(position)
+    if (past === undefined) return position
+    this.#epochs.set(formatPartition(position), past)
+    return { ...position, offset: past.offset }
   }
 
   /** The positions before which the task has made all records durable. */
@@ -344,13 +377,22 @@ class SinkRunner {
     const marked = await withMarks(this.#guard, this.#waits.hold(offsets))
     if (isDeepStrictEqual(marked, this.#lastCommit)) return
     this.#lastCommit = marked
-    await commitMarked(this.#consumer, marked, logger).catch((err) => {
+    await commitMarked(this.#consumer, marked.map(this.#withEpoch), logger).catch((err) => {
       this.#lastCommit = undefined
       // After a transient failure, the next commit or the partition's next owner stores the
       // offsets.
       if (!isTransient(err)) throw err
       logger.warn('commit-failed', { err })
     })
+  }
+
+  /**
+   * The leader epoch lets the next owner detect a truncation (KIP-320). That of a later record will
+   * do, whereas that of an earlier one could cause a false notice.
+   */
+  readonly #withEpoch = <T extends PartitionOffset>(entry: T) => {
+    const known = this.#epochs.get(formatPartition(entry))
+    return { ...entry, leaderEpoch: known && entry.offset <= known.offset ? known.leaderEpoch : -1 }
   }
 
   /**
@@ -386,7 +428,9 @@ class SinkRunner {
         record.offset === offset && record.partition === partition && record.topic === topic,
     )
     if (recent !== undefined) return recent
-    const options = { partitions: [partition], from: offset, until: offset + 1n, tracing: false }
+    const isolationLevel = this.#run.plan.settings['consumer.override.isolation.level']
+    const range = { partitions: [partition], from: offset, until: offset + 1n }
+    const options = { ...range, isolationLevel, tracing: false }
     for await (const record of this.#run.client.consume(topic, options)) return record
     return { topic, partition, offset, timestamp: -1n, key: null, value: null, headers: [] }
   }

@@ -11,6 +11,7 @@ import { backoffMs, sleep } from '@naru/base'
 import {
   type ConsumedRecord,
   formatPartition,
+  type GapError,
   type GroupConsumer,
   NaruError,
   type TopicPartition,
@@ -32,13 +33,7 @@ import { awaitsDescription, isSubscribed } from '../verify/routing.ts'
 import { messageOf, trialBackoff } from './failures.ts'
 import { findPassedRecords } from './passed-records.ts'
 import { RecordPipeline, skippingInvalid } from './record-pipeline.ts'
-import {
-  gapError,
-  isLoss,
-  keepsEveryKey,
-  PartialCopyError,
-  requiresAllRecords,
-} from './sink-gaps.ts'
+import { gapError, isLoss, PartialCopyError, requiresAllRecords } from './sink-gaps.ts'
 import { type Recovery, StoppedPartition } from './stopped-partition.ts'
 import { tableStates } from './table-statuses.ts'
 import { descriptionOnly, type Origin, type Origins, type TaskRun } from './task.ts'
@@ -124,22 +119,12 @@ export class TableRecovery {
   }
 
   /** @param known The positions that the group or the sink has stored. */
-  async open(
-    partitions: readonly PartitionOffset[],
-    known: readonly TopicPartition[],
-  ): Promise<void> {
+  open(partitions: readonly TopicPartition[], known: readonly TopicPartition[]): void {
     const names = new Set(known.map(formatPartition))
-    for (const { topic, partition, offset } of partitions) {
+    for (const { topic, partition } of partitions) {
       const name = formatPartition({ topic, partition })
       this.#assigned.set(name, { topic, partition })
-      if (names.has(name)) continue
-      this.#loading.add(name)
-      if (offset === 0n || !requiresAllRecords(this.#run.plan)) continue
-      if (await keepsEveryKey(this.#run.client, topic)) continue
-      // Retention has deleted the first records. The position -1 is never committed, so the next
-      // owner of the partition finds the same gap.
-      this.#control.setConsumed({ topic, partition, offset: -1n })
-      this.#stopAtGap({ topic, partition, offset: 0n }, offset)
+      if (!names.has(name)) this.#loading.add(name)
     }
   }
 
@@ -150,10 +135,16 @@ export class TableRecovery {
     }
   }
 
-  /** @throws ConnectError if records are lost, and the worker has no sources to ask. */
-  onOutOfRange(position: PartitionOffset, nextOffset: bigint): void {
-    const wasStopped = this.#stops.has(formatPartition(position)) && nextOffset > position.offset
-    if (wasStopped || isLoss(this.#run, position, nextOffset)) this.#stopAtGap(position, nextOffset)
+  /**
+   * Stops the partition if the sink needs the records in a gap. Resolves with whether it did.
+   * @throws ConnectError if records are lost, and the worker has no sources to ask.
+   */
+  async stopAtLoss(gap: GapError): Promise<boolean> {
+    const isNeeded =
+      (await isLoss(this.#run, gap)) ||
+      (gap.kind === 'deleted' && this.#stops.has(formatPartition(gap)))
+    if (isNeeded) this.#stopAtGap(gap, gap.nextOffset)
+    return isNeeded
   }
 
   /** Implements `SinkTaskContext.setAside`, except for the offsets. */

@@ -2,7 +2,6 @@ import { ConnectError, type TopicRecord } from '@naru/connect-api'
 import type { TaskRun } from './task.ts'
 import { namesOwnCluster } from './topics.ts'
 
-const isolationLevel = 'read_committed'
 const maxRecords = 100
 
 /** Implements `SourceTaskContext.readTopic`. */
@@ -28,10 +27,17 @@ export function topicReader({ client, host, logger }: TaskRun, signal: AbortSign
     const from = new Map<number, bigint>()
     for (const [partition, start] of starts) {
       const offset = offsets.get(partition) ?? start
-      from.set(partition, offset >= start && offset <= (ends.get(partition) ?? 0n) ? offset : start)
+      const isInLog = offset >= start && offset <= (ends.get(partition) ?? 0n)
+      from.set(partition, isInLog ? offset : start)
+      // The caller passes the same offset until it gets a record.
+      const name = `${topic} ${partition} ${offset}`
+      if (isInLog || reported.has(name)) continue
+      reported.add(name)
+      const kind = offset < start ? 'deleted' : 'truncated'
+      logger.warn('source-gap', { topic, partition, kind, offset, nextOffset: start })
     }
     const records: TopicRecord[] = []
-    const options = { from, untilEnd: true, isolationLevel, signal } as const
+    const options = { from, untilEnd: true, signal }
     for await (const { partition, offset, key, value } of client.consume(topic, options)) {
       if (records.push({ partition, offset, key, value }) === maxRecords) break
     }

@@ -297,6 +297,17 @@ export class GroupConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
     return this.#subscribed.owned.assignment.require(partition).offset
   }
 
+  /**
+   * The position after the transaction markers and aborted records that are known to start at an
+   * offset, or undefined. An explicit `commit` stores exactly what it is given.
+   * @internal
+   */
+  pastMarkers(position: OffsetToCommit): { offset: bigint; leaderEpoch: number } | undefined {
+    const [cursor] = this.#session?.owned.assignment.select([position]) ?? []
+    if (cursor?.trailer?.offset !== position.offset) return undefined
+    return { offset: cursor.trailer.nextOffset, leaderEpoch: cursor.trailer.leaderEpoch }
+  }
+
   /** The distance from `position` to the end offset of the last fetch; undefined before that. */
   lag(partition: TopicPartition): bigint | undefined {
     checkArguments('lag', arguments, { partition: isPartition })
