@@ -9,6 +9,7 @@ import {
 import { Kafka } from '@naru/kafkajs'
 import { eventually } from '../support/eventually.ts'
 import { startNaru } from '../support/naru.ts'
+import { gapsIn } from './gap-messages.ts'
 import type { Environment, ReaderKind } from './reader.ts'
 import { describeReaders } from './situations.ts'
 
@@ -90,21 +91,6 @@ const kafkajs: ReaderKind = {
     await consumer.run({ eachMessage: async ({ message }) => void ids.push(idOf(message.value)) })
     return Object.assign(stack.move(), { ids: () => ids, gaps: () => gaps })
   },
-}
-
-/** Parses the messages of `GapError` about partition 0 of a topic. */
-function gapsIn(text: string, topic: string): Gap[] {
-  const gap = (kind: Gap['kind'], offset = '', next = '0', step = 0n) => {
-    return { topic, partition: 0, kind, offset: BigInt(offset), nextOffset: BigInt(next) + step }
-  }
-  const all = (pattern: RegExp) => [...text.matchAll(pattern)]
-  return [
-    ...all(/Offsets (\d+) to (\d+) .* deleted/g).map(([, from, to]) =>
-      gap('deleted', from, to, 1n),
-    ),
-    ...all(/Offset (\d+) .* from offset (\d+)/g).map(([, from, to]) => gap('truncated', from, to)),
-    ...all(/recreated; .* from offset (\d+)/g).map(([, from]) => gap('recreated', from)),
-  ]
 }
 
 const cli: ReaderKind = {

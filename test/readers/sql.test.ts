@@ -1,0 +1,60 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Client } from '@naru/client'
+import { afterAll } from 'vitest'
+import { ServiceProcess } from '../support/service-process.ts'
+import { executeSql } from '../support/sql-client.ts'
+import { gapsIn } from './gap-messages.ts'
+import type { ReaderKind } from './reader.ts'
+import { describeReaders } from './situations.ts'
+
+const directory = mkdtempSync(join(tmpdir(), 'naru-sql-'))
+const settings = [`ksql.streams.state.dir=${directory}`, 'ksql.query.threads=1']
+/** The id of the paused query of each subscription, at whose offsets the next one starts. */
+const predecessors = new Map<string, string>()
+let starting: Promise<ServiceProcess> | undefined
+let queryCount = 0
+
+afterAll(async () => {
+  await (await starting)?.terminate('SIGKILL')
+  rmSync(directory, { recursive: true })
+})
+
+function valuesOf(client: Client, topic: string): Promise<string[]> {
+  const records = client.consume(topic, { from: 'earliest', untilEnd: true })
+  return Array.fromAsync(records, ({ value }) => String(value))
+}
+
+const persistentQuery: ReaderKind = {
+  name: 'a persistent query',
+  start: 'earliest',
+  atGap: 'continues',
+  missingTopic: 'rejects',
+  hasPatterns: false,
+  async open({ bootstrap, client }, { name, topic }) {
+    starting ??= ServiceProcess.start('sql', bootstrap, settings)
+    const server = await starting
+    const sink = `COPY${++queryCount}`
+    const predecessor = predecessors.get(name)
+    const start = predecessor === undefined ? '' : `, START_FROM='${predecessor}'`
+    const [, { commandStatus }] = await executeSql(
+      server,
+      `CREATE STREAM IF NOT EXISTS ${topic} (k STRING KEY, id STRING) WITH (KAFKA_TOPIC='${topic}', VALUE_FORMAT='JSON');
+       CREATE STREAM ${sink} WITH (PARTITIONS=1${start}) AS SELECT * FROM ${topic};`,
+    )
+    const { queryId } = commandStatus
+    if (predecessor !== undefined) await executeSql(server, `TERMINATE ${predecessor};`)
+    predecessors.set(name, queryId)
+    return {
+      ids: async () => (await valuesOf(client, sink)).map((value) => JSON.parse(value).ID),
+      async gaps() {
+        const log = await valuesOf(client, 'default_ksql_processing_log')
+        return gapsIn(log.filter((entry) => entry.includes(queryId)).join('\n'), topic)
+      },
+      [Symbol.asyncDispose]: () => executeSql(server, `PAUSE ${queryId};`),
+    }
+  },
+}
+
+describeReaders([persistentQuery])
