@@ -261,9 +261,11 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
         () => this.tasks,
       ))
     const { signal } = this.#stopping
+    const committedOffsets = new Map<string, bigint>()
     while (!signal.aborted) {
       try {
         await this.#runSession({
+          committedOffsets,
           config,
           directory,
           endpoint: server?.endpoint,

@@ -30,6 +30,8 @@ export interface SessionOptions extends GroupOptions {
   readonly directory: StateDirectory
   /** Reads the input topics, if the session's own client must not. */
   readonly inputClient?: Client | undefined
+  /** The last offset that this instance knows to be committed, by partition. Outlives sessions. */
+  readonly committedOffsets: Map<string, bigint>
   readonly isPaused: () => boolean
   readonly onState: (state: 'rebalancing' | 'restoring' | 'running') => void
   readonly onRestore: (progress: RestoreProgress) => void
@@ -100,6 +102,7 @@ export class Session {
       producer,
       state,
       marks: this.#marks,
+      committedOffsets: options.committedOffsets,
       wake: this.wake,
       fail: this.#fail,
     })

@@ -36,6 +36,7 @@ import { Alignment } from './alignment.ts'
 import type { TaskAssignment } from './assignor.ts'
 import type { StreamsConfig } from './config.ts'
 import { checkUnchanged, type Deployment, guardedTopicsOf, type TaskSpec } from './deployment.ts'
+import { StaleAssignmentError } from './failures.ts'
 import type { LocalState, Replica, Restoration } from './local-state.ts'
 import { type LocalTask, type RestoringPhase, statusOf, type TaskStatus } from './local-task.ts'
 import type { PositionMarks, TaskMarks } from './position-marks.ts'
@@ -60,6 +61,7 @@ interface TaskSetOptions {
   readonly producer: StreamsProducer
   readonly state: LocalState
   readonly marks: PositionMarks
+  readonly committedOffsets: Map<string, bigint>
   readonly wake: () => void
   readonly fail: (error: unknown) => void
 }
@@ -178,12 +180,18 @@ export class TaskSet {
 
   /** Distributes the result of a poll. */
   addRecords(batches: readonly ConsumedBatch[]): void {
-    const { consumer, state, marks } = this.#options
+    const { consumer, deployment, state, marks } = this.#options
     const gaps = this.#gaps.splice(0)
     // A restore of the cluster can look like a gap. In that case this call throws, and the next
     // session compares the stored positions with the restored logs (see `PositionMarks`).
     if (gaps.length > 0) marks.requireSameHistory()
-    for (const gap of gaps) state.addGap(gap)
+    for (const gap of gaps) {
+      // No commit would pass `checkUnchanged`, so the next session would report this gap again.
+      const isGuarded = () => guardedTopicsOf(deployment).some(({ name }) => name === gap.topic)
+      if (gap.kind === 'recreated' && isGuarded())
+        throw new StaleAssignmentError(`Topic ${gap.topic} was deleted and recreated`)
+      state.addGap(gap)
+    }
     for (const batch of batches) state.apply(batch)
     for (const { spec, task } of this.#running()) {
       for (const input of spec.inputs) {
@@ -266,7 +274,7 @@ export class TaskSet {
       if (this.#hasAdvanced(task)) this.advancedTasks.add(spec.id)
       this.#committedWork.set(task, task.completedWork)
     }
-    for (const { offsets } of commits) this.sourceTimes.update(offsets)
+    for (const { offsets } of commits) this.#onCommitted(offsets)
     const checkpoints = changed.map(({ spec: { partition }, task }) =>
       task.checkpoint((topic) => endOffsetOf?.({ topic, partition })),
     )
@@ -287,6 +295,11 @@ export class TaskSet {
     }
     this.#tasks.clear()
     this.#areGlobalsRestored = false
+  }
+
+  #onCommitted(offsets: readonly TaskOffset[]): void {
+    this.sourceTimes.update(offsets)
+    for (const at of offsets) this.#options.committedOffsets.set(formatPartition(at), at.offset)
   }
 
   #hasAdvanced(task: StreamTask): boolean {
@@ -395,7 +408,7 @@ export class TaskSet {
       inputs.map((input) => offsetOf(input.topic) ?? { ...input, offset: initialOf(input.topic) }),
     )
     const replicas = [...local.replicas, ...this.#globals]
-    this.sourceTimes.update(committed)
+    this.#onCommitted(committed)
     const task = new StreamTask({
       ...config,
       sourceTimes: this.sourceTimes,
@@ -414,8 +427,9 @@ export class TaskSet {
     local.phase = { state: 'running', task, marks }
     for (const input of inputs) {
       if (!recreatedInputs.has(input.topic) || offsetOf(input.topic) !== undefined) continue
-      // The former position was deleted with the topic.
-      task.addGap({ ...input, kind: 'recreated', offset: 0n, nextOffset: consumer.position(input) })
+      // The group's offset was deleted with the topic.
+      const offset = this.#options.committedOffsets.get(formatPartition(input)) ?? 0n
+      task.addGap({ ...input, kind: 'recreated', offset, nextOffset: consumer.position(input) })
     }
     // Gives the task offsets to commit, even if only its punctuators produce output.
     this.addRecords([])
