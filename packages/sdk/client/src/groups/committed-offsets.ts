@@ -97,9 +97,9 @@ interface Commit {
   readonly offsets: readonly OffsetToCommit[]
   readonly member?: ConsumerGroupMetadata
   /**
-   * The id of the topic from which each offset was read. If all are known, they replace the names
-   * on brokers that support it (KIP-848). Otherwise, a late commit for a deleted topic would make
-   * the group skip the first records of a new one with that name.
+   * The id of the topic from which each offset was read, if known. It replaces the name on brokers
+   * that support it (KIP-848). Otherwise, a late commit for a deleted topic would make the group
+   * skip the first records of a new one with that name.
    */
   readonly topicIds?: readonly (string | undefined)[]
 }
@@ -110,7 +110,18 @@ export async function commitOffsets(
   { offsets, member = nonMember, topicIds = [] }: Commit,
 ): Promise<void> {
   const entries = offsets.map((entry, i) => ({ ...entry, topicId: topicIds[i] ?? zeroTopicId }))
-  const hasIds = entries.every(({ topicId }) => topicId !== zeroTopicId)
+  // A request has either names or ids.
+  for (const [hasIds, part] of Map.groupBy(entries, ({ topicId }) => topicId !== zeroTopicId))
+    await sendCommit(connection, { ...member, groupId }, part, { hasIds })
+}
+
+async function sendCommit(
+  connection: Connection,
+  member: ConsumerGroupMetadata,
+  entries: readonly (OffsetToCommit & { readonly topicId: string })[],
+  { hasIds }: { hasIds: boolean },
+): Promise<void> {
+  const { groupId } = member
   const groups = Map.groupBy(entries, ({ topic, topicId }) => (hasIds ? topicId : topic))
   const response = await connection.request(
     apis.offsetCommit,
