@@ -47,6 +47,16 @@ export interface Cursor extends PartitionPosition {
   isSaturated: boolean
 }
 
+/**
+ * The position after the transaction markers and aborted records that are known to start at
+ * `offset`, if any. A reader saves that position instead: one that stayed before a marker would
+ * report a gap once retention has deleted it, although it has missed nothing.
+ */
+export function pastMarkers({ trailer }: Cursor, offset: bigint): EpochOffset | undefined {
+  if (trailer?.offset !== offset) return undefined
+  return { offset: trailer.nextOffset, leaderEpoch: trailer.leaderEpoch }
+}
+
 export function isReadable({ isCurrent, isPaused, isSuspended, isSaturated }: Cursor): boolean {
   return isCurrent && !isPaused && !isSuspended && !isSaturated
 }

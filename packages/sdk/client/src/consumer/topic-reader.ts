@@ -8,7 +8,7 @@ import { kafkaErrors, validateTopicName } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import { brokerError, hasKafkaError, isOutage, NaruError } from '../errors.ts'
 import { type EpochOffset, logEnds, type Position, resolvePosition } from '../offsets.ts'
-import { Assignment, type PartitionPosition } from './assignment.ts'
+import { Assignment, type PartitionPosition, pastMarkers } from './assignment.ts'
 import { readOperation } from './decode.ts'
 import { type Gap, GapError, type OpenTransaction, stopAtGap } from './gap.ts'
 import { defaultMaxIdleWaitMs, type FetchOptions, isolationOf } from './read-options.ts'
@@ -118,9 +118,8 @@ export class TopicReader implements Disposable {
   /** The position after the records passed to `advance`, and the markers behind them. */
   get cursor(): string {
     const positions = this.#assignment.cursors.map((cursor) => {
-      const { trailer } = cursor
-      if (trailer?.offset !== cursor.offset) return cursor
-      return { ...cursor, offset: trailer.nextOffset, leaderEpoch: trailer.leaderEpoch }
+      const past = pastMarkers(cursor, cursor.offset)
+      return past === undefined ? cursor : { ...cursor, ...past }
     })
     return this.#formatter.format({ topic: this.#topic, positions })
   }

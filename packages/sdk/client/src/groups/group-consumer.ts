@@ -2,6 +2,7 @@
 
 import { unlessAborted } from '@naru/async'
 import type { Cluster } from '../cluster.ts'
+import { pastMarkers } from '../consumer/assignment.ts'
 import { closedError, NaruError } from '../errors.ts'
 import { isPosition } from '../offsets.ts'
 import { isPartition, isPartitionList, type TopicPartition } from '../partition-views.ts'
@@ -304,8 +305,7 @@ export class GroupConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
    */
   pastMarkers(position: OffsetToCommit): { offset: bigint; leaderEpoch: number } | undefined {
     const [cursor] = this.#session?.owned.assignment.select([position]) ?? []
-    if (cursor?.trailer?.offset !== position.offset) return undefined
-    return { offset: cursor.trailer.nextOffset, leaderEpoch: cursor.trailer.leaderEpoch }
+    return cursor && pastMarkers(cursor, position.offset)
   }
 
   /** The distance from `position` to the end offset of the last fetch; undefined before that. */

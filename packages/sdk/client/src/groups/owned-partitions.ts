@@ -17,6 +17,7 @@ import {
   isReadable,
   type PartitionPosition,
   partitionOf,
+  pastMarkers,
 } from '../consumer/assignment.ts'
 import { Condition } from '../consumer/condition.ts'
 import { brokerError } from '../errors.ts'
@@ -265,7 +266,7 @@ export class OwnedPartitions {
       const points = this.#processed(
         host ? current.flatMap((c) => host.cursorToCommit(c) ?? []) : current,
       )
-      return [...points].map(pastTrailer).filter((point) => this.#isAdvance(point))
+      return [...points].map(skipMarkers).filter((point) => this.#isAdvance(point))
     })
   }
 
@@ -282,7 +283,7 @@ export class OwnedPartitions {
 
   /** Commits one partition up to this offset, unless a higher one is committed. */
   commitUpTo(cursor: Cursor, offset: bigint, leaderEpoch = -1): Promise<void> {
-    const point = pastTrailer([cursor, { offset, leaderEpoch }])
+    const point = skipMarkers([cursor, { offset, leaderEpoch }])
     return this.#commit(() => {
       if (cursor.isCurrent) return this.#isAdvance(point) ? [point] : []
       throw unownedError(cursor, offset, 'the partition is now assigned to another member')
@@ -440,14 +441,8 @@ export class OwnedPartitions {
   }
 }
 
-/**
- * Moves a commit past the transaction markers that follow its last record. A group that stayed
- * before a marker would report a gap once retention has deleted it, although it has missed nothing.
- */
-function pastTrailer([cursor, point]: [Cursor, CommitPoint]): [Cursor, CommitPoint] {
-  const { trailer } = cursor
-  if (trailer?.offset !== point.offset) return [cursor, point]
-  return [cursor, { offset: trailer.nextOffset, leaderEpoch: trailer.leaderEpoch }]
+function skipMarkers([cursor, point]: [Cursor, CommitPoint]): [Cursor, CommitPoint] {
+  return [cursor, pastMarkers(cursor, point.offset) ?? point]
 }
 
 function unownedError(partition: TopicPartition, offset: bigint, message: string) {
