@@ -33,6 +33,7 @@ const terms = [
       'core/metadata/src/topics/',
       'server/admin/src/topics/',
       'server/replicas/src/partitions/',
+      'test/readers/mirror',
       'test/mirror/',
       'test/support/mirrors.ts',
       'tools/bench/',

@@ -51,4 +51,6 @@ function consumer(language: Language): ReaderKind {
 }
 
 const kinds = (['python', 'go'] as const).filter(isPrepared).map(consumer)
-describe.skipIf(kinds.length === 0)('libraries', () => describeReaders(kinds))
+describe.skipIf(kinds.length === 0)('libraries', () => {
+  describeReaders(kinds)
+})

@@ -13,7 +13,7 @@ export interface Environment {
 export interface Subscription {
   /** Identifies the stored position: a reader that starts again under this name resumes. */
   readonly name: string
-  /** Its records have a string key, and JSON such as `{"id":"a1"}` as their value. */
+  /** The records have a string key, and JSON such as `{"id":"a1"}` as their value. */
   readonly topic: string
   /** If set, the reader subscribes to this regular expression, which matches `topic`. */
   readonly pattern?: string
@@ -33,9 +33,13 @@ export interface ReaderKind {
   /** Where it starts without a stored position. */
   readonly start: 'earliest' | 'latest'
   readonly atGap: 'continues' | 'continues after deletions' | 'stops'
-  /** With `rejects`, `open` rejects for a topic that does not exist, with an error that names it. */
+  /**
+   * With `rejects`, `open` rejects for a topic that does not exist, with an error that names it.
+   */
   readonly missingTopic: 'waits' | 'rejects'
   readonly hasPatterns: boolean
-  /** Starts a reader. One that starts at `latest`, or waits for its topic, has subscribed by then. */
+  /**
+   * Starts a reader. One that starts at `latest`, or waits for its topic, has subscribed by then.
+   */
   open(environment: Environment, subscription: Subscription): Promise<RunningReader>
 }

@@ -87,7 +87,9 @@ export class Situation implements AsyncDisposable {
     expect(seen, this.kind.name).toEqual({ ids, gaps })
   }
 
-  /** Expects the records `before` a gap, its notice, and those `after` it unless the reader stops. */
+  /**
+   * Expects the records `before` a gap, its notice, and those `after` it unless the reader stops.
+   */
   expectGap(before: string[], gap: Omit<Gap, 'topic' | 'partition'>, after: string[]) {
     const { atGap } = this.kind
     const stops = gap.kind === 'deleted' ? atGap === 'stops' : atGap !== 'continues'

@@ -51,8 +51,10 @@ export class ErrorLog {
     const subject = groupId === undefined ? task : `${task} of group ${toLine(groupId)}`
     const summary = `${subject}${job === undefined ? '' : ` for job ${job}`} failed: ${headline}`
     // Each gap names other lost records, so none stands for another.
-    if (error instanceof GapError)
-      return this.#sink.write(`${subject} found a gap: ${error.message}`, error, origin)
+    if (error instanceof GapError) {
+      this.#sink.write(`${subject} found a gap: ${error.message}`, error, origin)
+      return
+    }
     const site = `${task}\n${kind}\n${frames[0]}`
     const pattern = `${site}\n${headline.replaceAll(/\d[\da-f]*/gi, '0')}`
     const scopes: [key: string, limit: number][] = [

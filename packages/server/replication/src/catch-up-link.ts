@@ -27,7 +27,7 @@ export class CatchUpLink extends FollowerLink {
     return peerLimit !== 0 && this.speed(nowMs) >= Math.max(peerLimit ?? 0, minSpeed)
   }
 
-  /** Whether a copy is under way, and producers write more than it allows. */
+  /** Whether a copy is in progress, and producers write more than it allows. */
   isLimiting(nowMs: number): boolean {
     return this.silentMs(nowMs) <= stallMs && !this.hasRoom(nowMs)
   }

@@ -28,7 +28,9 @@ const receiptIntervalMs = 50
 const jitterMs = 20
 /** The largest factor by which the window grows in one round trip. */
 const maxGrowth = 3
-/** The weight of a window's receipts together. It shrinks more slowly, to ride out a lost packet. */
+/**
+ * The weight of a window's receipts together. It shrinks more slowly, to ride out a lost packet.
+ */
 const growthWeight = 1
 const shrinkWeight = 0.4
 /**

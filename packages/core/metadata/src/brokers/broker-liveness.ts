@@ -301,7 +301,9 @@ export class BrokerLiveness {
     return broker.nodeId !== this.#self && !broker.isFenced && pending === undefined
   }
 
-  /** A handshake shows that the process runs, but not that it works, so the extension is bounded. */
+  /**
+   * A handshake shows that the process runs, but not that it works, so the extension is bounded.
+   */
   #expiryMs({ lastHeartbeatMs, overdue, timeout }: BrokerSession): number {
     const maxTimeoutMs = maxTimeoutFactor * this.#timing.sessionTimeoutMs
     return lastHeartbeatMs + (overdue?.hasHandshake ? maxTimeoutMs : timeout.timeoutMs)

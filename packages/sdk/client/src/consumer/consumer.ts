@@ -249,8 +249,8 @@ async function bound(
 }
 
 /**
- * The topic's metadata. Throws if it lacks a partition for which `from` has an offset. A read of all
- * partitions does not use the cache, which may lack some.
+ * The topic's metadata. Throws if it lacks a partition for which `from` has an offset. A read of
+ * all partitions does not use the cache, which may lack some.
  */
 async function viewWith(
   cluster: Cluster,

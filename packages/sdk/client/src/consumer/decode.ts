@@ -96,11 +96,13 @@ export function* decodeMergedChunks(
   position.leaderEpoch = ahead.leaderEpoch ?? -1
 }
 
-/** The offsets of the markers and aborted batches that follow the last visible record of a fetch. */
+/**
+ * The offsets of the markers and aborted batches that follow the last visible record of a fetch.
+ */
 export interface Trailer {
   readonly offset: bigint
   readonly nextOffset: bigint
-  /** Of its last batch. */
+  /** The epoch of the last batch. */
   readonly leaderEpoch: number
 }
 

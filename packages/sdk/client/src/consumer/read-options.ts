@@ -61,8 +61,8 @@ export interface ResetOptions {
    */
   readonly autoOffsetReset?: Position | 'none' | undefined
   /**
-   * Called, and awaited, before the consumer continues at `gap.nextOffset`. Throw to stop before the
-   * gap instead. By default, the gap is reported to the client's `onError`.
+   * Called, and awaited, before the consumer continues at `gap.nextOffset`. Throw to stop before
+   * the gap instead. By default, the gap is reported to the client's `onError`.
    */
   readonly onGap?: ((gap: GapError) => unknown) | undefined
 }

@@ -45,7 +45,8 @@ export interface GroupConsumerOptions<K = Buffer, V = Buffer>
   readonly instanceId?: string
   /**
    * `processed` (default) auto-commits periodically and on revocation. `manual` commits nothing by
-   * itself, except where the group has started in a partition, unless that is `earliest` at offset 0.
+   * itself, except where the group has started in a partition, unless that is `earliest` at offset
+   * 0.
    */
   readonly commit?: 'processed' | 'manual'
   /** `auto.commit.interval.ms`. Default: 5 s. */

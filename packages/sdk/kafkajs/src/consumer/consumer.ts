@@ -1,5 +1,5 @@
 import { isRegExp } from 'node:util/types'
-import { byTopic } from '@naru/client/internal'
+import { byTopic, GroupStart } from '@naru/client/internal'
 import { describeGroup } from '../admin/groups.ts'
 import { requireTopics } from '../admin/topics.ts'
 import { verifyCodecs } from '../compression.ts'
@@ -25,9 +25,8 @@ import {
   requireName,
   warnOfIgnored,
 } from '../validation.ts'
-import { GroupStart } from '@naru/client/internal'
-import { matchingTopics } from './group-member.ts'
 import { ConsumerRun } from './consumer-run.ts'
+import { matchingTopics } from './group-member.ts'
 import { type ConsumerSettings, consumerSettingsOf, runSettingsOf } from './settings.ts'
 
 /** As in kafkajs, the methods are own properties that need no receiver. */

@@ -1,11 +1,11 @@
 import { unlessAborted } from '@naru/async'
 import { sleep } from '@naru/base'
-import {
-  type AssignedGeneration,
-  type GroupMembership,
-  type GroupProtocol,
-  type JoinedGroup,
-  type PartitionConsumer,
+import type {
+  AssignedGeneration,
+  GroupMembership,
+  GroupProtocol,
+  JoinedGroup,
+  PartitionConsumer,
 } from '@naru/client'
 import { type GroupStart, TopicWatch } from '@naru/client/internal'
 import { systemClock } from '@naru/platform'

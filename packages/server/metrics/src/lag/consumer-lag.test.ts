@@ -27,13 +27,11 @@ function setUp(
       leader.reads.push(offset)
       return offset >= leader.firstMarker ? noRecords : max(offset, leader.start) * 1_000n
     }
-    const backlogs = boundedBacklogOperation.request
-      .decode(payload)
-      .queries.map(({ offset }) => ({
-        logStartOffset: leader.start,
-        highWatermark: 100n,
-        timestamp: timestampOf(offset),
-      }))
+    const backlogs = boundedBacklogOperation.request.decode(payload).queries.map(({ offset }) => ({
+      logStartOffset: leader.start,
+      highWatermark: 100n,
+      timestamp: timestampOf(offset),
+    }))
     return leader.isUp ? boundedBacklogOperation.response.encode({ backlogs }) : undefined
   }
   function* progress() {

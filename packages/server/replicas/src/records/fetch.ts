@@ -187,7 +187,8 @@ function recordReads(request: FetchRequest, results: FetchedPartition[]): Fetche
  * of one that read the records just in time, so the failed fetch is the only evidence of the gap.
  */
 function recordMiss(replica: LocalReplica, view: ReadableReplica, fetchOffset: bigint): void {
-  // A consumer that has read everything may have committed the offset of a final transaction marker.
+  // A consumer that has read everything may have committed the offset of a final transaction
+  // marker.
   const mayBeFinalMarker = fetchOffset === view.highWatermark - 1n
   if (fetchOffset < view.logStartOffset && !mayBeFinalMarker)
     replica.missedOffset = max(replica.missedOffset, fetchOffset)
