@@ -18,13 +18,20 @@ export interface TransactionOffset extends TopicPartition {
   /** Leader epoch of the last consumed record. */
   readonly leaderEpoch?: number | undefined
   readonly metadata?: string | undefined
+  /**
+   * The id of the topic that was read, which keeps the offset out of a new topic of the same name.
+   * @internal
+   */
+  readonly sourceTopicId?: string | undefined
 }
 
 /** The broker infers the transaction version from the request version (KIP-890). */
 const maxVersions = {
   1: { produce: 11, txnOffsetCommit: 4, endTxn: 4 },
-  2: { produce: apis.produce.maxVersion, txnOffsetCommit: 5, endTxn: 5 },
+  2: { produce: apis.produce.maxVersion, txnOffsetCommit: 6, endTxn: 5 },
 }
+/** Later versions of TxnOffsetCommit have topic ids instead of names. */
+const maxCommitVersionWithNames = 5
 /** Later versions of AddPartitionsToTxn are for brokers only. */
 const maxAddPartitionsVersion = 3
 
@@ -119,9 +126,10 @@ export class TransactionRequests {
     offsets: readonly TransactionOffset[],
     group: ConsumerGroupMetadata,
   ): Promise<void> {
-    const topics = byTopic(offsets).map(([name, ofTopic]) => ({
-      name,
-      topicId: zeroTopicId,
+    const bySource = Map.groupBy(offsets, ({ topic, sourceTopicId }) => sourceTopicId ?? topic)
+    const topics = [...bySource.values()].map((ofTopic) => ({
+      name: ofTopic[0]?.topic ?? '',
+      topicId: ofTopic[0]?.sourceTopicId ?? zeroTopicId,
       partitions: ofTopic.map(({ partition, offset, leaderEpoch = -1, metadata = '' }) => ({
         partitionIndex: partition,
         committedOffset: offset,
@@ -131,10 +139,15 @@ export class TransactionRequests {
     }))
     const member = { ...group, generationIdOrMemberEpoch: group.generationId }
     const request = { ...member, ...this.#header(identity), topics }
-    const maxVersion = maxVersions[this.#version].txnOffsetCommit
+    const names = new Map(topics.map(({ topicId, name }) => [topicId, name]))
+    const maxVersion = Math.min(
+      maxVersions[this.#version].txnOffsetCommit,
+      names.has(zeroTopicId) ? maxCommitVersionWithNames : Infinity,
+    )
     return this.#retry('group', group.groupId, async (connection) => {
       const response = await connection.request(apis.txnOffsetCommit, request, { maxVersion })
-      for (const { name, partitions } of response.topics) {
+      for (const { partitions, ...topic } of response.topics) {
+        const name = topic.name || names.get(topic.topicId)
         for (const { partitionIndex, errorCode } of partitions)
           this.#check(errorCode, `commit an offset of ${name}:${partitionIndex} in`, connection)
       }
