@@ -1,5 +1,5 @@
 // The edges of the contract for readers. test/readers has the situations that all readers share.
-import { connect, type GapError, type OpenTransaction } from '@naru/client'
+import { connect, type GapError, type OpenTransaction, type PartitionConsumer } from '@naru/client'
 import { beforeEach, expect, it, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { describeOnNaruAndKafka, uniqueName } from '../support/naru-and-kafka.ts'
@@ -37,6 +37,12 @@ describeOnNaruAndKafka((broker) => {
   async function deleteTopic() {
     await broker.client.admin.deleteTopic(topic)
     await expect.poll(committed).toEqual([])
+  }
+
+  async function recreateWith(text: string) {
+    await deleteTopic()
+    await broker.client.admin.createTopic(topic, { partitions: 1 })
+    await write(text)
   }
 
   it('stops before a gap if onGap throws, and meets it again', async () => {
@@ -120,11 +126,79 @@ describeOnNaruAndKafka((broker) => {
     await using consumer = broker.client.partitionConsumer({ groupId })
     await consumer.assign([{ topic, partition: 0 }])
     await eventually('the record is read', async () => (await consumer.poll())[0])
-    await deleteTopic()
-    await broker.client.admin.createTopic(topic, { partitions: 1 })
-    await write('bc')
+    await recreateWith('bc')
     await expect(consumer.commit()).rejects.toThrow('UNKNOWN_TOPIC_ID')
     expect(await committed()).toEqual([])
+  })
+
+  it('does not commit such an offset in a transform either', async () => {
+    await write('a')
+    await using client = await connect(broker.bootstrap, { retryTimeoutMs: 3_000, onError() {} })
+    const stop = new AbortController()
+    const producer = client.producer({ transactionalId: groupId })
+    await client
+      .consumer({ groupId })
+      .transform(topic, { producer, signal: stop.signal }, async () => {
+        await recreateWith('bc')
+        stop.abort()
+      })
+    expect(await committed()).not.toContain(1n)
+  })
+
+  it.each(['an assignment', 'a seek'])(
+    'notices a recreation between %s and its fetch',
+    async (step) => {
+      await write('ab')
+      await using consumer = broker.client.partitionConsumer({ onGap })
+      await consumer.assign([{ topic, partition: 0, offset: 'latest' }])
+      if (step === 'a seek') await consumer.seek({ topic, partition: 0 }, 1n)
+      await recreateWith('cde')
+      const batch = await eventually('records are read', async () => (await consumer.poll())[0])
+      expect(batch.records[0]?.offset).toBe(0n)
+      expect(gaps).toMatchObject([{ kind: 'recreated' }])
+    },
+  )
+
+  it('lets onGap seek in a recreated topic', async () => {
+    await using consumer: PartitionConsumer = broker.client.partitionConsumer({
+      onGap: (gap) => consumer.seek(gap, 1n),
+    })
+    await consumer.assign([{ topic, partition: 0 }])
+    await recreateWith('ab')
+    const batch = await eventually('records are read', async () => (await consumer.poll())[0])
+    expect(batch.records[0]?.offset).toBe(1n)
+  })
+
+  it('reports a deletion to a group that has never committed by hand', async () => {
+    await write('a')
+    await using consumer = broker.client.consumer({ groupId, ...fast, commit: 'manual' })
+    for await (const _ of consumer.subscribe(topic)) break
+    await write('bc')
+    await deleteBefore(2n)
+    for await (const _ of consumer.subscribe(topic, { onGap })) break
+    expect(gaps).toMatchObject([{ kind: 'deleted', offset: 0n, nextOffset: 2n }])
+  })
+
+  it('does not take a position beyond the end for a complete read', async () => {
+    await write('ab')
+    const read = Array.fromAsync(broker.client.consume(topic, { from: 9n, untilEnd: true }))
+    await expect(read).rejects.toMatchObject({ kind: 'truncated', offset: 9n, nextOffset: 0n })
+  })
+
+  it('starts at a time behind an open transaction, and reports what that hides', async () => {
+    const onError = vi.fn()
+    await using client = await connect(broker.bootstrap, { onError })
+    const transaction = await client.producer({ transactionalId: groupId }).beginTransaction()
+    const timestamp = BigInt(Date.now())
+    await transaction.send({ topic, value: 'a', timestamp: timestamp - 1n })
+    await client.producer().send({ topic, value: 'b', timestamp })
+    const consumer = client.partitionConsumer()
+    await consumer.assign([{ topic, partition: 0, offset: { timestamp } }])
+    await Array.fromAsync(client.consume(topic, { from: 'earliest', untilEnd: true }))
+    expect(String(onError.mock.lastCall?.[0])).toContain('an open transaction hides offsets 0 to 1')
+    await transaction.commit()
+    const batch = await eventually('records are read', async () => (await consumer.poll())[0])
+    expect(batch.records[0]?.offset).toBe(1n)
   })
 
   it('ends a read without a group at a gap, unless it has onGap', async () => {

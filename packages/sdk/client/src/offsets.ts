@@ -73,6 +73,20 @@ export async function resolvePosition(
   })
 }
 
+/**
+ * Like `resolvePosition`, for the start of a read. Under `read_committed`, a broker finds no time
+ * behind an open transaction, and the reader would start too early, at that transaction.
+ */
+export function resolveStart(
+  cluster: Cluster,
+  target: TopicPartitions,
+  position: Position,
+): Promise<Map<number, bigint>> {
+  const isTime = typeof position === 'object' && 'timestamp' in position
+  const { topic, partitions } = target
+  return resolvePosition(cluster, isTime ? { topic, partitions } : target, position)
+}
+
 /** The start offset and the exclusive end offset of a partition. */
 export interface OffsetBounds {
   readonly start: bigint

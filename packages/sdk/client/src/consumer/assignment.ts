@@ -1,8 +1,9 @@
 /** The partitions that a consumer reads, and its position in each. */
 import { min } from '@naru/base'
+import { zeroTopicId } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
-import { type EpochOffset, type Position, resolvePosition } from '../offsets.ts'
+import { type EpochOffset, type Position, resolveStart } from '../offsets.ts'
 import { byTopic, formatPartition, type TopicPartition } from '../partition-views.ts'
 import { Condition } from './condition.ts'
 import type { Trailer } from './decode.ts'
@@ -27,7 +28,7 @@ export interface Cursor extends PartitionPosition {
   stopOffset: bigint | undefined
   /** The high watermark of the last fetch, or its last stable offset under read_committed. */
   endOffset: bigint | undefined
-  /** The topic to which `offset` refers, once it was fetched. */
+  /** The topic to which `offset` refers. Undefined until a lookup or a fetch has shown it. */
   topicId: string | undefined
   /**
    * The leader epoch in which `offset` was first found in the log; -1 before that. It stands in for
@@ -53,7 +54,8 @@ export interface Cursor extends PartitionPosition {
  * report a gap once retention has deleted it, although it has missed nothing.
  */
 export function pastMarkers({ trailer }: Cursor, offset: bigint): EpochOffset | undefined {
-  if (trailer?.offset !== offset) return undefined
+  if (trailer === undefined || offset < trailer.offset || offset >= trailer.nextOffset)
+    return undefined
   return { offset: trailer.nextOffset, leaderEpoch: trailer.leaderEpoch }
 }
 
@@ -98,8 +100,10 @@ export class Assignment {
   readonly #options: Options
   readonly #owner: Owner | undefined
   readonly #cursors = new Map<string, Cursor>()
-  /** The last cursor of each partition that was fetched and then unassigned. */
+  /** The last cursor of each partition that was unassigned, if its topic id is known. */
   readonly #released = new Map<string, Cursor>()
+  /** The cursors whose topic was reported as recreated. */
+  readonly #obsolete = new WeakSet<Cursor>()
 
   constructor(cluster: Cluster, options: Options, owner?: Owner) {
     this.#cluster = cluster
@@ -127,7 +131,7 @@ export class Assignment {
     throw new NaruError('NARU_INVALID', message)
   }
 
-  /** Assigns a partition, or moves its position. */
+  /** Assigns a partition, or replaces its position, in whichever topic has that name now. */
   set({ topic, partition }: TopicPartition, offset: bigint, leaderEpoch = -1): Cursor {
     const key = formatPartition({ topic, partition })
     const previous = this.#cursors.get(key)
@@ -152,6 +156,17 @@ export class Assignment {
     this.#cursors.set(key, cursor)
     this.#touch()
     return cursor
+  }
+
+  /**
+   * Moves a cursor within the topic that it has been reading. If that topic is recreated before the
+   * next fetch, the offset would otherwise skip the first records of the new one without a notice.
+   */
+  move(cursor: Cursor, offset: bigint, leaderEpoch?: number): Cursor {
+    const moved = this.set(cursor, offset, leaderEpoch)
+    // An application that knows of the recreation means the new topic.
+    if (!this.#obsolete.has(cursor)) moved.topicId = cursor.topicId
+    return moved
   }
 
   delete(partitions: readonly TopicPartition[]): void {
@@ -186,10 +201,10 @@ export class Assignment {
 
   /** An absolute offset takes effect synchronously. Resolves with the new offset. */
   async seek(target: TopicPartition, position: Position, leaderEpoch?: number): Promise<bigint> {
-    this.require(target)
-    if (isAbsolute(position)) return this.set(target, position, leaderEpoch).offset
+    const cursor = this.require(target)
+    if (isAbsolute(position)) return this.move(cursor, position, leaderEpoch).offset
     const [resolved] = await this.resolve([target], position)
-    return this.set(this.require(target), (resolved as PartitionPosition).offset).offset
+    return this.move(this.require(target), (resolved as PartitionPosition).offset).offset
   }
 
   /** Without a committed offset, returns to the initial one: `latest` would skip records. */
@@ -197,7 +212,7 @@ export class Assignment {
     const byKey = new Map(committed.map((entry) => [formatPartition(entry), entry]))
     for (const cursor of cursors.filter(({ isCurrent }) => isCurrent)) {
       const target = byKey.get(formatPartition(cursor))
-      this.set(cursor, target?.offset ?? cursor.initialOffset, target?.leaderEpoch)
+      this.move(cursor, target?.offset ?? cursor.initialOffset, target?.leaderEpoch)
     }
   }
 
@@ -210,39 +225,42 @@ export class Assignment {
     if (partitions.length === 0) return new Map()
     const names = [...new Set(partitions.map(({ topic }) => topic))]
     const { topics } = await this.#cluster.retry(() => this.#cluster.metadata(names))
-    const existing = topics.filter(({ errorCode }) => errorCode === 0)
+    const existing = topics.filter(
+      ({ errorCode, topicId }) => errorCode === 0 && topicId !== zeroTopicId,
+    )
     return new Map(existing.map(({ name, topicId }) => [name ?? '', topicId]))
   }
 
   /**
-   * Reports the topics of `partitions` that were recreated since this consumer last read them. A
-   * group takes the partitions of a deleted topic from its members, and later assigns those of the
-   * new one, so no fetch would notice.
+   * Like `currentTopicIds`, for partitions that are being assigned. Reports the topics that were
+   * recreated since this consumer last read them. A group takes the partitions of a deleted topic
+   * from its members, and later assigns those of the new one, so no fetch would notice.
    */
-  async reportRecreated(partitions: readonly TopicPartition[]): Promise<void> {
-    const names = new Set(partitions.map(({ topic }) => topic))
-    const released = [...this.#released.values()].filter(({ topic }) => names.has(topic))
-    const topicIds = await this.currentTopicIds(released)
-    for (const { topic, partition, offset, topicId } of released) {
+  async identifyTopics(partitions: readonly TopicPartition[]): Promise<Map<string, string>> {
+    const topicIds = await this.currentTopicIds(partitions)
+    for (const { topic, partition, offset, topicId } of [...this.#released.values()]) {
       if (!topicIds.has(topic)) continue
       this.#released.delete(formatPartition({ topic, partition }))
       if (topicIds.get(topic) !== topicId)
         await this.#report({ topic, partition, kind: 'recreated', offset, nextOffset: 0n })
     }
+    return topicIds
   }
 
   /** Reports a gap at a cursor, and moves past it. Rejects, without moving, to stop the reader. */
   async cross(cursor: Cursor, found: Gap): Promise<void> {
     // An absolute start position beyond the end stays out of range until the log has grown.
-    const isAtStart = cursor.topicId === undefined && found.offset === this.#options.autoOffsetReset
+    const isAtStart =
+      cursor.endOffset === undefined && found.offset === this.#options.autoOffsetReset
     if (isAtStart && found.kind === 'truncated') return this.#cluster.backOff(Infinity)
     const gap = this.#includeUnprocessed(cursor, found)
     const needsNewStop = gap.kind !== 'deleted' && cursor.stopOffset !== undefined
     const [end] = needsNewStop ? await this.resolve([cursor], 'latest') : []
+    if (gap.kind === 'recreated') this.#obsolete.add(cursor)
     if (cursor.isCurrent) await this.#report(gap)
     if (!cursor.isCurrent) return
     // A cursor that moves forward is kept, and with it the records that wait for their handler.
-    const moved = gap.kind === 'deleted' ? cursor : this.set(cursor, gap.nextOffset)
+    const moved = gap.kind === 'deleted' ? cursor : this.move(cursor, gap.nextOffset)
     moved.offset = gap.nextOffset
     moved.initialOffset = gap.nextOffset
     moved.leaderEpoch = -1
@@ -269,7 +287,7 @@ export class Assignment {
         partitions: entries.map(({ partition }) => partition),
         isolationLevel,
       }
-      const offsets = await resolvePosition(this.#cluster, target, position)
+      const offsets = await resolveStart(this.#cluster, target, position)
       return [...offsets].map(([partition, offset]) => ({
         topic,
         partition,

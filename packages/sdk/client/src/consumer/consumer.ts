@@ -1,7 +1,7 @@
 /** Consumes one topic as an async iterator, with fetching driven by the caller. */
 
 import { unlessAborted } from '@naru/async'
-import { clamp, sleep } from '@naru/base'
+import { clamp, max, sleep } from '@naru/base'
 import type { Cluster } from '../cluster.ts'
 import { closedError, isOutage } from '../errors.ts'
 import {
@@ -10,13 +10,14 @@ import {
   offsetBounds,
   type Position,
   resolvePosition,
+  resolveStart,
   type TopicPartitions,
 } from '../offsets.ts'
 import { requirePartition } from '../topic-view.ts'
 import { checkOptions, is, type Rules } from '../validation.ts'
-import { Assignment } from './assignment.ts'
+import { Assignment, isAbsolute } from './assignment.ts'
 import type { ConsumedBatch, ConsumedRecord } from './consumed.ts'
-import { GapError, stopAtGap } from './gap.ts'
+import { GapError, hiddenRecordsError, stopAtGap } from './gap.ts'
 import {
   type Deserializers,
   defaultMaxIdleWaitMs,
@@ -213,7 +214,7 @@ async function assignTopic(
   const from =
     options.from instanceof Map
       ? await completeOffsets(call, target, options.from)
-      : await resolvePosition(call, target, options.from)
+      : await resolveStart(call, target, options.from)
   for (const [partition, offset] of from) assignment.set({ topic, partition }, offset)
   if (options.untilEnd === true || options.until !== undefined)
     await bound(call, assignment, target, options)
@@ -228,19 +229,24 @@ async function bound(
   options: ConsumeOptions<unknown, unknown>,
 ): Promise<void> {
   const { topic, partitions } = target
-  const { until, onOpenTransaction, onGap = (gap) => cluster.report('fetch', gap) } = options
+  const { until, onGap = (gap) => cluster.report('fetch', gap) } = options
+  const { onOpenTransaction = (open) => cluster.report('fetch', hiddenRecordsError(open)) } =
+    options
   // Looked up first, so that later writes are not taken for an open transaction.
-  const ends = onOpenTransaction && (await logEnds(cluster, topic, partitions))
+  const ends = await logEnds(cluster, topic, partitions)
   const bounds = await offsetBounds(cluster, target)
   const limits = until === undefined ? undefined : await resolvePosition(cluster, target, until)
   for (const [partition, { start, end }] of bounds) {
     const cursor = assignment.require({ topic, partition })
     const { offset } = cursor
     const limit = limits?.get(partition) ?? end
-    const highWatermark = ends?.get(partition)?.offset ?? end
+    const highWatermark = ends.get(partition)?.offset ?? end
     cursor.stopOffset = clamp(limit, start, end)
-    if (limit >= end && highWatermark > end)
-      onOpenTransaction?.({ topic, partition, lastStableOffset: end, highWatermark })
+    // A position beyond the end is still fetched, which finds its gap.
+    if (until === undefined && offset > max(end, highWatermark)) cursor.stopOffset = offset + 1n
+    const wantsMore = isAbsolute(until) ? limit > end : limit >= end
+    if (wantsMore && highWatermark > end)
+      onOpenTransaction({ topic, partition, lastStableOffset: end, highWatermark })
     if (until === undefined || offset >= start) continue
     if (offset < limit)
       await onGap(new GapError({ topic, partition, kind: 'deleted', offset, nextOffset: start }))

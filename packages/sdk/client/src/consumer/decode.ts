@@ -106,10 +106,14 @@ export interface Trailer {
   readonly leaderEpoch: number
 }
 
-/** Undefined unless the fetch ends with a transaction marker. */
+/**
+ * Undefined unless the fetch ends with a transaction marker. A fetch without any visible record
+ * extends the `previous` trailer, if it follows that directly.
+ */
 export function trailerOf(
   bytes: Buffer,
   aborted: readonly AbortedTransaction[],
+  previous?: Trailer,
 ): Trailer | undefined {
   const batches = [...batchesOf(bytes)]
   const lastBatch = batches.at(-1)
@@ -120,9 +124,11 @@ export function trailerOf(
   const index = headers.map((header) => transactions.accept(header)).lastIndexOf(true)
   const visible = headers[index]
   const isIntact = (batch: Buffer) => isCrcValid(batch, 0, batch.length)
-  if (visible === undefined || !batches.slice(index + 1).every(isIntact)) return undefined
+  if (!batches.slice(index + 1).every(isIntact)) return undefined
   const { lastOffset, leaderEpoch } = last
-  return { offset: visible.lastOffset + 1n, nextOffset: lastOffset + 1n, leaderEpoch }
+  const start = visible === undefined ? (headers[0] ?? last).baseOffset : visible.lastOffset + 1n
+  const offset = visible === undefined && previous?.nextOffset === start ? previous.offset : start
+  return { offset, nextOffset: lastOffset + 1n, leaderEpoch }
 }
 
 function approximateBytes(records: Chunk['records']): number {

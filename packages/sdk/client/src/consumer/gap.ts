@@ -75,3 +75,9 @@ export interface OpenTransaction extends TopicPartition {
   /** The end of the log, including the hidden records. */
   readonly highWatermark: bigint
 }
+
+/** The notice of a read to the end that has no `onOpenTransaction`, and might pass for complete. */
+export function hiddenRecordsError(open: OpenTransaction): NaruError {
+  const message = `The read of ${formatPartition(open)} ends early, because an open transaction hides offsets ${open.lastStableOffset} to ${open.highWatermark - 1n}`
+  return new NaruError('NARU_BROKER', message, { kafka: kafkaErrors.OFFSET_NOT_AVAILABLE })
+}

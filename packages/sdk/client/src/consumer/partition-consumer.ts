@@ -160,7 +160,7 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
       async ([position, entries]) => {
         const starts: (PartitionStart & { offset: bigint })[] = isAbsolute(position)
           ? entries.map((entry) => ({ ...entry, offset: position }))
-          : await this.#resolve(entries, position)
+          : await this.#lookUp(entries, position)
         for (const start of starts)
           this.#assignment.set(start, start.offset, start.leaderEpoch).topicId = start.sourceTopicId
       },
@@ -177,18 +177,19 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
     member: ConsumerGroupMetadata,
     start: GroupStart,
   ): Promise<void> {
-    await this.#assignment.reportRecreated(partitions)
+    const topicIds = await this.#assignment.identifyTopics(partitions)
     const committed = await this.committed(partitions)
     const chosen = await start.resolve(this.#assignment, without(partitions, committed))
+    // kafkajs commits no start, so the only ones committed are those that prevent skipped records.
     await this.commit(
-      chosen.filter((position) => start.needsCommit(position)),
+      chosen.filter((position) => !start.isFromBeginning(position)),
       member,
     )
-    await this.assign([...committed, ...chosen])
+    await this.assign(withTopicIds([...committed, ...chosen], topicIds))
   }
 
   /**
-   * The `sourceTopicId` of a partition's position, once it was fetched.
+   * The `sourceTopicId` of a partition's position, if it is known.
    * @internal
    */
   topicIdOf(partition: TopicPartition): string | undefined {
@@ -353,6 +354,11 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
     if (this.#isClosed) throw closedError('consumer')
   }
 
+  async #lookUp(partitions: readonly TopicPartition[], position: Position | undefined) {
+    const topicIds = await this.#assignment.currentTopicIds(partitions)
+    return withTopicIds(await this.#resolve(partitions, position), topicIds)
+  }
+
   async #resolve(
     partitions: readonly TopicPartition[],
     position: Position | undefined,
@@ -367,4 +373,11 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
 function without(partitions: readonly TopicPartition[], excluded: readonly TopicPartition[]) {
   const names = new Set(excluded.map(formatPartition))
   return partitions.filter((entry) => !names.has(formatPartition(entry)))
+}
+
+function withTopicIds(
+  positions: readonly PartitionPosition[],
+  topicIds: ReadonlyMap<string, string>,
+) {
+  return positions.map((position) => ({ ...position, sourceTopicId: topicIds.get(position.topic) }))
 }

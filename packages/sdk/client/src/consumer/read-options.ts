@@ -13,7 +13,8 @@ export interface FetchOptions {
   readonly isolationLevel?: IsolationLevel | undefined
   /**
    * Called once for an open transaction that has held up a partition for 5 s, or at which a read to
-   * the end stops. The records behind it follow when it commits, aborts or times out.
+   * the end stops. The records behind it follow when it commits, aborts or times out. Without this
+   * option, only a read to the end reports the transaction, to the client's `onError`.
    */
   readonly onOpenTransaction?: ((transaction: OpenTransaction) => void) | undefined
   /** `fetch.max.bytes`. Up to two responses per broker are buffered. Default: 16 MiB. */

@@ -175,7 +175,7 @@ export class Reader<K, V> implements AsyncDisposable {
     if (decoding === undefined) {
       const { cursor, bytes, aborted } = fetch
       const { budget } = this.#options
-      cursor.trailer = trailerOf(bytes, aborted) ?? cursor.trailer
+      cursor.trailer = trailerOf(bytes, aborted, cursor.trailer) ?? cursor.trailer
       const decode = budget === undefined ? decodeChunks : decodeMergedChunks
       const stored = decode(cursor, bytes, aborted, budget?.maxBatchBytes)
       decoding = { chunks: deserializeChunks(cursor, stored, this.#options), current: undefined }

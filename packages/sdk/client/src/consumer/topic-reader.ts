@@ -7,7 +7,13 @@ import { sleep } from '@naru/base'
 import { kafkaErrors, validateTopicName } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import { brokerError, hasKafkaError, isOutage, NaruError } from '../errors.ts'
-import { type EpochOffset, logEnds, type Position, resolvePosition } from '../offsets.ts'
+import {
+  type EpochOffset,
+  logEnds,
+  type Position,
+  resolvePosition,
+  resolveStart,
+} from '../offsets.ts'
 import { Assignment, type PartitionPosition, pastMarkers } from './assignment.ts'
 import { readOperation } from './decode.ts'
 import { type Gap, GapError, type OpenTransaction, stopAtGap } from './gap.ts'
@@ -364,7 +370,7 @@ async function startAt(
 ): Promise<PartitionPosition[]> {
   const { topic, from } = options
   const target = { topic, partitions, isolationLevel: isolationOf(options) }
-  const offsets = await resolvePosition(cluster, target, from)
+  const offsets = await resolveStart(cluster, target, from)
   const ends = await logEnds(cluster, topic, partitions)
   return partitions.map((partition) => {
     const { offset: end, leaderEpoch } = ends.get(partition) as EpochOffset

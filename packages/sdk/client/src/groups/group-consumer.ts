@@ -249,7 +249,7 @@ export class GroupConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
     const task = { task: 'transform', groupId, signal } as const
     await unlessAborted(this.#cluster.persist(initialize, task), signal)
     if (signal.aborted) return
-    const overrides = { ...checked, commit: 'manual', commitsStart: true } as const
+    const overrides = { ...checked, commit: 'manual' } as const
     const session = this.#join(topics, overrides, drainShares.handlers)
     try {
       const traced = session.tracing?.wrap(transform) ?? transform

@@ -45,8 +45,7 @@ export interface GroupConsumerOptions<K = Buffer, V = Buffer>
   readonly instanceId?: string
   /**
    * `processed` (default) auto-commits periodically and on revocation. `manual` commits nothing by
-   * itself, except where the group has started in a partition, unless that is `earliest` at offset
-   * 0.
+   * itself, except where the group has started in a partition.
    */
   readonly commit?: 'processed' | 'manual'
   /** `auto.commit.interval.ms`. Default: 5 s. */
@@ -78,8 +77,6 @@ export type GroupSettings<K, V> = GroupConsumerOptions<K, V> &
   SubscribeOptions &
   Required<Pick<GroupConsumerOptions, keyof typeof groupDefaults>> & {
     readonly topics: readonly string[] | RegExp
-    /** Whether even a start at offset 0 is committed. Default: unless commits are manual. */
-    readonly commitsStart?: boolean
     readonly host?: MemberHost
   }
 

@@ -12,8 +12,6 @@ interface Options {
   readonly topics: Subscription
   /** Where a group that is new to a topic starts in it. */
   positionOf(topic: string): Position | 'none'
-  /** False if the application decides what is committed. */
-  readonly commitsStart: boolean
 }
 
 /**
@@ -64,14 +62,8 @@ export class GroupStart {
     return (await Promise.all(lookups)).flat()
   }
 
-  /**
-   * Whether a result of `resolve` must be committed before the first delivery. If a member started
-   * at `latest` and failed before its first commit, its successor would resolve `latest` again, and
-   * skip everything that was written in between. Even with manual commits, only a start that every
-   * successor would choose too is left out.
-   */
-  needsCommit({ topic, offset }: PartitionPosition): boolean {
-    const { commitsStart, positionOf } = this.#options
-    return commitsStart || offset > 0n || positionOf(topic) !== 'earliest'
+  /** Whether a result of `resolve` is the first offset, which a successor would choose too. */
+  isFromBeginning({ topic, offset }: PartitionPosition): boolean {
+    return offset === 0n && this.#options.positionOf(topic) === 'earliest'
   }
 }

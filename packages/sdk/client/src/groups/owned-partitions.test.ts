@@ -42,6 +42,8 @@ beforeEach(async () => {
     dedicatedConnections() {},
     withSignal: () => cluster,
     report: (task: string) => callbacks.push(task),
+    retry: (attempt: () => unknown) => attempt(),
+    metadata: async () => ({ topics: [] }),
     coordinatorOf: async () => 1,
     broker: async () => connection,
   } as unknown as Cluster

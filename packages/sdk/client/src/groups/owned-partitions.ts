@@ -15,7 +15,6 @@ import {
   Assignment,
   type Cursor,
   isReadable,
-  type PartitionPosition,
   partitionOf,
   pastMarkers,
 } from '../consumer/assignment.ts'
@@ -27,7 +26,7 @@ import { type CommittedOffset, isFencedError, type OffsetToCommit } from './comm
 import { type CoordinatorClient, isTransient } from './coordinator-client.ts'
 import type { GroupSettings } from './group-member.ts'
 import { GroupStart } from './group-start.ts'
-import { StartPositions } from './start-positions.ts'
+import { type StartPosition, StartPositions } from './start-positions.ts'
 
 type CommitPoint = Pick<OffsetToCommit, 'offset' | 'leaderEpoch' | 'metadata'>
 
@@ -90,7 +89,6 @@ export class OwnedPartitions {
     this.groupStart = new GroupStart({
       ...options,
       positionOf: () => options.autoOffsetReset ?? 'earliest',
-      commitsStart: options.commitsStart ?? options.commit !== 'manual',
     })
     this.#runCallback = deps.runCallback
     this.#starts = new StartPositions(cluster, {
@@ -100,7 +98,7 @@ export class OwnedPartitions {
       signal: this.#finished.signal,
       start: this.groupStart,
       groupMetadata: deps.groupMetadata,
-      onFound: (starts, committed) => this.#startAt(starts, committed),
+      onFound: (starts) => this.#startAt(starts),
       onError: (error) => this.fail(error),
     })
     if (options.commit !== 'manual')
@@ -300,16 +298,13 @@ export class OwnedPartitions {
     this.assignment.rewind(cursors, await this.committed())
   }
 
-  async #startAt(
-    starts: readonly PartitionPosition[],
-    committed: readonly TopicPartition[],
-  ): Promise<void> {
+  async #startAt(starts: readonly StartPosition[]): Promise<void> {
     const sorted = starts.toSorted(byPartition)
     const partitions = sorted.map(partitionOf)
-    const names = new Set(committed.map(formatPartition))
     for (const start of sorted) {
       const cursor = this.assignment.set(start, start.offset, start.leaderEpoch)
-      if (names.has(formatPartition(start))) this.#committed.set(cursor, cursor.offset)
+      cursor.topicId = start.topicId
+      this.#committed.set(cursor, cursor.offset)
     }
     this.assignment.setSuspended(partitions, true)
     this.#observe('partitions-assigned', partitions)

@@ -6,6 +6,11 @@ import { type ConsumerGroupMetadata, isFencedError } from './committed-offsets.t
 import { type CoordinatorClient, isTransient } from './coordinator-client.ts'
 import type { GroupStart } from './group-start.ts'
 
+/** Where a member starts, with the id that the topic had before the offset was looked up. */
+export interface StartPosition extends PartitionPosition {
+  readonly topicId: string | undefined
+}
+
 interface Options {
   readonly groupId: string
   readonly coordinator: CoordinatorClient
@@ -16,7 +21,7 @@ interface Options {
   /** Ends all lookups. */
   readonly signal: AbortSignal
   /** Starts to consume partitions. Calls do not overlap. */
-  onFound(starts: readonly PartitionPosition[], committed: readonly TopicPartition[]): Promise<void>
+  onFound(starts: readonly StartPosition[]): Promise<void>
   /** Receives a fatal error of a background lookup. */
   onError(error: unknown): void
 }
@@ -69,11 +74,11 @@ export class StartPositions {
 
   /** With `isIsolated`, a partition without a committed offset waits for no other. */
   async #lookUp(partitions: readonly TopicPartition[], { isIsolated }: { isIsolated: boolean }) {
-    const { assignment, coordinator, start } = this.#options
+    const { assignment, coordinator } = this.#options
     if (partitions.length === 0) return
-    const committed = await this.#unlessUnavailable(
-      assignment.reportRecreated(partitions).then(() => coordinator.committed(partitions)),
-    )
+    const topicIds = await this.#unlessUnavailable(assignment.identifyTopics(partitions))
+    if (topicIds === undefined) return
+    const committed = await this.#unlessUnavailable(coordinator.committed(partitions))
     if (committed === undefined) return
     const names = new Set(committed.map(formatPartition))
     const groups = Map.groupBy(partitions, (entry) =>
@@ -83,23 +88,28 @@ export class StartPositions {
       const missing = group.filter((entry) => !names.has(formatPartition(entry)))
       const chosen = await this.#unlessUnavailable(this.#choose(missing))
       if (chosen === undefined) return
-      const starts = [...committed, ...chosen]
-      const stored = [...committed, ...chosen.filter((entry) => start.needsCommit(entry))]
-      await this.#callbacks.run(() => this.#start(group, starts, stored))
+      const starts = [...committed, ...chosen].map((start) => ({
+        ...start,
+        topicId: topicIds.get(start.topic),
+      }))
+      await this.#callbacks.run(() => this.#start(group, starts))
     })
     await Promise.all(lookups)
   }
 
-  /** Chooses where to start in partitions without a committed offset, and commits the choice. */
+  /**
+   * Chooses where to start in partitions without a committed offset, and commits the choice. If the
+   * member failed before its first commit, its successor would otherwise choose again. With `latest`
+   * it would skip what was written in between, and with `earliest` what was deleted in between.
+   */
   async #choose(partitions: readonly TopicPartition[]): Promise<PartitionPosition[]> {
     const { assignment, coordinator, start, groupMetadata } = this.#options
     const starts = await start.resolve(assignment, partitions)
-    const required = starts.filter((entry) => start.needsCommit(entry))
-    if (required.length === 0) return starts
+    if (starts.length === 0) return starts
     await coordinator.inOrder(async () => {
       const connection = await coordinator.connection()
       const owned = new Set(this.#stillPending(partitions).map(formatPartition))
-      const offsets = required.filter((entry) => owned.has(formatPartition(entry)))
+      const offsets = starts.filter((entry) => owned.has(formatPartition(entry)))
       await coordinator.commit(connection, offsets, groupMetadata())
     })
     return starts
@@ -107,13 +117,12 @@ export class StartPositions {
 
   async #start(
     partitions: readonly TopicPartition[],
-    starts: readonly PartitionPosition[],
-    committed: readonly TopicPartition[],
+    starts: readonly StartPosition[],
   ): Promise<void> {
     const names = new Set(this.#stillPending(partitions).map(formatPartition))
     for (const name of names) this.#pending.delete(name)
     const owned = starts.filter((start) => names.has(formatPartition(start)))
-    if (owned.length > 0) await this.#options.onFound(owned, committed)
+    if (owned.length > 0) await this.#options.onFound(owned)
   }
 
   async #unlessUnavailable<T>(lookup: Promise<T>): Promise<T | undefined> {

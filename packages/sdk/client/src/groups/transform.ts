@@ -160,7 +160,12 @@ export class TransformLoop<K, V, OutK, OutV> {
       })
       throw new InputLostError(message, { cause })
     }
-    await transaction.sendOffsets([...ends.values()], session.owned.groupMetadata)
+    const { assignment, groupMetadata } = session.owned
+    const offsets = [...ends.values()].map((end) => ({
+      ...end,
+      sourceTopicId: assignment.topicIdOf(end),
+    }))
+    await transaction.sendOffsets(offsets, groupMetadata)
   }
 
   /**
@@ -191,7 +196,7 @@ export class TransformLoop<K, V, OutK, OutV> {
   /** Returns each partition to its first delivery, which makes the later ones stale. */
   #rewind(deliveries: readonly Delivery[]): void {
     for (const { cursor, offset, leaderEpoch } of deliveries)
-      if (cursor.isCurrent) this.#session.owned.assignment.set(cursor, offset, leaderEpoch)
+      if (cursor.isCurrent) this.#session.owned.assignment.move(cursor, offset, leaderEpoch)
   }
 
   #tooSlowError({ deliveries }: Attempt, cause: unknown): NaruError {

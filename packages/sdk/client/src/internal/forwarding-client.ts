@@ -48,7 +48,7 @@ export class ForwardingClient extends Client {
     host: MemberHost,
   ): GroupSession<Buffer, Buffer> {
     const settings = resolveGroupSettings(topics, { ...options, protocol: 'consumer' })
-    return new GroupSession(this.#cluster, { ...settings, commitsStart: true, host })
+    return new GroupSession(this.#cluster, { ...settings, host })
   }
 
   /** The groups of all brokers, unsorted. They can be iterated once, which decodes them. */

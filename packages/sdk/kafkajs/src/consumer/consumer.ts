@@ -112,7 +112,6 @@ class SubscribedConsumer {
         groupId: this.#settings.groupId,
         topics: [...this.#topics.keys()],
         positionOf: (topic) => this.#topics.get(topic) ?? 'earliest',
-        commitsStart: false,
       }),
     })
     await this.#lastRun.started
