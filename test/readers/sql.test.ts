@@ -1,10 +1,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { Readable } from 'node:stream'
 import type { Client } from '@naru/client'
-import { afterAll } from 'vitest'
+import { afterAll, expect, it } from 'vitest'
 import { ServiceProcess } from '../support/service-process.ts'
-import { executeSql } from '../support/sql-client.ts'
+import { executeSql, fromEarliest, postJson } from '../support/sql-client.ts'
 import { gapsIn } from './gap-messages.ts'
 import type { ReaderKind } from './reader.ts'
 import { describeReaders } from './situations.ts'
@@ -57,4 +59,26 @@ const persistentQuery: ReaderKind = {
   },
 }
 
-describeReaders([persistentQuery])
+const environment = describeReaders([persistentQuery])
+
+it('ends a push query with state at a gap', async () => {
+  const { bootstrap, client } = environment()
+  starting ??= ServiceProcess.start('sql', bootstrap, settings)
+  const server = await starting
+  const topic = 'clicks'
+  await executeSql(
+    server,
+    `CREATE STREAM clicks (k STRING KEY, id STRING) WITH (KAFKA_TOPIC='${topic}', VALUE_FORMAT='JSON', PARTITIONS=1);`,
+  )
+  await client.producer().send({ topic, key: 'k', value: '{}' })
+  const sql = 'SELECT k, COUNT(*) FROM clicks GROUP BY k EMIT CHANGES;'
+  const response = await postJson(server, '/query-stream', { sql, properties: fromEarliest })
+  const lines = createInterface({ input: Readable.from(response.body!) })
+  let last = ''
+  for await (last of lines) {
+    if (last !== '["k",1]') continue
+    await client.admin.deleteTopic(topic)
+    await client.admin.createTopic(topic, { partitions: 1 })
+  }
+  expect(last).toContain('Topic clicks was deleted and recreated')
+})

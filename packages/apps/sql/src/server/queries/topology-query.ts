@@ -1,7 +1,7 @@
 /** Push queries with state, or of tables. Each is a Streams application of its own. */
 
 import { addAbortListener } from 'node:events'
-import { NaruError } from '@naru/client'
+import { GapError, NaruError } from '@naru/client'
 import { HttpError } from '@naru/service-kit/thread'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { compilePushQuery } from '../../engine/compile-query.ts'
@@ -9,6 +9,7 @@ import { skippedVersionWarnings } from '../../engine/input-order.ts'
 import { checkTopics } from '../../engine/persistent-query.ts'
 import { isRowQuery } from '../../engine/row-query.ts'
 import { startPositionOf } from '../../start-position.ts'
+import type { QueryTopology } from '../../topology/queries.ts'
 import { followUpstream, type Upstream } from '../cluster/hosted-queries.ts'
 import { startAt } from '../cluster/start-offsets.ts'
 import { type Application, createStreams, silenceWarning } from '../cluster/streams.ts'
@@ -64,7 +65,7 @@ export async function queryTopology(
   for (const message of skippedVersionWarnings(query.root, catalog))
     environment.log({ stage: 'warning', message, position: undefined })
   // Rows are sent before they could be committed, so transactions would not prevent duplicates.
-  await using streams = createStreams(context, application, query, {
+  await using streams = createStreams(context, application, stoppingAtGaps(query, fail), {
     ...properties,
     'ksql.streams.processing.guarantee': 'at_least_once',
     // Only persistent queries are authorized to write.
@@ -97,4 +98,15 @@ export async function queryTopology(
   const text = await writeResult(result, job, call, slicer)
   // The response does not wait for the application to close.
   await call.emit({ text, count: 0, cursors: [], isLast: true })
+}
+
+/** Only an error can show the client that rows are missing from its result. */
+function stoppingAtGaps(query: QueryTopology, fail: (gap: GapError) => void): QueryTopology {
+  return {
+    ...query,
+    onError(error) {
+      if (error.cause instanceof GapError) fail(error.cause)
+      return query.onError(error)
+    },
+  }
 }
