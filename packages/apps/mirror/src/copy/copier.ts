@@ -109,7 +109,12 @@ export class Copier {
       if (signal.aborted) return
     }
     const { isolationLevel } = this.#strategy
-    await using consumer = source[batchApi].batchConsumer({ isolationLevel, fetchMaxBytes })
+    await using consumer = source[batchApi].batchConsumer({
+      isolationLevel,
+      fetchMaxBytes,
+      onOpenTransaction: (transaction) =>
+        context.logger.warn('mirror-open-transaction', { ...transaction }),
+    })
     this.#consumer = consumer
     await Promise.all([this.#supervise(source), this.#pump(source, consumer)])
   }
