@@ -16,7 +16,9 @@ export const offsetGrammar = `  start, end         the log start offset; the end
   @TIME, @TIME:TIME  from a timestamp; between two timestamps (end exclusive)
   TIME is 2026-01-31, 2026-01-31T12:00:00Z (UTC, or with an offset), -10m (10 minutes ago), or epoch
   seconds or milliseconds. The upper bound may also be end, or a duration such as 1h.
-  Offsets apply to each partition. A range never waits for new records.`
+  Offsets apply to each partition. A range never waits for new records.
+  A range or --exit ends at an open transaction, with a warning. If unread records are deleted, the
+  command fails; a group, or a range that begins before the log, warns and continues.`
 
 const maxOffset = 2n ** 63n - 1n
 
