@@ -108,6 +108,29 @@ describeOnNaruAndKafka((broker) => {
     await expect.poll(() => values).toEqual(['b', 'b', 'b'])
   })
 
+  it.each(['name', 'pattern'])(
+    'reads a late topic that a second member finds first, by %s',
+    async (kind) => {
+      topic = uniqueName('late')
+      await using client = await connect(broker.bootstrap)
+      const join = () =>
+        void client
+          .consumer({ groupId, ...fast, topicRefreshIntervalMs: 600_000 })
+          .process(kind === 'name' ? topic : new RegExp(`^${topic}$`), collect, {
+            autoOffsetReset: 'latest',
+          })
+      join()
+      await expect
+        .poll(() => client.admin.groups.describe(groupId))
+        .toMatchObject({ state: 'Stable' })
+      await client.admin.createTopic(topic, { partitions: 2 })
+      await write('a', 0)
+      await write('a', 1)
+      join()
+      await expect.poll(() => values).toEqual(['a', 'a'])
+    },
+  )
+
   it('reports a topic that was recreated after the group had given it up', async () => {
     await write('a')
     await using consumer = broker.client.consumer({ groupId, ...fast })

@@ -1,7 +1,11 @@
 /** Applies `startOf` to a consumer group, which has no record of when it first started. */
+import { kafkaErrors } from '@naru/model'
+import { findGroup } from '../admin/describe-group.ts'
+import type { GroupView } from '../admin/group-views.ts'
 import type { Cluster } from '../cluster.ts'
 import type { Assignment, PartitionPosition } from '../consumer/assignment.ts'
 import { startOf } from '../consumer/start-rule.ts'
+import { hasKafkaError } from '../errors.ts'
 import type { Position } from '../offsets.ts'
 import type { TopicPartition } from '../partition-views.ts'
 import { fetchOffsets } from './committed-offsets.ts'
@@ -31,15 +35,18 @@ export class GroupStart {
     this.#options = options
   }
 
-  /** Must have succeeded before the member's first join. Makes one attempt. */
+  /** Must have succeeded before the member's first join. */
   async prepare(cluster: Cluster): Promise<void> {
     if (this.#initialTopics !== undefined) return
-    const { groupId, topics } = this.#options
+    const { groupId, topics, positionOf } = this.#options
     const existing = await fetchSubscribed(cluster, topics)
+    // Before the offsets, because a member that stops waiting for a topic commits its start.
+    const maySkip = existing.some(({ name }) => positionOf(name ?? '') !== 'earliest')
+    const awaits = awaitedBy(maySkip ? await describeIfAllowed(cluster, groupId) : undefined)
     const connection = await cluster.broker(await cluster.coordinatorOf(groupId))
     const offsets = await fetchOffsets(connection, groupId, { requireStable: false })
     const started = new Set<string | null>(offsets.map(({ topic }) => topic))
-    const unstarted = existing.filter(({ name }) => !started.has(name))
+    const unstarted = existing.filter(({ name }) => !started.has(name) && !awaits(name ?? ''))
     const isStartedPattern = topics instanceof RegExp && unstarted.length < existing.length
     this.#initialTopics = new Map()
     for (const { name, topicId, partitions } of isStartedPattern ? [] : unstarted)
@@ -66,4 +73,27 @@ export class GroupStart {
   isFromBeginning({ topic, offset }: PartitionPosition): boolean {
     return offset === 0n && this.#options.positionOf(topic) === 'earliest'
   }
+}
+
+/** Describing a group requires access to the topics of all its members, which joining does not. */
+async function describeIfAllowed(cluster: Cluster, groupId: string) {
+  try {
+    return await findGroup(cluster, groupId)
+  } catch (error) {
+    if (hasKafkaError(error, kafkaErrors.TOPIC_AUTHORIZATION_FAILED)) return undefined
+    throw error
+  }
+}
+
+/**
+ * Tests whether the members of a group have subscribed to a topic before it existed, and have yet
+ * to notice it. The group has no offset in such a topic, but is not new to it.
+ */
+function awaitedBy(group: GroupView | undefined): (topic: string) => boolean {
+  const members = group?.state === 'Stable' ? group.members : []
+  const assigned = new Set(members.flatMap((member) => member.assigned.map(({ topic }) => topic)))
+  // A pattern that has not matched yet is an empty subscription.
+  return (topic) =>
+    !assigned.has(topic) &&
+    members.some(({ subscribed }) => subscribed.length === 0 || subscribed.includes(topic))
 }
