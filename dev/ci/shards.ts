@@ -8,7 +8,7 @@ import { root } from '../../test/support/sources.ts'
 import { componentTests, simulationTests } from '../../test/support/test-patterns.ts'
 
 /** The fewest shards that keep a run under 55 minutes on two slow cores. */
-export const shardCount = 3
+export const shardCount = 4
 
 /** The slow files whose failure must not wait for the turn of a shard. */
 export const coreFiles: readonly string[] = [
