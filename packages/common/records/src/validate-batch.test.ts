@@ -43,6 +43,13 @@ describe('validateBatch()', () => {
     expect(errorOf(validation)).toBeUndefined()
   })
 
+  it('does not blame the records that follow a timestamp in nanoseconds', () => {
+    const batch = encodeBatch([{ ...record('x'), timestamp: 2n ** 60n }, ...threeRecords])
+    const timestamps = { nowMs: 1_000n, beforeMaxMs: 60_000n, afterMaxMs: 60_000n }
+    const error = errorOf(validateBatch(batch, { ...rules, timestamps }))
+    expect(error?.details.records).toMatchObject([{ index: 0 }])
+  })
+
   it('rejects a bad CRC, a truncated batch and multiple batches', () => {
     const batch = encodeBatch(threeRecords)
     const corrupted = Buffer.from(batch)

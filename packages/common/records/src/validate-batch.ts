@@ -164,6 +164,11 @@ export class RecordValidator {
   readonly #maxRecordBytes: number
   #largestDelta = Number.NEGATIVE_INFINITY
   #headerCount = 0
+  /**
+   * A timestamp delta that a number cannot hold exactly. Its record is not named as invalid: if the
+   * first timestamp of a batch is in nanoseconds, it is the valid records that have such deltas.
+   */
+  #inexactDelta: number | undefined
 
   constructor(header: BatchHeader, rules: ValidationRules) {
     this.#header = header
@@ -191,6 +196,10 @@ export class RecordValidator {
       rejectRecords(kafkaErrors.INVALID_RECORD, this.#missingKeys) ??
       rejectRecords(kafkaErrors.INVALID_TIMESTAMP, this.#invalidTimestamps)
     if (rejection !== undefined) return rejection
+    if (this.#inexactDelta !== undefined) {
+      const message = `Timestamp delta must be less than 2^53 in magnitude, got ${this.#inexactDelta}`
+      return kafkaErrors.INVALID_TIMESTAMP.withMessage(message)
+    }
     return { header: this.#header, newestTimestamp: timestampOf(this.#header, this.#largestDelta) }
   }
 
@@ -227,9 +236,8 @@ export class RecordValidator {
         ? 'Producers must not set the timestamp type to LogAppendTime'
         : undefined
     }
-    const problem = validateTimestamp(timestampOf(this.#header, delta), timestamps)
-    if (problem !== undefined || isLogAppendTime || Number.isSafeInteger(delta)) return problem
-    return `Timestamp delta must be less than 2^53 in magnitude, got ${delta}`
+    if (!isLogAppendTime && !Number.isSafeInteger(delta)) this.#inexactDelta ??= delta
+    return validateTimestamp(timestampOf(this.#header, delta), timestamps)
   }
 }
 
