@@ -58,8 +58,9 @@ export class Producer<K = Bytes, V = Bytes> implements RecordSink<K, V>, AsyncDi
    * bypasses its serializer, and a null value is a tombstone. A `TypedTopic` brings its own serdes.
    *
    * The records of a partition are stored in call order, whether or not the calls are awaited. A
-   * failed send does not stop later ones. While the buffer is full, a send waits for up to
-   * `maxBlockMs`; see `ready`. A send cannot be cancelled.
+   * failed send does not stop later ones, and a record that the broker rejects does not fail the
+   * others of its batch. While the buffer is full, a send waits for up to `maxBlockMs`; see
+   * `ready`. A send cannot be cancelled.
    *
    * Never throws. Rejects with the error of a serializer or partitioner, or with a `NaruError`:
    * - NARU_INVALID if the record is malformed or exceeds `bufferMemory`, or the producer has a

@@ -7,29 +7,34 @@
  * makes a retry safe, but it would silently drop other records that reused the sequence. A batch
  * consists of *sends*, each with the records of one call by the application.
  *
- * Invariant: a sequence that the broker may have stored is never used for other records. A
- * partition has one batch in flight, and its sequence advances only when that batch succeeds.
+ * Invariant: a range of sequences that the broker may have stored is never used for other records.
+ * A partition has one batch in flight, and its sequence advances only when that batch succeeds.
  *
  * For example, a batch of four records has the sequence 10:
  *
  * - If the response is lost, the same bytes are sent again. After a success, the next batch has 14.
  * - If the broker rejects the first attempt as too large, it has stored nothing. The batch is
  *   split, and its halves get the sequences 10 and 12.
+ * - If it names one record as invalid, that send fails, and the other three get the sequence 10.
+ * - If such a rejection follows a lost response, the first attempt may have been stored, since the
+ *   topic's limits may have changed in between. The three are still sent with the sequence 10. The
+ *   broker accepts 10 to 12 only if it does not have 10 to 13, and rejects 10 to 13 afterwards.
  * - If the retries time out, either 10 or 14 could be next. The sends fail, and the producer takes
  *   a new id, whose sequences start at 0. In a transaction, the transaction fails instead.
  */
 import { assert } from '@naru/base'
-import { isError, kafkaErrors } from '@naru/model'
+import { kafkaErrors } from '@naru/model'
 import type { Record as KafkaRecord } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
-import { NaruError } from '../errors.ts'
-import type { TopicPartition } from '../partition-views.ts'
+import { hasKafkaError, NaruError } from '../errors.ts'
+import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import type { PendingSend } from './accumulator.ts'
 import { type WriteContext, writeBatch } from './batch-write.ts'
 import { buildBatch } from './build-batch.ts'
 import { ProduceRequests } from './produce-requests.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import {
+  type Epoch,
   IdempotentSession,
   type ProducerSession,
   type TransactionScope,
@@ -40,7 +45,20 @@ import { mapRecordErrors } from './record-errors.ts'
 interface Progress {
   succeededMs: number
   failure: { readonly atMs: number; readonly error: NaruError } | undefined
+  doubt?: Doubt | undefined
 }
+
+/** The rejected batches that the broker may have stored under a partition's next sequence. */
+interface Doubt {
+  /** The parts of those batches must use this epoch, even if another partition has ended it. */
+  readonly epoch: Epoch
+  readonly error: unknown
+  /** The broker would take another batch of one of these lengths for a duplicate. */
+  readonly recordCounts: Set<number>
+}
+
+const sizeErrors = [kafkaErrors.MESSAGE_TOO_LARGE, kafkaErrors.RECORD_LIST_TOO_LARGE]
+const contentErrors = [...sizeErrors, kafkaErrors.INVALID_RECORD, kafkaErrors.INVALID_TIMESTAMP]
 
 /**
  * A batch fails at the deadline of its oldest send. While a partition is failing, only sends that
@@ -77,7 +95,15 @@ export class Sender {
    * retried until `retryTimeoutMs` after it was made, or after the last success of its partition if
    * that is later, so a send does not time out in a long queue that is advancing.
    */
-  async deliver(target: TopicPartition, batch: readonly PendingSend[]): Promise<void> {
+  deliver(target: TopicPartition, batch: readonly PendingSend[]): Promise<void> {
+    return this.#deliverByDeadline(target, batch, { isPart: false })
+  }
+
+  async #deliverByDeadline(
+    target: TopicPartition,
+    batch: readonly PendingSend[],
+    { isPart }: { isPart: boolean },
+  ): Promise<void> {
     const progress = this.#progress.get(target) ?? { succeededMs: -Infinity, failure: undefined }
     this.#progress.set(target, progress)
     for (let rest = batch; rest.length > 0; ) {
@@ -87,6 +113,10 @@ export class Sender {
       const later = progress.failure === undefined ? -1 : rest.findIndex(isLater)
       const startMs = Math.max(calledMs + this.#settings.lingerMs, progress.succeededMs)
       await this.#deliver(target, later < 0 ? rest : rest.slice(0, later), { startMs, progress })
+      if (progress.doubt !== undefined && !isPart) {
+        this.#session.invalidate(progress.doubt.epoch, progress.doubt.error)
+        progress.doubt = undefined
+      }
       rest = later < 0 ? [] : rest.slice(later)
     }
   }
@@ -99,8 +129,8 @@ export class Sender {
   }
 
   /**
-   * A batch that the broker rejects as too large is split and sent again. One with invalid records
-   * is sent again without their sends, unless it belongs to a transaction.
+   * A batch that the broker rejects for its content is sent again without the sends whose records
+   * it has named, or else in halves. That takes fewer than two requests per send.
    */
   async #deliver(
     target: TopicPartition,
@@ -117,7 +147,7 @@ export class Sender {
     try {
       if (isExpired) throw unsentError(failure.error)
       const call = this.#cluster.startCall(Math.min(startMs, clock.monotonic()))
-      let offset = await this.#write(call, target, records, batch)
+      let offset = await this.#write(call, target, records, { sends: batch, progress })
       progress.succeededMs = clock.monotonic()
       progress.failure = undefined
       for (const send of batch) {
@@ -125,51 +155,51 @@ export class Sender {
         offset += BigInt(send.records.length)
       }
       this.#cluster.observe?.({ type: 'batch', topic, partition, recordCount })
-    } catch (error) {
-      if (isTooLarge(error) && batch.length > 1) {
-        const half = batch.length >> 1
-        await this.deliver(target, batch.slice(0, half))
-        return this.deliver(target, batch.slice(half))
-      }
+    } catch (cause) {
+      const isInDoubt = progress.doubt !== undefined && NaruError.is(cause)
+      const error = isInDoubt ? cause.withUnknownOutcome() : cause
       if (!isExpired && NaruError.is(error) && error.isRetriable)
         progress.failure = { atMs: clock.monotonic(), error }
-      this.#cluster.observe?.({ type: 'batch', topic, partition, recordCount, error })
-      await this.deliver(target, this.#fail(batch, error))
+      const parts = this.#split(batch, error)
+      if (parts.length < 2)
+        this.#cluster.observe?.({ type: 'batch', topic, partition, recordCount, error })
+      for (const part of parts) await this.#deliverByDeadline(target, part, { isPart: true })
     }
   }
 
-  /** Fails the sends of a batch, except those that it returns to be sent again. */
-  #fail(batch: readonly PendingSend[], error: unknown): PendingSend[] {
+  /** Fails the sends that are to blame for an error, and returns the others as new batches. */
+  #split(batch: readonly PendingSend[], error: unknown): PendingSend[][] {
+    const isDivisible = batch.length > 1 && this.#isDivisible(error)
+    const invalid = new Set(NaruError.is(error) ? error.recordErrors.map(({ index }) => index) : [])
+    const rest: PendingSend[] = []
     let end = 0
-    const failures = batch.map((send) => {
+    for (const send of batch) {
       const start = end
       end += send.records.length
-      const own = mapRecordErrors(error, (index) =>
-        index >= start && index < end ? index - start : undefined,
-      )
-      return { send, own, isInvalid: NaruError.is(own) && own.recordErrors.length > 0 }
-    })
-    const resends = this.#isResendable(error) && failures.some(({ isInvalid }) => isInvalid)
-    return failures.flatMap(({ send, own, isInvalid }) => {
-      if (resends && !isInvalid) return send
-      send.delivery.fail(own)
-      return []
-    })
+      const ownIndex = (index: number) =>
+        index >= start && index < end ? index - start : undefined
+      if (isDivisible && !send.records.some((_, index) => invalid.has(start + index)))
+        rest.push(send)
+      else send.delivery.fail(mapRecordErrors(error, ownIndex))
+    }
+    const half = rest.length >> 1
+    return rest.length < batch.length ? [rest] : [rest.slice(0, half), rest.slice(half)]
   }
 
-  /** Whether the broker has named the invalid records, and has certainly not stored the batch. */
-  #isResendable(error: unknown): boolean {
-    if (!NaruError.is(error) || this.#context.transaction !== undefined) return false
-    const isInvalid = isError(error.kafka, kafkaErrors.INVALID_RECORD)
-    return isInvalid && error.recordErrors.length > 0 && error.outcome !== 'unknown'
+  /** Whether parts of a rejected batch may succeed. An invalid record fails a whole transaction. */
+  #isDivisible(error: unknown): boolean {
+    if (this.#context.transaction === undefined) return hasKafkaError(error, ...contentErrors)
+    return hasKafkaError(error, ...sizeErrors) && !mayBeStored(error)
   }
 
   async #write(
     call: Cluster,
     target: TopicPartition,
     records: readonly KafkaRecord[],
-    sends: readonly PendingSend[],
+    { sends, progress }: { sends: readonly PendingSend[]; progress: Progress },
   ): Promise<bigint> {
+    if (progress.doubt?.recordCounts.has(records.length))
+      throw ambiguousError(target, progress.doubt)
     const options = sends[0]?.delivery.options
     const { compression, acks } = options ?? this.#settings
     const context: WriteContext =
@@ -183,7 +213,7 @@ export class Sender {
             },
           }
     const isTransactional = this.#context.transaction !== undefined
-    const epoch = await this.#session.epochFor(target, call)
+    const epoch = progress.doubt?.epoch ?? (await this.#session.epochFor(target, call))
     const baseSequence = epoch.nextSequences.get(target) ?? 0
     const bytes = await buildBatch(records, {
       compression,
@@ -198,9 +228,12 @@ export class Sender {
         'The sequence of a partition must not advance while its batch is in flight',
       )
       epoch.nextSequences.set(target, (baseSequence + records.length) % 0x80000000)
+      progress.doubt = undefined
       return offset
     } catch (error) {
-      if (!isTooLarge(error) && !this.#isResendable(error)) this.#session.invalidate(epoch, error)
+      if (!this.#isDivisible(error)) this.#session.invalidate(epoch, error)
+      else if (mayBeStored(error)) progress.doubt ??= { epoch, error, recordCounts: new Set() }
+      if (mayBeStored(error)) progress.doubt?.recordCounts.add(records.length)
       throw error
     }
   }
@@ -212,9 +245,11 @@ function unsentError(cause: NaruError): NaruError {
   return new NaruError(code, message, { kafka, reason, address, hint, cause })
 }
 
-/** Whether the batch was rejected for its size, and no earlier attempt can have stored it. */
-function isTooLarge(error: unknown): boolean {
-  if (!NaruError.is(error, 'NARU_BROKER') || error.outcome === 'unknown') return false
-  const { MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE } = kafkaErrors
-  return isError(error.kafka, MESSAGE_TOO_LARGE) || isError(error.kafka, RECORD_LIST_TOO_LARGE)
+function ambiguousError(target: TopicPartition, { error: cause }: Doubt): NaruError {
+  const message = `Cannot write to ${formatPartition(target)}: the record's batch was rejected after an attempt that may have stored it`
+  return new NaruError('NARU_BROKER', message, { outcome: 'unknown', cause })
+}
+
+function mayBeStored(error: unknown): boolean {
+  return !NaruError.is(error) || error.outcome === 'unknown'
 }

@@ -176,6 +176,29 @@ it('takes a new producer id if a batch that may be stored is rejected as too lar
   expect(broker.requests.slice(-2)).toEqual(['InitProducerId v5', 'Produce v12'])
 })
 
+it('sends the parts of a rejected batch under the sequence of its lost attempt', async () => {
+  broker.failNext('Produce', 'disconnect', 'INVALID_TIMESTAMP', 'INVALID_TIMESTAMP')
+  const records = ['bad', 'a', 'b'].map((value) => ({ ...record, value }))
+  await expect(drive(broker.client().producer().sendAll(records))).rejects.toThrow('TIMESTAMP')
+  expect(broker.batches).toEqual(['t:0 0/0 a,b'])
+})
+
+it('does not send a part that the broker could take for a duplicate of another', async () => {
+  broker.failNext('Produce', 'disconnect', 'INVALID_RECORD', 'disconnect', 'INVALID_RECORD')
+  const producer = broker.client().producer()
+  const results = await drive(Promise.allSettled([producer.send(record), producer.send(record)]))
+  expect(results).toMatchObject(Array(2).fill({ reason: { outcome: 'unknown' } }))
+  await drive(producer.send(record))
+  expect(broker.batches).toEqual(['t:0 1/0 v'])
+})
+
+it('needs fewer than two requests per record if all are invalid', async () => {
+  broker.faults['Produce'] = () => 'INVALID_RECORD'
+  const sending = broker.client().producer().sendAll(Array(50).fill(record))
+  await expect(drive(sending)).rejects.toMatchObject({ outcome: 'not-applied' })
+  expect(broker.requests.slice(1)).toHaveLength(99)
+})
+
 it('rejects a record above bufferMemory as invalid', async () => {
   const sending = broker.client().producer({ bufferMemory: 10 }).send(record)
   await expect(drive(sending)).rejects.toThrow('must be at most bufferMemory (10 bytes)')
