@@ -311,6 +311,27 @@ describe('a write', () => {
     },
   )
 
+  it('replaces a rejected batch, but not a stored one, nor after the topic has grown', async () => {
+    const topic = 'replaced'
+    await client.admin.createTopic(topic, { partitions: 1, configs })
+    const write = (idempotencyKey: string, record: unknown, isReplacement = true) =>
+      stubFor(1, 'ProducerService').call('Produce', {
+        topic,
+        partition: 0,
+        idempotencyKey,
+        isReplacement,
+        records: [record],
+      })
+    await expect(write('a', tooLarge, false)).rejects.toMatchObject({ reason: 'MESSAGE_TOO_LARGE' })
+    await write('a', keyed[1])
+    await expect(write('a', keyed[2])).rejects.toMatchObject({ reason: 'INVALID_REQUEST' })
+    await client.admin.createPartitions(topic, 2)
+    await expect
+      .poll(() => write('a', keyed[1]).catch(({ details }) => details))
+      .toContain('Cannot replace a rejected batch')
+    expect(await valuesOf(topic)).toEqual(['1'])
+  })
+
   it('keeps the order of a stream whose requests differ in keys and options', async () => {
     await client.admin.createTopic('mixed', { partitions: 1 })
     const requests = keyed.map((record, n) => ({

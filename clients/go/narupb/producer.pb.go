@@ -211,7 +211,12 @@ type ProduceRequest struct {
 	// Acknowledgement level.
 	Acks Acks `protobuf:"varint,5,opt,name=acks,proto3,enum=naru.v1.Acks" json:"acks,omitempty"`
 	// Compression codec.
-	Compression   Compression `protobuf:"varint,6,opt,name=compression,proto3,enum=naru.v1.Compression" json:"compression,omitempty"`
+	Compression Compression `protobuf:"varint,6,opt,name=compression,proto3,enum=naru.v1.Compression" json:"compression,omitempty"`
+	// Lets the request reuse the `idempotency_key` of one that `partition` has rejected, to send its
+	// valid records again. The partition stores at most one of the two, which prevents duplicates if
+	// an attempt before the rejection had an unknown outcome. Fails with INVALID_REQUEST if that
+	// attempt was stored, or if the topic has just gained partitions.
+	IsReplacement bool `protobuf:"varint,7,opt,name=is_replacement,json=isReplacement,proto3" json:"is_replacement,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -286,6 +291,13 @@ func (x *ProduceRequest) GetCompression() Compression {
 		return x.Compression
 	}
 	return Compression_COMPRESSION_UNSPECIFIED
+}
+
+func (x *ProduceRequest) GetIsReplacement() bool {
+	if x != nil {
+		return x.IsReplacement
+	}
+	return false
 }
 
 // Response message for Produce and ProduceStream.
@@ -948,14 +960,15 @@ var File_naru_v1_producer_proto protoreflect.FileDescriptor
 
 const file_naru_v1_producer_proto_rawDesc = "" +
 	"\n" +
-	"\x16naru/v1/producer.proto\x12\anaru.v1\x1a\x14naru/v1/record.proto\"\x86\x02\n" +
+	"\x16naru/v1/producer.proto\x12\anaru.v1\x1a\x14naru/v1/record.proto\"\xad\x02\n" +
 	"\x0eProduceRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\x05H\x00R\tpartition\x88\x01\x01\x12)\n" +
 	"\arecords\x18\x03 \x03(\v2\x0f.naru.v1.RecordR\arecords\x12'\n" +
 	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKey\x12!\n" +
 	"\x04acks\x18\x05 \x01(\x0e2\r.naru.v1.AcksR\x04acks\x126\n" +
-	"\vcompression\x18\x06 \x01(\x0e2\x14.naru.v1.CompressionR\vcompressionB\f\n" +
+	"\vcompression\x18\x06 \x01(\x0e2\x14.naru.v1.CompressionR\vcompression\x12%\n" +
+	"\x0eis_replacement\x18\a \x01(\bR\risReplacementB\f\n" +
 	"\n" +
 	"_partition\"s\n" +
 	"\x0fProduceResponse\x121\n" +

@@ -399,6 +399,7 @@ export interface ProduceRequest {
   readonly idempotencyKey: string
   readonly acks: Acks
   readonly compression: Compression
+  readonly isReplacement: boolean
 }
 
 export interface ProduceResponse {

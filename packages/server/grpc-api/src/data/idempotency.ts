@@ -41,7 +41,8 @@ export class KeyedWrite {
   readonly #principal: Principal
   readonly #producer: IdempotencyKey
   readonly #fingerprint: number
-  readonly #recentKeys: RecentKeys
+  /** Undefined for a replacement, which reuses a key on purpose. Only its leader checks it. */
+  readonly #recentKeys: RecentKeys | undefined
   readonly #recentId: string
 
   /** Throws NARU_INVALID if this broker has seen the key with a different payload. */
@@ -52,9 +53,9 @@ export class KeyedWrite {
     // principals.
     this.#producer = new IdempotencyKey(this.#key, principal === anonymous ? undefined : principal)
     this.#fingerprint = request.fingerprint
-    this.#recentKeys = recentKeys
+    this.#recentKeys = request.isReplacement ? undefined : recentKeys
     this.#recentId = `${this.#producer.identity.producerId} ${request.topic}`
-    const previous = recentKeys.get(this.#recentId)
+    const previous = this.#recentKeys?.get(this.#recentId)
     if (previous !== undefined && previous !== this.#fingerprint) throw this.#reuseError()
   }
 
@@ -76,7 +77,7 @@ export class KeyedWrite {
       throw isOutdated ? new OutdatedPartitioningError(target.topic) : error
     })
     if (baseOffset === undefined) throw this.#reuseError()
-    this.#recentKeys.set(this.#recentId, this.#fingerprint, this.#principal)
+    this.#recentKeys?.set(this.#recentId, this.#fingerprint, this.#principal)
     return baseOffset
   }
 

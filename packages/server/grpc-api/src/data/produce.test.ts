@@ -58,7 +58,7 @@ function send(keys: readonly (string | undefined)[], overrides: object = {}) {
   const producers = new SharedProducers(client, {})
   const clock = new SimulatedClock()
   return produce(
-    { topic: 't', records, fingerprint: 0, ...options, ...overrides },
+    { topic: 't', records, fingerprint: 0, isReplacement: false, ...options, ...overrides },
     {
       client,
       producers,

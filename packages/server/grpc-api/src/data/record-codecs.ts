@@ -32,6 +32,7 @@ const produceRequest = decoder<Omit<types.ProduceRequest, 'fingerprint'>>({
   idempotencyKey: text(4),
   acks: int32(5),
   compression: int32(6),
+  isReplacement: bool(7),
 })
 
 const produceError = encoder<types.ProduceError>({

@@ -4,8 +4,9 @@ import {
   expectedDeliveryTime,
   isDeliveryTime,
   maxDeliveryDelayMs,
+  type RecordError,
 } from '@naru/model'
-import type { Record } from '@naru/records'
+import { maxRecordErrors, type Record } from '@naru/records'
 import type { ProducerRecord } from './record-kind.ts'
 
 /** Bounds the text that is parsed. Any later digit is a fraction, or far beyond the limit. */
@@ -17,16 +18,33 @@ export function validateRecords(
   nowMs: number,
 ): string | undefined {
   if (records.length === 0) return 'records must not be empty'
-  const latestMs = nowMs + maxDeliveryDelayMs
-  for (const { timestamp = 0n, headers } of records) {
-    if (timestamp < 0n) return `Record timestamp must be >= 0, got ${timestamp}`
-    const header = headers.findLast(({ key }) => key === deliverAtHeader)
-    const timeMs = Number(header?.value?.toString('latin1', 0, maxTimeLength))
-    if (timeMs > latestMs)
-      return `Header ${deliverAtHeader} must be <= ${latestMs} (in 365 days), got ${timeMs}`
-    if (timeMs > 0 && !isDeliveryTime(timeMs))
-      return `Header ${deliverAtHeader} must be ${expectedDeliveryTime}, got ${timeMs}`
+  return findInvalidRecords(records, nowMs)[0]?.message
+}
+
+/** The first `maxRecordErrors` records that no topic accepts through gRPC. */
+export function findInvalidRecords(
+  records: readonly ProducerRecord[],
+  nowMs: number,
+): RecordError[] {
+  const errors: RecordError[] = []
+  for (let index = 0; index < records.length && errors.length < maxRecordErrors; index++) {
+    const message = validateRecord(records[index] as ProducerRecord, nowMs + maxDeliveryDelayMs)
+    if (message !== undefined) errors.push({ index, message })
   }
+  return errors
+}
+
+function validateRecord(
+  { timestamp = 0n, headers }: ProducerRecord,
+  latestMs: number,
+): string | undefined {
+  if (timestamp < 0n) return `Record timestamp must be >= 0, got ${timestamp}`
+  const header = headers.findLast(({ key }) => key === deliverAtHeader)
+  const timeMs = Number(header?.value?.toString('latin1', 0, maxTimeLength))
+  if (timeMs > latestMs)
+    return `Header ${deliverAtHeader} must be <= ${latestMs} (in 365 days), got ${timeMs}`
+  if (timeMs > 0 && !isDeliveryTime(timeMs))
+    return `Header ${deliverAtHeader} must be ${expectedDeliveryTime}, got ${timeMs}`
   return undefined
 }
 

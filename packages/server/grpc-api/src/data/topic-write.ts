@@ -19,10 +19,16 @@
  */
 
 import { assert, type Clock } from '@naru/base'
-import { type Client, NaruError, partitionForKey, type TopicPartition } from '@naru/client'
-import { mapRecordErrors } from '@naru/client/internal'
+import {
+  type Client,
+  formatPartition,
+  NaruError,
+  partitionForKey,
+  type TopicPartition,
+} from '@naru/client'
+import { brokerError, mapRecordErrors } from '@naru/client/internal'
 import { formerPartitionCounts, type MetadataImage, tracksExpansions } from '@naru/metadata'
-import { isError, type KafkaError, type Result } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import type { Principal } from '@naru/pipeline'
 import { invalidField } from '../calls/rejection.ts'
 import type { ProduceRequest } from './codec-types.ts'
@@ -33,7 +39,7 @@ import {
   type RecentKeys,
 } from './idempotency.ts'
 import type { ProducerRecord } from './record-kind.ts'
-import { validateRecords, withTimestamps } from './record-message.ts'
+import { findInvalidRecords, withTimestamps } from './record-message.ts'
 import type { SharedProducers } from './shared-producers.ts'
 import { parseWriteOptions, type WriteOptions } from './write-options.ts'
 
@@ -70,7 +76,7 @@ export async function prepareWrite(
   request: ProduceRequest,
   ports: WritePorts,
 ): Promise<Result<TopicWrite>> {
-  const invalid = validateRequest(request, ports.clock.now())
+  const invalid = validateRequest(request)
   if (invalid !== undefined) return invalid
   const options = parseWriteOptions(request)
   if (isError(options)) return options
@@ -130,10 +136,15 @@ export class TopicWrite {
     const batches = this.#partition(partitionCount)
     if (keyed === undefined) {
       const producer = producers.with(this.#options)
-      return this.#writeAll(batches, (target, records) => producer.sendBatch(target, records))
+      return this.#writeAll(batches, (target, records) => {
+        requireValid(target, records, clock.now())
+        return producer.sendBatch(target, records)
+      })
     }
     if (partition !== undefined) {
-      const write = this.#writerOf(keyed, { partitionCount: 0, isConditional: false })
+      const write = this.#request.isReplacement
+        ? this.#replacerOf(keyed, partitionCount)
+        : this.#writerOf(keyed, { partitionCount: 0, isConditional: false })
       return this.#writeAll(batches, (target, records) =>
         inOrder(target, () => write(target, records)),
       )
@@ -170,8 +181,24 @@ export class TopicWrite {
   #writerOf(keyed: KeyedWrite, partitioning: Partitioning): BatchWriter {
     const { client, clock } = this.#ports
     const options = { ...this.#options, ...partitioning }
-    return (target, records) =>
-      keyed.write(client, target, withTimestamps(records, clock.now()), options)
+    return async (target, records) => {
+      requireValid(target, records, clock.now())
+      return await keyed.write(client, target, withTimestamps(records, clock.now()), options)
+    }
+  }
+
+  /**
+   * A leader stores either a batch or its replacement, because they have the same key. That is not
+   * enough if the topic has grown: another attempt of the original request may have been divided
+   * differently, and have stored some of the records in a new partition.
+   */
+  #replacerOf(keyed: KeyedWrite, partitionCount: number): BatchWriter {
+    const { image, clock } = this.#ports
+    const { topic } = this.#request
+    if (formerPartitionCounts(image, topic, clock.now()).length === 0)
+      return this.#writerOf(keyed, { partitionCount, isConditional: tracksExpansions(image) })
+    const message = `Cannot replace a rejected batch: topic ${topic} has just gained partitions`
+    return () => Promise.reject(new NaruError('NARU_INVALID', message))
   }
 
   /** Deterministic for a request with an idempotency key, so that its retries are recognized. */
@@ -216,13 +243,20 @@ function isInvalidBatch(outcome: BatchResult['outcome']): boolean {
   )
 }
 
-function validateRequest(
-  { topic, records, idempotencyKey }: ProduceRequest,
-  nowMs: number,
-): KafkaError | undefined {
+/** Rejects a batch as a leader does, so that the caller can send it again without those records. */
+function requireValid(target: TopicPartition, batch: ProducerRecord[], nowMs: number): void {
+  const records = findInvalidRecords(batch, nowMs)
+  if (records[0] === undefined) return
+  const error = kafkaErrors.INVALID_RECORD.withMessage(records[0].message).withDetails({ records })
+  throw brokerError(error, `write to ${formatPartition(target)}`)
+}
+
+function validateRequest(request: ProduceRequest): KafkaError | undefined {
+  const { topic, partition, records, idempotencyKey, isReplacement } = request
   if (topic === '') return invalidField('topic', 'topic is required')
-  const invalid = validateRecords(records, nowMs)
-  if (invalid !== undefined) return invalidField('records', invalid)
+  if (records.length === 0) return invalidField('records', 'records must not be empty')
+  if (isReplacement && (partition === undefined || idempotencyKey === ''))
+    return invalidField('is_replacement', 'is_replacement requires partition and idempotency_key')
   if (Buffer.byteLength(idempotencyKey) <= maxKeyBytes) return undefined
   return invalidField(
     'idempotency_key',
