@@ -2,8 +2,8 @@ package naru
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
-	"slices"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -32,11 +32,10 @@ type buffer struct {
 
 // A batch is the records of one request.
 type batch struct {
-	request   *narupb.ProduceRequest
-	callbacks []func(Metadata, error)
-	size      int
-	aborted   error         // set if an earlier batch has failed
-	done      chan struct{} // closed after the callbacks
+	request
+	size    int
+	aborted error         // set if an earlier batch could not reach the same destination
+	done    chan struct{} // closed after the callbacks
 }
 
 // enqueue buffers a request of one record, or returns a channel to wait on if the buffer is full.
@@ -57,13 +56,12 @@ func (c *Client) enqueue(
 	}
 	queue := buf.queues[request.Topic]
 	b := lastWaiting(queue, request.Partition)
-	if b != nil && b.accepts(request.Partition, size) {
-		b.request.Records = append(b.request.Records, request.Records...)
-	} else {
-		b = &batch{request: request, done: make(chan struct{})}
+	if b == nil || !b.accepts(request.Partition, size) {
+		b = &batch{done: make(chan struct{})}
+		b.topic, b.partition = request.Topic, request.Partition
 		buf.queues[request.Topic] = append(queue, b)
 	}
-	b.callbacks = append(b.callbacks, done)
+	b.entries = append(b.entries, &entry{record: request.Records[0], done: done})
 	b.size += size
 	buf.size += size
 	if len(queue) == 0 {
@@ -76,7 +74,7 @@ func (c *Client) enqueue(
 // can pass those after it without changing the order of any partition.
 func lastWaiting(queue []*batch, partition *int32) *batch {
 	for i := len(queue) - 1; i > 0; i-- {
-		if own := queue[i].request.Partition; own == nil || partition == nil || *own == *partition {
+		if own := queue[i].partition; own == nil || partition == nil || *own == *partition {
 			return queue[i]
 		}
 	}
@@ -84,24 +82,34 @@ func lastWaiting(queue []*batch, partition *int32) *batch {
 }
 
 func (b *batch) accepts(partition *int32, size int) bool {
-	own := b.request.Partition
-	samePartition := own == partition || own != nil && partition != nil && *own == *partition
-	return samePartition && b.aborted == nil && b.size+size <= maxBatchBytes
+	return samePartition(b.partition, partition) && b.aborted == nil && b.size+size <= maxBatchBytes
 }
+
+func samePartition(a, b *int32) bool { return a == b || a != nil && b != nil && *a == *b }
 
 // sendQueue sends the batches of a topic, starting with b, until none is left.
 func (c *Client) sendQueue(b *batch) {
 	for ; b != nil; b = c.buffer.pop(b) {
-		outcomes := slices.Repeat([]outcome{{err: b.aborted}}, len(b.callbacks))
-		if b.aborted == nil {
-			if err := c.write(b.request, outcomes); err != nil {
-				c.buffer.abort(b.request.Topic, err)
-			}
+		if b.aborted != nil {
+			fail(b.entries, b.aborted)
+		} else if err := c.write(b.request); err != nil {
+			fail(b.entries, err)
+			c.buffer.abort(b.topic, nil, err)
+		} else if err := b.entries[0].err; b.partition != nil && isMissingPartition(err) {
+			c.buffer.abort(b.topic, b.partition, err)
 		}
-		for i, o := range outcomes {
-			b.callbacks[i](o.Metadata, o.err)
+		for _, e := range b.entries {
+			if e.err != nil && e.unknown {
+				e.err = fmt.Errorf("%w (%w)", e.err, ErrOutcomeUnknown)
+			}
+			e.done(e.Metadata, e.err)
 		}
 	}
+}
+
+func isMissingPartition(err error) bool {
+	cause, ok := errors.AsType[*PartitionError](err)
+	return ok && cause.Reason == "UNKNOWN_TOPIC_OR_PARTITION"
 }
 
 // pop removes b from the head of its queue, and returns the next batch, if any.
@@ -112,22 +120,26 @@ func (buf *buffer) pop(b *batch) *batch {
 	buf.size -= b.size
 	close(buf.freed)
 	buf.freed = make(chan struct{})
-	queue := buf.queues[b.request.Topic]
+	queue := buf.queues[b.topic]
 	if len(queue) == 1 {
-		delete(buf.queues, b.request.Topic)
+		delete(buf.queues, b.topic)
 		return nil
 	}
 	queue[0] = nil
-	buf.queues[b.request.Topic] = queue[1:]
+	buf.queues[b.topic] = queue[1:]
 	return queue[1]
 }
 
-// abort fails the batches that wait for a topic.
-func (buf *buffer) abort(topic string, cause error) {
+// abort fails the batches that wait for a topic, or only those that name the given partition. An
+// outage takes 100 seconds to fail a batch, and a missing topic or partition takes two. The batches
+// with the same destination must not each wait that long in turn.
+func (buf *buffer) abort(topic string, partition *int32, cause error) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
 	for _, b := range buf.queues[topic][1:] {
-		b.aborted = fmt.Errorf("naru: not sent, because an earlier record failed: %v", cause)
+		if partition == nil || samePartition(b.partition, partition) {
+			b.aborted = cause
+		}
 	}
 }
 

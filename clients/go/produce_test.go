@@ -83,8 +83,8 @@ func TestBatching(t *testing.T) {
 		c.accept().acknowledge()
 		c.accept(`records [{offset: -1}, {partition: 1}, {offset: -1}]
 			errors {reason: 'MESSAGE_TOO_LARGE'}`).end(codes.InvalidArgument)
-		c.accept().acknowledge().matchRequest("records {value: 'a'}")
-		c.accept().acknowledge().matchRequest("records {value: 'b'}")
+		c.accept().acknowledge().matchRequest("partition: 0 records {value: 'a'}")
+		c.accept().acknowledge().matchRequest("partition: 0 records {value: 'b'}")
 		equal(t, errors.Join(c.Flush(t.Context()), a.err, b.err), nil)
 	})
 	script(t, "keeps requests within the broker's limits", func(t *testing.T, c *cluster) {
@@ -145,7 +145,7 @@ func TestProduceFailures(t *testing.T) {
 		c.accept().acknowledge()
 		equal(t, *r, result{Metadata: naru.Metadata{Offset: 7}})
 	})
-	script(t, "fails one partition, and the records behind it", func(t *testing.T, c *cluster) {
+	script(t, "writes the records behind a rejected one", func(t *testing.T, c *cluster) {
 		c.produce("first")
 		written, rejected := c.produce("a"), c.produce("b")
 		c.accept().acknowledge()
@@ -154,10 +154,35 @@ func TestProduceFailures(t *testing.T) {
 			errors {partition: 1 reason: 'INVALID_RECORD'}`).end(codes.InvalidArgument)
 		equal(t, *written, result{Metadata: naru.Metadata{Offset: 3}})
 		fails(t, rejected.err, "partition 1: INVALID_RECORD")
-		fails(t, behind.err, "an earlier record failed")
-		equal(t, rejected.unknown() || behind.unknown(), false)
-		c.produce("d")
-		c.accept().acknowledge().matchRequest("records {value: 'd'}")
+		equal(t, rejected.unknown(), false)
+		c.accept().acknowledge().matchRequest("records {value: 'c'}")
+		equal(t, behind.err, nil)
+	})
+	script(t, "keeps the key of a lost attempt until a part is written", func(t *testing.T, c *cluster) {
+		c.produce("first")
+		bad, _, _ := c.produce("bad"), c.produce("a"), c.produce("b")
+		c.accept().acknowledge()
+		lost := c.accept()
+		lost.end(codes.Unavailable)
+		c.accept(`records [{offset: -1}, {offset: -1}, {offset: -1}]
+			errors {reason: 'INVALID_RECORD' record_errors {index: 0}}`).end(codes.InvalidArgument)
+		c.accept(`records [{offset: -1}, {offset: -1}]
+			errors {reason: 'MESSAGE_TOO_LARGE'}`).end(codes.InvalidArgument)
+		a, b := c.accept().acknowledge(), c.accept().acknowledge()
+		a.matchRequest("partition: 0 is_replacement: true records {value: 'a'}")
+		b.matchRequest("partition: 0 records {value: 'b'}")
+		equal(t, a.request().IdempotencyKey, lost.request().IdempotencyKey)
+		equal(t, b.request().IdempotencyKey == lost.request().IdempotencyKey, false)
+		fails(t, bad.err, "INVALID_RECORD")
+		equal(t, bad.unknown(), false)
+	})
+	script(t, "asks once for a missing partition", func(t *testing.T, c *cluster) {
+		c.produce("a", naru.ToPartition(9))
+		_, last := c.produce("b"), c.produce("c", naru.ToPartition(9))
+		c.accept(`records {partition: 9 offset: -1}
+			errors {partition: 9 reason: 'UNKNOWN_TOPIC_OR_PARTITION'}`).end(codes.NotFound)
+		c.accept().acknowledge().matchRequest("records {value: 'b'}")
+		fails(t, last.err, "UNKNOWN_TOPIC_OR_PARTITION")
 	})
 	script(t, "remembers what earlier attempts have written", func(t *testing.T, c *cluster) {
 		c.produce("first")

@@ -92,7 +92,7 @@ class ScriptedTest(unittest.TestCase):
         self.configure("_stream", FIRST_FRAME_TIMEOUT=600, SILENCE_TIMEOUT=600, FINISH_TIMEOUT=600)
         self.configure("_stream", IDLE_INTERVAL=600)
         self.configure("_cluster", FIRST_CONTACT_TIMEOUT=600, MIN_BACKOFF=0.001)
-        self.configure("_producer", ATTEMPT_TIMEOUT=600)
+        self.configure("_write", ATTEMPT_TIMEOUT=600)
         self.configure("_consumer", REPORT_INTERVAL=600)
         threads = self.enterContext(ThreadPoolExecutor(16))
         self.spawn = threads.submit

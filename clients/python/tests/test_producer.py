@@ -104,7 +104,7 @@ class ProducerTest(ScriptedTest):
         producing.result(TIMEOUT)
         self.client.flush()
 
-    def test_a_partial_failure_fails_its_partition_and_the_queued_records(self) -> None:
+    def test_a_rejected_record_does_not_fail_the_queued_ones(self) -> None:
         good, bad = self.queue("good", "bad")
         call = self.accept()
         queued = self.client.produce("t", "queued")
@@ -113,10 +113,34 @@ class ProducerTest(ScriptedTest):
         call.end(StatusCode.INVALID_ARGUMENT)
         self.assertEqual(good.result(TIMEOUT), ("t", 0, 5))
         self.assertRegex(str(self.failure(bad)), "INVALID_RECORD.*not written")
-        self.assertRegex(str(self.failure(queued)), "an earlier record failed.*not written")
-        self.client.produce("t", "next")
-        self.assertEqual(acknowledge(self.accept()), [b"next"])
-        self.client.flush()
+        self.assertEqual(acknowledge(self.accept()), [b"queued"])
+        queued.result(TIMEOUT)
+
+    def test_keeps_the_key_of_a_lost_attempt_until_a_part_is_written(self) -> None:
+        bad, *_ = self.queue("bad", "a", "b")
+        named = {"reason": "INVALID_RECORD", "record_errors": [{"index": 0}]}
+        self.accept().end(StatusCode.UNAVAILABLE)
+        requests = []
+        for errors in ([named], [{"reason": "MESSAGE_TOO_LARGE"}], [], []):
+            call = self.accept()
+            requests.append(request := call.receive())
+            call.send(records=[{}] * len(request.records), errors=errors)
+            call.end()
+        key = requests[0].idempotency_key
+        self.assertEqual(
+            [(len(r.records), r.idempotency_key == key, r.is_replacement) for r in requests],
+            [(3, True, False), (2, True, True), (1, True, True), (1, False, False)],
+        )
+        self.assertFalse(self.failure(bad).outcome_unknown)
+
+    def test_asks_once_for_a_missing_partition(self) -> None:
+        first, _, last = (self.client.produce("t", "a", partition=p) for p in (9, None, 9))
+        call = self.accept()
+        error = {"partition": 9, "reason": "UNKNOWN_TOPIC_OR_PARTITION"}
+        call.send(records=[{"partition": 9, "offset": -1}], errors=[error])
+        call.end(StatusCode.NOT_FOUND)
+        acknowledge(self.accept())
+        self.assertEqual(str(self.failure(last)), str(self.failure(first)))
 
     def test_remembers_the_outcomes_of_earlier_attempts(self) -> None:
         good, bad = self.queue("good", "bad")
@@ -130,7 +154,7 @@ class ProducerTest(ScriptedTest):
         self.assertIn("PERMISSION_DENIED", str(self.failure(bad)))
 
     def test_gives_up_with_an_unknown_outcome_on_a_silent_broker(self) -> None:
-        self.configure("_producer", ATTEMPT_TIMEOUT=0.01, DELIVERY_TIMEOUT=0)
+        self.configure("_write", ATTEMPT_TIMEOUT=0.01, DELIVERY_TIMEOUT=0)
         self.assertTrue(self.failure(self.client.produce("t", "a")).outcome_unknown)
 
     def test_close_raises_an_unseen_failure_once(self) -> None:

@@ -89,10 +89,10 @@ class Client:
 
         Strings are encoded as UTF-8. By default, the key selects the partition.
 
-        Retries neither duplicate nor reorder records. If the broker rejects a record, or 100
-        seconds of retries do not succeed, its future fails with ProduceError, and so do those of
-        the topic's records that are queued behind its request. The future cannot be cancelled, and
-        its callbacks run in the sending thread, so they must not call the client.
+        Retries neither duplicate nor reorder records. If the broker rejects a record, its future
+        fails with ProduceError, and the other records are written. If 100 seconds of retries do not
+        succeed, all of the topic's queued records fail. The future cannot be cancelled, and its
+        callbacks run in the sending thread, so they must not call the client.
 
         Raises:
             ProduceError: 100,000 failures are waiting for `flush` to report them.

@@ -1,24 +1,16 @@
-"""Batches records, and writes each batch exactly once. Durations are in seconds."""
+"""Buffers records, and writes them in batches."""
 
 import threading
-import uuid
 from collections import deque
 from concurrent.futures import Future
 from typing import TypeAlias
 
-import grpc
-
-from naru._cluster import Cluster, Retry, log
-from naru._errors import Error, ProduceError, TransientError, classify
+from naru._cluster import Cluster, log
+from naru._errors import Error, ProduceError
 from naru._records import RecordMetadata
-from naru._stream import EndOfStream
+from naru._write import Entry, MissingPartition, write
 from naru.v1.producer_pb2 import ProduceRequest
-from naru.v1.producer_pb2_grpc import ProducerServiceStub
 from naru.v1.record_pb2 import Record
-
-ATTEMPT_TIMEOUT = 5.0
-# The last attempt must end within the two minutes for which brokers remember an idempotency key.
-DELIVERY_TIMEOUT = 100.0
 
 # Covers a record's framing in the log, and keeps a batch below the limit of 10,000 records.
 RECORD_OVERHEAD_BYTES = 64
@@ -54,101 +46,52 @@ class _Result(Future[RecordMetadata]):
 
 
 class _Batch:
-    """One request, and what its attempts have revealed about each record."""
+    """The records of one request."""
 
     def __init__(self, topic: str, partition: int | None) -> None:
-        key = str(uuid.uuid4())
-        self.request = ProduceRequest(topic=topic, partition=partition, idempotency_key=key)
+        # Raises in the caller's thread if the topic or partition cannot be encoded.
+        ProduceRequest(topic=topic, partition=partition)
+        self.topic = topic
         self.partition = partition
-        self.records: list[tuple[Record, _Result]] = []
+        self.entries: list[Entry] = []
+        self.results: list[_Result] = []
         self.size = 0
         self.sealed = False
+        self.failed = False
         self.settled = threading.Event()
-        # By record index.
-        self._written: dict[int, RecordMetadata] = {}
-        self._rejections: dict[int, str] = {}
-        self._unknown: set[int] = set()
 
     def accepts(self, partition: int | None, size: int) -> bool:
         fits = self.size + size <= MAX_BATCH_BYTES
         return fits and not self.sealed and partition == self.partition
 
     def write(self, cluster: Cluster) -> Error | None:
-        """Like `_send`, but halve the records that are too large for the topic together."""
-        error = self._send(cluster)
-        rest = [index for index in range(len(self.records)) if index not in self._written]
-        too_large = all(self._rejections.get(i, "").startswith("MESSAGE_TOO_LARGE") for i in rest)
-        if len(rest) < 2 or not too_large or self._unknown.intersection(rest):
-            return error
-        self._rejections.clear()
-        for half in (rest[: len(rest) // 2], rest[len(rest) // 2 :]):
-            part = _Batch(self.request.topic, self.partition)
-            part.records = [self.records[index] for index in half]
-            error = part.write(cluster)
-            self._written |= {half[i]: location for i, location in part._written.items()}
-            self._rejections |= {half[i]: reason for i, reason in part._rejections.items()}
-            self._unknown |= {half[i] for i in part._unknown}
-            if error:
-                break
-        return error
-
-    def _send(self, cluster: Cluster) -> Error | None:
-        """Send the request until all records are written, or return why some are not."""
-        retry = Retry(cluster, f"produce to {self.request.topic}", DELIVERY_TIMEOUT)
-        self.request.records.extend(record for record, _ in self.records)
+        """Give each record its outcome. Return an error that later batches would meet too."""
         try:
-            while len(self._written) < len(self.records):
-                with retry.attempt() as channel:
-                    self._attempt(channel, retry)
+            write(cluster, self.topic, self.partition, self.entries)
         except Error as error:
+            self.fail(error)
             return error
         except Exception as error:  # Whatever went wrong, the futures must complete.
-            self._unknown.update(range(len(self.records)))
-            return Error(repr(error))
-        return None
+            for entry in self.entries:
+                entry.unknown = True
+            self.fail(Error(repr(error)))
+        first = self.entries[0].outcome
+        return first if isinstance(first, MissingPartition) and self.partition is not None else None
 
-    def settle(self, error: Error | None) -> None:
-        for index, (_, result) in enumerate(self.records):
-            if error is None or index in self._written:
-                result.set_result(self._written[index])
+    def fail(self, error: Error) -> None:
+        self.sealed = self.failed = True
+        for entry in self.entries:
+            entry.outcome = entry.outcome or error
+
+    def settle(self) -> None:
+        for entry, result in zip(self.entries, self.results, strict=True):
+            if isinstance(outcome := entry.outcome, Error):
+                reason = f"topic {self.topic}: {outcome}"
+                result.fail(ProduceError(reason, outcome.code, outcome_unknown=entry.unknown))
             else:
-                reason = f"topic {self.request.topic}: {self._rejections.get(index, error)}"
-                result.fail(
-                    ProduceError(reason, error.code, outcome_unknown=index in self._unknown)
-                )
+                assert outcome is not None
+                result.set_result(outcome)
         self.settled.set()
-
-    def _attempt(self, channel: grpc.Channel, retry: Retry) -> None:
-        # Unlike Produce, ProduceStream returns the offsets of a request that fails in part.
-        method = ProducerServiceStub(channel).ProduceStream
-        call = method(iter([self.request]), timeout=retry.timeout(ATTEMPT_TIMEOUT))
-        response = None
-        ending: Error = EndOfStream()
-        try:
-            response = next(call, None)
-            next(call, None)  # Waits for the status.
-        except grpc.RpcError as status:
-            ending = classify(status)
-        if response is None:
-            self._rejections.clear()
-            if isinstance(ending, TransientError):
-                self._unknown.update(range(len(self.records)))
-            raise ending
-
-        retry.responded()
-        errors = {error.partition: error for error in response.errors}
-        for index, record in zip(range(len(self.records)), response.records, strict=True):
-            if (error := errors.get(record.partition)) is None:
-                self._written[index] = RecordMetadata(
-                    self.request.topic, record.partition, record.offset
-                )
-                continue
-            self._rejections[index] = f"{error.reason}: {error.message}"
-            if error.is_outcome_unknown:
-                self._unknown.add(index)
-        if errors:
-            cause = max(errors.values(), key=lambda error: error.is_retriable)
-            raise (TransientError if cause.is_retriable else Error)(cause.message, ending.code)
 
 
 class _Sender(threading.Thread):
@@ -192,7 +135,8 @@ class Producer:
                 backlog.append(batch := _Batch(topic, partition))
             batch.size += size
             self._buffered_bytes += size
-            batch.records.append((record, result))
+            batch.entries.append(Entry(record))
+            batch.results.append(result)
         return result
 
     def flush(self) -> None:
@@ -221,20 +165,23 @@ class Producer:
                     return
                 batch = backlog[0]
                 batch.sealed = True
-            error = batch.write(self._cluster)
+            if not batch.failed:
+                self._write(batch, backlog)
             with self._space:
-                # The records behind a failed one fail too, so that they do not overtake it.
-                done = list(backlog) if error else [batch]
-                for finished in done:
-                    finished.sealed = True
-                self._buffered_bytes -= sum(batch.size for batch in done)
+                self._buffered_bytes -= batch.size
                 self._space.notify_all()
             # Futures run their callbacks here, so the lock must not be held.
-            batch.settle(error)
-            if error:
-                log.error("produce to %s failed: %s", topic, error)
-                for later in done[1:]:
-                    later.settle(Error(f"an earlier record failed: {error}", error.code))
+            batch.settle()
             with self._space:
-                for _ in done:
-                    backlog.popleft()
+                backlog.popleft()
+
+    def _write(self, batch: _Batch, backlog: deque[_Batch]) -> None:
+        if error := batch.write(self._cluster):
+            # An outage takes 100 seconds to fail a batch, and a missing topic or partition takes
+            # two. The batches with the same destination must not each wait that long in turn.
+            with self._space:
+                for later in backlog:
+                    if later.partition == batch.partition or type(error) is not MissingPartition:
+                        later.fail(error)
+        if errors := [entry.outcome for entry in batch.entries if isinstance(entry.outcome, Error)]:
+            log.error("produce to %s failed: %s (records: %d)", batch.topic, errors[0], len(errors))
