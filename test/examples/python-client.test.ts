@@ -123,6 +123,10 @@ print(next(records).offset, next(records).offset)`
     expect(await python(readTwo)).toBe('1 2\n')
   })
 
+  it('works in the child of a fork, or fails clearly, and writes each record once', async () => {
+    await run('python', [join(import.meta.dirname, 'python-fork.py')], { env })
+  })
+
   it('logs in with a token callback, and reports a wrong password', async () => {
     const produceWith = (login: string) =>
       python(`with naru.Client(${login}) as client: client.produce("logins", "a")`)

@@ -1,6 +1,5 @@
 from concurrent.futures import Future, wait
 from datetime import UTC, datetime
-from unittest.mock import patch
 
 from grpc import StatusCode
 from scripted import TIMEOUT, Call, ScriptedTest
@@ -92,10 +91,6 @@ class ProducerTest(ScriptedTest):
         acknowledge(call)
         requests = [b"".join(acknowledge(self.accept())) for _ in range(4)]
         self.assertEqual(requests, [b"ac", b"b", b"d", b"e"])
-
-    def test_rejects_its_use_in_a_forked_process(self) -> None:
-        with patch("os.getpid", return_value=-1), self.assertRaisesRegex(RuntimeError, "fork"):
-            self.client.produce("t", "a")
 
     def test_blocks_while_the_buffer_is_full(self) -> None:
         self.configure("_producer", MAX_BUFFERED_BYTES=1)

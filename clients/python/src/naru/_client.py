@@ -10,7 +10,7 @@ from typing import Self
 
 import grpc
 
-from naru import _consumer, _worker
+from naru import _consumer, _fork, _worker
 from naru._cluster import Cluster, Retry
 from naru._credentials import TLS, channel_credentials
 from naru._errors import classify
@@ -35,6 +35,9 @@ DEFAULT_ADDRESSES = "localhost:9192,localhost:9193,localhost:9194"
 
 class Client:
     """A thread-safe client, which connects on first use and fails over between its addresses.
+
+    In the child of a fork, the client starts with a new connection and an empty buffer. Its methods
+    raise RuntimeError there if the parent was in `consume`, `tail` or `work` during the fork.
 
     Args:
         addresses: The `host:port` of brokers or proxies, as a list or separated by commas. If
@@ -65,9 +68,28 @@ class Client:
         targets = [address.strip() for address in ",".join(_listed(addresses)).split(",")]
         if not all(re.fullmatch(r"[^\s/]+:\d+", target) for target in targets):
             raise ValueError(f"addresses must have the form host:port, got {addresses!r}")
-        self._cluster = Cluster(targets, channel_credentials(tls, username, password, token))
-        self._producer = Producer(self._cluster)
+        self._targets = targets
+        self._credentials = channel_credentials(tls, username, password, token)
+        self._by_process: dict[_fork.Process, tuple[Cluster, Producer]] = {}
         atexit.register(self.close)
+
+    def _local(self) -> tuple[Cluster, Producer]:
+        """Return the state of this process. A parent's is left alone: its locks may be held."""
+        process = _fork.current()
+        if process not in self._by_process:
+            cluster = Cluster(self._targets, self._credentials)
+            if any(other.closed.is_set() for other, _ in self._by_process.copy().values()):
+                cluster.close()
+            self._by_process.setdefault(process, (cluster, Producer(cluster)))
+        return self._by_process[process]
+
+    @property
+    def _cluster(self) -> Cluster:
+        return self._local()[0]
+
+    @property
+    def _producer(self) -> Producer:
+        return self._local()[1]
 
     def __enter__(self) -> Self:
         return self
@@ -97,7 +119,6 @@ class Client:
         Raises:
             ProduceError: 100,000 failures are waiting for `flush` to report them.
         """
-        self._cluster.check_process()
         return self._producer.produce(topic, partition, encode(key, value, headers, timestamp))
 
     def flush(self) -> None:
@@ -107,7 +128,6 @@ class Client:
             ProduceError: A record has failed, and the application has called neither `result` nor
                 `exception` on its future.
         """
-        self._cluster.check_process()
         self._producer.flush()
 
     def consume(
@@ -150,7 +170,7 @@ class Client:
             processing_timeout=processing_timeout,
         )
         notices = Notices(on_gap or warn, on_open_transaction or warn)
-        return _consumer.consume(self._cluster, request, notices)
+        return _fork.current().confine(_consumer.consume(self._cluster, request, notices))
 
     def tail(
         self,
@@ -186,7 +206,7 @@ class Client:
             isolation_level=isolation_level(read_committed),
         )
         notices = Notices(on_gap or stop, on_open_transaction or warn)
-        return _consumer.tail(self._cluster, request, notices)
+        return _fork.current().confine(_consumer.tail(self._cluster, request, notices))
 
     def work(
         self,
@@ -253,9 +273,8 @@ class Client:
         finished its current record, but `close` does not wait for that.
         """
         atexit.unregister(self.close)
-        if not self._cluster.inherited:
-            self._cluster.close()
-            self.flush()
+        self._cluster.close()
+        self.flush()
 
 
 def _listed(names: str | Iterable[str]) -> list[str]:

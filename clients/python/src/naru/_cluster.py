@@ -2,7 +2,6 @@
 
 import logging
 import math
-import os
 import random
 import threading
 import time
@@ -12,6 +11,7 @@ from contextlib import contextmanager
 
 import grpc
 
+from naru import _fork
 from naru._errors import Error, TransientError
 
 log = logging.getLogger("naru")
@@ -38,7 +38,7 @@ _CHANNEL_OPTIONS = (
 
 
 class Cluster:
-    """The connection that the calls of one client share."""
+    """The connection that the calls of one client share within a process."""
 
     def __init__(
         self, addresses: Sequence[str], credentials: grpc.ChannelCredentials | None
@@ -46,7 +46,7 @@ class Cluster:
         self.addresses = addresses
         self.reached = False
         self.closed = threading.Event()
-        self._pid = os.getpid()
+        self.process = _fork.current()
         self._credentials = credentials
         self._index = random.randrange(len(addresses))
         self._lock = threading.RLock()
@@ -88,25 +88,18 @@ class Cluster:
     def reader(self, stop: Callable[[], None]) -> Iterator[None]:
         """Call `stop` if the client is closed before the block ends."""
         self._readers.add(stop)
+        self.process.readers.add(stop)
         try:
             if self.closed.is_set():
                 stop()
             yield
         finally:
             self._readers.remove(stop)
-
-    @property
-    def inherited(self) -> bool:
-        """Whether this process is a fork, which has the client's records but not its threads."""
-        return os.getpid() != self._pid
-
-    def check_process(self) -> None:
-        if self.inherited:
-            raise RuntimeError("a client cannot be used after fork: create it in the child process")
+            self.process.readers.remove(stop)
 
     def check_open(self) -> None:
         """Raise after `close`, unless a reader is still finishing its records."""
-        self.check_process()
+        self.process.check()
         if self.closed.is_set() and not self._readers:
             raise RuntimeError("the client is closed")
 
@@ -153,7 +146,7 @@ class Retry:
         """Lend a channel. Suppress a TransientError and back off, unless the time is up."""
         began = time.monotonic()
         try:
-            with self._cluster.lease() as channel:
+            with self._cluster.process.call(), self._cluster.lease() as channel:
                 yield channel
         except TransientError as error:
             now = time.monotonic()

@@ -7,6 +7,7 @@ from typing import TypeAlias
 
 from naru._cluster import Cluster, log
 from naru._errors import Error, ProduceError
+from naru._fork import Process
 from naru._records import RecordMetadata
 from naru._write import Entry, MissingPartition, write
 from naru.v1.producer_pb2 import ProduceRequest
@@ -26,9 +27,10 @@ _Unseen: TypeAlias = dict[Future[RecordMetadata], ProduceError]
 class _Result(Future[RecordMetadata]):
     """A future that removes its failure from `unseen` when the application looks at it."""
 
-    def __init__(self, unseen: _Unseen) -> None:
+    def __init__(self, unseen: _Unseen, process: Process) -> None:
         super().__init__()
         self._unseen = unseen
+        self._process = process
         self.set_running_or_notify_cancel()
 
     def fail(self, error: ProduceError) -> None:
@@ -36,6 +38,7 @@ class _Result(Future[RecordMetadata]):
         self.set_exception(error)
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
+        self._process.check()
         error = super().exception(timeout)
         self._unseen.pop(self, None)
         return error
@@ -114,7 +117,7 @@ class Producer:
         size = record.ByteSize() + RECORD_OVERHEAD_BYTES
         if size > MAX_RECORD_BYTES:
             raise ValueError(f"a record must have at most {MAX_RECORD_BYTES} bytes, got {size}")
-        result = _Result(self._unseen)
+        result = _Result(self._unseen, self._cluster.process)
         with self._space:
             self._space.wait_for(lambda: self._buffered_bytes < MAX_BUFFERED_BYTES)
             self._cluster.check_open()

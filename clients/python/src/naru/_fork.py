@@ -1,0 +1,135 @@
+"""Decides whether the child of a fork can use gRPC. Durations are in seconds.
+
+grpcio resets itself in the child only if no thread is inside it during the fork. Otherwise, even a
+new channel can crash the child. A fork therefore waits for the requests in flight, and holds back
+new ones. It cannot wait for the stream of a reader, so the child of a reader gets an error.
+"""
+
+import ctypes
+import os
+import threading
+from collections.abc import Generator, Iterator
+from contextlib import contextmanager
+from typing import TypeVar
+from weakref import WeakSet
+
+import grpc
+
+# Longer than the first attempt of a write.
+DRAIN_TIMEOUT = 6.0
+
+_T = TypeVar("_T")
+# Windows has no fork.
+_register_at_fork = getattr(os, "register_at_fork", lambda **hooks: None)
+
+
+class Process:
+    """The use of gRPC by all the clients of one process."""
+
+    def __init__(self, parent: "Process | None" = None) -> None:
+        self.pid = os.getpid()
+        self.readers: set[object] = set()
+        self._obstacle: str | None = parent._obstacle_for_child() if parent else None
+        self._children: dict[int, Process] = {}
+        self._changed = threading.Condition()
+        self._calls = 0
+        self._forking: set[int] = set()
+        self._anchor: grpc.Channel | None = None
+
+    @property
+    def inherited(self) -> bool:
+        """Whether the caller runs in a fork, which has this process's objects but no threads."""
+        return os.getpid() != self.pid
+
+    def check(self) -> None:
+        """Raise unless the caller is this process, and can use gRPC."""
+        if self.inherited:
+            raise RuntimeError("a future or iterator from before a fork belongs to the parent")
+        if self._obstacle:
+            raise RuntimeError(
+                f"grpcio cannot be used in a process that was forked {self._obstacle}: "
+                "fork earlier, or use the start method 'spawn' or 'forkserver' of multiprocessing"
+            )
+
+    @contextmanager
+    def call(self) -> Iterator[None]:
+        """Mark a block that uses gRPC."""
+        self.check()
+        with self._changed:
+            self._changed.wait_for(lambda: not self._forking)
+            if self._anchor is None:
+                # grpcio shuts down in the background when its last channel is gone, and a fork at
+                # that moment deadlocks the parent. This channel never connects, and stays open.
+                self._anchor = grpc.insecure_channel("localhost:1")
+                # With GRPC_ENABLE_FORK_SUPPORT=1, grpcio has now added a hook that suspends its
+                # threads. Requests must finish before that, and the newest hook runs first.
+                _register_at_fork(before=lambda: current()._pause())
+            self._calls += 1
+        try:
+            yield
+        finally:
+            if not self.inherited:
+                with self._changed:
+                    self._calls -= 1
+                    self._changed.notify_all()
+
+    def confine(self, reader: Generator[_T, None, None]) -> Generator[_T, None, None]:
+        """Keep a child from continuing a reader, which would act as the parent's member."""
+        self.check()
+        _generators.add(reader)
+        try:
+            for item in reader:
+                yield item
+                self.check()
+        finally:
+            if not self.inherited:
+                reader.close()
+
+    def _pause(self) -> None:
+        with self._changed:
+            if threading.get_ident() in self._forking:
+                return
+            self._forking.add(threading.get_ident())
+            self._changed.wait_for(lambda: self.readers or not self._calls, DRAIN_TIMEOUT)
+
+    def _resume(self) -> None:
+        with self._changed:
+            self._forking.discard(threading.get_ident())
+            self._changed.notify_all()
+
+    def _obstacle_for_child(self) -> str | None:
+        if self.readers:
+            return "during consume, tail or work"
+        if self._calls:
+            return "during a request"
+        support = os.getenv("GRPC_ENABLE_FORK_SUPPORT", "")
+        if self._anchor and support.lower() in ("0", "f", "false", "n", "no"):
+            return f"after a request, with GRPC_ENABLE_FORK_SUPPORT={support}"
+        return self._obstacle
+
+
+_process = Process()
+_generators = WeakSet[object]()
+
+
+def current() -> Process:
+    """Return the calling process, also after a fork by C code, which may skip Python's hooks."""
+    global _process
+    if (last := _process).inherited:
+        # Threads that race here get the same object.
+        _process = last._children.setdefault(os.getpid(), Process(last))
+    return _process
+
+
+def _enter_child() -> None:
+    current()
+    # If the child finalized a reader, as it does on exit, it would close the parent's stream.
+    for generator in _generators:
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object(generator))
+
+
+_register_at_fork(
+    before=lambda: current()._pause(),
+    after_in_parent=lambda: current()._resume(),
+    after_in_child=_enter_child,
+)
