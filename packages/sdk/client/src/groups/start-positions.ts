@@ -99,8 +99,9 @@ export class StartPositions {
 
   /**
    * Chooses where to start in partitions without a committed offset, and commits the choice. If the
-   * member failed before its first commit, its successor would otherwise choose again. With `latest`
-   * it would skip what was written in between, and with `earliest` what was deleted in between.
+   * member failed before its first commit, its successor would otherwise choose again. With
+   * `latest` it would skip what was written in between, and with `earliest` what was deleted in
+   * between.
    */
   async #choose(partitions: readonly TopicPartition[]): Promise<PartitionPosition[]> {
     const { assignment, coordinator, start, groupMetadata } = this.#options
