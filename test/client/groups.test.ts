@@ -94,7 +94,7 @@ function groupSuite(
     expect(consumed(next)).toHaveLength(14)
   })
 
-  it('commits only explicitly in manual commit mode', async () => {
+  it('commits progress only explicitly in manual commit mode', async () => {
     await prepare(20)
     const consumer = client.consumer({ groupId: group, ...protocol, commit: 'manual' })
     const committed: TopicPartition[] = []
@@ -105,7 +105,7 @@ function groupSuite(
       if (committed.length === 2) break
     }
     const offsets = await client.admin.groups.offsets(group)
-    expect(offsets).toHaveLength(2)
+    expect(offsets.filter(({ offset }) => offset > 0n)).toHaveLength(2)
     for (const { topic: name, partition } of committed) {
       expect(offsets).toContainEqual(
         expect.objectContaining({ topic: name, partition, offset: 3n }),

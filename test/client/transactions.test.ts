@@ -120,7 +120,8 @@ describeOnNaruAndKafka((broker) => {
         ).rejects.toMatchObject({ kind: 'abortable', kafka: { name: 'ILLEGAL_GENERATION' } })
         break
       }
-      expect(await broker.client.admin.groups.offsets(topic)).toMatchObject(position(1n))
+      const committed = await broker.client.admin.groups.offsets(topic)
+      expect(committed.filter(({ offset }) => offset > 0n)).toMatchObject(position(1n))
     })
 
     it('cannot commit after the transaction timeout', async () => {

@@ -34,7 +34,7 @@ function consumer(language: Language): ReaderKind {
         return (await client.admin.groups.describe(name).catch(() => undefined))?.members[0]
       })
       return Object.assign(resources.move(), {
-        ids: () => output.stdout.match(/(?<="id":")[^"]*(?=")/g) ?? [],
+        ids: () => [...output.stdout.matchAll(/"id": *"([^"]*)"/g)].map(([, id = '']) => id),
         gaps: () =>
           [...output.stderr.matchAll(loggedGap)].map(
             ([, of = '', partition, kind, from = '', to = '']) => ({

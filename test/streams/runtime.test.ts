@@ -560,7 +560,7 @@ describeOnNaruAndKafka((broker) => {
     await writer.producer().sendAll([{ topic: app.topic, partition: 2, value: '1' }])
     await writer.admin.deleteRecords(app.topic, new Map([[2, 1n]]))
     const stopped = app.start(copy).then(async (streams) => (await once(streams, 'error'))[0])
-    expect((await stopped.catch((error) => error)).message).toContain('Offsets 0 to 0 were deleted')
+    expect((await stopped.catch((error) => error)).message).toMatch(/Offsets 0 to 0 .* deleted/)
   })
 
   it('cannot commit what it had processed before it was fenced', async () => {

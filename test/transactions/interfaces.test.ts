@@ -117,8 +117,9 @@ describe('the CLI', () => {
       stderr: expect.stringContaining('nothing was committed'),
     })
     await expectAborted(topic)
-    expect((await cli(`consume ${topic} -e -f %v`)).stdout).toBe('written')
-    expect(await cli(`consume ${topic} -e -f %v --isolation read_committed`)).toMatchObject({
+    const uncommitted = await cli(`consume ${topic} -e -f %v --isolation read_uncommitted`)
+    expect(uncommitted.stdout).toBe('written')
+    expect(await cli(`consume ${topic} -e -f %v`)).toMatchObject({
       code: 0,
       stdout: '',
     })
