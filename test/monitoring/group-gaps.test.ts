@@ -1,12 +1,16 @@
 // What operators see of a group that is behind the start of the log, or has committed nothing.
 import { type Client, connect } from '@naru/client'
+import { apis } from '@naru/protocol'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { requireResponse } from '../support/broker-driver.ts'
 import { useCommandHost } from '../support/command-host/index.ts'
+import { eventually } from '../support/eventually.ts'
 import { GrpcStub } from '../support/grpc-stub.ts'
 import { smallInternalTopics } from '../support/internal-topics.ts'
 import { startScrapedCluster, valuesOf } from '../support/scraped-cluster.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
+import { WireClient } from '../support/wire-client.ts'
 
 const poll = { timeout: 40_000, interval: 200 }
 const naru = useCommandHost()
@@ -90,18 +94,31 @@ it('reports the lag of a classic group that has a member but no commits', async 
 })
 
 it('reports the lag of a KIP-848 group that has a member but no commits', async () => {
-  await createTopic('modern', 0n)
-  await using consumer = client.consumer({
+  await createTopic('modern')
+  // Naru's client would commit its start.
+  const join = {
     groupId: 'modern',
-    protocol: 'consumer',
-    commit: 'manual',
-  })
-  for await (const _ of consumer.subscribe('modern')) {
-    await client.admin.deleteRecords('modern', new Map([[0, 20n]]))
-    await expectEverywhere('modern', 80, 0)
-    expect(await client.admin.groups.offsets('modern')).toEqual([])
-    break
+    memberId: 'member',
+    memberEpoch: 0,
+    instanceId: null,
+    rackId: null,
+    rebalanceTimeoutMs: 60_000,
+    subscribedTopicNames: ['modern'],
+    subscribedTopicRegex: null,
+    serverAssignor: null,
+    topicPartitions: [],
   }
+  expect(await client.admin.groups.offsets('modern')).toEqual([])
+  const brokers = cluster.bootstrap
+    .split(',')
+    .map((address) => resources.use(new WireClient(address)))
+  await eventually('the coordinator has assigned the partition', async () => {
+    const responses = await Promise.all(
+      brokers.map((wire) => wire.request(apis.consumerGroupHeartbeat, 1, join)),
+    )
+    return responses.find((response) => requireResponse(response).assignment?.topicPartitions[0])
+  })
+  await expectEverywhere('modern', 80, 0)
 })
 
 it('records the highest fetch of a deleted offset, unless it may be a final marker', async () => {
