@@ -183,9 +183,17 @@ it('reports a recreated topic, and commits no offset of the old one', async () =
   member.stream.send({ commit: {} })
   expect(await member.stream.waitFor('gap')).toMatchObject({ kind: 'GAP_KIND_RECREATED' })
   await member.until('all new records', () => member.values.length === 13)
+  expect(new Set(member.stream.all('batch').map(({ origin }) => origin)).size).toBe(2)
   await member.leave()
   using successor = join(topic)
   await successor.until('all new records', () => successor.values.length === 8)
+})
+
+it('reports its automatic commits', async () => {
+  const topic = await topicWith(1)
+  using member = join(topic, {}, { autoProcess: true })
+  const offsets = [{ topic, offset: '1' }]
+  expect(await member.stream.waitFor('autoCommitted')).toMatchObject({ offsets })
 })
 
 it('fails when its topic stays deleted', async () => {

@@ -13,6 +13,7 @@ import { TestCluster } from '../support/test-cluster.ts'
 
 interface Delivery {
   readonly id: string
+  readonly recordId: string
   readonly deliveryCount: number
   readonly record: { readonly value: Buffer }
 }
@@ -169,6 +170,19 @@ it('a stream with the same member id ends the former one, and gets its records',
   const next = new Worker('reopened', { memberId: 'worker' }, 2)
   expect(await former.stream.ended).toMatchObject({ code: status.ABORTED })
   await next.confirm('ACCEPT', await next.delivery(0))
+})
+
+it('a stream resumes the deliveries that it names, and gives back the others', async () => {
+  await createQueue('resumed', ['running', 'waiting'])
+  const start = { memberId: 'worker', creditRecords: 2 }
+  const running = await new Worker('resumed', start).delivery(0)
+  const next = new Worker('resumed', { ...start, resumedRecordIds: [running.recordId] }, 2)
+  expect(await next.stream.waitFor('started')).toMatchObject({ resumedCount: 1 })
+  await next.confirm('ACCEPT', { ...running, id: '1' })
+  await next.delivery(0)
+  expect(next.attempts).toEqual(['waiting#1'])
+  const invalid = new Worker('resumed', { ...start, resumedRecordIds: ['0'] })
+  expect(await invalid.stream.ended).toMatchObject({ code: status.INVALID_ARGUMENT })
 })
 
 it('a retry at a time costs no attempt, and a dead letter has the error', async () => {

@@ -1217,6 +1217,7 @@ type ConsumeResponse struct {
 	//	*ConsumeResponse_Idle
 	//	*ConsumeResponse_Gap
 	//	*ConsumeResponse_OpenTransaction
+	//	*ConsumeResponse_AutoCommitted
 	Frame         isConsumeResponse_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1331,6 +1332,15 @@ func (x *ConsumeResponse) GetOpenTransaction() *OpenTransaction {
 	return nil
 }
 
+func (x *ConsumeResponse) GetAutoCommitted() *AutoCommitted {
+	if x != nil {
+		if x, ok := x.Frame.(*ConsumeResponse_AutoCommitted); ok {
+			return x.AutoCommitted
+		}
+	}
+	return nil
+}
+
 type isConsumeResponse_Frame interface {
 	isConsumeResponse_Frame()
 }
@@ -1377,6 +1387,11 @@ type ConsumeResponse_OpenTransaction struct {
 	OpenTransaction *OpenTransaction `protobuf:"bytes,8,opt,name=open_transaction,json=openTransaction,proto3,oneof"`
 }
 
+type ConsumeResponse_AutoCommitted struct {
+	// The broker has committed offsets. Not sent with `manual_commit`. Needs no response.
+	AutoCommitted *AutoCommitted `protobuf:"bytes,9,opt,name=auto_committed,json=autoCommitted,proto3,oneof"`
+}
+
 func (*ConsumeResponse_Assigned) isConsumeResponse_Frame() {}
 
 func (*ConsumeResponse_Batch) isConsumeResponse_Frame() {}
@@ -1392,6 +1407,8 @@ func (*ConsumeResponse_Idle) isConsumeResponse_Frame() {}
 func (*ConsumeResponse_Gap) isConsumeResponse_Frame() {}
 
 func (*ConsumeResponse_OpenTransaction) isConsumeResponse_Frame() {}
+
+func (*ConsumeResponse_AutoCommitted) isConsumeResponse_Frame() {}
 
 // Partitions were assigned, or their position has changed.
 type Assigned struct {
@@ -1449,7 +1466,11 @@ type ConsumedBatch struct {
 	// Records in offset order.
 	Records []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
 	// For committing offsets with ProducerService.Transact. Set only with `manual_commit`.
-	Member        *MemberEpoch `protobuf:"bytes,4,opt,name=member,proto3" json:"member,omitempty"`
+	Member *MemberEpoch `protobuf:"bytes,4,opt,name=member,proto3" json:"member,omitempty"`
+	// Opaque. Within a partition, two records with the same origin and offset are the same record,
+	// even after a truncation or a recreation of the topic. A member can thus recognize the records
+	// that it has processed on an earlier stream. Empty if unknown.
+	Origin        string `protobuf:"bytes,5,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1510,6 +1531,13 @@ func (x *ConsumedBatch) GetMember() *MemberEpoch {
 		return x.Member
 	}
 	return nil
+}
+
+func (x *ConsumedBatch) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
 }
 
 // Partitions are being revoked.
@@ -1650,6 +1678,53 @@ func (*Committed) Descriptor() ([]byte, []int) {
 	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{19}
 }
 
+// Reports an automatic commit. If a partition is later assigned at a lower offset, the group was
+// moved back, and the member should process the records again.
+type AutoCommitted struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The offsets that have changed.
+	Offsets       []*PartitionOffset `protobuf:"bytes,1,rep,name=offsets,proto3" json:"offsets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AutoCommitted) Reset() {
+	*x = AutoCommitted{}
+	mi := &file_naru_v1_consumer_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AutoCommitted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AutoCommitted) ProtoMessage() {}
+
+func (x *AutoCommitted) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_v1_consumer_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AutoCommitted.ProtoReflect.Descriptor instead.
+func (*AutoCommitted) Descriptor() ([]byte, []int) {
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *AutoCommitted) GetOffsets() []*PartitionOffset {
+	if x != nil {
+		return x.Offsets
+	}
+	return nil
+}
+
 // A keepalive on an idle stream. A client that receives no frame for several intervals should open
 // a new stream on another broker: a proxy can hide a failed broker from HTTP/2 pings.
 //
@@ -1663,7 +1738,7 @@ type Idle struct {
 
 func (x *Idle) Reset() {
 	*x = Idle{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[20]
+	mi := &file_naru_v1_consumer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1675,7 +1750,7 @@ func (x *Idle) String() string {
 func (*Idle) ProtoMessage() {}
 
 func (x *Idle) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[20]
+	mi := &file_naru_v1_consumer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1688,7 +1763,7 @@ func (x *Idle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Idle.ProtoReflect.Descriptor instead.
 func (*Idle) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{20}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{21}
 }
 
 // Request message for CommitOffsets.
@@ -1704,7 +1779,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[21]
+	mi := &file_naru_v1_consumer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1716,7 +1791,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[21]
+	mi := &file_naru_v1_consumer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1729,7 +1804,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{21}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CommitOffsetsRequest) GetGroup() string {
@@ -1755,7 +1830,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[22]
+	mi := &file_naru_v1_consumer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1767,7 +1842,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[22]
+	mi := &file_naru_v1_consumer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1780,7 +1855,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{22}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{23}
 }
 
 var File_naru_v1_consumer_proto protoreflect.FileDescriptor
@@ -1870,7 +1945,7 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\bReleased\x127\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x17.naru.v1.TopicPartitionR\n" +
-	"partitions\"\x9c\x03\n" +
+	"partitions\"\xdd\x03\n" +
 	"\x0fConsumeResponse\x12/\n" +
 	"\bassigned\x18\x01 \x01(\v2\x11.naru.v1.AssignedH\x00R\bassigned\x12.\n" +
 	"\x05batch\x18\x02 \x01(\v2\x16.naru.v1.ConsumedBatchH\x00R\x05batch\x12/\n" +
@@ -1879,17 +1954,19 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\tcommitted\x18\x05 \x01(\v2\x12.naru.v1.CommittedH\x00R\tcommitted\x12#\n" +
 	"\x04idle\x18\x06 \x01(\v2\r.naru.v1.IdleH\x00R\x04idle\x12 \n" +
 	"\x03gap\x18\a \x01(\v2\f.naru.v1.GapH\x00R\x03gap\x12E\n" +
-	"\x10open_transaction\x18\b \x01(\v2\x18.naru.v1.OpenTransactionH\x00R\x0fopenTransactionB\a\n" +
+	"\x10open_transaction\x18\b \x01(\v2\x18.naru.v1.OpenTransactionH\x00R\x0fopenTransaction\x12?\n" +
+	"\x0eauto_committed\x18\t \x01(\v2\x16.naru.v1.AutoCommittedH\x00R\rautoCommittedB\a\n" +
 	"\x05frame\"D\n" +
 	"\bAssigned\x128\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x18.naru.v1.PartitionOffsetR\n" +
-	"partitions\"\x9c\x01\n" +
+	"partitions\"\xb4\x01\n" +
 	"\rConsumedBatch\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12)\n" +
 	"\arecords\x18\x03 \x03(\v2\x0f.naru.v1.RecordR\arecords\x12,\n" +
-	"\x06member\x18\x04 \x01(\v2\x14.naru.v1.MemberEpochR\x06member\"{\n" +
+	"\x06member\x18\x04 \x01(\v2\x14.naru.v1.MemberEpochR\x06member\x12\x16\n" +
+	"\x06origin\x18\x05 \x01(\tR\x06origin\"{\n" +
 	"\bRevoking\x127\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x17.naru.v1.TopicPartitionR\n" +
@@ -1899,7 +1976,9 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x17.naru.v1.TopicPartitionR\n" +
 	"partitions\"\v\n" +
-	"\tCommitted\"\x06\n" +
+	"\tCommitted\"C\n" +
+	"\rAutoCommitted\x122\n" +
+	"\aoffsets\x18\x01 \x03(\v2\x18.naru.v1.PartitionOffsetR\aoffsets\"\x06\n" +
 	"\x04Idle\"`\n" +
 	"\x14CommitOffsetsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x122\n" +
@@ -1930,7 +2009,7 @@ func file_naru_v1_consumer_proto_rawDescGZIP() []byte {
 }
 
 var file_naru_v1_consumer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_naru_v1_consumer_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_naru_v1_consumer_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_naru_v1_consumer_proto_goTypes = []any{
 	(GapKind)(0),                  // 0: naru.v1.GapKind
 	(*FetchRequest)(nil),          // 1: naru.v1.FetchRequest
@@ -1953,26 +2032,27 @@ var file_naru_v1_consumer_proto_goTypes = []any{
 	(*Revoking)(nil),              // 18: naru.v1.Revoking
 	(*Revoked)(nil),               // 19: naru.v1.Revoked
 	(*Committed)(nil),             // 20: naru.v1.Committed
-	(*Idle)(nil),                  // 21: naru.v1.Idle
-	(*CommitOffsetsRequest)(nil),  // 22: naru.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil), // 23: naru.v1.CommitOffsetsResponse
-	(*durationpb.Duration)(nil),   // 24: google.protobuf.Duration
-	(IsolationLevel)(0),           // 25: naru.v1.IsolationLevel
-	(*Record)(nil),                // 26: naru.v1.Record
-	(*Position)(nil),              // 27: naru.v1.Position
-	(*PartitionRecords)(nil),      // 28: naru.v1.PartitionRecords
-	(*PartitionOffset)(nil),       // 29: naru.v1.PartitionOffset
-	(*TopicPartition)(nil),        // 30: naru.v1.TopicPartition
-	(*MemberEpoch)(nil),           // 31: naru.v1.MemberEpoch
-	(*timestamppb.Timestamp)(nil), // 32: google.protobuf.Timestamp
+	(*AutoCommitted)(nil),         // 21: naru.v1.AutoCommitted
+	(*Idle)(nil),                  // 22: naru.v1.Idle
+	(*CommitOffsetsRequest)(nil),  // 23: naru.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil), // 24: naru.v1.CommitOffsetsResponse
+	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
+	(IsolationLevel)(0),           // 26: naru.v1.IsolationLevel
+	(*Record)(nil),                // 27: naru.v1.Record
+	(*Position)(nil),              // 28: naru.v1.Position
+	(*PartitionRecords)(nil),      // 29: naru.v1.PartitionRecords
+	(*PartitionOffset)(nil),       // 30: naru.v1.PartitionOffset
+	(*TopicPartition)(nil),        // 31: naru.v1.TopicPartition
+	(*MemberEpoch)(nil),           // 32: naru.v1.MemberEpoch
+	(*timestamppb.Timestamp)(nil), // 33: google.protobuf.Timestamp
 }
 var file_naru_v1_consumer_proto_depIdxs = []int32{
-	24, // 0: naru.v1.FetchRequest.max_wait:type_name -> google.protobuf.Duration
-	25, // 1: naru.v1.FetchRequest.isolation_level:type_name -> naru.v1.IsolationLevel
-	26, // 2: naru.v1.FetchResponse.records:type_name -> naru.v1.Record
-	27, // 3: naru.v1.TailRequest.position:type_name -> naru.v1.Position
-	25, // 4: naru.v1.TailRequest.isolation_level:type_name -> naru.v1.IsolationLevel
-	28, // 5: naru.v1.TailResponse.batch:type_name -> naru.v1.PartitionRecords
+	25, // 0: naru.v1.FetchRequest.max_wait:type_name -> google.protobuf.Duration
+	26, // 1: naru.v1.FetchRequest.isolation_level:type_name -> naru.v1.IsolationLevel
+	27, // 2: naru.v1.FetchResponse.records:type_name -> naru.v1.Record
+	28, // 3: naru.v1.TailRequest.position:type_name -> naru.v1.Position
+	26, // 4: naru.v1.TailRequest.isolation_level:type_name -> naru.v1.IsolationLevel
+	29, // 5: naru.v1.TailResponse.batch:type_name -> naru.v1.PartitionRecords
 	5,  // 6: naru.v1.TailResponse.gaps:type_name -> naru.v1.Gap
 	6,  // 7: naru.v1.TailResponse.open_transactions:type_name -> naru.v1.OpenTransaction
 	0,  // 8: naru.v1.Gap.kind:type_name -> naru.v1.GapKind
@@ -1983,44 +2063,46 @@ var file_naru_v1_consumer_proto_depIdxs = []int32{
 	12, // 13: naru.v1.ConsumeRequest.resume:type_name -> naru.v1.Resume
 	13, // 14: naru.v1.ConsumeRequest.seek:type_name -> naru.v1.Seek
 	14, // 15: naru.v1.ConsumeRequest.released:type_name -> naru.v1.Released
-	21, // 16: naru.v1.ConsumeRequest.idle:type_name -> naru.v1.Idle
-	27, // 17: naru.v1.ConsumeStart.auto_offset_reset:type_name -> naru.v1.Position
-	25, // 18: naru.v1.ConsumeStart.isolation_level:type_name -> naru.v1.IsolationLevel
-	24, // 19: naru.v1.ConsumeStart.processing_timeout:type_name -> google.protobuf.Duration
-	29, // 20: naru.v1.Processed.offsets:type_name -> naru.v1.PartitionOffset
-	30, // 21: naru.v1.Pause.partitions:type_name -> naru.v1.TopicPartition
-	30, // 22: naru.v1.Resume.partitions:type_name -> naru.v1.TopicPartition
-	30, // 23: naru.v1.Seek.partition:type_name -> naru.v1.TopicPartition
-	27, // 24: naru.v1.Seek.to:type_name -> naru.v1.Position
-	30, // 25: naru.v1.Released.partitions:type_name -> naru.v1.TopicPartition
+	22, // 16: naru.v1.ConsumeRequest.idle:type_name -> naru.v1.Idle
+	28, // 17: naru.v1.ConsumeStart.auto_offset_reset:type_name -> naru.v1.Position
+	26, // 18: naru.v1.ConsumeStart.isolation_level:type_name -> naru.v1.IsolationLevel
+	25, // 19: naru.v1.ConsumeStart.processing_timeout:type_name -> google.protobuf.Duration
+	30, // 20: naru.v1.Processed.offsets:type_name -> naru.v1.PartitionOffset
+	31, // 21: naru.v1.Pause.partitions:type_name -> naru.v1.TopicPartition
+	31, // 22: naru.v1.Resume.partitions:type_name -> naru.v1.TopicPartition
+	31, // 23: naru.v1.Seek.partition:type_name -> naru.v1.TopicPartition
+	28, // 24: naru.v1.Seek.to:type_name -> naru.v1.Position
+	31, // 25: naru.v1.Released.partitions:type_name -> naru.v1.TopicPartition
 	16, // 26: naru.v1.ConsumeResponse.assigned:type_name -> naru.v1.Assigned
 	17, // 27: naru.v1.ConsumeResponse.batch:type_name -> naru.v1.ConsumedBatch
 	18, // 28: naru.v1.ConsumeResponse.revoking:type_name -> naru.v1.Revoking
 	19, // 29: naru.v1.ConsumeResponse.revoked:type_name -> naru.v1.Revoked
 	20, // 30: naru.v1.ConsumeResponse.committed:type_name -> naru.v1.Committed
-	21, // 31: naru.v1.ConsumeResponse.idle:type_name -> naru.v1.Idle
+	22, // 31: naru.v1.ConsumeResponse.idle:type_name -> naru.v1.Idle
 	5,  // 32: naru.v1.ConsumeResponse.gap:type_name -> naru.v1.Gap
 	6,  // 33: naru.v1.ConsumeResponse.open_transaction:type_name -> naru.v1.OpenTransaction
-	29, // 34: naru.v1.Assigned.partitions:type_name -> naru.v1.PartitionOffset
-	26, // 35: naru.v1.ConsumedBatch.records:type_name -> naru.v1.Record
-	31, // 36: naru.v1.ConsumedBatch.member:type_name -> naru.v1.MemberEpoch
-	30, // 37: naru.v1.Revoking.partitions:type_name -> naru.v1.TopicPartition
-	32, // 38: naru.v1.Revoking.deadline:type_name -> google.protobuf.Timestamp
-	30, // 39: naru.v1.Revoked.partitions:type_name -> naru.v1.TopicPartition
-	29, // 40: naru.v1.CommitOffsetsRequest.offsets:type_name -> naru.v1.PartitionOffset
-	1,  // 41: naru.v1.ConsumerService.Fetch:input_type -> naru.v1.FetchRequest
-	3,  // 42: naru.v1.ConsumerService.Tail:input_type -> naru.v1.TailRequest
-	7,  // 43: naru.v1.ConsumerService.Consume:input_type -> naru.v1.ConsumeRequest
-	22, // 44: naru.v1.ConsumerService.CommitOffsets:input_type -> naru.v1.CommitOffsetsRequest
-	2,  // 45: naru.v1.ConsumerService.Fetch:output_type -> naru.v1.FetchResponse
-	4,  // 46: naru.v1.ConsumerService.Tail:output_type -> naru.v1.TailResponse
-	15, // 47: naru.v1.ConsumerService.Consume:output_type -> naru.v1.ConsumeResponse
-	23, // 48: naru.v1.ConsumerService.CommitOffsets:output_type -> naru.v1.CommitOffsetsResponse
-	45, // [45:49] is the sub-list for method output_type
-	41, // [41:45] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	21, // 34: naru.v1.ConsumeResponse.auto_committed:type_name -> naru.v1.AutoCommitted
+	30, // 35: naru.v1.Assigned.partitions:type_name -> naru.v1.PartitionOffset
+	27, // 36: naru.v1.ConsumedBatch.records:type_name -> naru.v1.Record
+	32, // 37: naru.v1.ConsumedBatch.member:type_name -> naru.v1.MemberEpoch
+	31, // 38: naru.v1.Revoking.partitions:type_name -> naru.v1.TopicPartition
+	33, // 39: naru.v1.Revoking.deadline:type_name -> google.protobuf.Timestamp
+	31, // 40: naru.v1.Revoked.partitions:type_name -> naru.v1.TopicPartition
+	30, // 41: naru.v1.AutoCommitted.offsets:type_name -> naru.v1.PartitionOffset
+	30, // 42: naru.v1.CommitOffsetsRequest.offsets:type_name -> naru.v1.PartitionOffset
+	1,  // 43: naru.v1.ConsumerService.Fetch:input_type -> naru.v1.FetchRequest
+	3,  // 44: naru.v1.ConsumerService.Tail:input_type -> naru.v1.TailRequest
+	7,  // 45: naru.v1.ConsumerService.Consume:input_type -> naru.v1.ConsumeRequest
+	23, // 46: naru.v1.ConsumerService.CommitOffsets:input_type -> naru.v1.CommitOffsetsRequest
+	2,  // 47: naru.v1.ConsumerService.Fetch:output_type -> naru.v1.FetchResponse
+	4,  // 48: naru.v1.ConsumerService.Tail:output_type -> naru.v1.TailResponse
+	15, // 49: naru.v1.ConsumerService.Consume:output_type -> naru.v1.ConsumeResponse
+	24, // 50: naru.v1.ConsumerService.CommitOffsets:output_type -> naru.v1.CommitOffsetsResponse
+	47, // [47:51] is the sub-list for method output_type
+	43, // [43:47] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_naru_v1_consumer_proto_init() }
@@ -2048,6 +2130,7 @@ func file_naru_v1_consumer_proto_init() {
 		(*ConsumeResponse_Idle)(nil),
 		(*ConsumeResponse_Gap)(nil),
 		(*ConsumeResponse_OpenTransaction)(nil),
+		(*ConsumeResponse_AutoCommitted)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2055,7 +2138,7 @@ func file_naru_v1_consumer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_naru_v1_consumer_proto_rawDesc), len(file_naru_v1_consumer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -216,15 +216,18 @@ type ReceiveStart struct {
 	// delivery uses credit until it is acknowledged. Default: 5 minutes; maximum: 24 hours.
 	ProcessingTimeout *durationpb.Duration `protobuf:"bytes,4,opt,name=processing_timeout,json=processingTimeout,proto3" json:"processing_timeout,omitempty"`
 	// A client-generated id, such as a UUID. A new stream with the same id, on any broker, replaces
-	// this one. Within the group's heartbeat interval, this stream then fails with ABORTED, and its
-	// records are released. If its broker is frozen, they wait until their locks expire.
+	// this one. Within the group's heartbeat interval, this stream then fails with ABORTED. The
+	// records that the new stream does not resume are released, at the latest on lock expiry.
 	MemberId string `protobuf:"bytes,5,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	// The attempts after which a record has failed for good, from 1 to 100. Sets the group config
 	// share.delivery.count.limit, for all members. Needs DESCRIBE_CONFIGS on the group, and
 	// ALTER_CONFIGS if the value differs. Default: the group's config, which for a new queue is 10.
-	Attempts      *int32 `protobuf:"varint,6,opt,name=attempts,proto3,oneof" json:"attempts,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Attempts *int32 `protobuf:"varint,6,opt,name=attempts,proto3,oneof" json:"attempts,omitempty"`
+	// The `record_id` of each delivery from the member's earlier streams that is still running, or
+	// whose acknowledgement is not confirmed. Needs `member_id`. See `ReceiveStarted.resumed_count`.
+	ResumedRecordIds []string `protobuf:"bytes,7,rep,name=resumed_record_ids,json=resumedRecordIds,proto3" json:"resumed_record_ids,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ReceiveStart) Reset() {
@@ -299,12 +302,19 @@ func (x *ReceiveStart) GetAttempts() int32 {
 	return 0
 }
 
+func (x *ReceiveStart) GetResumedRecordIds() []string {
+	if x != nil {
+		return x.ResumedRecordIds
+	}
+	return nil
+}
+
 // Acknowledges deliveries, in any order. The broker responds with Acknowledged.
 type Acknowledge struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Applies to all the deliveries.
 	Type AcknowledgeType `protobuf:"varint,1,opt,name=type,proto3,enum=naru.v1.AcknowledgeType" json:"type,omitempty"`
-	// Each delivery must be acknowledged once, on the stream that has received it.
+	// Each delivery must be acknowledged once, on the stream that has received or resumed it.
 	DeliveryIds []int64 `protobuf:"varint,2,rep,packed,name=delivery_ids,json=deliveryIds,proto3" json:"delivery_ids,omitempty"`
 	// For RELEASE and REJECT: why the attempt has failed. A dead letter has the first 1,024
 	// characters in its header naru.dlq.error.
@@ -556,6 +566,9 @@ type ReceiveStarted struct {
 	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	// The flow-control window in effect.
 	CreditRecords int32 `protobuf:"varint,2,opt,name=credit_records,json=creditRecords,proto3" json:"credit_records,omitempty"`
+	// This many of `resumed_record_ids`, from the first on, are now the deliveries 1, 2 and so on of
+	// this stream. They use credit, and must be acknowledged. That fails if the lock was lost.
+	ResumedCount  int32 `protobuf:"varint,3,opt,name=resumed_count,json=resumedCount,proto3" json:"resumed_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -600,6 +613,13 @@ func (x *ReceiveStarted) GetMemberId() string {
 func (x *ReceiveStarted) GetCreditRecords() int32 {
 	if x != nil {
 		return x.CreditRecords
+	}
+	return 0
+}
+
+func (x *ReceiveStarted) GetResumedCount() int32 {
+	if x != nil {
+		return x.ResumedCount
 	}
 	return 0
 }
@@ -662,7 +682,10 @@ type Delivery struct {
 	// 1 for the first attempt.
 	DeliveryCount int32 `protobuf:"varint,4,opt,name=delivery_count,json=deliveryCount,proto3" json:"delivery_count,omitempty"`
 	// The record.
-	Record        *Record `protobuf:"bytes,5,opt,name=record,proto3" json:"record,omitempty"`
+	Record *Record `protobuf:"bytes,5,opt,name=record,proto3" json:"record,omitempty"`
+	// Opaque. The same in every delivery of this record. Unlike the offset, it is not reused after a
+	// truncation or a recreation of the topic.
+	RecordId      string `protobuf:"bytes,6,opt,name=record_id,json=recordId,proto3" json:"record_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -730,6 +753,13 @@ func (x *Delivery) GetRecord() *Record {
 		return x.Record
 	}
 	return nil
+}
+
+func (x *Delivery) GetRecordId() string {
+	if x != nil {
+		return x.RecordId
+	}
+	return ""
 }
 
 // The outcomes of acknowledgements. Each acknowledged delivery is reported once.
@@ -907,14 +937,15 @@ const file_naru_v1_queue_proto_rawDesc = "" +
 	"\vacknowledge\x18\x02 \x01(\v2\x14.naru.v1.AcknowledgeH\x00R\vacknowledge\x12&\n" +
 	"\x05drain\x18\x03 \x01(\v2\x0e.naru.v1.DrainH\x00R\x05drain\x12#\n" +
 	"\x04idle\x18\x04 \x01(\v2\r.naru.v1.IdleH\x00R\x04idleB\a\n" +
-	"\x05frame\"\xf8\x01\n" +
+	"\x05frame\"\xa6\x02\n" +
 	"\fReceiveStart\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12%\n" +
 	"\x0ecredit_records\x18\x03 \x01(\x05R\rcreditRecords\x12H\n" +
 	"\x12processing_timeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x11processingTimeout\x12\x1b\n" +
 	"\tmember_id\x18\x05 \x01(\tR\bmemberId\x12\x1f\n" +
-	"\battempts\x18\x06 \x01(\x05H\x00R\battempts\x88\x01\x01B\v\n" +
+	"\battempts\x18\x06 \x01(\x05H\x00R\battempts\x88\x01\x01\x12,\n" +
+	"\x12resumed_record_ids\x18\a \x03(\tR\x10resumedRecordIdsB\v\n" +
 	"\t_attempts\"\xa9\x01\n" +
 	"\vAcknowledge\x12,\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x18.naru.v1.AcknowledgeTypeR\x04type\x12!\n" +
@@ -929,21 +960,23 @@ const file_naru_v1_queue_proto_rawDesc = "" +
 	"\adrained\x18\x03 \x01(\v2\x10.naru.v1.DrainedH\x00R\adrained\x12#\n" +
 	"\x04idle\x18\x04 \x01(\v2\r.naru.v1.IdleH\x00R\x04idle\x123\n" +
 	"\astarted\x18\x05 \x01(\v2\x17.naru.v1.ReceiveStartedH\x00R\astartedB\a\n" +
-	"\x05frame\"T\n" +
+	"\x05frame\"y\n" +
 	"\x0eReceiveStarted\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12%\n" +
-	"\x0ecredit_records\x18\x02 \x01(\x05R\rcreditRecords\"?\n" +
+	"\x0ecredit_records\x18\x02 \x01(\x05R\rcreditRecords\x12#\n" +
+	"\rresumed_count\x18\x03 \x01(\x05R\fresumedCount\"?\n" +
 	"\n" +
 	"Deliveries\x121\n" +
 	"\n" +
 	"deliveries\x18\x01 \x03(\v2\x11.naru.v1.DeliveryR\n" +
-	"deliveries\"\x9e\x01\n" +
+	"deliveries\"\xbb\x01\n" +
 	"\bDelivery\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x03 \x01(\x05R\tpartition\x12%\n" +
 	"\x0edelivery_count\x18\x04 \x01(\x05R\rdeliveryCount\x12'\n" +
-	"\x06record\x18\x05 \x01(\v2\x0f.naru.v1.RecordR\x06record\"l\n" +
+	"\x06record\x18\x05 \x01(\v2\x0f.naru.v1.RecordR\x06record\x12\x1b\n" +
+	"\trecord_id\x18\x06 \x01(\tR\brecordId\"l\n" +
 	"\fAcknowledged\x12#\n" +
 	"\rconfirmed_ids\x18\x01 \x03(\x03R\fconfirmedIds\x127\n" +
 	"\bfailures\x18\x02 \x03(\v2\x1b.naru.v1.AcknowledgeFailureR\bfailures\"\x95\x01\n" +

@@ -32,7 +32,8 @@ type QueueServiceClient interface {
 	// Receives records as a member of a share group, which may also contain Kafka clients. The broker
 	// renews the lock of each record until it is acknowledged. When the stream ends, the remaining
 	// records are released. That counts as a failed attempt, unless the client has drained and
-	// half-closed the stream, or the broker has ended it.
+	// half-closed the stream, or the broker has ended it. If the broker ends a stream that has a
+	// `member_id`, the records instead stay locked for the member's next stream.
 	Receive(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ReceiveRequest, ReceiveResponse], error)
 }
 
@@ -67,7 +68,8 @@ type QueueServiceServer interface {
 	// Receives records as a member of a share group, which may also contain Kafka clients. The broker
 	// renews the lock of each record until it is acknowledged. When the stream ends, the remaining
 	// records are released. That counts as a failed attempt, unless the client has drained and
-	// half-closed the stream, or the broker has ended it.
+	// half-closed the stream, or the broker has ended it. If the broker ends a stream that has a
+	// `member_id`, the records instead stay locked for the member's next stream.
 	Receive(grpc.BidiStreamingServer[ReceiveRequest, ReceiveResponse]) error
 	mustEmbedUnimplementedQueueServiceServer()
 }

@@ -32,7 +32,14 @@ export interface Acknowledgement extends OffsetRange {
 export interface AcknowledgementBatch extends OffsetRange {
   readonly acknowledgeTypes: readonly number[]
   /** Naru's extension. A `retryAtMs` of 0 or more turns a release into `postpone`. */
-  readonly details?: { readonly retryAtMs: bigint; readonly error: string | null } | undefined
+  readonly details?:
+    | {
+        readonly retryAtMs: bigint
+        readonly error: string | null
+        /** Applied by the caller, before it parses the batch. */
+        readonly handover?: { readonly isKept: boolean; readonly claimedEpoch: number } | undefined
+      }
+    | undefined
 }
 
 /**

@@ -59,7 +59,7 @@ export class Attempts {
    * Ends an attempt that was not acknowledged. That counts as a failure, or a record that crashes
    * its consumers would be delivered forever. There are two exceptions, in which the member may
    * never have started the record: the first time that a prefetched record is abandoned, and a lock
-   * that was inherited from an earlier leader and not renewed.
+   * that was inherited from an earlier leader or session and not renewed.
    */
   abandon(range: Range, reason: keyof typeof abandonments): void {
     const { origin } = range.lock as Lock

@@ -22,7 +22,7 @@ export interface Lock {
   readonly isDurable: boolean
   /**
    * What the leader knows of the attempt. The member may not have started a `prefetched` record,
-   * and may never have received one whose lock is `inherited` from an earlier leader.
+   * and may never have received one whose lock is `inherited` from an earlier leader or session.
    */
   readonly origin: 'delivered' | 'prefetched' | 'inherited'
 }

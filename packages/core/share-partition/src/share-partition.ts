@@ -292,7 +292,7 @@ export class SharePartition {
     return undefined
   }
 
-  /** The member's records whose locks come from an earlier leader, and are not renewed yet. */
+  /** The member's records whose locks are inherited, and are not renewed yet. */
   inheritedBy(memberId: string): OffsetRange[] {
     if (!this.#hasInheritedLocks) return []
     const inherited = [...this.#records.acquired().filter((it) => it.lock?.origin === 'inherited')]
@@ -300,11 +300,20 @@ export class SharePartition {
     return inherited.filter(({ lock }) => lock?.memberId === memberId).map(boundsOf)
   }
 
-  /** Releases the inherited locks of members that will never renew them. */
-  releaseInherited(isGone: (memberId: string) => boolean, time: Time): void {
-    if (!this.#hasInheritedLocks) return
-    const isOrphan = ({ origin, memberId }: Lock) => origin === 'inherited' && isGone(memberId)
-    this.#abandon(isOrphan, 'sessionEnded', time)
+  /**
+   * Passes the locks of the selected holders to `memberId`, as inherited ones with the same
+   * deadlines. With the scope `inherited`, the holders keep the locks that they are known to use.
+   */
+  inherit(memberId: string, isHolder: (id: string) => boolean, scope: 'all' | 'inherited'): void {
+    if (scope === 'inherited' && !this.#hasInheritedLocks) return
+    const selects = (lock: Lock) =>
+      (scope === 'all' || lock.origin === scope) && isHolder(lock.memberId)
+    const selected = [...this.#records.acquired().filter(({ lock }) => selects(lock as Lock))]
+    if (selected.length === 0) return
+    for (const range of selected.flatMap((bounds) => this.#records.isolate(bounds)))
+      range.lock = { ...(range.lock as Lock), memberId, origin: 'inherited' }
+    this.#hasInheritedLocks = true
+    this.#onChanged()
   }
 
   /** Releases all records of a member whose session has ended. */

@@ -35,6 +35,10 @@ export interface Assigned {
   readonly partitions: readonly PartitionOffset[]
 }
 
+export interface AutoCommitted {
+  readonly offsets: readonly PartitionOffset[]
+}
+
 export interface Broker {
   readonly nodeId: number
   readonly rack: string
@@ -93,6 +97,7 @@ export interface ConsumeResponse {
   readonly idle?: Idle | undefined
   readonly gap?: Gap | undefined
   readonly openTransaction?: OpenTransaction | undefined
+  readonly autoCommitted?: AutoCommitted | undefined
 }
 
 export interface ConsumeStart {
@@ -113,6 +118,7 @@ export interface ConsumedBatch {
   readonly partition: number
   readonly records: readonly Record[]
   readonly member?: MemberEpoch | null | undefined
+  readonly origin: string
 }
 
 export interface DeleteGroupOffsetsRequest {
@@ -141,6 +147,7 @@ export interface Delivery {
   readonly partition: number
   readonly deliveryCount: number
   readonly record?: Record | null | undefined
+  readonly recordId: string
 }
 
 export interface Drain {
@@ -429,11 +436,13 @@ export interface ReceiveStart {
   readonly processingTimeout?: google.Duration | null | undefined
   readonly memberId: string
   readonly attempts?: number | undefined
+  readonly resumedRecordIds: readonly string[]
 }
 
 export interface ReceiveStarted {
   readonly memberId: string
   readonly creditRecords: number
+  readonly resumedCount: number
 }
 
 export interface Record {

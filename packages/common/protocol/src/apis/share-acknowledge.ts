@@ -3,6 +3,13 @@
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
+/**
+ * Naru's extension, with which the successive members of one instance pass on their locks. A leader
+ * skips a release that `isKept`, whereas an older one applies it. A `claimedEpoch` of 0 or more
+ * takes over the locks of earlier members, provided that the records have this leader epoch.
+ */
+const handover = s.extension(s.struct({ isKept: s.boolean, claimedEpoch: s.int32 }))
+
 /** The topics of a ShareAcknowledge or ShareFetch request. */
 export const acknowledgedTopics = s.array(
   s.struct({
@@ -24,7 +31,9 @@ export const acknowledgedTopics = s.array(
              * Naru's extension. With a `retryAtMs` of 0 or more, in epoch milliseconds, a release
              * costs no attempt. `error` goes to the dead letter.
              */
-            details: s.extension(s.struct({ retryAtMs: s.int64, error: s.nullableString })),
+            details: s.extension(
+              s.struct({ retryAtMs: s.int64, error: s.nullableString, handover }),
+            ),
           }),
         ),
       }),

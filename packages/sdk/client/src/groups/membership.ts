@@ -1,4 +1,4 @@
-import type { Cursor } from '../consumer/assignment.ts'
+import type { Cursor, PartitionPosition } from '../consumer/assignment.ts'
 import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import type { TopicPartition } from '../partition-views.ts'
 
@@ -35,6 +35,8 @@ export interface MemberHost {
    * member reads on after a gap, but must not commit past it until the client has seen it.
    */
   cursorToCommit(current: Cursor): Cursor | undefined
+  /** Called after each successful commit of progress. */
+  onCommitted?(offsets: readonly PartitionPosition[]): void
 }
 
 /** Applies assignment changes to the partitions that a member consumes. */

@@ -425,6 +425,7 @@ export class OwnedPartitions {
       const member = this.#groupMetadata()
       await this.#coordinator.commit(connection, [...offsets.values()], member, topicIds)
       for (const [cursor, { offset }] of offsets) this.#committed.set(cursor, offset)
+      this.#options.host?.onCommitted?.([...offsets.values()])
     })
   }
 

@@ -3,7 +3,7 @@
  * process with many consumers can thus decide when to spend the memory and time for each batch.
  */
 import { kafkaErrors } from '@naru/model'
-import { batchesOf, lastOffsetAt } from '@naru/records'
+import { batchesOf, lastOffsetAt, leaderEpochAt } from '@naru/records'
 import { retainedBytes } from '../consumer/read-budget.ts'
 import { brokerError } from '../errors.ts'
 import { type AcquiredRange, decodeAcquisition, type OffsetRange } from './acquired-records.ts'
@@ -62,6 +62,11 @@ export class AcquiredBatch {
   /** The number of acquired offsets. Some may turn out to have no record, as after compaction. */
   get count(): number {
     return this.#locks.size
+  }
+
+  /** The leader epoch in which the batch was written. Requires a batch that has records. */
+  get leaderEpoch(): number {
+    return leaderEpochAt(this.#bytes, 0)
   }
 
   /** Releases the records of a batch that cannot be decoded, which counts as a failed attempt. */

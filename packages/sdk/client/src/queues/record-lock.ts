@@ -18,6 +18,8 @@ export interface Outcome {
   readonly retryAtMs?: number | undefined
   /** For the dead letter, if the record becomes one. */
   readonly error?: string | undefined
+  /** For a release: the leader keeps the lock for the instance's next member, if it is able to. */
+  readonly isKept?: boolean | undefined
 }
 
 /** The outcome of a record whose attempt has not failed, and that another worker may start. */
@@ -25,6 +27,12 @@ export const givenBack: Outcome = { type: 'release', retryAtMs: 0 }
 
 export interface SharePartition extends TopicPartition {
   readonly topicId: string
+}
+
+/** Identifies a record even if its offset is reused, after a truncation or in a recreated topic. */
+export interface RecordIdentity extends SharePartition {
+  readonly offset: bigint
+  readonly leaderEpoch: number
 }
 
 /** Names a partition by topic id, so that a recreated topic has other partitions. */
@@ -64,6 +72,8 @@ export class RecordLock {
   isSuspect = false
   /** Whether its outcome was sent in a request that may or may not have taken effect. */
   isInDoubt = false
+  /** The record's leader epoch, while the lock is being taken over from an earlier member. */
+  claimedEpoch: number | undefined
   lostError: NaruError | undefined
   #abortError: NaruError | undefined
   #aborted: AbortController | undefined

@@ -146,3 +146,17 @@ it('inherited locks are renewed if they are in use, and are given back otherwise
     },
   ])
 })
+
+it('retries claims in doubt one by one, because the previous member may have finished some', () => {
+  const locks = new RecordLocks()
+  locks.isDurable = true
+  for (const offset of [0n, 1n]) {
+    const lock = locks.claim({ topic: 't', topicId: 'id', partition: 0, offset, leaderEpoch: 3 }, 0)
+    void locks.acknowledge(lock, { type: 'accept' })
+  }
+  locks.route(() => 1)
+  locks.interrupt(new Error('moved'), { nodeId: 1, sent: locks.take(1, 0).values() }, 0)
+  const take = () => [...locks.take(1, 100).values()][0]!
+  locks.fail(take(), kafkaErrors.INVALID_RECORD_STATE, 100)
+  expect([take().entries.length, take().entries.length]).toEqual([1, 1])
+})

@@ -16,6 +16,7 @@ import {
   lockLostError,
   type Outcome,
   type PartitionLocks,
+  type RecordIdentity,
   RecordLock,
   type SharePartition,
 } from './record-lock.ts'
@@ -28,6 +29,10 @@ const renewalRetryMs = 200
 const lateGraceMs = 5_000
 /** Between attempts to reach the locks of a partition whose leader is changing. */
 const reclaimRetryMs = 50
+/** How long a claim may take. Only the leader's response reveals the duration of the lock. */
+const claimTimeoutMs = 30_000
+/** The node id of claimed locks until their leader is known. */
+const unrouted = -1
 
 /** The errors of a broker that does not have the locks of a partition. */
 const leaderErrors = [
@@ -57,6 +62,8 @@ export class RecordLocks {
    * it is renewed at the next one, and is lost only if that refuses, or if it expires first.
    */
   isDurable = false
+  /** The outcome of the records that the member holds, but will not process. */
+  unusedOutcome = givenBack
   /** No lock needs a renewal or expires before this time. */
   nextCheckMs = Number.POSITIVE_INFINITY
   /** By `keyOf`. Has only partitions with locks. */
@@ -65,7 +72,17 @@ export class RecordLocks {
 
   /** The brokers at which the member has locks. */
   get nodeIds(): Iterable<number> {
-    return this.#partitions.values().map(({ nodeId }) => nodeId)
+    return this.#partitions
+      .values()
+      .map(({ nodeId }) => nodeId)
+      .filter((nodeId) => nodeId !== unrouted)
+  }
+
+  /** Whether the claim of a finished record still waits for the lookup of its leader. */
+  get hasUnroutedResults(): boolean {
+    return this.#at(unrouted).some(({ due }) =>
+      due.values().some(({ outcome }) => outcome !== undefined && outcome.type !== 'release'),
+    )
   }
 
   countAt(nodeId: number): number {
@@ -111,6 +128,19 @@ export class RecordLocks {
     }
   }
 
+  /** Adds a lock of the instance's previous member. Its first renewal or outcome takes it over. */
+  claim({ offset, leaderEpoch, ...source }: RecordIdentity, nowMs: number): RecordLock {
+    const add = this.acquire(unrouted, source, nowMs, claimTimeoutMs)
+    const lock = add({ firstOffset: offset, lastOffset: offset })
+    lock.claimedEpoch = leaderEpoch
+    return lock
+  }
+
+  /** Gives up the claims that were never sent, which leaves their locks to the next member. */
+  dropUnrouted(): void {
+    for (const partition of this.#at(unrouted)) this.#loseAll(partition, 'the consumer was closed')
+  }
+
   /**
    * Handles the locks that a new leader has for the member: renews those that are in use, and gives
    * back the others, whose responses were lost with the earlier leader.
@@ -124,9 +154,10 @@ export class RecordLocks {
       for (let offset = firstOffset; offset <= lastOffset; offset++) {
         const lock = this.#partitions.get(keyOf(source))?.held.get(offset)
         if (lock === undefined)
-          this.acknowledge(add({ firstOffset: offset, lastOffset: offset }), givenBack).catch(
-            () => {},
-          )
+          this.acknowledge(
+            add({ firstOffset: offset, lastOffset: offset }),
+            this.unusedOutcome,
+          ).catch(() => {})
         else if (lock.outcome === undefined) lock.partition.due.add(lock)
       }
     }
@@ -149,7 +180,7 @@ export class RecordLocks {
   giveBackAll(): void {
     for (const lock of this.#all()) {
       if (lock.outcome !== undefined) continue
-      lock.outcome = givenBack
+      lock.outcome = this.unusedOutcome
       lock.partition.due.add(lock)
       lock.lose(lockLostError(lock, 'the consumer was closed'))
     }
@@ -216,6 +247,7 @@ export class RecordLocks {
   confirm({ entries }: SentAcknowledgements, lockedAtMs: number, durationMs: number): void {
     for (const { lock, outcome } of entries) {
       lock.isSuspect = false
+      lock.claimedEpoch = undefined
       if (outcome === undefined) this.#extend(lock, lockedAtMs, durationMs)
       else {
         this.#remove(lock)
@@ -234,11 +266,13 @@ export class RecordLocks {
   /** Applies the error of a partition. Returns the error of a renewal that keeps its lock. */
   fail({ entries }: SentAcknowledgements, kafka: KafkaError, nowMs: number): NaruError | undefined {
     const isInvalid = isError(kafka, kafkaErrors.INVALID_RECORD_STATE)
+    // A claim may repeat what an earlier member has sent, so it can fail although others hold.
+    const hasClaim = entries.some(({ lock }) => lock.claimedEpoch !== undefined)
     let renewalError: NaruError | undefined
     for (const { lock, outcome } of entries) {
       if (!this.#isHeld(lock)) continue
       const error = brokerError(kafka, `${outcome?.type ?? 'renew'} the record of ${lock.name}`)
-      if (isInvalid && entries.length > 1 && !lock.isInDoubt) {
+      if (isInvalid && entries.length > 1 && (hasClaim || !lock.isInDoubt)) {
         // One lost lock fails all acknowledgements of its partition, and the broker applies none.
         lock.isSuspect = true
         lock.partition.due.add(lock)
@@ -354,25 +388,42 @@ export class RecordLocks {
 
 /** Encodes acknowledgements, with one batch for each run of adjacent offsets that are alike. */
 export function acknowledgementBatchesOf({ entries }: SentAcknowledgements) {
-  const runs: { firstOffset: bigint; lastOffset: bigint; outcome: Outcome | undefined }[] = []
+  const runs: {
+    firstOffset: bigint
+    lastOffset: bigint
+    outcome: Outcome | undefined
+    claimedEpoch: number
+  }[] = []
   for (const { lock, outcome } of entries) {
     const { firstOffset, lastOffset } = lock.range
     const previous = runs.at(-1)
-    if (previous?.lastOffset === firstOffset - 1n && isAlike(previous.outcome, outcome))
+    const { claimedEpoch = -1 } = lock
+    const isAdjacent = previous?.lastOffset === firstOffset - 1n
+    if (isAdjacent && previous.claimedEpoch === claimedEpoch && isAlike(previous.outcome, outcome))
       previous.lastOffset = lastOffset
-    else runs.push({ firstOffset, lastOffset, outcome })
+    else runs.push({ firstOffset, lastOffset, outcome, claimedEpoch })
   }
-  return runs.map(({ firstOffset, lastOffset, outcome }) => {
-    const { type = 'renew', retryAtMs, error } = outcome ?? {}
-    const hasDetails = retryAtMs !== undefined || error !== undefined
-    const details = { retryAtMs: BigInt(Math.ceil(retryAtMs ?? -1)), error: error ?? null }
+  return runs.map(({ firstOffset, lastOffset, outcome, claimedEpoch }) => {
+    const { type = 'renew', retryAtMs, error, isKept = false } = outcome ?? {}
+    const handover = isKept || claimedEpoch >= 0 ? { isKept, claimedEpoch } : undefined
+    const hasDetails = retryAtMs !== undefined || error !== undefined || handover !== undefined
+    const details = {
+      retryAtMs: BigInt(Math.ceil(retryAtMs ?? -1)),
+      error: error ?? null,
+      handover,
+    }
     const acknowledgeTypes = [typeCodes[type]]
     return { firstOffset, lastOffset, acknowledgeTypes, details: hasDetails ? details : undefined }
   })
 }
 
 function isAlike(a: Outcome | undefined, b: Outcome | undefined): boolean {
-  return a?.type === b?.type && a?.retryAtMs === b?.retryAtMs && a?.error === b?.error
+  return (
+    a?.type === b?.type &&
+    a?.retryAtMs === b?.retryAtMs &&
+    a?.error === b?.error &&
+    a?.isKept === b?.isKept
+  )
 }
 
 function byOffset(a: RecordLock, b: RecordLock): number {

@@ -25,6 +25,7 @@ import { closedError, hasKafkaError, NaruError } from '../errors.ts'
 import { type CloseOptions, closeTimeoutError, resolvesWithin } from '../resources.ts'
 import type { AcquiredBatch } from './acquired-batch.ts'
 import { planFetches, probeIntervalMs } from './fetch-plan.ts'
+import { givenBack, type RecordIdentity } from './record-lock.ts'
 import { RecordLocks } from './record-locks.ts'
 import { type Leaders, ShareLeaders } from './share-leaders.ts'
 import { ShareMember } from './share-member.ts'
@@ -157,6 +158,26 @@ export class ShareConsumer {
     this.#schedule()
   }
 
+  /**
+   * Takes over a record that an earlier member with this `instanceId` has acquired, for one credit.
+   * Must be called before the consumer has joined. If the lock is lost, the acknowledgement fails.
+   */
+  claim(record: RecordIdentity): Pick<AcquiredRecord, 'acknowledge'> {
+    const lock = this.#locks.claim(record, this.#cluster.clock.monotonic())
+    this.request(-1)
+    return {
+      acknowledge: (outcome) => {
+        this.#schedule()
+        return this.#locks.acknowledge(lock, outcome)
+      },
+    }
+  }
+
+  /** Makes `close` leave the records locked, for the next member with this `instanceId`. */
+  expectSuccessor(): void {
+    this.#locks.unusedOutcome = { ...givenBack, isKept: true }
+  }
+
   /** A paused consumer begins no fetches, but still acknowledges and renews. */
   set isPaused(isPaused: boolean) {
     this.#isPaused = isPaused
@@ -211,6 +232,9 @@ export class ShareConsumer {
     // covers the records that the last fetches have acquired.
     this.#locks.giveBackAll()
     await this.stop()
+    const { signal } = this.#destroyed
+    while (this.#locks.hasUnroutedResults && !signal.aborted) await this.#dispatched.wait(signal)
+    this.#locks.dropUnrouted()
     this.#locks.giveBackAll()
     this.#schedule()
     await this.#until((session) => !session.heldCount && !(session.isConnected && session.isBusy))
@@ -223,6 +247,7 @@ export class ShareConsumer {
     this.#isStopped = true
     this.#destroyed.abort()
     this.#leaving.abort()
+    this.#locks.dropUnrouted()
     this.#timer?.timer.cancel()
     this.#cluster.closed.removeEventListener('abort', this.#onClientClosed)
     const sessions = [...this.#sessions.values()]

@@ -29,6 +29,10 @@ export class AcquiredRecord implements TopicPartition {
     this.#lock = lock
   }
 
+  get topicId(): string {
+    return this.#lock.partition.source.topicId
+  }
+
   get name(): string {
     return formatJob(this, this.record.offset)
   }

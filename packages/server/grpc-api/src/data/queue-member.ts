@@ -3,7 +3,8 @@
  *
  * Each record is sent as a *delivery*, and the client's *credit* limits the unacknowledged ones. To
  * leave in order, a client asks to *drain*, finishes its deliveries, and closes its side. If it
- * disappears instead, they count as failed attempts.
+ * disappears instead, they count as failed attempts. If the broker ends the stream, the client is
+ * probably still working, so the records stay locked, and its next stream *resumes* them.
  */
 import { SerialQueue } from '@naru/async'
 import type { Clock, MemoryPool } from '@naru/base'
@@ -11,6 +12,7 @@ import type {
   AcknowledgeType,
   AcquiredBatch,
   AcquiredRecord,
+  RecordIdentity,
   ShareConsumer,
 } from '@naru/client/internal'
 import { isDeliveryTime, isError, type KafkaError, kafkaErrors } from '@naru/model'
@@ -22,6 +24,7 @@ import { invalidField } from '../calls/rejection.ts'
 import type { Delivery, ReceiveResponse } from './codec-types.ts'
 import { QueueDeliveries } from './queue-deliveries.ts'
 import { chunkRecords } from './record-chunks.ts'
+import { formatRecordId } from './record-identity.ts'
 
 export interface QueueMemberOptions {
   readonly clock: Clock
@@ -31,6 +34,8 @@ export interface QueueMemberOptions {
   readonly instanceId: string | undefined
   readonly topics: readonly string[]
   readonly attempts: number | undefined
+  /** The records of earlier streams, which become the first deliveries. */
+  readonly resumed: readonly RecordIdentity[]
   readonly creditRecords: number
   readonly processingTimeoutMs: number
   readonly fetchMaxBytes: number
@@ -94,8 +99,9 @@ export class QueueMember {
     const consumer = this.#consumer
     using _keepalive = this.#sender.start()
     consumer.failed.addEventListener('abort', () => this.#failure.reject(consumer.failed.reason))
-    const { creditRecords } = this.#options
-    const started = { memberId: consumer.memberId, creditRecords }
+    const { creditRecords, resumed, instanceId } = this.#options
+    for (const record of resumed) this.#deliveries.add(consumer.claim(record))
+    const started = { memberId: consumer.memberId, creditRecords, resumedCount: resumed.length }
     // The join may outlast the time that a client allows for its first frame.
     void this.#sender.send({ idle: {} })
     void consumer.joined.then(() => (this.#isClosing ? undefined : this.#sender.send({ started })))
@@ -114,6 +120,7 @@ export class QueueMember {
     } finally {
       this.#isClosing = true
       if (hasClientFailed) this.#deliveries.releaseAll(streamFailed)
+      else if (instanceId !== undefined && !this.#isDraining) consumer.expectSuccessor()
       await consumer.close({ timeoutMs: signal.aborted ? abortTimeoutMs : closeTimeoutMs })
       this.#deliveries.close()
     }
@@ -207,7 +214,7 @@ export class QueueMember {
             throw error
           })
         this.#consumer.request(batch.count - records.length)
-        await this.#send(records)
+        if (records.length > 0) await this.#send(records, batch.leaderEpoch)
       }
       // Frees the memory of the last batch, which an idle stream would otherwise keep.
       await budget.decode(
@@ -217,12 +224,14 @@ export class QueueMember {
     })
   }
 
-  async #send(acquired: readonly AcquiredRecord[]): Promise<void> {
-    if (acquired.length === 0 || this.#isClosing) return
+  async #send(acquired: readonly AcquiredRecord[], leaderEpoch: number): Promise<void> {
+    if (this.#isClosing) return
     // All timeouts start before the send, so they also expire if the client has stopped reading.
     const deliveries = acquired.map((entry): Delivery => {
-      const { topic, partition, deliveryCount, record } = entry
-      return { id: BigInt(this.#deliveries.add(entry)), topic, partition, deliveryCount, record }
+      const { topic, topicId, partition, deliveryCount, record } = entry
+      const id = BigInt(this.#deliveries.add(entry))
+      const recordId = formatRecordId({ topicId, leaderEpoch, partition, offset: record.offset })
+      return { id, topic, partition, deliveryCount, record, recordId }
     })
     for (const { records } of chunkRecords(acquired.map(({ record }) => record)))
       await this.#sender.send({ batch: { deliveries: deliveries.splice(0, records.length) } })

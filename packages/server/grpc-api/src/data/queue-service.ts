@@ -1,10 +1,14 @@
 import type { Clock, MemoryPool } from '@naru/base'
-import { isError } from '@naru/model'
+import type { RecordIdentity } from '@naru/client/internal'
+import type { TopicImage } from '@naru/metadata'
+import { isError, type Result } from '@naru/model'
+import type { ReceiveStart } from '@naru/proto/v1'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import { QueueMember } from './queue-member.ts'
 import { queueCodecs } from './record-codecs.ts'
+import { parseRecordId } from './record-identity.ts'
 import { type StreamLimits, StreamQuota } from './stream-quota.ts'
 import { lookupSubscription, processingTimeoutMsOf, validateSubscription } from './subscription.ts'
 
@@ -36,6 +40,11 @@ export function queueService(
           const found = await lookupSubscription(metadata, start.topics)
           if (isError(found)) return found
           const affordable = Math.max(1, Math.floor(fetchMaxBytes / deliveryBytes))
+          // Unconfirmed acknowledgements use no credit, so a worker may have more than one window.
+          const resumed = parseResumed(start, found, 2 * affordable)
+          if (isError(resumed)) return resumed
+          // The join of a stream that its client has given up would fence the client's next one.
+          if (stream.signal.aborted) return undefined
           const member = new QueueMember(stream, {
             clock,
             memory,
@@ -43,6 +52,7 @@ export function queueService(
             instanceId: start.memberId || undefined,
             topics: start.topics,
             attempts,
+            resumed,
             creditRecords: Math.min(start.creditRecords || 1, affordable),
             processingTimeoutMs: processingTimeoutMsOf(start.processingTimeout),
             fetchMaxBytes,
@@ -55,4 +65,23 @@ export function queueService(
     codecs: queueCodecs,
     allowsSlowClients: true,
   }
+}
+
+function parseResumed(
+  { memberId, resumedRecordIds }: ReceiveStart,
+  topics: readonly TopicImage[],
+  limit: number,
+): Result<RecordIdentity[]> {
+  const field = 'start.resumed_record_ids'
+  if (memberId === '' && resumedRecordIds.length > 0)
+    return invalidField(field, `${field} requires start.member_id`)
+  const names = new Map<string, string>(topics.map(({ topicId, name }) => [topicId, name]))
+  const resumed: RecordIdentity[] = []
+  for (const text of resumedRecordIds.slice(0, limit)) {
+    const id = parseRecordId(text)
+    if (id === undefined)
+      return invalidField(field, `${field} must be record ids, got "${text.slice(0, 100)}"`)
+    resumed.push({ ...id, topic: names.get(id.topicId) ?? id.topicId })
+  }
+  return resumed
 }

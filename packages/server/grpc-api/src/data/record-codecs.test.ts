@@ -34,7 +34,14 @@ it('delivers messages intact although they are encoded into a reused buffer', as
   const batches = ['a', 'b', 'c'].map((letter, partition) => {
     const value = Buffer.alloc(100_000, letter)
     const record = { offset: 7n, timestamp: 1n, key: null, value, headers: [] }
-    return { batch: { topic: 't', partition, records: encodeRecords([record], 0, limits)!.bytes } }
+    return {
+      batch: {
+        topic: 't',
+        partition,
+        origin: 'o',
+        records: encodeRecords([record], 0, limits)!.bytes,
+      },
+    }
   })
   const expected = ['a', 'b', 'c'].map((letter) => letter.repeat(100_000))
   const server = new Server()

@@ -90,6 +90,7 @@ const consumedHeader = encoder<Omit<types.ConsumedBatch, 'records'>>({
   topic: text(1),
   partition: int32(2),
   member: optional(4, encoder<types.MemberEpoch>(memberEpoch)),
+  origin: text(5),
 })
 
 /** The `ConsumeResponse` variant that carries records, which are encoded already. */
@@ -124,6 +125,7 @@ const delivery = encoder<types.Delivery>({
   partition: int32(3),
   deliveryCount: int32(4),
   record: optional(5, recordKind),
+  recordId: text(6),
 })
 
 /** The `ReceiveResponse` variant that carries records. */

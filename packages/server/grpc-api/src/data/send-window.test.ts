@@ -25,7 +25,7 @@ function partitionOf(partitionCount: number, creditRecords?: number) {
       return { offset, timestamp: 0n, key: null, value: Buffer.from(`<<${offset}>>`), headers: [] }
     })
     const limits = { maxRecords: 50, maxBytes: Infinity, allowsOversized: false }
-    window.add(encodeRecords(records, 0, limits)!, reservation)
+    window.add(encodeRecords(records, 0, limits)!, reservation, '')
     state.nextOffset += 100n
   }
   /** Returns the offsets that the client finds in the messages. */
@@ -33,7 +33,7 @@ function partitionOf(partitionCount: number, creditRecords?: number) {
     let text = ''
     for (;;) {
       if (window.isStarved) fill()
-      const bytes = window.next(nowMs)
+      const bytes = window.next(nowMs)?.records
       if (bytes === undefined) break
       text += bytes.toString('latin1')
     }

@@ -35,6 +35,7 @@ const overheadBytes = { batch: 1_024, record: 32 }
 interface QueuedBatch {
   readonly records: EncodedRecords
   readonly reservation: Reservation
+  readonly origin: string
   /** The number of its records that were sent. */
   sent: number
 }
@@ -96,13 +97,13 @@ export class SendWindow {
     }
   }
 
-  add(records: EncodedRecords, reservation: Reservation): void {
-    this.#queue.push({ records, reservation, sent: 0 })
+  add(records: EncodedRecords, reservation: Reservation, origin: string): void {
+    this.#queue.push({ records, reservation, origin, sent: 0 })
     this.#queuedBytes += costOf(records.bytes, records.offsets)
   }
 
   /** If the window has room, returns the next records, which the caller must send. */
-  next(nowMs: number): Buffer | undefined {
+  next(nowMs: number): { records: Buffer; origin: string } | undefined {
     const [head] = this.#queue
     if (head === undefined || this.#freeRecords <= 0 || this.#freeBytes <= 0) return undefined
     const { records, reservation, sent: from } = head
@@ -124,7 +125,7 @@ export class SendWindow {
     })
     this.#sentRecords += offsets.length
     this.#unprocessedBytes += cost
-    return bytes
+    return { records: bytes, origin: head.origin }
   }
 
   /**

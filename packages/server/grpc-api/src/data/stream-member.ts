@@ -25,6 +25,7 @@ import {
   formatPartition,
   type Gap,
   type GroupConsumerOptions,
+  type PartitionPosition,
   type SubscribeOptions,
   type TopicPartition,
 } from '@naru/client'
@@ -36,6 +37,7 @@ import {
   type MemberHost,
 } from '@naru/client/internal'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
+import type { PartitionOffset } from '@naru/proto/v1'
 import type { BidiStream } from '../calls/duplex-call.ts'
 import { timestampOf } from '../calls/proto-time.ts'
 import { invalidField } from '../calls/rejection.ts'
@@ -43,6 +45,7 @@ import type { ConsumeRequest, ConsumeResponse, MemberEpoch, Processed } from './
 import { encodeRecords } from './encoded-records.ts'
 import { gapMessage, openTransactionMessage } from './notice-messages.ts'
 import { parsePosition } from './position.ts'
+import { originOf } from './record-identity.ts'
 import { SendWindow, type WindowLimits } from './send-window.ts'
 import type { SubscribedTopics } from './subscribed-topics.ts'
 
@@ -74,6 +77,9 @@ export class StreamMember {
   readonly #onDrained = new WeakMap<Cursor, () => void>()
   /** For a cursor that starts after an unacknowledged gap: its start, and the cursor before. */
   readonly #unacknowledged = new WeakMap<Cursor, { nextOffset: bigint; before: Cursor }>()
+  /** The latest commits, by partition name, while the transport has no room to report them. */
+  readonly #unreportedCommits = new Map<string, PartitionOffset>()
+  #isReportingCommits = false
   readonly #leaving = new AbortController()
   readonly #lost = Promise.withResolvers<KafkaError>()
   /** Resolves when the transport can take another batch. */
@@ -102,6 +108,7 @@ export class StreamMember {
     }
     this.#session = client.joinGroup(topics.names, settings, {
       expectsSuccessor,
+      onCommitted: (offsets) => void this.#reportCommits(offsets),
       cursorToCommit: (current) => {
         const cursor = this.#unacknowledged.get(current)?.before ?? current
         // The commit would fail, and end the stream before it can report a recreation.
@@ -156,6 +163,7 @@ export class StreamMember {
     const { cursor, records } = pending
     if (!this.#windows.has(cursor)) await this.#announce([cursor])
     const window = this.#windows.get(cursor) as SendWindow
+    const origin = originOf(cursor.topicId, pending.leaderEpoch)
     let from = 0
     while (from < records.length && isReadable(cursor) && !session.isStopping) {
       const { isStarved, room } = window
@@ -167,7 +175,7 @@ export class StreamMember {
       }
       const taken = records.slice(from, from + encoded.offsets.length)
       from += taken.length
-      window.add(encoded, session.reserve({ ...pending, records: taken }))
+      window.add(encoded, session.reserve({ ...pending, records: taken }), origin)
       await (isStarved ? this.#sendQueued(cursor, window) : this.#sending)
     }
   }
@@ -192,8 +200,8 @@ export class StreamMember {
         `Cannot send records of ${formatPartition(cursor)} from an outdated or unannounced position`,
     )
     const nowMs = clock.monotonic()
-    for (let records = window.next(nowMs); records; records = window.next(nowMs))
-      this.#sending = stream.send({ batch: { topic, partition, records, member: this.#member } })
+    for (let next = window.next(nowMs); next; next = window.next(nowMs))
+      this.#sending = stream.send({ batch: { topic, partition, ...next, member: this.#member } })
     await this.#sending
     if (!window.isStarved) return
     if (cursor.isSaturated) this.#session.owned.assignment.setSaturated(cursor, false)
@@ -233,6 +241,24 @@ export class StreamMember {
       }
     }
     void this.#options.stream.send({ gap: gapMessage(gap) })
+  }
+
+  async #reportCommits(committed: readonly PartitionPosition[]): Promise<void> {
+    if (this.#options.consumer.commit === 'manual') return
+    const unreported = this.#unreportedCommits
+    for (const { topic, partition, offset } of committed)
+      unreported.set(formatPartition({ topic, partition }), {
+        topic,
+        partition,
+        offset: `${offset}`,
+      })
+    while (unreported.size > 0 && !this.#isReportingCommits) {
+      const offsets = [...unreported.values()]
+      unreported.clear()
+      this.#isReportingCommits = true
+      await this.#options.stream.send({ autoCommitted: { offsets } })
+      this.#isReportingCommits = false
+    }
   }
 
   #addWindow(cursor: Cursor): void {

@@ -10,7 +10,12 @@ const defaultProcessingTimeoutMs = 300_000
 const maxProcessingTimeoutMs = 24 * 60 * 60_000
 
 export function validateSubscription(
-  { group, topics, creditRecords, processingTimeout }: Omit<ReceiveStart, 'attempts'>,
+  {
+    group,
+    topics,
+    creditRecords,
+    processingTimeout,
+  }: Omit<ReceiveStart, 'attempts' | 'resumedRecordIds'>,
   maxCreditRecords: number,
 ): KafkaError | undefined {
   const invalid = (name: string, problem: string) =>

@@ -235,11 +235,11 @@ export class Delivery {
   }
 
   /**
-   * Releases the locks that an earlier leader granted to members that have gone. This needs no
-   * commit: if the change is lost, the next leader inherits the locks and can release them again.
+   * See {@link SharePartition.inherit}. This needs no commit: if the change is lost, the next
+   * leader has the locks under their earlier holder, and passes them on again.
    */
-  releaseInherited(isGone: (owner: string) => boolean): void {
-    this.#update((time) => this.#partition.releaseInherited(isGone, time))
+  inherit(...args: Parameters<SharePartition['inherit']>): void {
+    this.#update(() => this.#partition.inherit(...args))
   }
 
   /** After a success, the caller must commit. */

@@ -11,6 +11,7 @@ import type { MetadataRuntime } from '@naru/consensus'
 import type { MetadataRecord } from '@naru/metadata'
 import {
   errorOf,
+  instanceIdOfShareMember,
   isError,
   type KafkaError,
   kafkaErrors,
@@ -33,6 +34,7 @@ import type {
 } from '../ports.ts'
 import { BatchCache } from './batch-cache.ts'
 import type { Delivery } from './delivery.ts'
+import { applyClaims } from './handover.ts'
 import { hasRecords, type WaitLimits, waitForRecords } from './record-wait.ts'
 import {
   type Acquisition,
@@ -191,7 +193,7 @@ export class SharePartitions implements Disposable {
     const isPredecessor = predecessorsOf(session)
     for (const [key, { topicId, partition, attachment }] of session.partitions) {
       const delivery = attachment?.leader.delivery
-      if (isPredecessor !== undefined) delivery?.releaseInherited(isPredecessor)
+      if (isPredecessor !== undefined) delivery?.inherit(session.owner, isPredecessor, 'inherited')
       const inherited = delivery?.inheritedBy(session.owner) ?? []
       if (inherited.length > 0)
         results.set(key, { topicId, partition, ...results.get(key), inherited })
@@ -279,12 +281,19 @@ export class SharePartitions implements Disposable {
     return session
   }
 
-  /** Ends a session and releases all its records, even in partitions that it has dropped. */
+  /**
+   * Ends a session and releases all its records, even in partitions that it has dropped. The member
+   * of an instance leaves them to its successor instead (`handover.ts`).
+   */
   async #close(session: Session): Promise<void> {
     if (!this.#sessions.close(session) || this.#isStopping) return
     const commits: Promise<unknown>[] = []
-    for (const { delivery } of this.#leaders.get(session.groupId)?.values() ?? [])
-      if (delivery?.releaseMember(session.owner)) commits.push(delivery.writer.commit())
+    const { owner, memberId } = session
+    const isStatic = instanceIdOfShareMember(memberId) !== null
+    for (const { delivery } of this.#leaders.get(session.groupId)?.values() ?? []) {
+      if (isStatic) delivery?.inherit(owner, (holder) => holder === owner, 'all')
+      else if (delivery?.releaseMember(owner)) commits.push(delivery.writer.commit())
+    }
     await Promise.all(commits)
   }
 
@@ -295,7 +304,9 @@ export class SharePartitions implements Disposable {
   ): () => Promise<Map<string, SharePartitionResult>> {
     const outcomes = [...Map.groupBy(request.partitions, partitionKey)].map(([key, entries]) => {
       const { topicId, partition } = entries[0] as RequestedPartition
-      const acknowledgements = entries.flatMap((entry) => entry.acknowledgements)
+      const acknowledgements = entries
+        .flatMap((entry) => entry.acknowledgements)
+        .filter(({ details }) => !details?.handover?.isKept)
       const outcome =
         acknowledgements.length === 0
           ? undefined
@@ -333,7 +344,11 @@ export class SharePartitions implements Disposable {
     const key = partitionKey(requested)
     const delivery = this.#leaders.get(session.groupId)?.get(key)?.delivery
     if (delivery !== undefined)
-      return delivery.acknowledge(session.owner, acknowledgements) ?? delivery
+      return (
+        applyClaims(session, requested.acknowledgements, { replica, delivery }) ??
+        delivery.acknowledge(session.owner, acknowledgements) ??
+        delivery
+      )
     if (session.keepsLocks) return errorOf(this.#leaderOf(session, replica)) ?? loading
     const hasFetched = session.partitions.get(key)?.attachment !== undefined
     const kind = hasFetched ? 'INVALID_RECORD_STATE' : 'UNKNOWN_TOPIC_OR_PARTITION'

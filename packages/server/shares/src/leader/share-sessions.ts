@@ -48,9 +48,7 @@ export function partitionKey({ topicId, partition }: SharePartitionId): string {
 
 /**
  * For a member with an instance id, returns a test for the lock owners that are earlier members of
- * the same instance. Their locks are normally released when their session ends. But if a broker
- * dies that both ran the member and led its partition, the next leader has the locks without a
- * session, and would keep them until they expire.
+ * the same instance. See `handover.ts`.
  */
 export function predecessorsOf(member: Member): ((owner: string) => boolean) | undefined {
   const instanceId = instanceIdOfShareMember(member.memberId)

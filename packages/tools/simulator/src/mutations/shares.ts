@@ -140,7 +140,7 @@ export const shareMutations: readonly Mutation[] = [
   {
     rule: 'the end of a share session releases its records',
     file: leader('share-partitions'),
-    from: 'delivery?.releaseMember(session.owner)',
+    from: 'delivery?.releaseMember(owner)',
     to: 'false',
   },
   {
