@@ -4,17 +4,18 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"slices"
+	"sync"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"naru.dev/naru/narupb"
 )
 
-const progressInterval = 100 * time.Millisecond
-
 // Consume joins a consumer group, and calls handle for one record at a time, in the order of each
 // partition. A new group starts at the first record. Delivery is at least once: a record is
-// processed when handle returns nil, and the most recent ones repeat after a broker failure.
+// processed when handle returns nil, and the most recent ones repeat after a crash of the program.
 // If records were lost, Consume logs the [Gap] and continues, unless [OnGap] decides otherwise.
 //
 // Consume runs until ctx ends, and returns nil, or until handle fails, and returns its error.
@@ -31,134 +32,158 @@ func (c *Client) Consume(
 	for _, opt := range opts {
 		opt.consume(config)
 	}
-	// The handler's error bypasses the retries, although it may be a gRPC status as well.
-	var handlerErr error
-	err := c.read(ctx, "consume in "+group, func(ctx context.Context, a *attempt) error {
-		stream, err := narupb.NewConsumerServiceClient(a.conn).Consume(a.ctx)
-		if err != nil {
-			return err
+	if c.lifetime.Err() != nil {
+		return ErrClosed
+	}
+	handlerCtx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(c.lifetime, func() { cancel(ErrClosed) })()
+
+	co := c.openConsumer(ctx, start)
+	defer co.close()
+	for {
+		it, err := co.take(handlerCtx)
+		switch {
+		case err != nil:
+		case it.notice == nil:
+			err = handle(handlerCtx, it.record)
+		case it.notice.GetGap() != nil:
+			err = config.gap(handlerCtx, it.notice.GetGap())
+		default:
+			err = config.openTransaction(handlerCtx, it.notice.GetOpenTransaction())
 		}
-		a.detach()
-		stream.Send(&narupb.ConsumeRequest{Frame: &narupb.ConsumeRequest_Start{Start: start}})
-		m := &member{stream: stream, notices: config.notices, turn: time.Now()}
-		frames := receiveAll(a, stream.Recv)
-		defer leave(a, stream, frames, func(*narupb.ConsumeResponse) {})
-		defer m.report()
-		for ctx.Err() == nil && a.ctx.Err() == nil {
-			// Frames come first, so that a revocation does not wait behind the queued records.
-			if len(frames) > 0 || len(m.queue) == 0 {
-				select {
-				case frame := <-frames:
-					handlerErr = m.apply(ctx, frame)
-				case <-time.After(idleInterval):
-					stream.Send(&narupb.ConsumeRequest{Frame: &narupb.ConsumeRequest_Idle{}})
-				case <-ctx.Done():
-				}
+		if err == nil {
+			co.finish(it)
+		} else if ctx.Err() != nil {
+			return nil
+		} else {
+			return cmp.Or(context.Cause(handlerCtx), err)
+		}
+	}
+}
+
+// A consumer shares a member between the application and a goroutine that keeps a stream open for
+// it. Without that goroutine, the member's session could expire while a handler runs.
+type consumer struct {
+	start             *narupb.ConsumeStart
+	timeout           time.Duration
+	changed, finished chan struct{}
+	close             func() // commits and leaves the group; between two streams, only stops
+
+	mu       sync.Mutex
+	member   *member
+	deadline time.Time // when the current item is overdue; zero while the application has none
+	err      error     // why no further stream is opened
+}
+
+func (c *Client) openConsumer(ctx context.Context, start *narupb.ConsumeStart) *consumer {
+	// The stream outlives ctx, because the running handler may still finish its record.
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var streams sync.WaitGroup
+	co := &consumer{
+		start: start, member: newMember(),
+		timeout: cmp.Or(start.ProcessingTimeout.AsDuration(), defaultProcessingTimeout),
+		changed: make(chan struct{}, 1), finished: make(chan struct{}, 1),
+		close: func() { cancel(); streams.Wait() },
+	}
+	streams.Go(func() {
+		err := c.retry(ctx, "consume in "+start.Group, firstFrameTimeout, func(a *attempt) error {
+			err := co.serve(ctx, a)
+			if c.lifetime.Err() != nil {
+				return nil // Nothing would close a further connection.
+			}
+			co.awaitOverdue(ctx, status.Code(err) == codes.Aborted)
+			return err
+		})
+		co.locked(func() { co.err = err })
+		notify(co.changed)
+	})
+	return co
+}
+
+// take waits for the next item.
+func (co *consumer) take(ctx context.Context) (it item, err error) {
+	for ctx.Err() == nil {
+		var ok bool
+		co.locked(func() {
+			if it, ok = co.member.take(); ok {
+				co.deadline = time.Now().Add(co.timeout)
 			} else {
-				handlerErr = m.processNext(ctx, handle)
+				err = co.err
 			}
-			if handlerErr != nil {
-				return ctx.Err()
-			}
+		})
+		if ok || err != nil {
+			return it, err
 		}
-		return cmp.Or(ctx.Err(), context.Cause(a.ctx))
+		select {
+		case <-co.changed:
+		case <-ctx.Done():
+		}
+	}
+	return it, ctx.Err()
+}
+
+func (co *consumer) finish(it item) {
+	co.locked(func() {
+		co.member.finish(it)
+		co.deadline = time.Time{}
 	})
-	if ctx.Err() != nil {
-		return nil
-	}
-	return cmp.Or(err, handlerErr)
+	notify(co.finished)
 }
 
-// A member is the state of one Consume stream. Nothing of it carries over to the next stream.
-type member struct {
-	stream   narupb.ConsumerService_ConsumeClient
-	notices  notices
-	queue    []*narupb.ConsumedBatch // unprocessed records; no batch is empty
-	progress *narupb.PartitionOffset // unreported progress in the first batch, or nil
-	turn     time.Time               // when the current turn began
-}
-
-func (m *member) apply(ctx context.Context, response *narupb.ConsumeResponse) error {
-	switch frame := response.GetFrame().(type) {
-	case *narupb.ConsumeResponse_Batch:
-		if len(frame.Batch.Records) > 0 {
-			m.queue = append(m.queue, frame.Batch)
-		}
-	case *narupb.ConsumeResponse_Gap:
-		// The broker sends it only after the partition's earlier records are processed.
-		g := frame.Gap
-		if err := m.notices.gap(ctx, g); err != nil {
-			return err
-		}
-		m.report()
-		m.progress = &narupb.PartitionOffset{Topic: g.Topic, Partition: g.Partition, Offset: g.NextOffset}
-		m.report()
-	case *narupb.ConsumeResponse_OpenTransaction:
-		return m.notices.openTransaction(ctx, frame.OpenTransaction)
-	case *narupb.ConsumeResponse_Assigned:
-		for _, p := range frame.Assigned.Partitions {
-			m.drop(p.Topic, p.Partition)
-		}
-	case *narupb.ConsumeResponse_Revoking:
-		m.report()
-		for _, p := range frame.Revoking.Partitions {
-			m.drop(p.Topic, p.Partition)
-		}
-		m.stream.Send(&narupb.ConsumeRequest{Frame: &narupb.ConsumeRequest_Released{
-			Released: &narupb.Released{Partitions: frame.Revoking.Partitions},
-		}})
-	}
-	return nil
-}
-
-func (m *member) drop(topic string, partition int32) {
-	m.queue = slices.DeleteFunc(m.queue, func(b *narupb.ConsumedBatch) bool {
-		return b.Topic == topic && b.Partition == partition
-	})
-	if m.progress.GetTopic() == topic && m.progress.GetPartition() == partition {
-		m.progress = nil
-	}
-}
-
-func (m *member) processNext(ctx context.Context, handle Handler) error {
-	b := m.queue[0]
-	r := fromProto(b.Topic, b.Partition, b.Records[0])
-	if err := handle(ctx, r); err != nil {
+func (co *consumer) serve(ctx context.Context, a *attempt) error {
+	stream, err := narupb.NewConsumerServiceClient(a.conn).Consume(a.ctx)
+	if err != nil {
 		return err
 	}
-	m.progress = &narupb.PartitionOffset{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset + 1}
-	if b.Records = b.Records[1:]; len(b.Records) == 0 {
-		m.queue = slices.Delete(m.queue, 0, 1)
-	}
-	turnOver := time.Since(m.turn) >= progressInterval
-	if len(b.Records) == 0 || turnOver {
-		m.report()
-	}
-	if turnOver {
-		m.endTurn(r.Topic, r.Partition)
-	}
-	return nil
-}
-
-// endTurn moves a partition's batches behind the others, which need not wait for its backlog.
-func (m *member) endTurn(topic string, partition int32) {
-	var others, served []*narupb.ConsumedBatch
-	for _, b := range m.queue {
-		if b.Topic == topic && b.Partition == partition {
-			served = append(served, b)
-		} else {
-			others = append(others, b)
+	a.detach()
+	stream.Send(&narupb.ConsumeRequest{Frame: &narupb.ConsumeRequest_Start{Start: co.start}})
+	frames := receiveAll(a, stream.Recv)
+	co.locked(func() { co.member.attach(stream.Send) })
+	defer co.locked(co.member.detach)
+	for {
+		select {
+		case frame, ok := <-frames:
+			if !ok {
+				return context.Cause(a.ctx)
+			}
+			co.locked(func() { co.member.apply(frame) })
+			notify(co.changed)
+		case <-time.After(idleInterval):
+			co.locked(func() { stream.Send(&narupb.ConsumeRequest{Frame: &narupb.ConsumeRequest_Idle{}}) })
+		case <-ctx.Done():
+			co.locked(co.member.report)
+			leave(a, stream, frames, func(*narupb.ConsumeResponse) {})
+			return ctx.Err()
 		}
 	}
-	m.queue, m.turn = append(others, served...), time.Now()
 }
 
-func (m *member) report() {
-	if m.progress == nil {
-		return
+// awaitOverdue waits for the current item if it is overdue, or may be why the group has removed the
+// member. If a member that hangs rejoined, it would take partitions from the healthy ones.
+func (co *consumer) awaitOverdue(ctx context.Context, removed bool) {
+	for ctx.Err() == nil {
+		var deadline time.Time
+		co.locked(func() { deadline = co.deadline })
+		if deadline.IsZero() || !removed && time.Now().Before(deadline) {
+			return
+		}
+		select {
+		case <-co.finished:
+		case <-ctx.Done():
+		}
 	}
-	m.stream.Send(&narupb.ConsumeRequest{Frame: &narupb.ConsumeRequest_Processed{
-		Processed: &narupb.Processed{Offsets: []*narupb.PartitionOffset{m.progress}},
-	}})
-	m.progress = nil
+}
+
+func (co *consumer) locked(f func()) {
+	co.mu.Lock()
+	defer co.mu.Unlock()
+	f()
+}
+
+func notify(wakeups chan<- struct{}) {
+	select {
+	case wakeups <- struct{}{}:
+	default:
+	}
 }

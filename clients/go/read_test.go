@@ -200,7 +200,7 @@ func TestWork(t *testing.T) {
 		s.send("acknowledged {failures {message: 'lock lost'}}")
 		equal(t, strings.Contains(c.log.String(), "lock lost"), true)
 	})
-	script(t, "runs handlers concurrently, until their stream fails", func(t *testing.T, c *cluster) {
+	script(t, "runs handlers concurrently, also across streams", func(t *testing.T, c *cluster) {
 		r := c.work(naru.Concurrency(2), naru.ProcessingTimeout(time.Second))
 		s := c.accept(delivery(1), delivery(2))
 		id := s.first.(*narupb.ReceiveRequest).GetStart().MemberId
@@ -210,6 +210,9 @@ func TestWork(t *testing.T) {
 		<-r.records
 		s.end(codes.Unavailable)
 		s = c.accept(delivery(3))
+		equal(t, len(r.records), 0)
+		r.results <- nil
+		r.results <- nil
 		r.finish(3, nil)
 		s.expect(ack(3, "ACCEPT", ""))
 	})
@@ -242,7 +245,7 @@ func TestLatency(t *testing.T) {
 		r := c.consume()
 		s := c.accept("batch {records [{offset: 0}, {offset: 1}, {offset: 2}]}")
 		s.send("batch {partition: 1 records {offset: 10}}")
-		for _, offset := range []int64{0, 1, 10, 2} {
+		for _, offset := range []int64{0, 10, 1, 2} {
 			time.Sleep(200 * time.Millisecond)
 			r.finish(offset, nil)
 		}

@@ -26,6 +26,8 @@ const (
 	leaveTimeout      = 5 * time.Second
 	// Traefik withholds the end of a stream until the client sends its next message.
 	idleInterval = time.Second
+	// What brokers assume if a stream has no processing_timeout.
+	defaultProcessingTimeout = 5 * time.Minute
 )
 
 var (

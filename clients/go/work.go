@@ -1,12 +1,12 @@
 package naru
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"naru.dev/naru/narupb"
@@ -33,8 +33,8 @@ func (r rejection) Unwrap() error { return r.error }
 // error comes from [Reject]. Delivery is at least once, in any order.
 //
 // When ctx ends, Work takes no more records, waits for the running handlers and returns nil. The
-// context of these handlers ends 20 seconds later than ctx. A broker failure ends it at once,
-// because their records will be delivered again.
+// context of these handlers ends 20 seconds later than ctx. It ends at once if Work has no
+// connection by then, or loses it. At other times, handlers keep running while Work changes brokers.
 func (c *Client) Work(
 	ctx context.Context, group string, topics []string, handle Handler, opts ...WorkOption,
 ) error {
@@ -47,72 +47,99 @@ func (c *Client) Work(
 	if n := start.CreditRecords; n < 1 || n > 1000 {
 		return fmt.Errorf("naru: concurrency must be between 1 and 1000, got %d", n)
 	}
-	err := c.read(ctx, "work in "+group, func(ctx context.Context, a *attempt) error {
-		return work(ctx, a, start, handle)
-	})
+	w := &worker{start: start, handle: handle, results: make(chan jobResult, start.CreditRecords)}
+	w.unfinished = map[jobPosition]*job{}
+	w.handlerCtx, w.interrupt = context.WithCancel(context.WithoutCancel(ctx))
+	err := c.read(ctx, "work in "+group, w.serve)
+	w.interrupt()
+	for range w.running {
+		<-w.results
+	}
 	if ctx.Err() != nil {
 		return nil
 	}
 	return err
 }
 
-// work serves one stream. The broker's credit limits the number of handlers.
-func work(ctx context.Context, a *attempt, start *narupb.ReceiveStart, handle Handler) error {
+// A worker runs the handlers of its jobs.
+type worker struct {
+	jobs
+	start      *narupb.ReceiveStart
+	handle     Handler
+	handlerCtx context.Context
+	interrupt  context.CancelFunc
+	results    chan jobResult
+	running    int32 // the handlers whose results are not taken yet
+}
+
+type jobResult struct {
+	job     *job
+	outcome *narupb.Acknowledge
+}
+
+// serve serves one stream.
+func (w *worker) serve(ctx context.Context, a *attempt) error {
 	stream, err := narupb.NewQueueServiceClient(a.conn).Receive(a.ctx)
 	if err != nil {
 		return err
 	}
 	a.detach()
-	stream.Send(&narupb.ReceiveRequest{Frame: &narupb.ReceiveRequest_Start{Start: start}})
+	w.attach(stream.Send, w.start)
+	defer w.detach()
 	frames := receiveAll(a, stream.Recv)
+	apply := func(frame *narupb.ReceiveResponse) { a.logUnconfirmed(w.apply(frame)) }
 
-	// Without the wait, the handlers of two streams together could exceed the concurrency.
-	var handlers sync.WaitGroup
-	defer handlers.Wait()
-	handlerCtx, interrupt := context.WithCancel(a.ctx)
-	defer interrupt()
-	acks := make(chan *narupb.ReceiveRequest, start.CreditRecords)
 	stopping := ctx.Done()
 	var overdue <-chan time.Time
-	for running, drained := 0, false; running > 0 || !drained; {
+	for drained := false; w.running > 0 || len(w.resuming) > 0 || !drained; {
+		// After a drain, the broker releases the waiting records without counting an attempt.
+		if ctx.Err() == nil {
+			w.startHandlers()
+		}
 		select {
 		case frame, ok := <-frames:
 			if !ok {
 				return context.Cause(a.ctx)
 			}
-			a.logUnconfirmed(frame)
+			apply(frame)
 			drained = drained || frame.GetDrained() != nil
-			if ctx.Err() != nil {
-				continue // After a drain, the broker releases records without counting an attempt.
-			}
-			for _, delivery := range frame.GetBatch().GetDeliveries() {
-				running++
-				handlers.Go(func() { acks <- deliver(handlerCtx, delivery, handle) })
-			}
-		case ack := <-acks:
-			running--
-			stream.Send(ack)
+		case result := <-w.results:
+			w.running--
+			w.finish(result.job, result.outcome)
 		case <-time.After(idleInterval):
 			stream.Send(&narupb.ReceiveRequest{Frame: &narupb.ReceiveRequest_Idle{}})
 		case <-stopping:
 			stopping, overdue = nil, time.After(drainTimeout)
 			stream.Send(&narupb.ReceiveRequest{Frame: &narupb.ReceiveRequest_Drain{}})
 		case <-overdue:
-			drained = true
-			interrupt()
+			drained, w.resuming = true, nil
+			w.interrupt()
 		}
 	}
-	leave(a, stream, frames, a.logUnconfirmed)
+	leave(a, stream, frames, apply)
 	return ctx.Err()
 }
 
-// deliver runs the handler, and returns the acknowledgement.
-func deliver(ctx context.Context, d *narupb.Delivery, handle Handler) *narupb.ReceiveRequest {
+// startHandlers keeps to the concurrency. Credit alone does not, if a job could not be resumed.
+func (w *worker) startHandlers() {
+	timeout := cmp.Or(w.start.ProcessingTimeout.AsDuration(), defaultProcessingTimeout)
+	for ; len(w.waiting) > 0 && w.running < w.start.CreditRecords; w.running++ {
+		j := w.waiting[0]
+		w.waiting[0], w.waiting = nil, w.waiting[1:]
+		ctx, cancel := context.WithCancel(w.handlerCtx)
+		j.deadline, j.interrupt = time.Now().Add(timeout), cancel
+		go func() {
+			defer cancel()
+			w.results <- jobResult{j, deliver(ctx, j.delivery, w.handle)}
+		}()
+	}
+}
+
+// deliver runs the handler, and returns the outcome.
+func deliver(ctx context.Context, d *narupb.Delivery, handle Handler) *narupb.Acknowledge {
 	r := fromProto(d.Topic, d.Partition, d.Record)
 	r.DeliveryCount = int(d.DeliveryCount)
-	ack := &narupb.Acknowledge{
-		Type: narupb.AcknowledgeType_ACKNOWLEDGE_TYPE_ACCEPT, DeliveryIds: []int64{d.Id},
-	}
+	ack := &narupb.Acknowledge{Type: narupb.AcknowledgeType_ACKNOWLEDGE_TYPE_ACCEPT}
 	if err := handle(ctx, r); err != nil {
 		ack.Type = narupb.AcknowledgeType_ACKNOWLEDGE_TYPE_RELEASE
 		if _, ok := errors.AsType[rejection](err); ok {
@@ -121,11 +148,11 @@ func deliver(ctx context.Context, d *narupb.Delivery, handle Handler) *narupb.Re
 		// The text may quote a large or binary record, which would break the stream.
 		ack.Error = strings.ToValidUTF8(fmt.Sprintf("%.1024s", err.Error()), "\uFFFD")
 	}
-	return &narupb.ReceiveRequest{Frame: &narupb.ReceiveRequest_Acknowledge{Acknowledge: ack}}
+	return ack
 }
 
-func (c *call) logUnconfirmed(frame *narupb.ReceiveResponse) {
-	if failures := frame.GetAcknowledged().GetFailures(); len(failures) > 0 {
+func (c *call) logUnconfirmed(failures []*narupb.AcknowledgeFailure) {
+	if len(failures) > 0 {
 		c.client.logger.Warn("naru: acknowledgements failed, so records may be delivered again",
 			"call", c.name, "records", len(failures), "error", failures[0].Message)
 	}

@@ -93,7 +93,7 @@ class ScriptedTest(unittest.TestCase):
         self.configure("_stream", IDLE_INTERVAL=600)
         self.configure("_cluster", FIRST_CONTACT_TIMEOUT=600, MIN_BACKOFF=0.001)
         self.configure("_write", ATTEMPT_TIMEOUT=600)
-        self.configure("_consumer", REPORT_INTERVAL=600)
+        self.configure("_member", REPORT_INTERVAL=600)
         threads = self.enterContext(ThreadPoolExecutor(16))
         self.spawn = threads.submit
         self._handler = _Handler()

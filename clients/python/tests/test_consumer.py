@@ -1,18 +1,21 @@
-import time
+import threading
 from unittest.mock import patch
 
 from grpc import StatusCode
-from scripted import TIMEOUT, ScriptedTest
+from scripted import TIMEOUT, Call, ScriptedTest
 
 import naru
-from naru._stream import Stream
+from naru._member import Member
+from naru.v1.consumer_pb2 import ConsumeResponse
 
 GAP = {"topic": "t", "partition": 1, "kind": "GAP_KIND_DELETED", "offset": 3, "next_offset": 7}
 TRANSACTION = {"topic": "t", "last_stable_offset": 3, "high_watermark": 5}
 
 
-def batch(partition: int, *offsets: int) -> object:
-    return {"topic": "t", "partition": partition, "records": [{"offset": n} for n in offsets]}
+def batch(partition: int, *offsets: int, origin: str = "a") -> object:
+    records = [{"offset": n} for n in offsets]
+    fields = {"topic": "t", "partition": partition, "records": records}
+    return {**fields, "origin": origin} if origin else fields
 
 
 def processed(partition: int, offset: int) -> object:
@@ -24,9 +27,6 @@ class ConsumeTest(ScriptedTest):
 
     def setUp(self) -> None:
         super().setUp()
-        self.sends = self.enterContext(
-            patch.object(Stream, "send", autospec=True, side_effect=Stream.send)
-        )
         self.records = self.client.consume("t", group="g")
         first = self.spawn(self.next_offset)
         self.call = self.accept()
@@ -38,15 +38,29 @@ class ConsumeTest(ScriptedTest):
         return next(self.records).offset
 
     def wait_for_arrival(self) -> None:
-        stream = self.sends.call_args.args[0]
-        while not stream.ready:
-            time.sleep(0.001)
+        arrived, apply = threading.Event(), Member.apply
+
+        def observe(member: Member, frame: ConsumeResponse) -> None:
+            apply(member, frame)
+            if frame.HasField("idle"):
+                arrived.set()
+
+        with patch.object(Member, "apply", observe):
+            self.call.send(idle={})
+            self.assertTrue(arrived.wait(TIMEOUT))
+
+    def reopen(self, offset: int = 0) -> Call:
+        self.call.end(StatusCode.UNAVAILABLE)
+        self.call = self.accept()
+        self.call.expect(start=self.start)
+        self.call.send(assigned={"partitions": [{"topic": "t", "offset": offset}]})
+        return self.call
 
     def test_takes_turns_among_partitions(self) -> None:
-        self.configure("_consumer", REPORT_INTERVAL=0)
+        self.configure("_member", REPORT_INTERVAL=0)
         self.call.send(batch=batch(1, 10, 11))
         self.wait_for_arrival()
-        self.assertEqual([self.next_offset() for _ in range(4)], [1, 10, 2, 11])
+        self.assertEqual([self.next_offset() for _ in range(4)], [10, 1, 11, 2])
 
     def test_starts_a_resumable_session_at_the_first_record(self) -> None:
         self.assertTrue(self.start.member_id)
@@ -85,7 +99,7 @@ class ConsumeTest(ScriptedTest):
         self.assertIn("hides t/0 from offset 3", logs.output[0])
 
     def test_reports_within_a_slow_batch(self) -> None:
-        self.configure("_consumer", REPORT_INTERVAL=0)
+        self.configure("_member", REPORT_INTERVAL=0)
         self.next_offset()
         self.call.expect(processed=processed(0, 1))
 
@@ -109,16 +123,58 @@ class ConsumeTest(ScriptedTest):
         self.wait_for_arrival()
         self.assertEqual(self.next_offset(), 9)
 
-    def test_reopens_with_the_same_id_and_without_old_records_or_progress(self) -> None:
-        self.call.end(StatusCode.ABORTED)
-        self.wait_for_arrival()
-        offset = self.spawn(self.next_offset)
-        call = self.accept()
-        call.expect(start=self.start)
-        call.send(batch=batch(0, 0))
-        self.assertEqual(offset.result(TIMEOUT), 0)
+    def test_a_new_stream_repeats_neither_finished_nor_running_records(self) -> None:
+        self.next_offset()
+        self.reopen().send(batch=batch(0, 0, 1, 2))
+        self.call.expect(processed=processed(0, 1))
+        self.assertEqual(self.next_offset(), 2)
+        self.call.expect(processed=processed(0, 2))
+
+    def test_does_not_skip_other_records_at_the_same_offsets(self) -> None:
+        self.next_offset()
+        self.reopen().send(batch=batch(0, 0, 1, origin="b"))
+        self.assertEqual(self.next_offset(), 0)
         self.spawn(self.records.close)
-        call.expect_half_close()
+        self.call.expect_half_close()
+
+    def test_skips_nothing_without_an_origin(self) -> None:
+        for _ in range(2):
+            self.reopen().send(batch=batch(0, 0, origin=""))
+            self.assertEqual(self.next_offset(), 0)
+
+    def test_repeats_the_records_of_a_group_that_was_moved_back(self) -> None:
+        self.next_offset()
+        self.call.send(auto_committed=processed(0, 1))
+        self.reopen().send(batch=batch(0, 0, 1, 2))
+        self.assertEqual([self.next_offset() for _ in range(3)], [0, 1, 2])
+
+    def test_reports_no_old_progress_after_another_member_has_advanced(self) -> None:
+        self.reopen(9).send(batch=batch(0, 9))
+        self.assertEqual(self.next_offset(), 9)
+        self.spawn(self.records.close)
+        self.call.expect_half_close()
+
+    def test_reports_the_gap_of_a_failed_stream_without_acknowledging_it(self) -> None:
+        self.call.send(gap=GAP)
+        self.reopen().send(batch=batch(1, 3))
+        with self.assertLogs("naru"):
+            self.assertEqual(self.next_offset(), 3)
+        self.spawn(self.records.close)
+        self.call.expect_half_close()
+
+    def test_rejoins_after_a_removal_once_its_record_is_finished(self) -> None:
+        detached, detach = threading.Event(), Member.detach
+
+        def observe(member: Member) -> None:
+            detach(member)
+            detached.set()
+
+        with patch.object(Member, "detach", observe):
+            self.call.end(StatusCode.ABORTED)
+            self.assertTrue(detached.wait(TIMEOUT))
+        offset = self.spawn(self.next_offset)
+        self.accept().send(batch=batch(0, 0, 5))
+        self.assertEqual(offset.result(TIMEOUT), 5)
 
     def test_break_reports_all_but_the_current_record_and_leaves(self) -> None:
         def loop() -> None:
@@ -176,7 +232,7 @@ class TailTest(ScriptedTest):
         first = self.spawn(lambda: next(records))
         call = self.accept()
         call.send(gaps=[GAP], open_transactions=[TRANSACTION])
-        call.send(batch=batch(1, 7))
+        call.send(batch=batch(1, 7, origin=""))
         self.assertEqual(first.result(TIMEOUT).offset, 7)
         self.assertEqual([(g.kind, g.offset, g.next_offset) for g in gaps], [("deleted", 3, 7)])
         self.assertEqual(transactions, [naru.OpenTransaction("t", 0, 3, 5)])
@@ -185,11 +241,11 @@ class TailTest(ScriptedTest):
         offsets = self.spawn(self.offsets, until_end=True)
         call = self.accept()
         for offset in range(5):
-            call.send(batch=batch(0, offset), cursor=f"after {offset}")
+            call.send(batch=batch(0, offset, origin=""), cursor=f"after {offset}")
         call.end(StatusCode.INTERNAL)
         call = self.accept()
         self.assertEqual(call.receive().cursor, "after 4")
-        call.send(batch=batch(0, 5))
+        call.send(batch=batch(0, 5, origin=""))
         call.end()
         self.assertEqual(offsets.result(TIMEOUT), list(range(6)))
 

@@ -90,3 +90,46 @@ class WorkerTest(ScriptedTest):
         barrier.wait()
         call.expect(acknowledge=outcome("ACCEPT", 3))
         self.assertEqual(handled, [1, 3])
+
+
+class ResumeTest(ScriptedTest):
+    """Each test starts on a second stream, while the job "a" of the first is running."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        started, self.proceed = threading.Event(), threading.Event()
+        self.addCleanup(self.proceed.set)
+
+        def handler(_: naru.Delivery) -> None:
+            if started.is_set():
+                raise naru.Reject("second run")
+            started.set()
+            self.proceed.wait(TIMEOUT)
+
+        self.spawn(self.client.work, "t", handler, group="g", concurrency=3)
+        self.call = self.accept()
+        self.call.send(batch={"deliveries": [{"id": 7, "record_id": "a"}]})
+        started.wait(TIMEOUT)
+        self.reopen("a")
+
+    def reopen(self, *resumed: str) -> None:
+        self.call.end(StatusCode.UNAVAILABLE)
+        self.call = self.accept()
+        self.assertEqual(self.call.receive().start.resumed_record_ids, list(resumed))
+
+    def test_resumes_a_job_until_its_outcome_is_confirmed(self) -> None:
+        self.proceed.set()
+        for _ in range(2):
+            self.reopen("a")
+            self.call.send(started={"resumed_count": 1})
+            self.call.expect(acknowledge=outcome("ACCEPT", 1))
+        self.call.send(acknowledged={"confirmed_ids": [1]})
+        self.reopen()
+
+    def test_runs_a_delivery_at_the_same_offset_only_if_it_is_another_record(self) -> None:
+        self.call.send(started={})
+        deliveries = [{"id": 1, "record_id": "a"}, {"id": 2, "record_id": "b"}]
+        self.call.send(batch={"deliveries": deliveries})
+        self.call.expect(acknowledge=outcome("REJECT", 2, "second run"))
+        self.proceed.set()
+        self.call.expect(acknowledge=outcome("ACCEPT", 1))

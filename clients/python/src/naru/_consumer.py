@@ -1,18 +1,23 @@
 """Reads topics, with and without a group."""
 
+import math
+import threading
 import time
-from collections import deque
-from collections.abc import Generator, Iterable, Iterator
+from collections.abc import Generator
+from queue import SimpleQueue
+
+import grpc
 
 from naru._cluster import Cluster, Retry
+from naru._errors import Error
+from naru._member import Item, Member
 from naru._notices import Notices
 from naru._records import Record, decode
-from naru._stream import EndOfStream, Stream
+from naru._stream import PROCESSING_TIMEOUT, EndOfStream, Stream
 from naru.v1 import consumer_pb2 as pb
 from naru.v1.consumer_pb2_grpc import ConsumerServiceStub
-from naru.v1.record_pb2 import PartitionOffset, TopicPartition
 
-REPORT_INTERVAL = 0.1
+_JOIN_TIMEOUT = 0.5
 _IDLE = pb.ConsumeRequest(idle={})
 
 
@@ -48,99 +53,119 @@ def tail(
 def consume(
     cluster: Cluster, start: pb.ConsumeStart, notices: Notices
 ) -> Generator[Record, None, None]:
-    retry = Retry(cluster, f"consume in group {start.group}")
-    while not cluster.closed.is_set():
-        with (
-            retry.attempt() as channel,
-            Stream(ConsumerServiceStub(channel).Consume, retry, idle=_IDLE) as stream,
-        ):
-            stream.send(pb.ConsumeRequest(start=start))
-            session = _Session(stream, notices)
-            with cluster.reader(session.leave):
-                try:
-                    yield from session
-                finally:
-                    session.leave()
+    consumer = _Consumer(cluster, start)
+    with cluster.reader(consumer.close):
+        try:
+            consumer.thread.start()
+            while (item := consumer.take()) is not None:
+                if isinstance(item, Record):
+                    yield item
+                elif isinstance(item, pb.Gap):
+                    notices.gap(item)
+                else:
+                    notices.open_transaction(item)
+                consumer.finish(item)
+        finally:
+            consumer.close()
 
 
-class _Session:
-    """The state of one Consume stream. Neither records nor progress carry over to the next."""
+class _Consumer:
+    """Shares a member between the application and a thread that keeps a stream open for it.
 
-    def __init__(
-        self, stream: Stream[pb.ConsumeRequest, pb.ConsumeResponse], notices: Notices
-    ) -> None:
-        self._stream = stream
-        self._notices = notices
-        # Each batch with the index of its next record.
-        self._batches = deque[tuple[pb.ConsumedBatch, int]]()
-        self._unreported: Record | None = None
-        self._turn_began = time.monotonic()
+    Without that thread, the member's session could expire while the application handles a record.
+    """
 
-    def __iter__(self) -> Iterator[Record]:
-        while True:
-            # Frames come first, so that a revocation or failure does not wait behind the backlog.
-            while self._stream.ready or not self._batches:
-                if (frame := self._stream.receive()) is None:
-                    return
-                self._handle(frame)
-            batch, index = self._batches.popleft()
-            is_last = index + 1 == len(batch.records)
-            if not is_last:
-                self._batches.appendleft((batch, index + 1))
-            record = decode(Record, batch.topic, batch.partition, batch.records[index])
-            yield record
-            self._unreported = record
-            is_turn_over = time.monotonic() - self._turn_began >= REPORT_INTERVAL
-            if is_last or is_turn_over:
-                self._report()
-            if is_turn_over:
-                self._end_turn(record)
+    def __init__(self, cluster: Cluster, start: pb.ConsumeStart) -> None:
+        self.thread = threading.Thread(target=self._run, name="naru-consumer", daemon=True)
+        self._cluster = cluster
+        self._start = start
+        self._timeout = start.processing_timeout.ToTimedelta().total_seconds() or PROCESSING_TIMEOUT
+        self._member = Member()
+        # Reentrant, and with queues instead of conditions, because signal handlers call `close`.
+        self._lock = threading.RLock()
+        self._changed = SimpleQueue[None]()
+        self._finished = SimpleQueue[None]()
+        self._stream: Stream[pb.ConsumeRequest, pb.ConsumeResponse] | None = None
+        # When the current item is overdue. Infinite while the application has none.
+        self._deadline = math.inf
+        self._error: Exception | None = None
+        self._closed = False
 
-    def leave(self) -> None:
-        """Commit and leave the group, from any thread. Has no effect after a stream failure."""
-        self._stream.interrupt()
-        self._report()
-        self._stream.finish()
+    def take(self) -> Item | None:
+        """Wait for the next item. Return None after `close`."""
+        while not self._closed:
+            with self._lock:
+                if (item := self._member.take()) is not None:
+                    self._deadline = time.monotonic() + self._timeout
+                    return item
+                if self._error is not None:
+                    raise self._error
+            self._changed.get()
+        return None
 
-    def _handle(self, frame: pb.ConsumeResponse) -> None:
-        match frame.WhichOneof("frame"):
-            case "batch" if frame.batch.records:
-                self._batches.append((frame.batch, 0))
-            case "gap":
-                # The broker sends it only after the partition's earlier records are processed.
-                self._notices.gap(frame.gap)
-                self._acknowledge(frame.gap.topic, frame.gap.partition, frame.gap.next_offset)
-            case "open_transaction":
-                self._notices.open_transaction(frame.open_transaction)
-            case "assigned":
-                self._drop(frame.assigned.partitions)
-            case "revoking":
-                self._drop(frame.revoking.partitions)
-                released = pb.Released(partitions=frame.revoking.partitions)
-                self._stream.send(pb.ConsumeRequest(released=released))
+    def finish(self, item: Item) -> None:
+        with self._lock:
+            self._member.finish(item)
+            self._deadline = math.inf
+        _notify(self._finished)
 
-    def _end_turn(self, last: Record) -> None:
-        """Move a partition's batches behind the others, which need not wait for its backlog."""
-        served = (last.topic, last.partition)
-        self._batches = deque(
-            sorted(self._batches, key=lambda entry: (entry[0].topic, entry[0].partition) == served)
-        )
-        self._turn_began = time.monotonic()
+    def close(self) -> None:
+        """Commit and leave the group, from any thread. Between two streams, only stop."""
+        with self._lock:
+            self._closed = True
+            self._member.report()
+            stream = self._stream
+        _notify(self._changed)
+        _notify(self._finished)
+        if stream is not None:
+            stream.finish()
+            # The thread closes its channel. It cannot if a signal handler's caller holds the lock.
+            if self.thread is not threading.current_thread():
+                self.thread.join(_JOIN_TIMEOUT)
 
-    def _drop(self, partitions: Iterable[TopicPartition | PartitionOffset]) -> None:
-        self._report()
-        dropped = {(entry.topic, entry.partition) for entry in partitions}
-        self._batches = deque(
-            (batch, index)
-            for batch, index in self._batches
-            if (batch.topic, batch.partition) not in dropped
-        )
+    def _run(self) -> None:
+        retry = Retry(self._cluster, f"consume in group {self._start.group}")
+        try:
+            while not self._closed:
+                # If a member that hangs rejoined, it would take partitions from the healthy ones.
+                if time.monotonic() >= self._deadline:
+                    self._finished.get()
+                    continue
+                with (
+                    retry.attempt() as channel,
+                    Stream(ConsumerServiceStub(channel).Consume, retry, idle=_IDLE) as stream,
+                ):
+                    self._serve(stream)
+        except Exception as error:
+            with self._lock:
+                self._error = error
+            _notify(self._changed)
 
-    def _report(self) -> None:
-        if last := self._unreported:
-            self._acknowledge(last.topic, last.partition, last.offset + 1)
-            self._unreported = None
+    def _serve(self, stream: Stream[pb.ConsumeRequest, pb.ConsumeResponse]) -> None:
+        with self._lock:
+            if self._closed:
+                return
+            self._stream = stream
+            stream.send(pb.ConsumeRequest(start=self._start))
+            self._member.attach(stream.send)
+        try:
+            while frame := stream.receive():
+                with self._lock:
+                    self._member.apply(frame)
+                _notify(self._changed)
+        except Error as error:
+            with self._lock:
+                # The group has removed the member, possibly because of the current item.
+                if error.code is grpc.StatusCode.ABORTED and self._deadline < math.inf:
+                    self._deadline = -math.inf
+            if not self._closed:
+                raise
+        finally:
+            with self._lock:
+                self._stream = None
+                self._member.detach()
 
-    def _acknowledge(self, topic: str, partition: int, next_offset: int) -> None:
-        offset = PartitionOffset(topic=topic, partition=partition, offset=next_offset)
-        self._stream.send(pb.ConsumeRequest(processed=pb.Processed(offsets=[offset])))
+
+def _notify(wakeups: SimpleQueue[None]) -> None:
+    if wakeups.empty():
+        wakeups.put(None)

@@ -17,6 +17,8 @@ SILENCE_TIMEOUT = 8.0
 FINISH_TIMEOUT = 3.0
 # Traefik withholds the end of a stream until the client sends its next message.
 IDLE_INTERVAL = 1.0
+# What brokers assume if a stream has no `processing_timeout`.
+PROCESSING_TIMEOUT = 300.0
 
 _Request = TypeVar("_Request")
 _Frame_co = TypeVar("_Frame_co", covariant=True)
@@ -65,11 +67,6 @@ class Stream(Generic[_Request, _Frame_co]):
 
     def __exit__(self, *exc_info: object) -> None:
         self.cancel()
-
-    @property
-    def ready(self) -> bool:
-        """Whether `receive` would not wait."""
-        return not self._frames.empty()
 
     def send(self, request: _Request) -> None:
         self._requests.put(request)

@@ -1,14 +1,16 @@
 """Processes topics as queues."""
 
 import inspect
+import time
 from collections.abc import Callable
 from concurrent.futures import Executor, ThreadPoolExecutor
 from typing import TypeAlias
 
 from naru._cluster import Cluster, Retry, log
 from naru._errors import Error, Reject
+from naru._jobs import Job, Jobs
 from naru._records import Delivery, decode
-from naru._stream import EndOfStream, Stream
+from naru._stream import FINISH_TIMEOUT, PROCESSING_TIMEOUT, EndOfStream, Stream
 from naru.v1 import queue_pb2 as pb
 from naru.v1.queue_pb2_grpc import QueueServiceStub
 
@@ -21,7 +23,7 @@ _IDLE = pb.ReceiveRequest(idle={})
 
 def work(cluster: Cluster, start: pb.ReceiveStart, handler: Handler) -> None:
     retry = Retry(cluster, f"work in group {start.group}")
-    # All streams share the pool, because the handlers of a failed stream may still be running.
+    jobs = Jobs(start.processing_timeout.ToTimedelta().total_seconds() or PROCESSING_TIMEOUT)
     with ThreadPoolExecutor(start.credit_records, "naru-handler") as pool:
         while not cluster.closed.is_set():
             with (
@@ -29,20 +31,21 @@ def work(cluster: Cluster, start: pb.ReceiveStart, handler: Handler) -> None:
                 Stream(QueueServiceStub(channel).Receive, retry, idle=_IDLE) as stream,
                 cluster.reader(stream.interrupt),
             ):
-                stream.send(pb.ReceiveRequest(start=start))
+                jobs.attach(stream.send, start)
                 try:
                     while frame := stream.receive():
-                        _log_failures(frame)
-                        for delivery in frame.batch.deliveries:
-                            pool.submit(_process, stream, delivery, handler)
+                        for job in jobs.apply(frame):
+                            pool.submit(_process, jobs, job, handler)
                 finally:
                     if not stream.ended.is_set():
-                        _drain(stream, pool)
+                        _drain(stream, jobs, pool)
+                    jobs.detach()
 
 
-def _process(stream: _Stream, delivery: pb.Delivery, handler: Handler) -> None:
-    if stream.ended.is_set():
-        return  # The broker delivers the record again.
+def _process(jobs: Jobs, job: Job, handler: Handler) -> None:
+    if not jobs.begin(job):
+        return
+    delivery = job.delivery
     topic, partition, count = delivery.topic, delivery.partition, delivery.delivery_count
     record = decode(Delivery, topic, partition, delivery.record, delivery_count=count)
     outcome, reason = pb.ACKNOWLEDGE_TYPE_ACCEPT, ""
@@ -56,25 +59,23 @@ def _process(stream: _Stream, delivery: pb.Delivery, handler: Handler) -> None:
         outcome, reason = pb.ACKNOWLEDGE_TYPE_RELEASE, f"{type(error).__name__}: {error}"
     # Protobuf rejects lone surrogates, which a message about a file name can contain.
     reason = reason[:MAX_ERROR_LENGTH].encode(errors="replace").decode()
-    acknowledge = pb.Acknowledge(type=outcome, delivery_ids=[delivery.id], error=reason)
-    stream.send(pb.ReceiveRequest(acknowledge=acknowledge))
+    jobs.finish(job, pb.Acknowledge(type=outcome, error=reason))
 
 
-def _drain(stream: _Stream, pool: Executor) -> None:
+def _drain(stream: _Stream, jobs: Jobs, pool: Executor) -> None:
     """Finish the running handlers. The broker releases the other records at no cost in attempts."""
     stream.send(pb.ReceiveRequest(drain=pb.Drain()))
     pool.shutdown(cancel_futures=True)
-    stream.finish()
     try:
+        deadline = time.monotonic() + FINISH_TIMEOUT
+        while jobs.is_resuming and time.monotonic() < deadline:
+            if frame := stream.receive():
+                jobs.apply(frame)
+        stream.finish()
         while True:
             if frame := stream.receive():
-                _log_failures(frame)
+                jobs.apply(frame)
     except EndOfStream:
         pass
     except Error as error:
         log.warning("the last records may be delivered again: %s", error)
-
-
-def _log_failures(frame: pb.ReceiveResponse) -> None:
-    for failure in frame.acknowledged.failures:
-        log.warning("a record may be delivered again: %s", failure.message)
