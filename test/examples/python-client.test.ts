@@ -131,6 +131,7 @@ print(next(records).offset, next(records).offset)`
     const produceWith = (login: string) =>
       python(`with naru.Client(${login}) as client: client.produce("logins", "a")`)
     await produceWith(`token=lambda: "${await pki.token('ada')}"`)
+    await produceWith(`token=["${await pki.token('ada')}", "bad\\n", None].pop`)
     await expect(produceWith('password="wrong"')).rejects.toThrow(/ProduceError: .*not written/)
   })
 })

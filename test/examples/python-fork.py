@@ -50,3 +50,9 @@ values = [record.value for record in client.tail("forks", start="earliest", unti
 test.assertEqual((len(values), len(set(values))), (106, 106))
 client.close()
 fails_in_child("closed", lambda: produce("never"))
+
+# grpcio frees a closed channel in the background, which must not deadlock with a fork.
+for _ in range(10):
+    with naru.Client() as other:
+        other.produce("forks", "closing")
+    in_child(lambda: None)

@@ -46,7 +46,8 @@ class Client:
         tls: Enables TLS, which a login requires.
         username: A SCRAM or PLAIN user.
         password: The password of that user.
-        token: An OAuth token, or a function that returns the current one for each call.
+        token: An OAuth token, or a function that returns the current one for each call. The
+            call waits for the function, and is retried if it raises.
     """
 
     def __init__(

@@ -12,6 +12,7 @@ from contextlib import contextmanager
 import grpc
 
 from naru import _fork
+from naru._credentials import Credentials
 from naru._errors import Error, TransientError
 
 log = logging.getLogger("naru")
@@ -40,9 +41,7 @@ _CHANNEL_OPTIONS = (
 class Cluster:
     """The connection that the calls of one client share within a process."""
 
-    def __init__(
-        self, addresses: Sequence[str], credentials: grpc.ChannelCredentials | None
-    ) -> None:
+    def __init__(self, addresses: Sequence[str], credentials: Credentials | None) -> None:
         self.addresses = addresses
         self.reached = False
         self.closed = threading.Event()
@@ -59,7 +58,7 @@ class Cluster:
         address = self.addresses[self._index]
         if self._credentials is None:
             return grpc.insecure_channel(address, _CHANNEL_OPTIONS)
-        return grpc.secure_channel(address, self._credentials, _CHANNEL_OPTIONS)
+        return self._credentials.connect(address, _CHANNEL_OPTIONS)
 
     @contextmanager
     def lease(self) -> Iterator[grpc.Channel]:
