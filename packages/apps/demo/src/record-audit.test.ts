@@ -34,3 +34,9 @@ it('mergeAudits() deduplicates findings', () => {
 it('checks the order within each partition', () => {
   expect(auditRecords([0, 1, 2, 3], [1, 3, 2, 0], 2).outOfOrder).toEqual([0])
 })
+
+it('lists merged losses in order, although one reader got the first records', () => {
+  const acknowledged = [0, 1, 2]
+  const merged = mergeAudits(auditRecords(acknowledged, [0]), auditRecords(acknowledged, []))
+  expect(merged.lost).toEqual(acknowledged)
+})

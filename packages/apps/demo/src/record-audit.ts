@@ -27,9 +27,10 @@ export function auditRecords(
   return { lost: acknowledged.filter((number) => !seen.has(number)), duplicated, outOfOrder }
 }
 
-/** Returns the union of the findings of two audits. */
+/** Returns the union of the findings of two audits, in ascending order. */
 export function mergeAudits(first: RecordAudit, second: RecordAudit): RecordAudit {
-  const merged = (kind: keyof RecordAudit) => [...new Set([...first[kind], ...second[kind]])]
+  const merged = (kind: keyof RecordAudit) =>
+    [...new Set([...first[kind], ...second[kind]])].sort((a, b) => a - b)
   return {
     lost: merged('lost'),
     duplicated: merged('duplicated'),
