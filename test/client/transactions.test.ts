@@ -15,6 +15,8 @@ describeOnNaruAndKafka((broker) => {
       partitions: 2,
       configs: { 'max.message.bytes': '2000' },
     })
+    // Waits for the leaders. After NOT_LEADER_OR_FOLLOWER, a transaction cannot split its batch.
+    await broker.client.offsets(topic, 'latest')
   })
 
   const record = (value: string, partition = 0) => ({ topic, partition, value })
