@@ -313,7 +313,7 @@ it('installs monitors, and rules that select only the jobs of their release', as
   // Apart from the names and values of labels, an underscore or `up` marks a metric or function.
   const unselected = /\b(up|\w+_\w+)\b(?!\(|\{job=~"watched\/naru\(\/services\)\?")/
   for (const { expr } of alerts)
-    expect(expr.replace(/by \(.*?\)|="\w+"/g, '')).not.toMatch(unselected)
+    expect(expr.replace(/(by|group_left) \(.*?\)|="\w+"/g, '')).not.toMatch(unselected)
   using directory = mkdtempDisposableSync(join(tmpdir(), 'naru-rules-'))
   const file = join(directory.path, 'rules.yml')
   writeFileSync(file, JSON.stringify(rules.spec))
