@@ -105,7 +105,7 @@ function groupSuite(
       if (committed.length === 2) break
     }
     const offsets = await client.admin.groups.offsets(group)
-    expect(offsets.filter(({ offset }) => offset > 0n)).toHaveLength(2)
+    expect(offsets.map(({ offset }) => offset).sort()).toEqual([0n, 0n, 3n, 3n])
     for (const { topic: name, partition } of committed) {
       expect(offsets).toContainEqual(
         expect.objectContaining({ topic: name, partition, offset: 3n }),

@@ -123,7 +123,8 @@ describeOnNaruAndKafka((broker) => {
         break
       }
       const committed = await broker.client.admin.groups.offsets(topic)
-      expect(committed.filter(({ offset }) => offset > 0n)).toMatchObject(position(1n))
+      const offsets = Object.fromEntries(committed.map((entry) => [entry.partition, entry.offset]))
+      expect(offsets).toEqual({ 0: 1n, 1: 0n })
     })
 
     it('cannot commit after the transaction timeout', async () => {
