@@ -188,7 +188,7 @@ function reportsOf(simulator: TaskSimulator, events: readonly Event[]): Report[]
       )
       const text = details.map(({ value }) => value).join(' ')
       const first = BigInt(detail('offset')!)
-      const last = BigInt(/to (\d+) were deleted/.exec(text)?.[1] ?? first)
+      const last = BigInt(/to (\d+) of \S+ were deleted/.exec(text)?.[1] ?? first)
       const inputs = simulator
         .records(detail('topic')!)
         .filter(({ partition }) => partition === Number(detail('partition')))
