@@ -38,8 +38,13 @@ export class BatchEngine implements Disposable {
     return new BatchEngine(instance, connection)
   }
 
-  /** Returns numbers, strings and nulls. Timestamps are epoch milliseconds. */
-  async run({ batch, columns }: Query, events: readonly Event[]): Promise<unknown[][]> {
+  /**
+   * Returns numbers, strings and nulls. Timestamps are epoch milliseconds.
+   * @param until Limits the result to the rows whose `timeColumn` is not later.
+   */
+  async run(query: Query, events: readonly Event[], until?: number): Promise<unknown[][]> {
+    const { batch, columns, timeColumn = 'NULL' } = query
+    const where = until === undefined ? '' : `WHERE CAST(${timeColumn} AS BIGINT) <= ${until}`
     const list = columns.map(({ name, kind }) => {
       if (kind === 'string') return name
       return `CAST(${kind === 'timestamp' ? `EPOCH_MS(${name})` : name} AS DOUBLE)`
@@ -48,7 +53,7 @@ export class BatchEngine implements Disposable {
     await connection.run('BEGIN')
     try {
       await this.#insert(events)
-      return (await connection.runAndReadAll(`SELECT ${list} FROM (${batch})`)).getRowsJS()
+      return (await connection.runAndReadAll(`SELECT ${list} FROM (${batch}) ${where}`)).getRowsJS()
     } catch (cause) {
       throw new Error(`DuckDB cannot run ${batch}`, { cause })
     } finally {

@@ -1,8 +1,10 @@
-/** Compares the final results of generated streaming queries with DuckDB's. */
+/** Compares the due and the final results of generated streaming queries with DuckDB's. */
 import { SeededRandom } from '@naru/fakes'
 import { BatchEngine } from './batch-engine.ts'
 import { type Anomaly, type Event, generateWorkload, type Workload, withPauses } from './data.ts'
+import { dueTimeOf } from './due.ts'
 import { generateQuery, type Query } from './queries.ts'
+import { hasHeartbeats } from './relations.ts'
 import { type Report, runStreaming, scriptOf } from './streaming-engine.ts'
 
 export interface Case {
@@ -22,6 +24,9 @@ export interface Outcome extends Case {
   readonly problem: string | undefined
 }
 
+/** A chain does not pass its time on, so what is due in one is checked only on request. */
+const checksChains = process.env['NARU_FUZZ_CHAINS'] === '1'
+
 /** How an event may be reported. No other is outside the declared bounds. */
 const allowedReports: Partial<Record<Anomaly, Report['kind']>> = {
   straggler: 'late',
@@ -35,23 +40,31 @@ const allowedReports: Partial<Record<Anomaly, Report['kind']>> = {
 export async function* compareQueries(firstSeed: number, count: number): AsyncGenerator<Outcome> {
   using batch = await BatchEngine.open()
   for (let seed = firstSeed; seed < firstSeed + count; seed++) {
-    const random = new SeededRandom(seed)
-    const generated = generateWorkload(random)
-    for (;;) {
-      const query = generateQuery(random, generated)
-      const decidable = generated.events.filter((event) => isDecidable(event, query, generated))
-      // The lag of a table is measured on the wall clock, so its producer cannot pause for long.
-      const events = query.joinsChangingTable ? decidable : withPauses(random, decidable, generated)
-      const expected = await batch.run(query, events.filter(canBeRead))
-      // An empty result shows little.
-      if (expected.length === 0 && random.chance(0.9)) continue
-      yield await compareVariants(
-        batch,
-        { seed, query, workload: { ...generated, events } },
-        expected,
-      )
-      break
-    }
+    const { expected, ...generated } = await generateCase(batch, seed)
+    yield await compareVariants(batch, generated, expected)
+  }
+}
+
+/**
+ * Returns a case with DuckDB's result for all events that can be read.
+ * @param restrict Removes from the workload what the caller cannot run.
+ */
+export async function generateCase(
+  batch: BatchEngine,
+  seed: number,
+  restrict = (workload: Workload) => workload,
+): Promise<Case & { readonly expected: unknown[][] }> {
+  const random = new SeededRandom(seed)
+  const generated = restrict(generateWorkload(random))
+  for (;;) {
+    const query = generateQuery(random, generated)
+    const decidable = generated.events.filter((event) => isDecidable(event, query, generated))
+    // The lag of a table is measured on the wall clock, so its producer cannot pause for long.
+    const events = query.joinsChangingTable ? decidable : withPauses(random, decidable, generated)
+    const expected = await batch.run(query, events.filter(canBeRead))
+    // An empty result shows little.
+    if (expected.length === 0 && random.chance(0.9)) continue
+    return { seed, query, workload: { ...generated, events }, expected }
   }
 }
 
@@ -79,11 +92,9 @@ async function compareVariants(
   if (outcome.problem !== undefined) return outcome
   const conditions = [...outcome.conditions]
   for (const [variation, statements] of original.query.variants ?? []) {
-    const variant = await compare(
-      batch,
-      { ...original, query: { ...original.query, statements } },
-      expected,
-    )
+    if (hasHeartbeats(variation) && !checksChains) continue
+    const query = { ...original.query, statements, hasHeartbeats: hasHeartbeats(variation) }
+    const variant = await compare(batch, { ...original, query }, expected)
     if (variant.problem !== undefined)
       return { ...variant, conditions: [...variant.conditions, variation] }
     conditions.push(variation)
@@ -140,10 +151,17 @@ export async function compare(
     ({ kind, event }) => !event?.anomaly || allowedReports[event.anomaly] !== kind,
   )
   conditions.push(...result.conditions)
+  const checksDue = result.earlyRows && (checksChains || query.statements.length === 1)
+  const due = checksDue ? await batch.run(query, accepted, dueTimeOf(query, workload)) : []
+  const overdue = missingFrom(result.earlyRows ?? [], due)
+  if (due.length > 0) conditions.push('results due before the clock advances')
   const problems = [
     wrong && `a row within the bounds is ${wrong.kind}: ${wrong.text}`,
     accepted.every(canBeRead) ? undefined : 'a record that cannot be read is not reported',
     differenceOf(expected, result.rows),
+    overdue.length > 0
+      ? `of ${due.length} rows that are due, ${describe(overdue, 'missing')}`
+      : undefined,
   ]
   return {
     ...outcome,
@@ -188,23 +206,24 @@ export async function shrink(failed: Outcome): Promise<Outcome> {
   return smallest
 }
 
-/** Compares multisets. Doubles may differ in their last digits. */
-function differenceOf(expected: unknown[][], actual: unknown[][]): string | undefined {
+/** Subtracts multisets. Doubles may differ in their last digits. */
+function missingFrom(present: unknown[][], wanted: unknown[][]): string[] {
   const rounded = (value: unknown) =>
     typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(12)) : value
-  const excess = new Map<string, number>()
-  for (const [rows, sign] of [
-    [actual, 1],
-    [expected, -1],
-  ] as const) {
-    for (const row of rows.map((each) => JSON.stringify(each.map(rounded))))
-      excess.set(row, (excess.get(row) ?? 0) + sign)
-  }
-  const describe = (label: string, sign: number) => {
-    const rows = [...excess].filter(([, count]) => count * sign > 0).map(([row]) => row)
-    return rows.length === 0 ? [] : `${rows.length} ${label}, such as ${rows.slice(0, 3).join(' ')}`
-  }
-  const differences = [describe('missing', -1), describe('unexpected', 1)].flat()
+  const textOf = (row: unknown[]) => JSON.stringify(row.map(rounded))
+  const unmatched = Map.groupBy(present, textOf)
+  return wanted.map(textOf).filter((row) => unmatched.get(row)?.pop() === undefined)
+}
+
+const describe = (rows: readonly string[], label: string) =>
+  `${rows.length} ${label}, such as ${rows.slice(0, 3).join(' ')}`
+
+export function differenceOf(expected: unknown[][], actual: unknown[][]): string | undefined {
+  const [missing, unexpected] = [missingFrom(actual, expected), missingFrom(expected, actual)]
+  const differences = [
+    missing.length > 0 ? describe(missing, 'missing') : [],
+    unexpected.length > 0 ? describe(unexpected, 'unexpected') : [],
+  ].flat()
   return differences.length === 0
     ? undefined
     : `of ${expected.length} rows, ${differences.join('; ')}`

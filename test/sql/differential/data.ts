@@ -85,6 +85,9 @@ export interface Workload {
   readonly events: readonly Event[]
 }
 
+/** The column `S` of a heartbeat (due.ts). */
+export const heartbeatText = 'heartbeat'
+
 export const startTime = Date.UTC(2024, 0, 1)
 /** The records of the sources that are not snapshots span this time. */
 export const spanMs = 60_000

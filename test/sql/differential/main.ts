@@ -2,17 +2,20 @@
 import { parseArgs } from 'node:util'
 import { compareQueries, describeFailure, type Outcome, shrink } from './compare.ts'
 import { startTime } from './data.ts'
+import { compareOnServers } from './servers.ts'
 
 const { values } = parseArgs({
   options: {
     queries: { type: 'string', default: '1000' },
     seed: { type: 'string', default: '1' },
+    servers: { type: 'boolean', default: false },
     shrink: { type: 'boolean', default: false },
   },
 })
 const [count, firstSeed] = [Number(values.queries), Number(values.seed)]
-if (![count, firstSeed].every((value) => Number.isSafeInteger(value) && value >= 0)) {
-  console.error('usage: npm run fuzz:sql -- [--queries 1000] [--seed 1] [--shrink]')
+const areCounts = [count, firstSeed].every((value) => Number.isSafeInteger(value) && value >= 0)
+if (!areCounts || (values.servers && values.shrink)) {
+  console.error('usage: npm run fuzz:sql -- [--queries 1000] [--seed 1] [--shrink | --servers]')
   process.exit(2)
 }
 
@@ -52,7 +55,10 @@ async function printFailure(outcome: Outcome): Promise<void> {
 
 const [features, conditions] = [new Coverage(), new Coverage()]
 let failures = 0
-for await (const outcome of compareQueries(firstSeed, count)) {
+for await (const outcome of (values.servers ? compareOnServers : compareQueries)(
+  firstSeed,
+  count,
+)) {
   if (outcome.problem !== undefined) await printFailure(outcome)
   failures += Number(outcome.problem !== undefined)
   features.add(outcome.query.features, outcome)

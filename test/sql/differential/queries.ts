@@ -14,6 +14,8 @@ import {
   asValue,
   canStallSorting,
   Generation,
+  hasHeartbeats,
+  heartbeatFilterOf,
   isNamed,
   originOf,
   type Relation,
@@ -34,6 +36,10 @@ export interface Query {
   /** Whether each row of the result is written once, and never updated. */
   readonly isAppendOnly: boolean
   readonly waitsForWindows: boolean
+  /** The column of `batch` with the event time of each row, if the rows have one. */
+  readonly timeColumn?: string | undefined
+  /** Whether its streams end with heartbeats (due.ts), which the statements remove. */
+  readonly hasHeartbeats?: boolean
   /** How many times one row can be found late. */
   readonly deadlines: number
   /** Whether the oracle assumes that no row is older than the snapshots. */
@@ -52,8 +58,13 @@ export function generateQuery(random: SeededRandom, workload: Workload): Query {
   const generate = (variation?: Variation) =>
     queryOf(new Generation(new SeededRandom(seed), workload, variation))
   const query = generate()
+  const streams = [...new Set(query.reads)].filter(({ isTable }) => !isTable)
+  const statementsOf = (variation: Variation) => [
+    ...(hasHeartbeats(variation) ? streams.map((it) => heartbeatFilterOf(it, variation)) : []),
+    ...generate(variation).statements,
+  ]
   const variants = variations
-    .map((variation) => [variation, generate(variation).statements] as const)
+    .map((variation) => [variation, statementsOf(variation)] as const)
     .filter(([, statements]) => `${statements}` !== `${query.statements}`)
   return { ...query, variants: new Map(variants) }
 }
@@ -74,6 +85,7 @@ function queryOf(generation: Generation): Query {
     },
   )
   const { chain, features, reads, needs } = generation
+  const windowEnd = features.includes('EMIT FINAL') ? root.columns.at(-1)!.name : undefined
   return {
     statements: [...chain, generation.statementOf('RESULT', root)],
     batch: generation.withDefinitions(root.text).batch,
@@ -82,6 +94,7 @@ function queryOf(generation: Generation): Query {
     isAppendOnly: !root.isTable || features.includes('EMIT FINAL'),
     waitsForWindows:
       needs.includes('closing') || (root.hasExpiringJoin && needs.includes('closing with a TTL')),
+    timeColumn: root.isTable ? windowEnd : 'TS',
     deadlines: needs.filter((need) => need === 'deadline').length,
     needsRecentRows: needs.includes('recent rows'),
     hasPartialMatches: needs.includes('partial matches'),

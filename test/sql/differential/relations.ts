@@ -1,6 +1,13 @@
 /** What the generators of queries know about a source or a subquery. */
 import type { SeededRandom } from '@naru/fakes'
-import { type Column, type Source, sourceColumns, type TimeType, type Workload } from './data.ts'
+import {
+  type Column,
+  heartbeatText,
+  type Source,
+  sourceColumns,
+  type TimeType,
+  type Workload,
+} from './data.ts'
 import {
   columnsOf,
   differently,
@@ -91,8 +98,25 @@ type Need =
   | 'closing with a TTL'
 
 /** Edits of a query that must not change its result. */
-export const variations = ['tables in subqueries', 'always-true filters'] as const
+export const variations = [
+  'tables in subqueries',
+  'always-true filters',
+  'heartbeats, removed by a view',
+  'heartbeats, removed by another query',
+] as const
 export type Variation = (typeof variations)[number]
+
+export const hasHeartbeats = (variation?: Variation) => variation?.startsWith('heartbeats') === true
+
+/** Creates the stream that a variation with heartbeats reads in place of `source`. */
+export function heartbeatFilterOf({ name, timeType }: Source, variation: Variation): string {
+  const rows = `FROM ${name} WHERE S IS DISTINCT FROM '${heartbeatText}';`
+  if (variation !== 'heartbeats, removed by a view')
+    return `CREATE STREAM LIVE_${name} WITH (FORMAT = 'JSON') AS SELECT * ${rows}`
+  // A view has no ROWTIME.
+  const columns = [...sourceColumns.map((it) => it.name), timeType ? 'TS' : 'ROWTIME AS TS']
+  return `CREATE VIEW LIVE_${name} AS SELECT ${columns} ${rows}`
+}
 
 /** The state of the generation of one query. */
 export class Generation {
@@ -146,7 +170,9 @@ export class Generation {
       streams: isTable ? [] : [name],
     }
     const shape = { isTable, columns: sourceColumns, keyLength: 1, hasUniqueTimes: true }
-    return { text: sql`${name}`, ...shape, ...origin, source }
+    const isFiltered = !isTable && hasHeartbeats(this.#variation)
+    const text = differently(sql`${isFiltered ? 'LIVE_' : ''}${name}`, sql`${name}`)
+    return { text, ...shape, ...origin, source }
   }
 
   /** @param needsName Whether the relation cannot be a query in parentheses. */
@@ -252,7 +278,8 @@ export class Generation {
     const { hasWatermarks, disorderMs } = this.workload
     if (!hasWatermarks && disorderMs > 0) return undefined
     if (!source && !link) return time && { ...time, ...sql`${alias}.ET` }
-    const naru = `${alias}.${source?.timeType ? 'TS' : 'ROWTIME'}`
+    const isView = source && !source.isTable && this.#variation === 'heartbeats, removed by a view'
+    const naru = `${alias}.${source?.timeType || isView ? 'TS' : 'ROWTIME'}`
     return { naru, batch: `${alias}.TS`, type: source?.timeType ?? 'BIGINT' }
   }
 }

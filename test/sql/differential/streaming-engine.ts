@@ -16,6 +16,8 @@ import {
   startTime,
   type Workload,
 } from './data.ts'
+import { heartbeatsOf } from './due.ts'
+import { Placement } from './placement.ts'
 import type { Query } from './queries.ts'
 import { declaredVersions, encodeAvro, register } from './schemas.ts'
 
@@ -29,10 +31,15 @@ export interface Report {
 
 export interface StreamingResult {
   readonly rows: unknown[][]
+  /** The rows before the clock closed the last windows, if it had to. */
+  readonly earlyRows: unknown[][] | undefined
   readonly reports: readonly Report[]
   /** What has happened to the tasks and the topics, for the coverage. */
   readonly conditions: readonly string[]
 }
+
+type SinkRecord = Pick<StoredRecord, 'partition' | 'key' | 'value'>
+type Sink = Pick<naru.Source, 'columns' | 'window'>
 
 const eventHeader = 'event'
 
@@ -41,16 +48,10 @@ export function scriptOf(query: Query, workload: Workload): string {
   return [...declarations, ...query.statements].join('\n')
 }
 
-/** Throws if the query is rejected, stops, or fails to evaluate an expression. */
-export async function runStreaming(
-  query: Query,
-  workload: Workload,
-  seed: number,
-): Promise<StreamingResult> {
-  const { partitions, phases, events } = workload
-  const random = new SeededRandom(~seed)
+/** Plans the statements as a server would. `problems` receives the errors of expressions. */
+export async function planQuery(query: Query, workload: Workload, placement: Placement) {
   const sources = [...new Set(query.reads)]
-  const counts = new Map(sources.map(({ name }) => [name, partitions]))
+  const counts = new Map(sources.map((source) => [source.name, placement.countOf(source)]))
   const problems: string[] = []
   const registry = new CaseRegistry().client
   const evolving = sources.filter(({ evolves }) => evolves)
@@ -79,6 +80,25 @@ export async function runStreaming(
   for (const { name } of evolving) await register(registry, name)
   const queries = [...catalog.queries.values()]
   const compiled = queries.map((each) => naru.compilePersistentQuery(each, environment))
+  return { compiled, sink: queries.at(-1)!.sink!, counts, problems }
+}
+
+/** Throws if the query is rejected, stops, or fails to evaluate an expression. */
+export async function runStreaming(
+  query: Query,
+  workload: Workload,
+  seed: number,
+): Promise<StreamingResult> {
+  const { phases, events } = workload
+  const random = new SeededRandom(~seed)
+  const sources = [...new Set(query.reads)]
+  const placement = new Placement(seed, sources, workload)
+  const { compiled, sink, counts, problems } = await planQuery(query, workload, placement)
+  const placed = (event: Event, index: number): SimulatedInput => {
+    const record = recordOf(random, event, index)
+    const count = placement.countOf(event.source, Math.min(event.phase, phases - 1))
+    return { ...record, partition: placement.partitionOf(event.source, record.key, count) }
+  }
   const deleted = events.filter(({ anomaly }) => anomaly === 'deleted')
   const phaseMs = spanMs / phases
   using simulator = new TaskSimulator(
@@ -96,11 +116,11 @@ export async function runStreaming(
     },
   )
   for (let phase = 0; phase < phases; phase++) {
-    for (const { name, growth = 0 } of sources)
-      if (phase * growth > 0) simulator.addPartitions(name, partitions + phase * growth)
+    for (const source of phase > 0 ? sources : [])
+      if (source.growth) simulator.addPartitions(source.name, placement.countOf(source, phase))
     const produce = (isDeleted: boolean) => {
       const isDue = (event: Event) => event.phase === phase && deleted.includes(event) === isDeleted
-      const records = events.flatMap((it, index) => (isDue(it) ? recordOf(random, it, index) : []))
+      const records = events.flatMap((it, index) => (isDue(it) ? placed(it, index) : []))
       simulator.produce(records)
       return records
     }
@@ -108,26 +128,31 @@ export async function runStreaming(
     produce(false)
     await simulator.advanceWallClockTime(phaseMs, true)
   }
-  if (query.waitsForWindows) {
+  const readRows = () => rowsOf(simulator.records(sink.topic), sink, query)
+  let earlyRows: unknown[][] | undefined
+  if (query.hasHeartbeats) {
+    const heartbeats = heartbeatsOf(query, workload)
+    simulator.produce(heartbeats.map((it) => placed(it, -1)))
+    // A row that is ahead of the clock would advance no time.
+    await simulator.advanceWallClockTime(Math.max(0, heartbeats[0]!.time - simulator.now), true)
+  } else if (query.waitsForWindows) {
+    earlyRows = readRows()
     // All input has arrived under the default settings. Only the clock can close the last windows.
     simulator.reconfigure({ idleWatermarkLagMs: spanMs })
     await simulator.run()
-    await closeWindows(simulator, queries.length)
+    await closeWindows(simulator, compiled.length)
   }
   if (problems.length > 0) throw new Error(problems[0])
-  const sink = queries.at(-1)!.sink!
-  const records = simulator.records(sink.topic)
-  const rows = (query.isAppendOnly ? records : latestOf(records))
-    .filter(({ value }) => value !== null)
-    .map((record) => rowOf(record, sink, query))
-  const hasEmptyPartition = ({ name }: Source) =>
-    new Set(simulator.records(name).map(({ partition }) => partition)).size < partitions
+  const hasEmptyPartition = (source: Source) =>
+    new Set(simulator.records(source.name).map(({ partition }) => partition)).size <
+    placement.countOf(source)
   const conditions = [
+    placement.conditions,
     sources.some(hasEmptyPartition) ? 'partitions without records' : [],
     simulator.kills.total > 0 ? 'kills' : [],
     simulator.kills.betweenSlices > 0 ? 'kills between slices' : [],
   ].flat()
-  return { rows, reports: reportsOf(simulator, events), conditions }
+  return { rows: readRows(), earlyRows, reports: reportsOf(simulator, events), conditions }
 }
 
 async function closeWindows(simulator: TaskSimulator, queryCount: number): Promise<void> {
@@ -141,7 +166,7 @@ async function closeWindows(simulator: TaskSimulator, queryCount: number): Promi
 }
 
 function declare(source: Source, { hasWatermarks, disorderMs }: Workload): string {
-  const { name, isTable, timeType, evolves, isMixed } = source
+  const { name, isTable, timeType, evolves } = source
   const [key, ...values] = sourceColumns.map(({ name, type }) => `${name} ${type}`)
   const time = timeType ? 'TS' : 'ROWTIME'
   const hasWatermark = hasWatermarks && !isTable
@@ -155,12 +180,12 @@ function declare(source: Source, { hasWatermarks, disorderMs }: Workload): strin
     `KAFKA_TOPIC = '${name}'`,
     timeType && !hasWatermark ? "TIMESTAMP = 'TS'" : [],
     evolves ? "VALUE_FORMAT = 'AVRO'" : [],
-    isMixed ? "PARTITIONER = 'MIXED'" : [],
+    "PARTITIONER = 'MIXED'",
   ].flat()
   return `CREATE ${isTable ? 'TABLE' : 'STREAM'} ${name} (${columns}) WITH (${properties});`
 }
 
-function recordOf(random: SeededRandom, event: Event, index: number): SimulatedInput {
+export function recordOf(random: SeededRandom, event: Event, index: number): SimulatedInput {
   const { source, time, key, values } = event
   const json = (value: unknown) => (value === null ? null : Buffer.from(JSON.stringify(value)))
   const fields = values?.map((value, position) => [sourceColumns[position + 1]!.name, value])
@@ -202,13 +227,20 @@ function reportsOf(simulator: TaskSimulator, events: readonly Event[]): Report[]
   return [...read('late', '__streams.late.'), ...read('failed', '__streams.errors.')]
 }
 
+/** The result of `query`, given the records of its sink. */
+export function rowsOf(records: readonly SinkRecord[], sink: Sink, query: Query): unknown[][] {
+  return (query.isAppendOnly ? records : latestOf(records))
+    .filter(({ value }) => value !== null)
+    .map((record) => rowOf(record, sink, query))
+}
+
 /** Compacts each partition, so that a key in two partitions shows as two rows. */
-function latestOf(records: readonly StoredRecord[]): StoredRecord[] {
-  const idOf = ({ partition, key }: StoredRecord) => `${partition} ${key?.toString('hex')}`
+function latestOf(records: readonly SinkRecord[]): SinkRecord[] {
+  const idOf = ({ partition, key }: SinkRecord) => `${partition} ${key?.toString('hex')}`
   return [...new Map(records.map((record) => [idOf(record), record])).values()]
 }
 
-function rowOf({ key, value }: StoredRecord, { columns, window }: naru.Source, query: Query) {
+function rowOf({ key, value }: SinkRecord, { columns, window }: Sink, query: Query) {
   const names = columns.filter(({ role }) => role === 'key').map(({ name }) => name)
   const windowBytes = window === undefined ? 0 : window.type === 'SESSION' ? 16 : 8
   const parsed = key && JSON.parse(key.toString('utf8', 0, key.length - windowBytes))
