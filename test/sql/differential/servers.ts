@@ -113,7 +113,7 @@ class ServedCase {
       const { topic, key, value, timestamp } = recordOf(this.#random, event, -1)
       const count = this.#placement.countOf(event.source)
       const partition = this.#placement.partitionOf(event.source, key, count)
-      return { topic: this.#renamed(topic), partition, key, value, timestamp }
+      return { topic: this.#renamed(topic), partition, key, value, timestamp: BigInt(timestamp) }
     })
   }
 
