@@ -1,10 +1,10 @@
 // Type-checks the `@example` blocks of the libraries, and the programs in their guides.
-import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { run } from '../support/run.ts'
 import { root, sourceFiles } from '../support/sources.ts'
-import { codeBlocksOf, programOf, scratchDirectory } from './programs.ts'
+import { codeBlocksOf, programOf, programsOf, scratchDirectory } from './programs.ts'
 
 /** The pages whose `ts` blocks form one program. */
 const pages = [
@@ -19,8 +19,10 @@ const pages = [
   'site/home.md',
 ]
 
-/** Each block of this guide is a program of its own. */
-const queuePrograms = codeBlocksOf(readFileSync(join(root, 'docs/guides/QUEUES.md'), 'utf8'))
+/** Each block of these pages is a program of its own. */
+const separatePrograms = ['docs/guides/QUEUES.md', 'docs/reference/STREAMS-DSL.md'].flatMap(
+  (page) => programsOf(page).map((code, index) => [`${page}.${index}`, code]),
+)
 
 /** Each example is a complete program, named after the file and the line of its tag. */
 const examples = sourceFiles()
@@ -56,7 +58,7 @@ it('the examples compile, and a wrong one does not', async () => {
   const output = await typeCheck({
     ...Object.fromEntries(examples.map(({ name, blocks }) => [name, blocks.join('')])),
     ...Object.fromEntries(pages.map((page) => [page, programOf(page)])),
-    ...Object.fromEntries(queuePrograms.map((code, index) => [`queues.${index}`, code])),
+    ...Object.fromEntries(separatePrograms),
     wrong: "import { connect } from '@naru/client'\nawait connect(9092)",
   })
   expect(output.match(/\S+(?=: error)/g), output).toEqual([expect.stringMatching(/wrong\.ts\(2,/)])

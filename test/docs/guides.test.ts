@@ -5,7 +5,7 @@ import { defaultBootstrap } from '@naru/model'
 import { startCluster } from '@naru/testing'
 import { expect, it } from 'vitest'
 import { run } from '../support/run.ts'
-import { programOf, scratchDirectory } from './programs.ts'
+import { programOf, programsOf, scratchDirectory } from './programs.ts'
 
 async function expectOutput(program: string): Promise<void> {
   using directory = scratchDirectory()
@@ -19,6 +19,14 @@ it.each(['reference/DATA-MODEL.md', 'guides/TEST-CLUSTERS.md', 'guides/WRITING-C
   'the examples of %s print what the guide says',
   (guide) => expectOutput(programOf(`docs/${guide}`)),
 )
+
+it('the examples of STREAMS-DSL.md print what the page says', async () => {
+  const programs = programsOf('docs/reference/STREAMS-DSL.md').filter((program) =>
+    program.includes('// prints '),
+  )
+  expect(programs).not.toEqual([])
+  for (const program of programs) await expectOutput(program)
+})
 
 it('the examples of ADMIN.md print what the guide says', async () => {
   const config = {

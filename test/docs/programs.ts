@@ -7,9 +7,14 @@ export function codeBlocksOf(markdown: string): string[] {
   return [...markdown.matchAll(/^```ts\n([\s\S]*?)^```/gm)].map(([, code = '']) => code)
 }
 
+/** The `ts` code blocks of a page. */
+export function programsOf(page: string): string[] {
+  return codeBlocksOf(readFileSync(join(root, page), 'utf8'))
+}
+
 /** The `ts` code blocks of a page, concatenated. */
 export function programOf(page: string): string {
-  return codeBlocksOf(readFileSync(join(root, page), 'utf8')).join('\n')
+  return programsOf(page).join('\n')
 }
 
 /** A temporary directory in the repository, where imports of `@naru` packages resolve. */
