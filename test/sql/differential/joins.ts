@@ -1,4 +1,5 @@
 /** Generates joins. Each generator returns undefined if its sides have no columns to compare. */
+import { startTime } from './data.ts'
 import { differently, type Expression, joined, type Sql, sql } from './expressions.ts'
 import {
   asValue,
@@ -140,11 +141,18 @@ export function joinStreamWithTable(
   const start = sql`${left.text} ${type} JOIN`
   const on = sql`AS ${right.alias} ON ${conditionOf(pairs)}`
   const asOf = syntax && sql`FOR SYSTEM_TIME AS OF ${syntax === 'AS OF' ? time : 'PROCTIME()'}`
-  const isValid = sql`${time} >= ${right.alias}.TS AND ${time} < ${right.alias}.UNTIL`
+  // A plain JOIN gives a row from before the query's creation the first version of its key. Which
+  // versions exist by then depends on timing, unless the table is loaded at the start.
+  if (syntax === '' && !b.isSnapshot && workload.phases > 1) generation.needs.push('recent rows')
+  const isFirst = sql`V.TS = (SELECT MIN(TS) FROM EVENTS WHERE SOURCE = '${b.text}' AND ID = V.ID)`
+  const versions = sql`(SELECT *, ${isFirst} AS IS_FIRST FROM ${b.text}_VERSIONS V)`
+  const usesFirst =
+    syntax === '' ? sql`${right.alias}.IS_FIRST AND ${time} < ${startTime}` : 'FALSE'
+  const isValid = sql`(${time} >= ${right.alias}.TS OR ${usesFirst}) AND ${time} < ${right.alias}.UNTIL`
   const from = differently(
     sql`${start} ${right.reference} ${asOf} ${on}`,
     isVersioned
-      ? sql`${start} ${b.text}_VERSIONS ${on} AND ${isValid}`
+      ? sql`${start} ${versions} ${on} AND ${isValid}`
       : sql`${start} ${right.reference} ${on}`,
   )
   const times = { record: time, attribute }

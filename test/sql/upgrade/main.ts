@@ -67,6 +67,7 @@ async function commandsOf(script: string): Promise<string[]> {
       'ksql.persistence.default.format.key': 'JSON',
       'ksql.persistence.default.format.value': 'JSON',
     },
+    now: () => 0,
     describeTopic: async () => ({ partitions, replicas: 1 }),
   }
   const commands: string[] = []

@@ -42,6 +42,12 @@ export interface PersistentQuery {
   readonly stateTtlMs?: number | undefined
   /** The `currentStateVersion` of the server that created the query. */
   readonly stateVersion: number
+  /**
+   * In epoch milliseconds. A replacement that takes over the state keeps it. Queries that were
+   * stored before this field existed keep their results: their aggregates are cut to their limits,
+   * and their lookups never use a later version (plan/table-lookup.ts).
+   */
+  readonly createdAt?: number | undefined
   /** `START_FROM`. A replacement that repeats it continues from the query's offsets. */
   readonly startFrom?: string | undefined
   /** The query of a source table has no sink. It only makes the table queryable. */

@@ -61,6 +61,7 @@ export function compilePersistentQuery(
       ...runtime,
       properties,
       isStored: true,
+      createdAt: query.createdAt,
     }),
     root,
   }
@@ -85,7 +86,7 @@ export function compilePushQuery(
   const plan = planQuery(query, context, false)
   const columns = plan.valueColumns.map(({ name, expression }) => ({ name, type: expression.type }))
   return {
-    ...transientTopology(plan, runtime, onRow),
+    ...transientTopology(plan, { ...runtime, createdAt: runtime.now() }, onRow),
     root: plan.root,
     sources: plan.sources,
     columns,

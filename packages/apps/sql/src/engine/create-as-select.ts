@@ -79,6 +79,7 @@ export async function planCreateAsSelect(
     types: plan.types,
     stateTtlMs: plan.stateTtlMs,
     stateVersion: currentStateVersion,
+    createdAt: running ? running.createdAt : environment.now(),
     startFrom: startFrom ?? running?.startFrom,
     sink,
     ordering: running

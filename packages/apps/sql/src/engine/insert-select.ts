@@ -78,6 +78,7 @@ export async function planInsertSelect(
     types: plan.types,
     stateTtlMs: plan.stateTtlMs,
     stateVersion: currentStateVersion,
+    createdAt: environment.now(),
     sink,
     ordering: await chooseOrdering(plan, sink, partitions, clause, catalog, environment),
     versionedTopics: versionedTopicsOf(plan.root),

@@ -76,7 +76,7 @@ export async function validate(
   environment: Environment,
 ): Promise<{ sourceTopic: TopicInfo; delayMs: number }> {
   const sourceTopic = await checkTopics(root, sources, environment)
-  const runtime = { ...environment, now: () => 0, log: () => {} }
+  const runtime = { ...environment, log: () => {} }
   const { topology } = persistentTopology(root, sink, {}, runtime)
   return { sourceTopic, delayMs: topology.outputDelayMs(sink.topic) }
 }

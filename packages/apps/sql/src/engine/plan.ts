@@ -14,6 +14,8 @@ export interface Environment {
   /** The server's defaults and the request's overrides. They are stored with a persistent query. */
   readonly properties: Properties
   readonly registry?: SchemaRegistryClient | undefined
+  /** Wall-clock time in epoch milliseconds. */
+  now(): number
   /** Undefined if the topic does not exist. */
   describeTopic(name: string): Promise<TopicInfo | undefined>
   /** Whether a topic exists and is not empty. */

@@ -18,6 +18,8 @@ export type Evaluator<T = SqlValue> = (row: Row) => T
 export interface EvaluationContext extends Pick<BoundCall, 'properties' | 'now' | 'isStored'> {
   /** Receives what an expression threw. Unless this throws, the result is then NULL. */
   onError(error: unknown, expression: string): void
+  /** See `BoundCall.onCut`. */
+  readonly onCut?: ((reason: string, expression: string) => void) | undefined
 }
 
 /** The current value of a lambda's parameter. Functions cannot recurse, so one cell is enough. */
@@ -47,7 +49,8 @@ export function compileTableCall(node: TypedCall, context: EvaluationContext): E
 
 export function bindCall(node: TypedCall, context: EvaluationContext): BoundCall {
   const { properties, now, isStored } = context
-  return { ...callOf(node.operands), returnType: node.type, properties, now, isStored }
+  const onCut = context.onCut && ((reason: string) => context.onCut?.(reason, textOf(node)))
+  return { ...callOf(node.operands), returnType: node.type, properties, now, isStored, onCut }
 }
 
 function guarded(node: Typed, context: EvaluationContext, cells: readonly Cell[]): Evaluator {

@@ -60,6 +60,8 @@ export interface BoundCall extends Call {
   readonly now: () => number
   /** The call is part of a stored query, which must keep running even if it is now invalid. */
   readonly isStored?: boolean | undefined
+  /** Set if an aggregate may cut a result to its limit, rather than fail. Warns of the reason. */
+  readonly onCut?: ((reason: string) => void) | undefined
 }
 
 /**

@@ -96,7 +96,13 @@ export interface RepartitionStep extends Output {
 /** Which version of a table's row a row of a stream joins. */
 export type TableLookup =
   | { readonly asOf: 'processingTime' }
-  | { readonly asOf: 'eventTime'; readonly historyRetentionMs: number; readonly graceMs: number }
+  | {
+      readonly asOf: 'eventTime'
+      readonly historyRetentionMs: number
+      readonly graceMs: number
+      /** Whether a row that is older than the query, and than its key, gets the first version. */
+      readonly usesFirstVersion: boolean
+    }
 
 /** The row is the left row, the right row and the key columns that were compared. */
 export interface JoinStep extends Output {

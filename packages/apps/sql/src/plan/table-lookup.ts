@@ -2,6 +2,11 @@
  * Plans a *lookup*: a join in which each row of a stream reads a table once, so that later changes
  * of the table do not change the result. By default the row sees the table as of its own event
  * time. With `FOR SYSTEM_TIME AS OF PROCTIME()`, it sees the current rows.
+ *
+ * A table is often loaded after the stream's rows were written, so that as of their time it was
+ * empty. Without `FOR SYSTEM_TIME`, a row from before the query's creation therefore gets the first
+ * version of its key if it precedes them all. Later rows do not, or their result would depend on
+ * how far the query lags behind the table.
  */
 import { type CheckerOptions, check } from '../analyzer/checker.ts'
 import { type Typed, textOf } from '../analyzer/typed.ts'
@@ -56,6 +61,7 @@ export function lookupOf(
     asOf: 'eventTime',
     historyRetentionMs: historyRetentionMs ?? Math.max(millisPerDay, watermarkLagOf(left) ?? 0),
     graceMs: watermarkLagOf(right) ?? 0,
+    usesFirstVersion: time === undefined && options.semantics === 'standard',
   } as const
   if (time === undefined) return { lookup, stream: left }
   const stream = withEventTime(left, time)

@@ -17,6 +17,8 @@ export type Input = readonly [topic: string, key: unknown, value: unknown, times
 /** Plans statements against topics that all have one partition, unless `topics` says otherwise. */
 export class TestEngine {
   catalog = emptyCatalog
+  /** Starts queries as they were stored before they had `createdAt`. */
+  omitsCreationTime = false
   readonly log: ProcessingLogEntry[] = []
   readonly topics = new Map<string, TopicInfo | undefined>()
   readonly runtime = {
@@ -64,7 +66,8 @@ export class TestEngine {
   async start(statement: string, inputs: readonly Input[]) {
     const { queryId = '' } = (await this.execute(statement)) ?? {}
     const query = this.catalog.queries.get(queryId) as PersistentQuery
-    const compiled = compilePersistentQuery(query, this.runtime)
+    const stored = this.omitsCreationTime ? { ...query, createdAt: undefined } : query
+    const compiled = compilePersistentQuery(stored, this.runtime)
     const driver = new TopologyTestDriver(compiled.topology, {
       onError: compiled.onError,
       onLateRecord: compiled.onLateRecord,

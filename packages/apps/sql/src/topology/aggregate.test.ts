@@ -50,7 +50,8 @@ describe('over a table', () => {
     expect(await lastResult(`CAST(SUM(${x}) AS STRING)`, inputs)).toBe(expected)
   })
 
-  it('COLLECT_LIST replaces a deleted value, and fails while it cannot', async () => {
+  it('a COLLECT_LIST that is cut replaces a deleted value, and fails while it cannot', async () => {
+    engine.setSemantics('ksqldb')
     Object.assign(engine.runtime.properties, { 'ksql.functions.collect_list.limit': 2 })
     const listWithout = (...ids: number[]) =>
       lastResult('COLLECT_LIST(v)', [...range(5).map((id) => put(id, id)), ...ids.map(remove)])
@@ -60,9 +61,48 @@ describe('over a table', () => {
     expect(await listWithout(0, 1, 2, 4)).toBe('[3]')
   })
 
+  it('COLLECT_LIST fails until the group is within its limit again', async () => {
+    Object.assign(engine.runtime.properties, { 'ksql.functions.collect_list.limit': 2 })
+    const listWithout = (...ids: number[]) =>
+      lastResult('COLLECT_LIST(v)', [...range(5).map((id) => put(id, id)), ...ids.map(remove)])
+    expect(await listWithout(0, 4)).toBe('null')
+    expect(await listWithout(0, 1)).toBe('null')
+    expect(await listWithout(0, 1, 4)).toBe('[2,3]')
+  })
+
   it('HISTOGRAM counts all rows of a value that was beyond its limit', async () => {
     const inputs = [...range(1001).map((id) => put(id, id)), remove(0), put(2000, 1000)]
     expect(await lastResult("HISTOGRAM(v)['1000']", inputs)).toBe('2')
+  })
+})
+
+describe.each([
+  ['ARRAY_LENGTH(COLLECT_LIST(v))', 2],
+  ['ARRAY_LENGTH(COLLECT_SET(v))', 2],
+  ['ARRAY_LENGTH(MAP_KEYS(HISTOGRAM(CAST(v AS STRING))))', 1000],
+])('%s of a stream with more than %i values', (call, limit) => {
+  const statement = `CREATE TABLE o AS SELECT g, ${call} AS n FROM s GROUP BY g`
+  const inputs = range(limit + 2).map((v): Input => ['s', 'k', { g: 'a', v }])
+  const stagesOf = () => engine.log.map(({ stage }) => stage)
+
+  beforeEach(() => {
+    for (const kind of ['list', 'set'])
+      Object.assign(engine.runtime.properties, { [`ksql.functions.collect_${kind}.limit`]: limit })
+  })
+
+  it('fails', async () => {
+    const rows = await engine.run(statement, inputs)
+    expect(rows.slice(-3)).toEqual([`a {N:${limit}}`, 'a {N:null}', 'a {N:null}'])
+    expect(stagesOf()).toEqual(['evaluate', 'evaluate'])
+    expect(engine.log[0]?.message).toContain(`The group has more than ${limit} values`)
+  })
+
+  it.each(['ksqldb', 'stored'])('is cut with one warning in a %s query', async (kind) => {
+    if (kind === 'ksqldb') engine.setSemantics('ksqldb')
+    else engine.omitsCreationTime = true
+    expect((await engine.run(statement, inputs)).at(-1)).toBe(`a {N:${limit}}`)
+    expect(stagesOf()).toEqual(['warning'])
+    expect(engine.log[0]?.message).toContain(`is cut, because a group has more than ${limit}`)
   })
 })
 

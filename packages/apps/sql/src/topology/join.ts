@@ -64,11 +64,13 @@ export function buildJoin(
   }
   const method = methods[type] as 'leftJoin'
   if (!step.isTable) {
+    const usesFirstVersion = step.lookup?.asOf === 'eventTime' && step.lookup.usesFirstVersion
     return (a as Stream)[method](b as Table, joiner, {
       ...stateSerdes(first),
       ...step.lookup,
       name,
-      onBeforeFirstVersion: (_, time) => context.warn(beforeFirstVersion(time)),
+      firstVersionBefore: usesFirstVersion ? context.createdAt : undefined,
+      onBeforeFirstVersion: (time) => context.warn(beforeFirstVersion(time)),
     })
   }
   const options = { ...stateSerdes(step), name }
@@ -87,8 +89,8 @@ export function buildJoin(
 }
 
 const beforeFirstVersion = (time: number) =>
-  `The row of ROWTIME ${time} has no match, because it precedes every version of its row in the ` +
-  'table. If the table was loaded or compacted since, join it FOR SYSTEM_TIME AS OF PROCTIME()'
+  `The row of ROWTIME ${time} has no match, because the table got its key only later. Load the ` +
+  'table before you create the query, and join it without FOR SYSTEM_TIME, or AS OF PROCTIME()'
 
 /**
  * Removes the stores of the subqueries that join tables, so that a lookup by event time evaluates

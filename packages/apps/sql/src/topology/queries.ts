@@ -70,12 +70,13 @@ const resultStore = 'result'
 
 function contextOf(root: ProjectStep, runtime: Runtime, isOrdered = false): BuildContext {
   const tasks: BuildContext['tasks'] = new Set()
-  const { registry } = runtime
+  const { registry, createdAt } = runtime
   const warn = (message: string) =>
     runtime.log({ stage: 'warning', message, position: positionIn(tasks) })
   return {
     ...evaluationContext(runtime, tasks),
     registry,
+    createdAt,
     tasks,
     sortedSteps: sortedStepsOf(root, root.isTable && isOrdered),
     versionedSteps: new Set(versionedStepsOf(root)),
@@ -148,10 +149,10 @@ function sinkMapper(root: ProjectStep, sink: Source, { onError }: BuildContext) 
 
 /** An aggregate is read from its own store, with HAVING and the projection applied on the way. */
 function materializationOf(root: ProjectStep, table: Source, runtime: Runtime): Materialization {
-  // The query has already applied its failure policy to this row. If an expression fails again
-  // here, the pull query gets NULL for it.
+  // The query has already reported this row, and applied its failure policy. If an expression fails
+  // again here, the pull query gets NULL for it.
   const properties = { ...runtime.properties, [failurePolicyKey]: 'skip' }
-  const context = evaluationContext({ ...runtime, properties })
+  const context = evaluationContext({ ...runtime, properties, log: () => {} })
   const { origin, apply } = composeRowSteps(root, context)
   const aggregate = origin.kind === 'aggregate' && isFold(origin) ? origin : undefined
   const fold = aggregate && foldOf(aggregate, context)

@@ -17,6 +17,7 @@ import { internalSerde } from '../formats/internal.ts'
 import { type Key, rowSerde, withWindow } from '../formats/row-serde.ts'
 import type { KeyLayout, Step } from '../plan/steps.ts'
 import type { Positions } from '../plan/used-columns.ts'
+import { semanticsOf } from '../semantics.ts'
 import type { Row } from '../types/value.ts'
 import { failurePolicyOf, isOutage, RecordError } from './failure-policy.ts'
 import type { KeyedRecord, Origin } from './source-rows.ts'
@@ -32,7 +33,9 @@ export interface ProcessingLogEntry {
   readonly position: RecordPosition | undefined
 }
 
-export interface Runtime extends Omit<EvaluationContext, 'onError'> {
+export interface Runtime extends Omit<EvaluationContext, 'onError' | 'onCut'> {
+  /** `PersistentQuery.createdAt`, or when a push query began. */
+  readonly createdAt?: number | undefined
   readonly registry?: SchemaRegistryClient | undefined
   log(entry: ProcessingLogEntry): void
 }
@@ -45,7 +48,7 @@ interface TaskContext {
 }
 
 /** What the steps of one topology share. */
-export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry'> {
+export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry' | 'createdAt'> {
   readonly builder: StreamsBuilder
   /**
    * The running processors. When an expression fails, the one that has a current record supplies
@@ -99,10 +102,18 @@ export function evaluationContext(
   tasks: Iterable<TaskContext> = [],
 ): EvaluationContext {
   const yieldsNull = failurePolicyOf(runtime) === 'skip'
+  const cutsResults =
+    semanticsOf(runtime.properties) === 'ksqldb' ||
+    (runtime.isStored && runtime.createdAt === undefined)
+  const onCut = (reason: string, expression: string) => {
+    const message = `The result of ${expression} is cut, because ${reason}`
+    runtime.log({ stage: 'warning', message, position: positionIn(tasks) })
+  }
   return {
     properties: runtime.properties,
     now: runtime.now,
     isStored: runtime.isStored,
+    onCut: cutsResults ? onCut : undefined,
     onError(error, expression) {
       if (error instanceof RecordError) throw error
       const reason = error instanceof Error ? error.message : String(error)

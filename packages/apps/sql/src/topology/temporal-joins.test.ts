@@ -199,8 +199,60 @@ describe('the processing log has', () => {
   })
 
   it('a hint if the table is newer than the stream', async () => {
-    const { log } = await ratesOf(converted('rates r'), [rate(99, 1), payment(1), payment(2)])
-    expect(log).toEqual([entry('warning', 'AS OF PROCTIME()', 'payments')])
+    const statement = converted('rates FOR SYSTEM_TIME AS OF s.ts r')
+    expect(await ratesOf(statement, [rate(99, 1), payment(1), payment(2)])).toEqual({
+      rates: 'null,null',
+      log: [entry('warning', 'AS OF PROCTIME()', 'payments')],
+    })
+  })
+
+  it('a hint if a key arrives after a row that has found no match', async () => {
+    expect(await ratesOf(converted('rates r'), [payment(1), rate(99, 1)])).toEqual({
+      rates: 'null',
+      log: [entry('warning', 'ROWTIME 1 has no match', 'rates')],
+    })
+  })
+})
+
+describe('in a plain JOIN that was created at 1000, a row that precedes its key', () => {
+  const statement = converted('rates r')
+
+  it('gets the first version, in whatever order the table is', async () => {
+    const versions = [rate(70, 3), rate(50, 1), rate(80, null), rate(60, 2), rate(5000, 4)]
+    const inputs = [...versions, ...[1, 49, 65, 90].map(payment)]
+    expect(await ratesOf(statement, inputs)).toEqual({ rates: '1,1,2,null', log: [] })
+  })
+
+  it('has no match if the first version is a tombstone', async () => {
+    expect((await ratesOf(statement, [rate(50, null), rate(60, 2), payment(1)])).rates).toBe('null')
+  })
+
+  it('has no match from 1000 on, even if the query lags behind the table', async () => {
+    const inputs = [rate(2000, 1), payment(999), payment(1000)]
+    expect((await ratesOf(statement, inputs)).rates).toBe('1,null')
+  })
+
+  it('is late if the first version has expired', async () => {
+    const inputs = [rate(10, 1), rate(20, 2), payment(900), payment(5)]
+    expect(await ratesOf(converted('rates r HISTORY RETENTION 100 MILLISECONDS'), inputs)).toEqual({
+      rates: '2',
+      log: [expect.objectContaining({ stage: 'late' })],
+    })
+  })
+
+  it.each(['ksqldb', 'stored'])('has no match in a %s query', async (kind) => {
+    const engine = await TestEngine.of(sources)
+    if (kind === 'ksqldb') engine.setSemantics('ksqldb')
+    else engine.omitsCreationTime = true
+    expect(await engine.run(statement, [rate(50, 1), payment(1)])).toEqual(['EUR {TS:1,RATE:null}'])
+  })
+
+  it('keeps that time after the query has been replaced', async () => {
+    const engine = await TestEngine.of(`${sources} ${statement};`)
+    engine.runtime.now = () => 9000
+    const replacement = statement.replace('CREATE', 'CREATE OR REPLACE')
+    const rows = await engine.run(replacement, [rate(2000, 1), payment(1500)])
+    expect(rows).toEqual(['EUR {TS:1500,RATE:null}'])
   })
 })
 

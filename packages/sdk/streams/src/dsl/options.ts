@@ -190,11 +190,18 @@ export interface TableJoined<K, V> extends Grouped<K, V> {
    */
   readonly graceMs?: number | undefined
   /**
+   * A record before this time that precedes every version of its row gets the first one. It must be
+   * the same at every start of the application. Default: such a record has no match.
+   *
+   * @internal
+   */
+  readonly firstVersionBefore?: number | undefined
+  /**
    * Replaces the warning `streams-join-before-first-version`.
    *
    * @internal
    */
-  readonly onBeforeFirstVersion?: ((key: K, timestamp: number) => void) | undefined
+  readonly onBeforeFirstVersion?: ((timestamp: number) => void) | undefined
 }
 
 /** The options of a join with a global table by a key that is computed from the record. */

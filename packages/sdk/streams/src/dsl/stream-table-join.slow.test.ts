@@ -146,6 +146,48 @@ describe('a record joins the version of its timestamp, in whatever order the top
   })
 })
 
+it('an early record gets the first version of its key or is late, while versions expire', async () => {
+  const firstVersionBefore = 200
+  for (let seed = 0; seed < 10 * seedCount; seed++) {
+    const random = new SeededRandom(seed)
+    const late: number[] = []
+    using driver = new TopologyTestDriver(
+      topologyOf({ historyRetentionMs: 20, firstVersionBefore }),
+      {
+        onLateRecord: ({ offset }) => late.push(Number(offset)),
+      },
+    )
+    const key = () => `k${random.below(6)}`
+    const rows = Array.from({ length: 30 }, (_, value) => ({
+      key: key(),
+      value: random.chance(0.4) ? null : value,
+      time: 1 + random.below(300),
+    }))
+    const isStraggler = (id: number) => id % 5 === 4
+    const events = Array.from({ length: 60 }, (_, id) => ({
+      key: key(),
+      value: id,
+      time: isStraggler(id) ? random.below(5 * id) : 5 * id,
+    }))
+    for (const [topic, all] of Object.entries({ rows, events }))
+      await driver.input(topic).pipe(...all.map(({ time, ...it }) => ({ ...it, timestamp: time })))
+    const expected = events.flatMap((event) => {
+      const first = Math.min(...rows.flatMap((row) => (row.key === event.key ? row.time : [])))
+      const time = event.time < firstVersionBefore ? Math.max(event.time, first) : event.time
+      return late.includes(event.value) ? [] : pair(event.value, asOf(rows, { ...event, time }))
+    })
+    const output = await driver.output('out', { valueSerde: serdes.string }).read()
+    expect(
+      output.map(({ value }) => value),
+      `seed ${seed}`,
+    ).toEqual(expected)
+    expect(
+      late.filter((id) => !isStraggler(id)),
+      `seed ${seed}`,
+    ).toEqual([])
+  }
+}, 600_000)
+
 it('a join with an aggregate of records that are out of order is exact, or reports the record', async () => {
   for (let seed = 0; seed < seedCount; seed++) {
     const random = new SeededRandom(seed)
@@ -391,7 +433,7 @@ it('a record that precedes every version of its row causes one warning', async (
   await driver.input('rows').pipe({ key: 'k', value: 1, timestamp: 100 })
   const events = ['absent', 'k', 'k'].map((key, timestamp) => ({ key, value: 0, timestamp }))
   await driver.input('events').pipe(...events)
-  expect([warnings, driver.metrics.lateRecords]).toEqual([[['k', 1]], 0])
+  expect([warnings, driver.metrics.lateRecords]).toEqual([[[1]], 0])
 })
 
 it('a join by stream time logs the first record that gets a later row', async () => {

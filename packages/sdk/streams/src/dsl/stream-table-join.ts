@@ -53,10 +53,10 @@ function lookUp<K, L, R>(
   const operator: Operator<K, L> = (context) => {
     const lookup = view.open(context)
     const versionStore = options.versionStore?.open(context)
-    const { onBeforeFirstVersion = (_, time) => logBeforeFirstVersion(context, time) } = options
+    const { onBeforeFirstVersion = (time) => logBeforeFirstVersion(context, time) } = options
     let hasWarned = false
     return {
-      init: () => versionStore?.start(context.time),
+      init: () => versionStore?.start(context.time, onBeforeFirstVersion),
       process(record) {
         const { key, value, timestamp } = record
         const tableKey = keyOf === undefined || value === null ? key : (keyOf(key, value) ?? null)
@@ -69,10 +69,6 @@ function lookUp<K, L, R>(
         if (versionStore?.lateReason) {
           context.task.lateRecords.add(context.name, timestamp, versionStore.lateReason)
           return
-        }
-        if (versionStore?.isBeforeFirstVersion && !hasWarned) {
-          hasWarned = true
-          onBeforeFirstVersion(key, timestamp)
         }
         if (options.reliesOnOrder && row !== null && row.timestamp > timestamp && !hasWarned) {
           hasWarned = true
@@ -144,10 +140,17 @@ export function joinStreamTable<K, L, R>(
   if (asOf === 'streamTime') return join(current, undefined, { reliesOnOrder: true })
   if (asOf === 'processingTime' || current.asOf === undefined)
     return join(current, { graceMs: undefined, versionedBy: [] })
-  const { historyRetentionMs = defaultHistoryRetentionMs, graceMs = 0 } = options
+  const {
+    historyRetentionMs = defaultHistoryRetentionMs,
+    graceMs = 0,
+    firstVersionBefore = 0,
+  } = options
   checkInteger('historyRetentionMs', historyRetentionMs, 0)
   checkInteger('graceMs', graceMs, 0)
-  const versionStore = new JoinVersionStore(graph, name, historyRetentionMs)
+  const versionStore = new JoinVersionStore(graph, name, {
+    retentionMs: historyRetentionMs,
+    firstVersionBefore,
+  })
   const view = current.asOf(versionStore)
   for (const writer of versionStore.writers) graph.requireVersions(writer)
   return join(

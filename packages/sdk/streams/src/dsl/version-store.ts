@@ -17,6 +17,10 @@
  * although the table already has 7. If a price for time 20 arrives next, it is stored for later
  * orders, and reported as `alreadyJoined`. A price for time 35 is not reported.
  *
+ * A record that precedes every version of its key has no match, which causes one warning. If it is
+ * before `firstVersionBefore`, it is instead joined as of the time of the key's first version. That
+ * version may be a tombstone, and it is known only while no older one can have expired.
+ *
  * See docs/internals/WATERMARKS.md.
  */
 import { assert } from '@naru/base'
@@ -28,7 +32,7 @@ import { partitionTimeOf, type Watermark } from '../processor/watermarks.ts'
 import type { Binary } from '../state/binary.ts'
 import type { StoreDefinition } from '../state/store-definition.ts'
 import type { TypedStore } from '../state/typed-store.ts'
-import { type Replaced, VersionedStore } from '../state/versioned-store.ts'
+import { type History, type Replaced, VersionedStore } from '../state/versioned-store.ts'
 import { storesOf } from '../topology/graph.ts'
 import {
   binaryStore,
@@ -63,7 +67,12 @@ class RecentLookups {
   }
 
   latest(id: Binary): number {
-    return Math.max(this.floor, this.#current.get(id) ?? -1, this.#previous.get(id) ?? -1)
+    return Math.max(this.floor, this.remembered(id))
+  }
+
+  /** Like `latest`, but -1 for a key that has been forgotten, or was never looked up. */
+  remembered(id: Binary): number {
+    return Math.max(this.#current.get(id) ?? -1, this.#previous.get(id) ?? -1)
   }
 }
 
@@ -77,10 +86,8 @@ interface Versions {
 export class TaskVersionStore {
   /** Set if the lookups since `seek` needed a version that the version store lacks. */
   lateReason: LateRecord['reason']
-  /** Whether a lookup since `seek` found a key whose versions are all later than the record. */
-  isBeforeFirstVersion = false
   readonly #name: string
-  readonly #retentionMs: number
+  readonly #history: History
   readonly #task: TaskScope
   readonly #versions = new Map<string, Versions>()
   /** Exceeds the time of each record that was joined. Negative only before the first start. */
@@ -88,12 +95,14 @@ export class TaskVersionStore {
   /** The time of the join, if a watermark reaches it. */
   #node: NodeTime | undefined
   #time = -1
+  /** Undefined once it has been called. */
+  #onBeforeFirstVersion: ((timestamp: number) => void) | undefined
   /** When the last record was joined, on the monotonic clock. */
   #activeAt: number
 
-  constructor(name: string, retentionMs: number, task: TaskScope) {
+  constructor(name: string, history: History, task: TaskScope) {
     this.#name = name
-    this.#retentionMs = retentionMs
+    this.#history = history
     this.#task = task
     this.#joinedBefore = task.watermarks.named(`${name}-history`)
     this.#activeAt = task.options.clock.monotonic()
@@ -108,12 +117,13 @@ export class TaskVersionStore {
     // An unordered stream can still deliver records before the latest one that was joined, so the
     // join's own event time limits the horizon too.
     const reached = Math.min(this.#joinedBefore.time - 1, time)
-    return reached - delayMs - this.#retentionMs
+    return reached - delayMs - this.#history.retentionMs
   }
 
   /** Runs in the `init` of the join. */
-  start(node: NodeTime | undefined): void {
+  start(node: NodeTime | undefined, onBeforeFirstVersion: (timestamp: number) => void): void {
     this.#node = node
+    this.#onBeforeFirstVersion = onBeforeFirstVersion
     const isNew = this.#joinedBefore.time < 0
     const joinedBefore = this.#joinedBefore.advance(0)
     const { committed = [], clock } = this.#task.options
@@ -131,7 +141,6 @@ export class TaskVersionStore {
   seek(time: number): void {
     this.#time = time
     this.lateReason = undefined
-    this.isBeforeFirstVersion = false
     this.#activeAt = this.#task.options.clock.monotonic()
     // A record from the future does not advance the stream time, and must not expire the version
     // store.
@@ -144,7 +153,7 @@ export class TaskVersionStore {
     let versions = this.#versions.get(table)
     if (versions !== undefined) return versions
     const [rows, { raw }] = [context.typedStore(table), context.typedStore(versionStore)]
-    const store = new VersionedStore(rows, raw, this.#task.runner, this.#retentionMs)
+    const store = new VersionedStore(rows, raw, this.#task.runner, this.#history)
     versions = { table: rows, store, lookups: new RecentLookups() }
     this.#versions.set(table, versions)
     return versions
@@ -152,9 +161,15 @@ export class TaskVersionStore {
 
   /** Returns the key's row as of the last `seek`. Sets `lateReason` if that row is not known. */
   lookUp({ table, store, lookups }: Versions, key: unknown, isComputed: boolean) {
-    const [id, time, horizon] = [table.idOf(key), this.#time, this.#horizon]
+    const [id, horizon] = [table.idOf(key), this.#horizon]
+    let time = this.#time
     store.expire(horizon, time)
-    const row = store.get(id, time)
+    let row = store.get(id, time)
+    const firstTime = row === null ? store.firstTimeAfter(id, time) : undefined
+    if (firstTime !== undefined) {
+      time = firstTime
+      row = store.get(id, time)
+    }
     // The latest version of a row never expires.
     const knownSince = Math.max(horizon, store.horizon, this.#task.versionsSince)
     if (time < knownSince && row?.timestamp !== store.latestTime(id)) {
@@ -167,20 +182,31 @@ export class TaskVersionStore {
     }
     lookups.add(id, time, this.#joinedBefore.time - 1)
     assert(lookups.latest(id) >= time, 'A lookup must be remembered, to detect late versions')
-    this.isBeforeFirstVersion ||= row === null && store.startsAfter(id, time)
+    if (row === null) this.#warnIfBeforeFirstVersion(store, id, time)
     return row
+  }
+
+  #warnIfBeforeFirstVersion(store: VersionedStore, id: Binary, time: number): void {
+    const warn = this.#onBeforeFirstVersion
+    if (warn === undefined || !store.startsAfter(id, time)) return
+    this.#onBeforeFirstVersion = undefined
+    warn(time)
   }
 
   /** Saves the version that a write to the table has replaced, and expires a few old versions. */
   onWrite({ store, lookups }: Versions, id: Binary, replaced: Replaced, timestamp: number): void {
     const { lateRecords, options } = this.#task
+    const { retentionMs } = this.#history
     store.onWrite(id, replaced, timestamp)
     if (timestamp <= lookups.latest(id)) lateRecords.add(this.#name, timestamp, 'alreadyJoined')
+    // A record that was joined before its key arrived gets the same warning as one that follows it.
+    const joinedTime = replaced.data === null ? lookups.remembered(id) : -1
+    if (joinedTime >= store.horizon) this.#warnIfBeforeFirstVersion(store, id, joinedTime)
     // A stream that stays silent would otherwise keep every version of a busy table.
     const silentMs = options.clock.monotonic() - this.#activeAt
-    const isSilent = silentMs > Math.max(this.#retentionMs, defaultHistoryRetentionMs)
+    const isSilent = silentMs > Math.max(retentionMs, defaultHistoryRetentionMs)
     const tableTime = isSilent ? Math.min(timestamp, options.clock.now()) : 0
-    store.expire(Math.max(this.#horizon, tableTime - this.#retentionMs), timestamp)
+    store.expire(Math.max(this.#horizon, tableTime - retentionMs), timestamp)
   }
 
   /**
@@ -206,19 +232,19 @@ export class JoinVersionStore implements VersionStore {
   readonly writers: string[] = []
   readonly #graph: GraphBuilder
   readonly #name: string
-  readonly #retentionMs: number
+  readonly #history: History
   readonly #views = new Map<string, TableView>()
   readonly #tasks = new WeakMap<TaskScope, TaskVersionStore>()
 
-  constructor(graph: GraphBuilder, name: string, retentionMs: number) {
+  constructor(graph: GraphBuilder, name: string, history: History) {
     this.#graph = graph
     this.#name = name
-    this.#retentionMs = retentionMs
+    this.#history = history
   }
 
   open({ task }: NodeContext): TaskVersionStore {
     const versionStore =
-      this.#tasks.get(task) ?? new TaskVersionStore(this.#name, this.#retentionMs, task)
+      this.#tasks.get(task) ?? new TaskVersionStore(this.#name, this.#history, task)
     this.#tasks.set(task, versionStore)
     return versionStore
   }

@@ -46,6 +46,13 @@ const inverted = (timestamp: number) => int64(maxTime - Math.min(timestamp, maxT
 /** What a key had before a write. */
 export type Replaced = Pick<Entry, 'data' | 'timestamp'>
 
+/** Which versions a store keeps. */
+export interface History {
+  readonly retentionMs: number
+  /** The time before which `firstTimeAfter` applies. With 0, it never does. */
+  readonly firstVersionBefore: number
+}
+
 interface Span {
   readonly id: Binary
   readonly start: number
@@ -59,14 +66,16 @@ export class VersionedStore {
   readonly #journal: Journal
   /** Expiry times are rounded up to this step, so that a busy key has few entries in the queue. */
   readonly #queueStepMs: number
+  readonly #firstVersionBefore: number
   /** A lower bound of the first time in the expiry queue, which spares most calls a scan. */
   #nextDue = 0
 
-  constructor(table: TypedStore, replaced: StateStore, journal: Journal, retentionMs: number) {
+  constructor(table: TypedStore, replaced: StateStore, journal: Journal, history: History) {
     this.#table = table
     this.#replaced = replaced
     this.#journal = journal
-    this.#queueStepMs = Math.max(1, Math.floor(retentionMs / 16))
+    this.#queueStepMs = Math.max(1, Math.floor(history.retentionMs / 16))
+    this.#firstVersionBefore = history.firstVersionBefore
   }
 
   /** The time from which no version has expired. */
@@ -100,6 +109,38 @@ export class VersionedStore {
     return this.#lastWriteTime(id) > time && this.#versions(id, time).next().done === true
   }
 
+  /**
+   * The time of a key's first version, if that is after `time`. Undefined from `firstVersionBefore`
+   * on, and if an earlier version may have expired.
+   *
+   * A key that was deleted and written again must not look new. Until the horizon has reached
+   * `firstVersionBefore`, the last tombstone before the horizon is therefore kept. A key whose
+   * versions are all after the horizon has then lost none.
+   */
+  firstTimeAfter(id: Binary, time: number): number | undefined {
+    if (time >= this.#firstVersionBefore) return undefined
+    const { horizon } = this
+    if (horizon >= this.#firstVersionBefore) return undefined
+    const lastWriteTime = this.#lastWriteTime(id)
+    const earliest = this.#earliestReplacedTime(id)
+    const first = lastWriteTime < 0 ? earliest : Math.min(earliest, lastWriteTime)
+    return first > Math.max(time, horizon) && first < Infinity ? first : undefined
+  }
+
+  /** Versions can be scanned only from the newest, and a key may have many, so this bisects. */
+  #earliestReplacedTime(id: Binary): number {
+    const latestUpTo = (time: number) =>
+      time < 0 ? undefined : (this.#versions(id, time).next().value as Entry | undefined)?.timestamp
+    let [low, earliest] = [0, Infinity]
+    for (let found = latestUpTo(maxTime); found !== undefined; found = latestUpTo(earliest - 1)) {
+      const middle = Math.floor((low + found) / 2)
+      const earlier = latestUpTo(middle)
+      if (earlier === undefined) low = middle
+      earliest = earlier ?? found
+    }
+    return earliest
+  }
+
   /** Saves the version that a write has replaced. Call this after the write to the table. */
   onWrite(id: Binary, replaced: Replaced, timestamp: number): void {
     const prefix = versionsOf(id)
@@ -109,6 +150,8 @@ export class VersionedStore {
       this.#write(prefix + inverted(replaced.timestamp), `r${replaced.data}`, replaced.timestamp)
     if (isDeletion) this.#write(prefix + inverted(timestamp), tombstone, timestamp)
     if (!isKept && !isDeletion) return
+    if (isDeletion && timestamp < this.#firstVersionBefore)
+      this.#enqueue(id, this.#firstVersionBefore, timestamp)
     this.#enqueue(id, Math.max(timestamp, isKept ? replaced.timestamp : 0), timestamp)
   }
 
@@ -204,7 +247,8 @@ export class VersionedStore {
     // replaced it by the horizon, or if it is a tombstone that hides no older row in the table.
     const isReplaced = lastWriteTime >= newest.timestamp && lastWriteTime <= horizon
     const hidesNothing = lastWriteTime < 0 || lastWriteTime >= newest.timestamp
-    if (isReplaced || (newest.data === tombstone && hidesNothing)) yield newest.id
+    const mayForgetKey = newest.data === tombstone && horizon >= this.#firstVersionBefore
+    if (isReplaced || (mayForgetKey && hidesNothing)) yield newest.id
   }
 
   /** The versions in the version store up to `time`, newest first. */

@@ -14,6 +14,7 @@ async function compiled(): Promise<Topology> {
   const environment = {
     functions,
     properties: {},
+    now: Date.now,
     describeTopic: async () => ({ partitions: 1, replicas: 1 }),
   }
   const script = `${declarations} CREATE ${query.kind} result WITH (KAFKA_TOPIC = '${output}') AS ${query.select}`

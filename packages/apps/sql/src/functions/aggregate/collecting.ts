@@ -23,7 +23,7 @@ import {
 } from '../definition.ts'
 import { checkArrayLength, maxArrayLength } from '../limits.ts'
 import { distinct } from '../scalar/collections.ts'
-import { histogramOfTable, listOfTable } from './capped.ts'
+import { Cap, histogramOfTable, listOfTable } from './capped.ts'
 
 const defaultLimit = 1000
 
@@ -40,20 +40,26 @@ function checkCount(subject: string, value: unknown): number {
 
 function collecting(kind: 'list' | 'set'): AggregateOverload {
   const property = `ksql.functions.collect_${kind}.limit`
-  const limitOf = ({ properties }: BoundCall) =>
-    checkCount(property, properties[property] ?? defaultLimit)
+  const capOf = (call: BoundCall) => {
+    const limit = checkCount(property, call.properties[property] ?? defaultLimit)
+    return new Cap(limit, `Raise ${property}`, call)
+  }
   const create = (call: BoundCall): Aggregator<Row> => {
-    const limit = limitOf(call)
+    const cap = capOf(call)
+    const capacity = cap.limit + 1
     const list: Aggregator<Row> = {
       stateType: call.returnType,
       initial: () => [],
       add: (items, [value = null]) =>
-        items.length >= limit || (kind === 'set' && includes(items, value))
+        items.length >= capacity || (kind === 'set' && includes(items, value))
           ? items
           : [...items, value],
       merge: (first, second) =>
-        (kind === 'set' ? distinct([...first, ...second]) : [...first, ...second]).slice(0, limit),
-      result: (items) => items,
+        (kind === 'set' ? distinct([...first, ...second]) : [...first, ...second]).slice(
+          0,
+          capacity,
+        ),
+      result: (items) => cap.list(items),
     }
     const undo = (items: Row, [value = null]: Row) => {
       const index = items.findLastIndex((item) => valuesEqual(item, value))
@@ -62,7 +68,7 @@ function collecting(kind: 'list' | 'set'): AggregateOverload {
     return kind === 'set' ? list : { ...list, undo }
   }
   const overload = { parameters: [T], returns: arrayLike(T), create }
-  const createForTable = (call: BoundCall) => listOfTable(call.returnType, limitOf(call))
+  const createForTable = (call: BoundCall) => listOfTable(call.returnType, capOf(call))
   return kind === 'set' ? overload : { ...overload, createForTable }
 }
 
@@ -147,18 +153,24 @@ function addCounts(counts: SqlMap, changes: Iterable<readonly [SqlValue, SqlValu
   for (const [key, change] of changes) {
     const count = ((result.get(key) ?? 0n) as bigint) + (change as bigint)
     if (key === null || count <= 0n) result.delete(key)
-    else if (result.size < defaultLimit || result.has(key)) result.set(key, count)
+    else if (result.size <= defaultLimit || result.has(key)) result.set(key, count)
   }
   return result
 }
 
-const histogram: Aggregator<SqlMap> = {
-  stateType: mapOf(STRING, BIGINT),
-  initial: () => new Map(),
-  add: (counts, [value = null]) => addCounts(counts, [[value, 1n]]),
-  undo: (counts, [value = null]) => addCounts(counts, [[value, -1n]]),
-  merge: addCounts,
-  result: (counts) => counts,
+const histogramCapOf = (call: BoundCall) =>
+  new Cap(defaultLimit, 'Count them with GROUP BY instead', call)
+
+function histogram(call: BoundCall): Aggregator<SqlMap> {
+  const cap = histogramCapOf(call)
+  return {
+    stateType: call.returnType,
+    initial: () => new Map(),
+    add: (counts, [value = null]) => addCounts(counts, [[value, 1n]]),
+    undo: (counts, [value = null]) => addCounts(counts, [[value, -1n]]),
+    merge: addCounts,
+    result: (counts) => cap.map(counts),
+  }
 }
 
 type Counted = readonly [value: SqlValue, count: number]
@@ -186,8 +198,10 @@ function attribute({ returnType: type }: BoundCall): Aggregator<readonly Counted
   }
 }
 
+const beyondLimit =
+  "With more, the result fails. With ksqlDB's semantics it is cut, with a warning."
 const limited = (kind: string) =>
-  `up to \`ksql.functions.collect_${kind}.limit\` (default: ${defaultLimit}).`
+  `up to \`ksql.functions.collect_${kind}.limit\` (default: ${defaultLimit}). ${beyondLimit}`
 const offsetOptions = 'or the n such values. With a last argument of false, NULLs count as values.'
 
 export const collectingAggregates = [
@@ -209,11 +223,11 @@ export const collectingAggregates = [
     `The value that was processed last, ${offsetOptions}`,
     byOffset('latest'),
   ),
-  aggregate('HISTOGRAM', `The count of each of the first ${defaultLimit} distinct values.`, {
+  aggregate('HISTOGRAM', `The count of each of up to ${defaultLimit} values. ${beyondLimit}`, {
     parameters: [STRING],
-    returns: histogram.stateType,
-    create: () => histogram,
-    createForTable: () => histogramOfTable(defaultLimit),
+    returns: mapOf(STRING, BIGINT),
+    create: histogram,
+    createForTable: (call) => histogramOfTable(histogramCapOf(call)),
   }),
   aggregate('ATTR', 'The value that all rows share, or NULL if they differ.', {
     parameters: [T],

@@ -52,6 +52,7 @@ export function callerEnvironment(
     functions,
     registry,
     properties,
+    now: () => context.clock.now(),
     describeTopic,
     hasRecords,
     hasMisplacedKeys: (topic) => hasMisplacedKeys(context.client, topic),
