@@ -1,3 +1,4 @@
+import type { Address } from '@naru/base'
 import { BulkGroups } from './bulk/bulk-groups.ts'
 import { BulkTopics } from './bulk/bulk-topics.ts'
 import { type BulkOptions, Dispatcher } from './bulk/dispatcher.ts'
@@ -10,6 +11,7 @@ import { HistoryGuard } from './history/history-guard.ts'
 import { logsOf } from './history/logs.ts'
 import type { TopicPartition } from './partition-views.ts'
 import { writeBatch, writeMirrored } from './producer/index.ts'
+import { isSilent } from './silent-broker.ts'
 import type { TopicView } from './topic-view.ts'
 
 /** Encoded record batches and batched admin requests, for the services and the gRPC API. */
@@ -52,6 +54,21 @@ export class BatchApi {
   /** Creates the guard for one run of a service. `views` are the topics as it has seen them. */
   historyGuard(views?: Iterable<TopicView>): HistoryGuard {
     return new HistoryGuard(logsOf(this.#cluster), views)
+  }
+
+  /** The metadata by which the client routes its requests now, if it has any. Does no I/O. */
+  cachedTopic(name: string): TopicView | undefined {
+    return this.#cluster.peek(name)
+  }
+
+  /** The last address that the client has seen for a broker. Does no I/O. */
+  addressOf(brokerId: number): Address | undefined {
+    return this.#cluster.addressOf(brokerId)
+  }
+
+  /** Whether a broker neither responds nor refuses a connection within a few seconds. */
+  isSilent(address: Address): Promise<boolean> {
+    return isSilent(this.#cluster, address)
   }
 
   /**

@@ -225,6 +225,11 @@ export class Cluster {
     }
   }
 
+  /** The last address that a response has named for a broker. */
+  addressOf(nodeId: number): Address | undefined {
+    return this.#state.addresses.get(nodeId)
+  }
+
   /** Creates a connection pool that the caller must close. Closing the cluster also closes it. */
   dedicatedConnections(): ClusterState['connections'] {
     return this.#state.dedicatedConnections()

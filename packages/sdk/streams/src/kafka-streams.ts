@@ -8,6 +8,7 @@ import { queryRemote, signEndpoint, startQueryServer } from './queries/query-ser
 import {
   defaultLogger,
   deploy,
+  Failovers,
   isRecoverable,
   loggingLateRecords,
   Recoveries,
@@ -262,10 +263,12 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
       ))
     const { signal } = this.#stopping
     const committedOffsets = new Map<string, bigint>()
+    const failovers = new Failovers(config)
     while (!signal.aborted) {
       try {
         await this.#runSession({
           committedOffsets,
+          failovers,
           config,
           directory,
           endpoint: server?.endpoint,

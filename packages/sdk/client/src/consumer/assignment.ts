@@ -28,6 +28,8 @@ export interface Cursor extends PartitionPosition {
   stopOffset: bigint | undefined
   /** The high watermark of the last fetch, or its last stable offset under read_committed. */
   endOffset: bigint | undefined
+  /** When a fetch last succeeded, with or without records, on the monotonic clock. */
+  fetchedAtMs: number | undefined
   /** The topic to which `offset` refers. Undefined until a lookup or a fetch has shown it. */
   topicId: string | undefined
   /**
@@ -143,6 +145,7 @@ export class Assignment {
       initialOffset: previous?.initialOffset ?? offset,
       stopOffset: previous?.stopOffset,
       endOffset: previous?.endOffset,
+      fetchedAtMs: previous?.fetchedAtMs,
       topicId: undefined,
       firstFetchEpoch: -1,
       epochStart: undefined,

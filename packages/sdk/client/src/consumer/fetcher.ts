@@ -235,6 +235,7 @@ export class Fetcher {
       try {
         const fetch = result && this.#isLive(state) && this.#accept(state, result, nowMs)
         if (fetch) fetches.push(fetch)
+        state.cursor.fetchedAtMs = nowMs
         // A fetch session omits a partition that has not changed, so this needs no result.
         const open = state.takeOpenTransaction(nowMs)
         if (open !== undefined) this.#reportOpen(open)

@@ -196,6 +196,16 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
     return this.#assignment.topicIdOf(partition)
   }
 
+  /**
+   * When an assigned partition was last fetched, on the monotonic clock, and its `endOffset` then.
+   * @internal
+   */
+  lastFetchOf(partition: TopicPartition): { fetchedAtMs: number; endOffset: bigint } | undefined {
+    const { fetchedAtMs, endOffset } = this.#assignment.select([partition])[0] ?? {}
+    if (fetchedAtMs === undefined || endOffset === undefined) return undefined
+    return { fetchedAtMs, endOffset }
+  }
+
   /** Removes partitions, by default all, and discards their buffered records. */
   unassign(partitions: readonly TopicPartition[] = this.assignment): void {
     checkArguments('unassign', arguments, { partitions: is.optional(isPartitionList) })

@@ -109,7 +109,8 @@ export class InputMerge {
       )
       for (const table of plan?.awaitedTables.get(entry.input.topic) ?? []) {
         const other = entries.find(({ input }) => input.topic === table.topic)
-        if (other) entry.gates.push(new TableGate(other, table, this.#idleness, scope))
+        const origins = this.layout.inputsBefore(table.topic)
+        if (other) entry.gates.push(new TableGate(other, table, origins, this.#idleness, scope))
       }
     }
     this.inputs = entries.map(({ input }) => input)
@@ -139,6 +140,7 @@ export class InputMerge {
       sourceTopics: this.layout.inputsBefore(input.topic),
       time: input.time < 0 ? undefined : input.time,
       isCatchingUp: input instanceof SourceInput && input.isInRound,
+      formerLeader: input instanceof SourceInput ? input.formerLeader : undefined,
       awaitedTopics: head && awaitedTopic ? this.layout.inputsBefore(awaitedTopic) : [],
       slowestUpstreamTopic: this.#slowestUpstreamTopicOf(input),
     }))

@@ -92,6 +92,68 @@ describe('a silent partition', () => {
   })
 })
 
+describe('a partition whose leader was replaced', () => {
+  /** The failover is pending until the test gives it an end. */
+  function afterFailover(define: Parameters<typeof start>[0], options: Partial<TaskOptions> = {}) {
+    const end = { at: Infinity, offset: 1000n }
+    const failovers: TaskOptions['failovers'] = {
+      formerLeaderAt: (_, offset) => (offset < end.offset ? 2 : undefined),
+      endedAt: () => end.at,
+    }
+    return Object.assign(start(define, { ...options, failovers }), { end })
+  }
+
+  it('takes neither the time of its source nor the wall clock, and names the broker', async () => {
+    const { harness, times, wait, end } = afterFailover(counting(), { idleWatermarkLagMs: 5000 })
+    times['a'] = 500
+    expect(await wait(60_000)).toEqual({ a: undefined })
+    expect(harness.task.inputs).toMatchObject([{ formerLeader: 2 }])
+    end.offset = 0n
+    expect(await wait(1000)).toEqual({ a: 56_000 })
+  })
+
+  it('makes no row late if one producer recovers before another', async () => {
+    const { harness, wait, end } = afterFailover(counting())
+    harness.add('a', ['fast', '1', 10], ['fast', '1', 30_000])
+    await wait(30_000)
+    end.offset = 4n
+    harness.add('a', ['slow', '1', 10], ['slow', '1', 20])
+    expect(await wait(0)).toEqual({ a: 30_000 })
+    expect(harness.task.metrics).toMatchObject({ processedRecords: 4, lateRecords: 0 })
+  })
+
+  const lookingUp = (builder: StreamsBuilder) =>
+    builder
+      .stream('a')
+      .leftJoin(builder.table('b'), (_, b) => b ?? 0, { graceMs: 5000 })
+      .to('out')
+
+  it('makes a join wait for the delayed version of a table that changes often', async () => {
+    const { harness, ends, wait, end } = afterFailover(lookingUp)
+    harness.now = 600_000
+    harness.add('b', ['k', '1', 590_000])
+    harness.add('a', ['k', '1', 600_000])
+    await wait(30_000)
+    await wait(1000)
+    ends['b'] = 2n
+    end.at = harness.now + 1
+    await wait(1000)
+    harness.add('b', ['k', '2', 599_000])
+    await wait(1000)
+    await wait(1000)
+    expect(harness.values()).toEqual(['2'])
+  })
+
+  it('does not make a join wait for a table without recent rows', async () => {
+    const { harness, wait } = afterFailover(lookingUp)
+    harness.now = 600_000
+    harness.add('b', ['k', '1', 1000])
+    harness.add('a', ['k', '1', 600_000])
+    await wait(5000)
+    expect(harness.values()).toEqual(['1'])
+  })
+})
+
 describe('a record that looks up a silent table with a lag of 5 s', () => {
   function lookUp(timestamp: number) {
     const test = start((builder) =>

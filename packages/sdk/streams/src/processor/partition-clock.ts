@@ -79,6 +79,11 @@ export class PartitionClock {
     return this.#round.state !== 'level'
   }
 
+  /** Set while rows may be missing because this broker was replaced (runtime/failovers.ts). */
+  get formerLeader(): number | undefined {
+    return this.#options.failovers?.formerLeaderAt(this.#queue, this.#position)
+  }
+
   /** Applications come and go, so this precedes each batch of records. */
   checkWriters(now: number): void {
     if (now < this.#checkedAt + minIntervalMs) return
@@ -101,6 +106,10 @@ export class PartitionClock {
    * @param nextTime The time that its next record proves to have passed, or -1.
    */
   advance(time: number, nextTime: number): number {
+    if (this.formerLeader !== undefined) {
+      this.#round = { state: 'level' }
+      return time
+    }
     const own = this.#isUnordered ? time : Math.max(time, this.#queue.partitionTime, nextTime)
     if (nextTime < 0 || this.#isUnordered) return Math.max(this.#confirm(own), this.#wallTime())
     if (this.isInRound) this.#round = { state: 'level' }

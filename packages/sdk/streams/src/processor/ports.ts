@@ -7,6 +7,7 @@
  * also carries its progress. See idleness.ts and writer-inputs.ts.
  */
 import type { Clock, Logger, TimeSlicer } from '@naru/base'
+import type { TopicPartition } from '@naru/client'
 import type { Tracing } from '@naru/client/internal'
 import type { RecordHeader } from '@naru/records'
 import type { ProcessingError, RecordPosition } from '../errors.ts'
@@ -127,6 +128,20 @@ export interface UpstreamApplication {
   readonly writesVersions?: boolean | undefined
 }
 
+/** The longest wait for the producers of a failed leader: their default `delivery.timeout.ms`. */
+export const maxFailoverMs = 120_000
+
+/** The recent changes of the leaders of the input topics. See runtime/failovers.ts. */
+export interface FailoverStatus {
+  /** The broker whose replacement may have delayed rows that follow `offset`, if there is one. */
+  formerLeaderAt(partition: TopicPartition, offset: bigint): number | undefined
+  /**
+   * When the topic's producers had last recovered, on the monotonic clock. Infinity while they may
+   * not have, and -Infinity if no leader has changed.
+   */
+  endedAt(topic: string): number
+}
+
 export interface TaskOffset {
   readonly topic: string
   readonly partition: number
@@ -164,6 +179,8 @@ export interface InputStatus {
   readonly time: number | undefined
   /** Whether its source has a later time, which it takes once it is known to have no backlog. */
   readonly isCatchingUp: boolean
+  /** Set while its time waits for producers to find the successor of this broker. */
+  readonly formerLeader?: number | undefined
   /** The input topics that its next record waits for. */
   readonly awaitedTopics: readonly string[]
   /** The input of an upstream application that limits its time, such as one side of a union. */
@@ -257,6 +274,7 @@ export interface TaskOptions extends ProcessingOptions, IdleOptions {
   readonly upstream?: ((topic: string) => readonly UpstreamApplication[]) | undefined
   /** The highest time that the tasks of all instances have committed in an input topic, or -1. */
   readonly sourceTimes?: { of(topic: string): number } | undefined
+  readonly failovers?: FailoverStatus | undefined
   readonly tracing?: Tracing | undefined
   readonly logger?: Pick<Logger, 'warn'> | undefined
   /** Ends `process` early, and suspends `flush`, when the task has had its time slice. */

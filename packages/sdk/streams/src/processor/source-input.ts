@@ -46,6 +46,10 @@ export class SourceInput implements Input {
     return this.#clock?.isInRound ?? false
   }
 
+  get formerLeader(): number | undefined {
+    return this.#clock?.formerLeader
+  }
+
   get size(): number {
     return this.#queue.size
   }

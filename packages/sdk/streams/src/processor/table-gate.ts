@@ -8,7 +8,7 @@
  * on a later row to show that the lag is over. For a silent table, it uses the wall clock.
  *
  * Invariant: a record waits for the wall clock no longer than the lag after it was fetched, rounded
- * up to `dueStepMs`. A timestamp in the future therefore does not prolong that wait.
+ * up to `dueStepMs`, unless a broker has failed. A future timestamp does not prolong that wait.
  *
  * For example, an order of 12:00:00 looks up a table of prices with a lag of 5 s. The order first
  * waits for the table's backlog. A price of 11:59:59 could still follow, so the order also waits
@@ -20,6 +20,7 @@ import { assert } from '@naru/base'
 import type { AwaitedTable } from '../topology/lookup-plan.ts'
 import type { Idleness } from './idleness.ts'
 import { type Head, type Input, mustWaitFor } from './input.ts'
+import { maxFailoverMs } from './ports.ts'
 import type { TaskScope } from './task-scope.ts'
 
 /**
@@ -37,12 +38,21 @@ interface Peeked {
 export class TableGate {
   readonly #table: Peeked
   readonly #plan: AwaitedTable
+  /** The input topics that the table's rows come from. */
+  readonly #sourceTopics: readonly string[]
   readonly #idleness: Idleness
   readonly #scope: TaskScope
 
-  constructor(table: Peeked, plan: AwaitedTable, idleness: Idleness, scope: TaskScope) {
+  constructor(
+    table: Peeked,
+    plan: AwaitedTable,
+    sourceTopics: readonly string[],
+    idleness: Idleness,
+    scope: TaskScope,
+  ) {
     this.#table = table
     this.#plan = plan
+    this.#sourceTopics = sourceTopics
     this.#idleness = idleness
     this.#scope = scope
   }
@@ -73,7 +83,24 @@ export class TableGate {
     // already. Only event time makes that operator emit it, so the table's silence proves nothing.
     if (delayMs > 0 || (next?.mergeTime ?? Infinity) <= mergeTime) return false
     if (mustWaitFor(input.stateFor({ ...head, mergeTime }, true))) return false
-    return this.#isSorted() && this.#hasLagElapsed(head, time, graceMs)
+    return (
+      this.#isSorted() && this.#hasLagElapsed(head, time, graceMs) && this.#hasRecovered(head, time)
+    )
+  }
+
+  /**
+   * Whether the table has the rows that a failover may have delayed (runtime/failovers.ts). Most
+   * tables rarely change, and waiting for those would stop every join whenever a host fails. Only
+   * a table with a recent row is therefore expected to have more on their way.
+   */
+  #hasRecovered(head: Head, time: number): boolean {
+    const { failovers } = this.#scope.options
+    const { input } = this.#table
+    if (failovers === undefined || input.partitionTime < time - maxFailoverMs) return true
+    let dueAt = -Infinity
+    for (const topic of this.#sourceTopics) dueAt = Math.max(dueAt, failovers.endedAt(topic))
+    if (dueAt <= head.queue.batch.fetchedAt) return true
+    return dueAt < Infinity && input.isLoaded({ ...head, dueAt })
   }
 
   /**

@@ -1,6 +1,7 @@
 export { resolveConfig, type StreamsConfig, type StreamsOptions } from './config.ts'
 export { defaultLogger } from './default-logger.ts'
 export { deploy } from './deployment.ts'
+export { Failovers } from './failovers.ts'
 export { isRecoverable } from './failures.ts'
 export { loggingLateRecords } from './late-record-log.ts'
 export type { RestoreProgress } from './local-state.ts'

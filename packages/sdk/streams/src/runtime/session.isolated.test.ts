@@ -39,11 +39,18 @@ it.each([
       producer: () => ({ initTransactions: resolved, close: resolved }),
     }
     const config = { clock, processingGuarantee: guarantee, logger: { info() {} } }
-    const plan = { subtopologies: [] }
+    const plan = { subtopologies: [], inputTopics: [] }
+    const failovers = { follow() {}, update() {}, retain() {} }
     const session = new Session(
       client as unknown as Client,
-      { plan, declaredPlan: plan, topics: new Map() } as unknown as Deployment,
-      { config, directory: {}, onState() {}, isPaused() {} } as unknown as SessionOptions,
+      { plan, declaredPlan: plan, topics: new Map(), tasks: [] } as unknown as Deployment,
+      {
+        config,
+        failovers,
+        directory: {},
+        onState() {},
+        isPaused() {},
+      } as unknown as SessionOptions,
     )
     const stop = new AbortController()
     const events: string[] = []

@@ -4,6 +4,7 @@ import { batchApi } from '@naru/client/internal'
 import { MisplacedKeyError, ProcessingError } from '../errors.ts'
 import { checkNoReroutes, checkUnchanged, type Deployment, guardedTopicsOf } from './deployment.ts'
 import { EndOffsetProbe } from './end-offset-probe.ts'
+import type { Failovers } from './failovers.ts'
 import { StaleAssignmentError } from './failures.ts'
 import { LocalState, type RestoreProgress } from './local-state.ts'
 import { checkOffsetsNotLost } from './lost-offsets.ts'
@@ -32,6 +33,7 @@ export interface SessionOptions extends GroupOptions {
   readonly inputClient?: Client | undefined
   /** The last offset that this instance knows to be committed, by partition. Outlives sessions. */
   readonly committedOffsets: Map<string, bigint>
+  readonly failovers: Failovers
   readonly isPaused: () => boolean
   readonly onState: (state: 'rebalancing' | 'restoring' | 'running') => void
   readonly onRestore: (progress: RestoreProgress) => void
@@ -102,6 +104,7 @@ export class Session {
       producer,
       state,
       marks: this.#marks,
+      failovers: options.failovers,
       committedOffsets: options.committedOffsets,
       wake: this.wake,
       fail: this.#fail,
@@ -119,6 +122,8 @@ export class Session {
           this.#member = member
           await this.#commit()
           await this.tasks.assign(tasks)
+          const active = deployment.tasks.filter(({ id }) => tasks.active.includes(id))
+          options.failovers.retain(active.flatMap(({ inputs }) => inputs))
           this.#probeAt = config.clock.monotonic() + minProbeIntervalMs
           config.logger.info('streams-assigned', { generationId: member.generationId, ...tasks })
         }),
@@ -134,6 +139,7 @@ export class Session {
     const { config, directory } = this.#options
     stop.addEventListener('abort', this.wake, { signal: this.#ended.signal })
     try {
+      this.#followLeaders()
       await this.#producer.initialize()
       // These checks precede the join. A reset needs an empty group, so an instance that kept
       // joining and failing would prevent it.
@@ -202,9 +208,10 @@ export class Session {
     const wakeUpDelayMs = isPaused() ? Infinity : tasks.wakeUpDelayMs
     const idleMs = Math.min(this.#commitAt - clock.monotonic(), wakeUpDelayMs)
     const timeoutMs = this.#resetWakeUp() || hasWork ? 0 : Math.max(0, idleMs)
-    tasks.addRecords(
-      await this.#consumer.poll({ ...pollLimits, timeoutMs, signal: this.#wakeUp.signal }),
-    )
+    const { signal } = this.#wakeUp
+    const batches = await this.#consumer.poll({ ...pollLimits, timeoutMs, signal })
+    this.#options.failovers.update()
+    tasks.addRecords(batches)
   }
 
   async #commit(): Promise<void> {
@@ -220,8 +227,29 @@ export class Session {
 
   async #findEndOffsets(): Promise<void> {
     const ends = await this.#probe.request(this.tasks.needsEndOffsets)
+    this.#options.failovers.update()
     if (ends !== undefined) this.tasks.setEndOffsets(ends)
     this.wake()
+  }
+
+  /** Only the topics of tasks that follow event time can have late rows. */
+  #followLeaders(): void {
+    const { failovers, inputClient } = this.#options
+    const { subtopologies, inputTopics } = this.deployment.plan
+    const timed = subtopologies.flatMap(({ time, sourceTopics }) => (time ? sourceTopics : []))
+    const own = this.#client[batchApi]
+    const clients = inputClient === undefined ? [own] : [own, inputClient[batchApi]]
+    const topics = inputTopics.filter((topic) => timed.includes(topic))
+    failovers.follow(topics, {
+      signal: this.#ended.signal,
+      viewsOf: (topic) => clients.map((client) => client.cachedTopic(topic)),
+      addressOf: (brokerId) => own.addressOf(brokerId),
+      lastFetchOf: (partition) => this.#consumer.lastFetchOf(partition),
+      isSilent: (address) => own.isSilent(address),
+      endOffsetsOf: (topic) => this.#client.offsets(topic, 'latest', undefined, 'read_uncommitted'),
+      wake: this.wake,
+      fail: this.#fail,
+    })
   }
 
   /**

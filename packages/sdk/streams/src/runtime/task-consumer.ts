@@ -23,6 +23,7 @@ export type TaskConsumer = Pick<
   | 'position'
   | 'positions'
   | 'lag'
+  | 'lastFetchOf'
   | 'poll'
   | 'commit'
   | 'committed'
@@ -58,6 +59,7 @@ function splitConsumer(
     position: (partition) => consumerOf(partition).position(partition),
     positions: () => consumers.flatMap((consumer) => consumer.positions()),
     lag: (partition) => consumerOf(partition).lag(partition),
+    lastFetchOf: (partition) => consumerOf(partition).lastFetchOf(partition),
     async poll({ signal, ...options } = {}) {
       // The first poll that returns ends the other, whose records must not be dropped.
       const ended = new AbortController()

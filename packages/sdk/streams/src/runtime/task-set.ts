@@ -28,7 +28,7 @@ import {
 } from '@naru/client'
 import { clientTracing, startOf } from '@naru/client/internal'
 import { FutureLimit } from '../processor/future-limit.ts'
-import type { EndOffsets, TaskOffset } from '../processor/ports.ts'
+import type { EndOffsets, FailoverStatus, TaskOffset } from '../processor/ports.ts'
 import { SourceTimes } from '../processor/source-times.ts'
 import { StreamTask } from '../processor/stream-task.ts'
 import { formerInputsOf } from '../topology/plan.ts'
@@ -61,6 +61,7 @@ interface TaskSetOptions {
   readonly producer: StreamsProducer
   readonly state: LocalState
   readonly marks: PositionMarks
+  readonly failovers: FailoverStatus
   readonly committedOffsets: Map<string, bigint>
   readonly wake: () => void
   readonly fail: (error: unknown) => void
@@ -412,6 +413,7 @@ export class TaskSet {
     const task = new StreamTask({
       ...config,
       sourceTimes: this.sourceTimes,
+      failovers: this.#options.failovers,
       subtopology,
       partition,
       committed,

@@ -53,6 +53,7 @@ it.each<[string, Partial<InputStatus>]>([
   ['waiting for the query that writes DERIVED', { lag: 7, awaitedTopics: ['derived'] }],
   ['waiting for the query that writes DERIVED', { topic: 'derived' }],
   ['waiting for the topic z, which feeds DERIVED', { topic: 'derived', slowestUpstreamTopic: 'z' }],
+  ['waiting for producers that may still be writing to broker 0', { formerLeader: 0, lag: 3 }],
   ['no newer rows, following the other partitions', { isCatchingUp: true }],
 ])('gives the reason "%s" for %j', (reason, input) => {
   expect(progressOf([task(0, input)], 1, sources).heldBackBy?.reason).toBe(reason)

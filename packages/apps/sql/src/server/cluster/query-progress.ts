@@ -11,7 +11,7 @@ export interface QuerySource extends Pick<Source, 'name' | 'kind' | 'topic' | 'w
 }
 
 export interface Explanation {
-  readonly cause: 'backlog' | 'silence' | 'table' | 'stream' | 'upstream'
+  readonly cause: 'backlog' | 'failover' | 'silence' | 'table' | 'stream' | 'upstream'
   /** The cause in plain words. */
   readonly reason: string
 }
@@ -93,6 +93,10 @@ function slowestOf(inputs: readonly Input[], sources: readonly QuerySource[]) {
 }
 
 function explain(input: Input, source: QuerySource, sources: readonly QuerySource[]): Explanation {
+  if (input.formerLeader !== undefined) {
+    const reason = `waiting for producers that may still be writing to broker ${input.formerLeader}`
+    return { cause: 'failover', reason }
+  }
   const awaited = sources.find((it) => it !== source && input.awaitedTopics.includes(it.topic))
   if (awaited?.hasUpstream) return waitingForUpstream(awaited)
   if (awaited !== undefined) {
