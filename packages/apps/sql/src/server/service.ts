@@ -58,7 +58,7 @@ export const sqlServer = defineService({
  * Declares the processing log. Only a new cluster does so, so the stream can be dropped for good.
  */
 async function declareProcessingLog(backend: Backend): Promise<void> {
-  if (backend.log.catalog.version > 0) return
+  if (!(await backend.log.awaitFirstTurn())) return
   const { topic } = backend.processingLog
   const isNew = (await backend.context.client.admin.findTopic(topic)) === undefined
   const statement = parseStatement(

@@ -7,7 +7,7 @@
  * Otherwise the server plans the statement again.
  */
 import { SerialQueue } from '@naru/async'
-import { sleep } from '@naru/base'
+import { backoffMs, sleep } from '@naru/base'
 import { NaruError } from '@naru/client'
 import { isError, kafkaErrors } from '@naru/model'
 import { CompactedTopic, FencedWriter, HttpError, type StoreRecord } from '@naru/service-kit'
@@ -34,7 +34,13 @@ const barrier = { key: 'barrier', value: '' }
 const maxStatuses = 10_000
 const maxMessageLength = 1000
 const maxAttempts = 20
-const maxBackoffMs = 200
+/** Must come to exceed an attempt on a busy cluster, or two servers keep fencing each other. */
+const retryBackoff = { initialMs: 100, maxMs: 5000 }
+/** The time that each server gets to write the first command, before the next one tries too. */
+const turnMs = 10_000
+/** Servers that have failed to start leave their places behind, so the wait must be bounded. */
+const maxTurns = 3
+const turnPollMs = 50
 const fencingErrors = [
   kafkaErrors.PRODUCER_FENCED,
   kafkaErrors.INVALID_PRODUCER_EPOCH,
@@ -86,6 +92,25 @@ export class CommandLog {
   }
 
   /**
+   * Resolves with true if this server should write the first command, and with false once another
+   * has. If the servers of a new cluster all tried at once, each would fence the others. They line
+   * up instead: each appends a record without effect, outside of any transaction, and its offset
+   * is the server's place. The turns only avoid contention, and `append` is safe without them.
+   */
+  async awaitFirstTurn(): Promise<boolean> {
+    if (this.catalog.version > 0) return false
+    const { client, clock, signal } = this.#context
+    await using producer = client.producer({ allowAutoTopicCreation: false, tracing: false })
+    const { offset } = await producer.send({ ...barrier, topic: this.#topic.name, partition: 0 })
+    const dueAt = clock.monotonic() + Math.min(Number(offset), maxTurns) * turnMs
+    while (this.catalog.version === 0 && clock.monotonic() < dueAt) {
+      signal.throwIfAborted()
+      await sleep(clock, turnPollMs, signal)
+    }
+    return this.catalog.version === 0
+  }
+
+  /**
    * Calls `attempt` with the latest catalog, one caller at a time, until it returns a result.
    * `attempt` must return undefined if its `append` lost against another server.
    */
@@ -97,7 +122,7 @@ export class CommandLog {
         if (this.corruption !== undefined) throw new HttpError(50303, this.corruption)
         const result = await attempt(this.catalog)
         if (result !== undefined) return result
-        await sleep(clock, random.uint32() % maxBackoffMs)
+        await sleep(clock, backoffMs({ ...retryBackoff, random }, attempts))
       }
       throw new HttpError(50301, `Other servers changed the catalog ${maxAttempts} times in a row`)
     })
