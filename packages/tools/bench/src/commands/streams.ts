@@ -1,6 +1,6 @@
 /** Compares `@naru/streams` with Kafka Streams. Each runs one processing thread. */
 
-import { interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
+import { interruptSignal, printHint, printRows, usageError, type View } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
 import { clientCommand, examples, integer, Option } from '@naru/cli-kit/program'
 import { benchFormats, partitionsOption, replicasOption } from '../bench-commands.ts'
@@ -43,6 +43,11 @@ export const command = clientCommand('streams', view, benchFormats)
   .option('--node-flags <flags>', 'flags for Node, such as heap limits')
   .option('--java-flags <flags>', 'flags for the JVM')
   .option('--exactly-once', 'use transactions')
+  .option(
+    '--commit-delay <ms>',
+    'delay the commit of each transaction of @naru/streams',
+    integer('--commit-delay', 0, 5000),
+  )
   .option('--rounds <n>', 'rounds; medians are reported', integer('--rounds', 1, 1000), 3)
   .addOption(partitionsOption(4))
   .addOption(replicasOption())
@@ -51,9 +56,11 @@ export const command = clientCommand('streams', view, benchFormats)
 command.action(async (options) => {
   const signal = interruptSignal()
   const { records, keys, kafkaLibs } = options
+  if (options.commitDelay !== undefined && (!options.exactlyOnce || kafkaLibs !== undefined))
+    throw usageError('--commit-delay requires --exactly-once, and excludes --kafka-libs')
   const warmUp = Math.ceil(records * warmUpShare)
   using directory = stateDirectory()
-  const libraries = [naruLibrary(options.nodeFlags)]
+  const libraries = [naruLibrary(options.nodeFlags, options.commitDelay)]
   if (kafkaLibs !== undefined)
     libraries.push(compileJava(kafkaLibs, directory.path, options.javaFlags))
   const rows = options.workload.flatMap((workload) =>

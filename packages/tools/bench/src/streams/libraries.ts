@@ -11,8 +11,9 @@ const sources = import.meta.dirname
 
 const split = (flags = '') => flags.match(/\S+/g) ?? []
 
-export function naruLibrary(flags: string | undefined): Library {
-  return { library: 'naru', command: [process.execPath, ...split(flags), join(sources, 'main.ts')] }
+export function naruLibrary(flags: string | undefined, commitDelayMs = 0): Library {
+  const script = [join(sources, 'main.ts'), `${commitDelayMs}`]
+  return { library: 'naru', command: [process.execPath, ...split(flags), ...script] }
 }
 
 /** Compiles ahead, so that the compiler's memory is not measured. */

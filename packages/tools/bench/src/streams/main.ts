@@ -4,9 +4,11 @@
  */
 import { serdes } from '@naru/client'
 import { KafkaStreams, StreamsBuilder } from '@naru/streams'
+import { delayCommits } from './delay-commits.ts'
 
+const commitDelayMs = Number(process.argv[2])
 const [workload, bootstrap = '', applicationId = '', stateDir = '', guarantee, ...rest] =
-  process.argv.slice(2)
+  process.argv.slice(3)
 const [input = '', table = '', output = ''] = rest
 const [warmUpRecords, totalRecords] = rest.slice(3).map(Number)
 
@@ -36,6 +38,7 @@ switch (workload) {
     stream.join(builder.table<string, string>(table), (left, right) => left + right).to(output)
 }
 
+if (commitDelayMs > 0) await delayCommits(bootstrap, commitDelayMs)
 const streams = new KafkaStreams(builder.build(), {
   applicationId,
   bootstrap,
