@@ -12,7 +12,10 @@ interface Settings {
    * its output with `read_committed`. Default: `exactly_once`.
    */
   readonly processingGuarantee: 'at_least_once' | 'exactly_once'
-  /** Default: 100 ms, or 1 s under at-least-once. */
+  /**
+   * The time between two commits. While there is a backlog and commits are slow, it grows to up to
+   * three times their duration. Default: 100 ms, or 1 s under at-least-once.
+   */
   readonly commitIntervalMs: number
   /** Instances on one machine may share it. Default: `.naru-streams`. */
   readonly stateDir: string

@@ -2,6 +2,7 @@ import { sleep } from '@naru/base'
 import { type Client, type ConsumerGroupMetadata, NaruError } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
 import { MisplacedKeyError, ProcessingError } from '../errors.ts'
+import { CommitSchedule } from './commit-schedule.ts'
 import { checkNoReroutes, checkUnchanged, type Deployment, guardedTopicsOf } from './deployment.ts'
 import { EndOffsetProbe } from './end-offset-probe.ts'
 import type { Failovers } from './failovers.ts'
@@ -56,6 +57,7 @@ export class Session {
   readonly #marks: PositionMarks
   readonly #maintenance: Maintenance
   readonly #probe: EndOffsetProbe
+  readonly #schedule: CommitSchedule
   readonly #ended = new AbortController()
   #wakeUp = new AbortController()
   /** A group callback that waits for its turn in the loop. */
@@ -64,7 +66,8 @@ export class Session {
   #member: ConsumerGroupMetadata | undefined
   #isLeaving = false
   #runningSince: number | undefined
-  #commitAt = 0
+  /** Infinite unless the instance was paused with uncommitted work. */
+  #pausedCommitAt = Infinity
   #probeAt = 0
 
   constructor(client: Client, deployment: Deployment, options: SessionOptions) {
@@ -91,6 +94,7 @@ export class Session {
     const guard = client[batchApi].historyGuard(deployment.topics.values())
     this.#marks = new PositionMarks(guard, deployment, config)
     this.#maintenance = new Maintenance(client, deployment)
+    this.#schedule = new CommitSchedule(config)
     this.#probe = new EndOffsetProbe(client, deployment, config, {
       signal: this.#ended.signal,
       wake: this.wake,
@@ -195,11 +199,13 @@ export class Session {
     // The ends of the outputs are committed before the first write (position-marks.ts). Otherwise,
     // a cluster restore that keeps this write but loses its commit would go unnoticed.
     if (this.#producer.isTransactional && tasks.hasUncommittedMarks) await this.#commit()
+    const { completedWork } = tasks
     let hasWork = await tasks.process(isPaused)
+    if (tasks.completedWork > completedWork) this.#schedule.onProgress(clock.monotonic())
     if ((tasks.needsEndOffsets || this.#probe.hasNews) && !this.#probe.isBusy)
       this.#findEndOffsets().catch(this.#fail)
     if (isPaused() && tasks.hasUncommittedWork)
-      this.#commitAt = Math.min(this.#commitAt, clock.monotonic() + pausedCommitDelayMs)
+      this.#pausedCommitAt = Math.min(this.#pausedCommitAt, clock.monotonic() + pausedCommitDelayMs)
     if (tasks.isCommitRequested || clock.monotonic() >= this.#commitAt) {
       await this.#commit()
       this.#probeWarmups()
@@ -214,15 +220,23 @@ export class Session {
     tasks.addRecords(batches)
   }
 
+  get #commitAt(): number {
+    return Math.min(this.#schedule.dueAt(this.tasks.hasBacklog), this.#pausedCommitAt)
+  }
+
   async #commit(): Promise<void> {
-    const { clock, commitIntervalMs } = this.#options.config
+    const { clock } = this.#options.config
+    const startedAt = clock.monotonic()
+    const hasWork = this.#member !== undefined && this.tasks.hasUncommittedWork
     if (this.#member !== undefined) {
       this.#maintenance.onCommitted(await this.tasks.commit(this.#member))
       const runningMs =
         this.#runningSince === undefined ? 0 : clock.monotonic() - this.#runningSince
       this.#options.onCommit?.({ advancedTasks: this.tasks.advancedTasks, runningMs })
     }
-    this.#commitAt = clock.monotonic() + commitIntervalMs
+    const now = clock.monotonic()
+    this.#schedule.onCommitted(now, hasWork ? now - startedAt : undefined)
+    this.#pausedCommitAt = Infinity
   }
 
   async #findEndOffsets(): Promise<void> {

@@ -111,6 +111,19 @@ export class TaskSet {
     return this.#running().some(({ task }) => task.hasUncommittedWork)
   }
 
+  /** Whether a running task has input that it has not processed, fetched or not. */
+  get hasBacklog(): boolean {
+    const { consumer } = this.#options
+    return this.#running().some(({ spec, task }) =>
+      spec.inputs.some((it) => task.bufferedRecords(it.topic) > 0 || consumer.lag(it) !== 0n),
+    )
+  }
+
+  /** Grows whenever a running task processes a record or a step of a job. */
+  get completedWork(): number {
+    return this.#running().reduce((sum, { task }) => sum + task.completedWork, 0)
+  }
+
   get hasUncommittedMarks(): boolean {
     return this.#running().some(({ marks }) => marks.needsCommit)
   }
