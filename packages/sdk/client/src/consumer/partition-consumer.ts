@@ -46,6 +46,11 @@ export interface PartitionConsumerOptions<K = Buffer, V = Buffer>
     Deserializers<K, V> {
   /** The group that stores the offsets. The consumer does not join it. */
   readonly groupId?: string | undefined
+  /**
+   * The fetch wait doubles after each empty response, up to this limit.
+   * @internal
+   */
+  readonly maxIdleWaitMs?: number | undefined
 }
 
 /** A partition to assign, and where to start in it. */
@@ -74,6 +79,7 @@ const consumerRules: Rules<PartitionConsumerOptions<unknown, unknown>> = {
   ...resetRules,
   ...deserializerRules,
   groupId: is.name,
+  maxIdleWaitMs: is.integer(0),
 }
 
 /** A negative timeout, as from a deadline that has passed, does not wait. */

@@ -162,12 +162,13 @@ export class PartitionClock {
    * lookup that found no backlog, because the clock also runs during an outage of the cluster.
    */
   #wallTime(): number {
-    const { idleWatermarkLagMs: lagMs, clock } = this.#options
+    const { idleWatermarkLagMs: lagMs } = this.#options
     if (lagMs === undefined || this.#queue.size > 0) return -1
-    const [now, idleAt] = [clock.monotonic(), this.#activeAt + lagMs]
-    if (now < idleAt) return -1
+    const idleAt = this.#activeAt + lagMs
+    if (!this.#idleness.hasReached(idleAt)) return -1
     const requestedAt = this.#idleness.ends?.requestedAt ?? -Infinity
-    this.#idleness.needsEndOffsets ||= now >= requestedAt + Math.min(lagMs, clockStepMs)
+    const stepAt = requestedAt + Math.min(lagMs, clockStepMs)
+    this.#idleness.needsEndOffsets ||= this.#idleness.hasReached(stepAt)
     const found = this.#lookupSince(idleAt)
     if (found === undefined || this.#position < found.endOffset) return -1
     const { wallClockTime, heldTime = Infinity, sortingTime = Infinity } = found.lookup

@@ -25,6 +25,8 @@ const pollLimits = { maxRecords: 1000, maxBytes: 1 << 20 }
 const minProbeIntervalMs = 1000
 /** A paused instance commits soon, because another application may take over its offsets. */
 const pausedCommitDelayMs = 100
+/** How often an instance with nothing to commit checkpoints its standbys and checks on warm-ups. */
+const idleIntervalMs = 1000
 const sourceTimeIntervalMs = 1000
 const leaveTimeoutMs = 5000
 
@@ -207,12 +209,14 @@ export class Session {
     if (isPaused() && tasks.hasUncommittedWork)
       this.#pausedCommitAt = Math.min(this.#pausedCommitAt, clock.monotonic() + pausedCommitDelayMs)
     if (tasks.isCommitRequested || clock.monotonic() >= this.#commitAt) {
+      hasWork ||= tasks.hasUncommittedWork || tasks.isCommitRequested
       await this.#commit()
       this.#probeWarmups()
-      hasWork = true
     }
     const wakeUpDelayMs = isPaused() ? Infinity : tasks.wakeUpDelayMs
-    const idleMs = Math.min(this.#commitAt - clock.monotonic(), wakeUpDelayMs)
+    const commitDelayMs = this.#commitAt - clock.monotonic()
+    const minDelayMs = tasks.hasUncommittedWork || tasks.hasUncommittedMarks ? 0 : idleIntervalMs
+    const idleMs = Math.min(Math.max(commitDelayMs, minDelayMs), wakeUpDelayMs)
     const timeoutMs = this.#resetWakeUp() || hasWork ? 0 : Math.max(0, idleMs)
     const { signal } = this.#wakeUp
     const batches = await this.#consumer.poll({ ...pollLimits, timeoutMs, signal })

@@ -86,7 +86,10 @@ export function openConsumer(
   const { applicationId } = config
   const topics = [...plan.inputTopics, ...plan.globalStores.map(({ topic }) => topic)]
   const options = {
+    // A partition that is resumed or moved waits for the fetch in flight, so fetches are short
+    // until the broker has had no records for a while.
     fetchMaxWaitMs: 100,
+    maxIdleWaitMs: config.consumer?.fetchMaxWaitMs === undefined ? 1000 : undefined,
     fetchMaxBytes: 4 << 20,
     ...config.consumer,
     isolationLevel: 'read_committed',
