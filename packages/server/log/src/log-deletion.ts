@@ -64,11 +64,15 @@ export class LogDeletion {
     this.#removals.add(0, renamedPath)
   }
 
-  /** Makes `offset` the durable log start offset before it deletes any segment. */
-  async deleteRecords(log: Log, offset: bigint): Promise<void> {
+  /**
+   * Makes `offset` the durable log start offset, and then queues the deletion of the segments below
+   * it. Returns those deletions. The next mutation need not wait for them, because the write queue
+   * of the log orders them with its own changes to the files.
+   */
+  async deleteRecords(log: Log, offset: bigint): Promise<Promise<void>[]> {
     // An earlier mutation may have advanced the start offset or truncated the log below `offset`.
     const isDone = offset <= log.logStartOffset && !log.hasSegmentBelowStart
-    if (offset > log.logEndOffset || isDone) return
+    if (offset > log.logEndOffset || isDone) return []
     log.advanceStartOffset(offset)
     // Only closed segments are removed, and further appends would keep this one on the disk.
     const isReclaimable = offset === log.logEndOffset && log.activeSegment.sizeBytes >= minRollBytes
@@ -81,7 +85,7 @@ export class LogDeletion {
     // Renaming hundreds of segments takes seconds. Until the confirmation, a client that asks for
     // the earliest offset gets the old one, which it can no longer read.
     log.confirmStartOffset()
-    for (const segment of segments) await this.#scheduleSegmentDeletion(log, segment)
+    return segments.map((segment) => this.#scheduleSegmentDeletion(log, segment))
   }
 
   /**
@@ -90,7 +94,6 @@ export class LogDeletion {
    */
   async #scheduleSegmentDeletion(log: Log, segment: Segment): Promise<void> {
     const renamedPaths = await this.#pipeline.storage.markSegmentDeleted(log, segment)
-    await this.#options.openFiles.evict(segment.path)
     for (const path of renamedPaths) this.#removals.add(log.config.fileDeleteDelayMs, path)
   }
 }

@@ -311,7 +311,7 @@ export class LogDirectory implements AsyncDisposable {
       offset <= log.logEndOffset,
       `Log start offset of ${log.name} must be <= ${log.logEndOffset}, got ${offset}`,
     )
-    return this.#runExclusive(log, () => this.#deletion.deleteRecords(log, offset))
+    return this.#deleteRecords(log, offset)
   }
 
   /**
@@ -433,6 +433,15 @@ export class LogDirectory implements AsyncDisposable {
       // After a failure, memory and disk may disagree, so the log stays unavailable.
       if (this.#health.offline === undefined) log.endTruncation()
     }
+  }
+
+  async #deleteRecords(log: Log, offset: bigint): Promise<void> {
+    let deletions: Promise<void>[] = []
+    await this.#runExclusive(log, async () => {
+      deletions = await this.#deletion.deleteRecords(log, offset)
+    })
+    await Promise.all(deletions)
+    this.#health.assertOnline()
   }
 
   async #load(log: Log, derived: DerivedState, state: LogState): Promise<void> {

@@ -217,6 +217,7 @@ export class LogStorage {
           renamed.push(await this.markFileDeleted(path))
         }
       }
+      await this.openFiles.evict(segment.path)
     })
     return renamed
   }
@@ -258,7 +259,10 @@ export class LogStorage {
     await this.#writeQueues.drain(log)
   }
 
-  /** Prepares a log for deletion: waits for its pending writes and ignores later ones. */
+  /**
+   * Prepares a log for deletion: waits for the write in flight, and drops all others. That leaves
+   * the files as a crash would.
+   */
   async detach(log: LogView): Promise<void> {
     this.#detached.add(log)
     await this.#writeQueues.drain(log)
@@ -303,7 +307,7 @@ export class LogStorage {
     if (this.#detached.has(log)) return Promise.resolve()
     return this.#writeQueues.run(log, async () => {
       try {
-        if (!this.#isStopped) await task()
+        if (!this.#isStopped && !this.#detached.has(log)) await task()
       } catch (error) {
         this.#onError(error)
       }

@@ -27,6 +27,8 @@ export class Log {
   readonly storage: LogOptions['storage']
   readonly pending = new PendingRuns()
   readonly damage: LogDamage = new LogDamage(this)
+  /** The monotonic times of the rolls whose files are not stored yet, oldest first. */
+  readonly pendingRollsMs: number[] = []
   config: LogConfig
   flushMode: FlushMode
   /** Whether the tail may have been lost. Stays set until the loss is reported. */
@@ -240,6 +242,8 @@ export class Log {
     sealed.seal()
     this.storage.persistDerived(this, sealed, this.#derived.capture())
     this.storage.unloadWhenStored(this, sealed)
+    this.pendingRollsMs.push(this.storage.clock.monotonic())
+    void this.storage.waitForIdle(this).then(() => this.pendingRollsMs.shift())
     this.#segments.push(this.#newSegment(this.#logEndOffset))
     // Without pending writes the log now ends in the new segment, and the old one may be removed.
     if (this.#written.endOffset !== this.#logEndOffset) return
@@ -364,7 +368,7 @@ export class Log {
   #segmentFor(header: BatchHeader): Segment {
     const active = this.activeSegment
     if (active.sizeBytes === 0 && active.baseOffset === header.baseOffset) return active
-    if (!shouldRoll(this.#segments, header, this.config, this.storage.clock)) return active
+    if (!shouldRoll(this, header, this.config, this.storage.clock)) return active
     this.roll()
     return this.activeSegment
   }

@@ -11,21 +11,42 @@ export interface RollPolicy {
 /** Bounds the segments that a log creates because of record timestamps, which clients choose. */
 const maxTimestampRollsPerSecond = 32
 
-/** Whether the batch has to start a new segment after the last of `segments`. */
+/**
+ * A roll queues the writes of its indexes and snapshot, which take eight fsyncs. Deletion,
+ * truncation, compaction and shutdown wait behind those writes. If a log rolled faster than its
+ * disk stores them, that wait would grow without limit, and with it the delay of every metadata
+ * change that follows the deletion of a topic. The active segment therefore grows beyond the limits
+ * of the policy while this many rolls are pending. Their age tells a slow disk from a mere burst.
+ */
+const maxBacklog = { rolls: 4, ageMs: 1_000 }
+
+interface RollingLog {
+  readonly segments: readonly Segment[]
+  /** The monotonic times of the rolls whose files are not stored yet, oldest first. */
+  readonly pendingRollsMs: readonly number[]
+}
+
+/** Whether the batch has to start a new segment. */
 export function shouldRoll(
-  segments: readonly Segment[],
+  log: RollingLog,
   header: BatchHeader,
   policy: RollPolicy,
   clock: Clock,
 ): boolean {
   const { segmentBytes, segmentMs, segmentIndexBytes } = policy
+  const { segments } = log
   const active = segments.at(-1) as Segment
-  return (
+  if (!active.canHold(header.lastOffset, header.sizeBytes)) return true
+  const isDue =
     active.sizeBytes + header.sizeBytes > segmentBytes ||
-    !active.canHold(header.lastOffset, header.sizeBytes) ||
     (active.indexes?.offset.entries ?? 0) * 8 >= segmentIndexBytes ||
     ageMs(segments, header, clock.now()) > segmentMs
-  )
+  return isDue && !isBacklogged(log, clock)
+}
+
+function isBacklogged({ pendingRollsMs }: RollingLog, clock: Clock): boolean {
+  if (pendingRollsMs.length < maxBacklog.rolls) return false
+  return clock.monotonic() - (pendingRollsMs[0] as number) >= maxBacklog.ageMs
 }
 
 /**

@@ -65,8 +65,10 @@ export async function* readSnapshots(
   maxOffset: bigint,
 ): AsyncGenerator<{ offset: bigint; producers: Buffer }> {
   const { storage } = log
-  await storage.waitForIdle(log)
   try {
+    // The queued writes may take so long that retention deletes a stored snapshot meanwhile.
+    const exact = join(log.path, segmentFileName(maxOffset, '.snapshot'))
+    if ((await storage.fileSystem.stat(exact)) === undefined) await storage.waitForIdle(log)
     for (const offset of snapshotOffsets(log, await storage.fileSystem.list(log.path), maxOffset)) {
       const file = segmentFileName(offset, '.snapshot')
       const { state, content: producers } = await storage.readChecked(log, file)

@@ -255,6 +255,9 @@ export class RetentionTask {
       )
       return start
     }
+    // A new follower begins with the snapshot at the local start offset. If that were still queued,
+    // the start could move on before each attempt, and the follower would never catch up.
+    if (isTiered && startFor() > log.logStartOffset) await log.storage.waitForIdle(log)
     // Queues can read uploaded records from the store, so they do not delay a tiered topic.
     const queues = isTiered ? undefined : replica.deps.queues?.()
     if (!queues?.mayHaveQueues(replica.topicId)) return this.#delete(replica, segments, startFor())

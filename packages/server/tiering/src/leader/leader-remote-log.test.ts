@@ -1,5 +1,5 @@
 import { ObjectStoreError, silentLogger } from '@naru/base'
-import { SeededRandom } from '@naru/fakes'
+import { SeededRandom, type SimulatedDisk } from '@naru/fakes'
 import { isError, kafkaErrors } from '@naru/model'
 import { encodeBatch } from '@naru/records'
 import { claim, isPage, type Manifest, manifestCodec } from '@naru/remote-log'
@@ -127,6 +127,22 @@ it('expires the segments of a page by their own timestamps', async () => {
   expect(test.manifest).toMatchObject({ startOffset: 3n, endOffset: 12n })
   // Future timestamps keep records in the bucket, but not on the disk.
   expect(replica.log.logStartOffset).toBe(12n)
+})
+
+it('starts the local log only at a stored snapshot, which a new follower needs', async () => {
+  const test = new TestPartition()
+  const replica = await test.lead(1)
+  const { log } = replica
+  const disk = log.storage.fileSystem as SimulatedDisk
+  disk.delay = (_, path) => (path.includes('.snapshot.tmp') ? 500 : 0)
+  const hasSnapshots: boolean[] = []
+  log.onRecordsDeleted = () => {
+    const name = `${String(log.logStartOffset).padStart(20, '0')}.snapshot`
+    hasSnapshots.push(disk.file(`${log.path}/${name}`) !== undefined)
+  }
+  await test.write(replica, 8)
+  await test.run(replica, 30_000)
+  expect(new Set(hasSnapshots)).toEqual(new Set([true]))
 })
 
 it('stays diverged from another history with the same leader epoch', async () => {
