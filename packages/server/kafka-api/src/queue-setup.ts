@@ -91,13 +91,16 @@ export async function ensureDeadLetters(
   if (assigned && !ports.autoCreateDeadLetterTopics && !metadata.image.topics.has(assigned))
     return 'Failed jobs wait, because their dead-letter topic does not exist; see `naru queue describe GROUP`'
   if (assigned !== undefined) return undefined
-  const topic = defaultDeadLetterTopic(groupId, deadLetterTopicPrefix, (name) =>
-    isTaken(ports, name),
-  )
+  const chooseTopic = () =>
+    defaultDeadLetterTopic(groupId, deadLetterTopicPrefix, (name) => isTaken(ports, name))
+  const topic = chooseTopic()
   const remedy = (name: string) => `run \`naru queue set GROUP --dead-letters ${name}\``
   if (groupConfigs.overrideOf(groupId, defaultsKey) !== 'queue')
     return `The share group has no dead-letter topic, so it discards failed jobs; ${remedy(topic)}`
   const problem = await assignTopic(ports, context, { groupId, topic })
+  // If `a.b` and `a_b` start together, both find their names free, but only one can create its own.
+  if (problem !== undefined && chooseTopic() !== topic)
+    return ensureDeadLetters(ports, context, groupId)
   // The default name may itself be the problem: a topic of that name may serve another purpose.
   const placeholder = defaultDeadLetterTopic('NAME', deadLetterTopicPrefix)
   return problem && `Failed jobs wait for a dead-letter topic (${problem}); ${remedy(placeholder)}`
