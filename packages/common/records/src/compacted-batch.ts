@@ -125,6 +125,32 @@ export function emptiedBatch(header: BatchHeader): Buffer {
   return assembleBatch({ ...header, attributes, baseTimestamp: noTimestamp, recordCount: 0 }, [])
 }
 
+/** The latest record of an idempotent producer. */
+export interface SequenceEnd {
+  readonly producerId: bigint
+  readonly producerEpoch: number
+  readonly lastSequence: number
+  readonly lastOffset: bigint
+  readonly timestamp: bigint
+}
+
+/** An empty batch of one offset that preserves a producer's sequence, and opens no transaction. */
+export function sequenceEndBatch(end: SequenceEnd): Buffer {
+  const fields = {
+    baseOffset: end.lastOffset,
+    lastOffsetDelta: 0,
+    leaderEpoch: 0,
+    attributes: 0,
+    baseTimestamp: noTimestamp,
+    maxTimestamp: end.timestamp,
+    producerId: end.producerId,
+    producerEpoch: end.producerEpoch,
+    baseSequence: end.lastSequence,
+    recordCount: 0,
+  }
+  return assembleBatch(fields, [])
+}
+
 /** A copy of a data batch that belongs to no producer, and hence to no transaction. */
 export function withoutProducer(batch: Buffer, header: BatchHeader): Buffer {
   const attributes = header.attributes & ~attributeBits.transactional

@@ -25,7 +25,14 @@ export {
   timestampOf,
 } from './batch-header.ts'
 export { DecompressionLimitError, slicesOf } from './codec.ts'
-export { emptiedBatch, fillerBatch, retainRecords, withoutProducer } from './compacted-batch.ts'
+export {
+  emptiedBatch,
+  fillerBatch,
+  retainRecords,
+  type SequenceEnd,
+  sequenceEndBatch,
+  withoutProducer,
+} from './compacted-batch.ts'
 export type { CompressionType } from './compression.ts'
 export {
   compress,

@@ -60,6 +60,15 @@ const giveUpOperation = defineOperation({
     losses: logRanges,
     abandoned: logRanges,
     committed: logRanges,
+    sequenceEnds: array(
+      struct({
+        producerId: int64,
+        producerEpoch: int16,
+        lastSequence: int32,
+        lastOffset: int64,
+        timestamp: int64,
+      }),
+    ),
   }),
   response: struct({ errorCode: int16, errorMessage: string }),
   timeoutMs: 540_000,

@@ -6,7 +6,8 @@
  * replica responds, because an absent one may return with the records. See
  * docs/internals/decisions/0017-repair-damaged-ranges.md.
  */
-import { max, min } from '@naru/base'
+import { runSliced } from '@naru/async'
+import { max, min, TimeSlicer } from '@naru/base'
 import {
   type Log,
   LogDirectoryError,
@@ -15,6 +16,7 @@ import {
   recordDamage,
 } from '@naru/log'
 import { isError, kafkaErrors, type Result } from '@naru/model'
+import type { ProducerEntry } from '@naru/partition'
 import {
   assignOffset,
   batchesOf,
@@ -22,9 +24,12 @@ import {
   endOffsetOf,
   fillerBatch,
   isControl,
+  isKeyed,
   isTransactional,
   noTimestamp,
   readBatchHeader,
+  type SequenceEnd,
+  sequenceEndBatch,
   withoutProducer,
 } from '@naru/records'
 import type { LocalReplica } from '../partitions/local-replica.ts'
@@ -36,13 +41,18 @@ type Segment = Log['activeSegment']
 /** A batch stores its last offset as an int32 delta. */
 const maxFillerOffsets = 2n ** 31n - 1n
 
-/** What every replica must rewrite. Each list is ascending. */
+/** What every replica must rewrite. Each list of ranges is ascending. */
 export interface LossPlan {
   /** The offsets of which no replica has an intact copy. */
   readonly losses: OffsetRange[]
   /** The orphans that are given up too, and those that are kept (see orphans.ts). */
   readonly abandoned: OffsetRange[]
   readonly committed: OffsetRange[]
+  /**
+   * The producers whose latest record is lost. A replica that replays the log must still learn
+   * their sequences, or it would reject their next batches as out of order.
+   */
+  readonly sequenceEnds: SequenceEnd[]
 }
 
 /**
@@ -60,13 +70,33 @@ export async function planLosses(
     damaged.push(...(await recordDamage(log, segment)))
   const losses = await findLosses(log, sources, minOffset)
   if (isError(losses)) return losses
-  if (losses.length === 0) return { losses, abandoned: [], committed: [] }
+  if (losses.length === 0) return { losses, abandoned: [], committed: [], sequenceEnds: [] }
   const ignored = [{ baseOffset: 0n, endOffset: max(minOffset, log.logStartOffset) }, ...losses]
   const [first = log.activeSegment] = segmentsFrom(log, minOffset)
   const range = { baseOffset: first.baseOffset, endOffset: log.confirmedOffset }
   const content = contentOf(log, range, { damaged, losses: ignored, sources })
   const { abandoned, committed } = await findOrphans(replica, content, ignored)
-  return { losses, abandoned: mergeRanges(abandoned), committed: mergeRanges(committed) }
+  const search = findSequenceEnds(replica.state.producers.entries(), losses)
+  const sequenceEnds = await runSliced(search, new TimeSlicer(log.storage.clock))
+  return {
+    losses,
+    abandoned: mergeRanges(abandoned),
+    committed: mergeRanges(committed),
+    sequenceEnds,
+  }
+}
+
+function* findSequenceEnds(producers: Iterable<ProducerEntry>, losses: readonly OffsetRange[]) {
+  const ends: SequenceEnd[] = []
+  for (const { producerId, epoch: producerEpoch, batches } of producers) {
+    yield
+    const last = batches.at(-1)
+    if (last === undefined || isKeyed(producerId)) continue
+    const { lastOffset, lastSequence, timestamp } = last
+    if (losses.some(containing(lastOffset)))
+      ends.push({ producerId, producerEpoch, lastOffset, lastSequence, timestamp })
+  }
+  return ends
 }
 
 async function findLosses(
@@ -102,14 +132,15 @@ export async function giveUpLosses(
   plan: LossPlan,
 ): Promise<boolean> {
   const { log, directory } = replica
-  const { losses } = plan
+  const { losses, sequenceEnds } = plan
   const affected = () => log.damage.ranges.filter((range) => losses.some(overlapping(range)))
   const ranges = [...affected(), ...plan.abandoned, ...plan.committed]
   for (const segment of segmentsFrom(log, 0n)) {
     if (!ranges.some(overlapping(readableRange(log, segment)))) continue
     if (segment === log.activeSegment) log.roll()
     const damaged = await recordDamage(log, segment)
-    const batches = contentOf(log, readableRange(log, segment), { damaged, losses, sources })
+    const replacements = { damaged, losses, sequenceEnds, sources }
+    const batches = contentOf(log, readableRange(log, segment), replacements)
     const replacement = {
       content: withoutOrphans(batches, plan),
       compactedOffset: log.compactedOffset,
@@ -189,7 +220,9 @@ async function findCopy(
         `Cannot give up offset ${baseOffset} of ${log.name}: broker ${peer.nodeId} ${reason}`,
       )
     if (state === undefined)
-      return rejection('may have it, but is unavailable. Start it, or move the partition off it')
+      return rejection(
+        'may have it, but is unavailable. Start it, or move the partition to only its other replicas',
+      )
     if (state.logEndOffset <= baseOffset) {
       // A filler would be replicated, and a producer would then take its lost record for stored.
       if (peer.isComplete) return rejection('shows that it was never committed, and will take over')
@@ -204,6 +237,7 @@ interface Replacements {
   /** The segment's damage. Unlike `log.damage`, it includes that of deleted records. */
   readonly damaged: readonly OffsetRange[]
   readonly losses: OffsetRange[]
+  readonly sequenceEnds?: readonly SequenceEnd[]
   readonly sources: readonly RepairSource[]
 }
 
@@ -225,9 +259,11 @@ async function* contentOf(
 }
 
 /** Returns the first batches that take the place of a damaged range. */
-async function replace(log: Log, range: OffsetRange, { losses, sources }: Replacements) {
+async function replace(log: Log, range: OffsetRange, replacements: Replacements) {
+  const { losses, sequenceEnds = [], sources } = replacements
   const { baseOffset } = range
-  const fillUpTo = (end: bigint) => fill(log, { baseOffset, endOffset: min(end, range.endOffset) })
+  const fillUpTo = (end: bigint) =>
+    fill(log, { baseOffset, endOffset: min(end, range.endOffset) }, sequenceEnds)
   const loss = losses.find(containing(baseOffset))
   if (loss !== undefined) return fillUpTo(loss.endOffset)
   const copy = await findCopy(log, range, sources)
@@ -241,9 +277,13 @@ async function replace(log: Log, range: OffsetRange, { losses, sources }: Replac
  * Returns fillers for the start of `range`, within one leader epoch, and restores the abort markers
  * that the index of aborted transactions remembers. A consumer discards a producer's records from
  * the start of an aborted transaction up to its marker. Without the marker, it would go on to
- * discard committed records.
+ * discard committed records. Each of `sequenceEnds` gets an empty batch of its own.
  */
-async function fill(log: Log, range: OffsetRange): Promise<Buffer> {
+async function fill(
+  log: Log,
+  range: OffsetRange,
+  sequenceEnds: readonly SequenceEnd[],
+): Promise<Buffer> {
   let { baseOffset } = range
   const leaderEpoch = log.derived?.epochOf(baseOffset) ?? 0
   const endOffset = endOfEpoch(log, baseOffset, min(range.endOffset, baseOffset + maxFillerOffsets))
@@ -253,17 +293,26 @@ async function fill(log: Log, range: OffsetRange): Promise<Buffer> {
     const lastOffsetDelta = Number(end - baseOffset) - 1
     if (end > baseOffset) batches.push(fillerBatch({ baseOffset, lastOffsetDelta, leaderEpoch }))
   }
-  for (const { producerId, lastOffset } of aborted.filter((it) => it.lastOffset < endOffset)) {
+  const restored = [...aborted, ...sequenceEnds].filter(
+    ({ lastOffset }) => lastOffset >= range.baseOffset && lastOffset < endOffset,
+  )
+  for (const entry of restored.sort(byLastOffset)) {
+    const { producerId, lastOffset } = entry
     fillUpTo(lastOffset)
     // The marker's epochs are lost. The lowest ones fence no producer.
     const abort = { producerId, producerEpoch: 0, isCommit: false, coordinatorEpoch: 0 }
-    const marker = encodeMarker(abort, noTimestamp)
-    assignOffset(marker, 0, { baseOffset: lastOffset, leaderEpoch })
-    batches.push(marker)
+    const batch =
+      'lastSequence' in entry ? sequenceEndBatch(entry) : encodeMarker(abort, noTimestamp)
+    assignOffset(batch, 0, { baseOffset: lastOffset, leaderEpoch })
+    batches.push(batch)
     baseOffset = lastOffset + 1n
   }
   fillUpTo(endOffset)
   return Buffer.concat(batches)
+}
+
+function byLastOffset(a: { lastOffset: bigint }, b: { lastOffset: bigint }): number {
+  return Number(a.lastOffset - b.lastOffset)
 }
 
 /** The first offset after `offset` that has another leader epoch, but at most `limit`. */

@@ -397,6 +397,33 @@ describe('giving up a loss', () => {
     expect(await planLosses()).toMatchObject({ losses: [{ baseOffset: 1n, endOffset: 2n }] })
   })
 
+  it('lets a producer whose last batch is lost continue on a new replica', async () => {
+    const producer = (producerId: bigint, baseSequence: number) => {
+      return { producerId, producerEpoch: 3, baseSequence }
+    }
+    const { logs, planLosses, giveUp } = await setup(async (test) => {
+      for (const baseSequence of [0, 1])
+        for (const id of [8n, 7n]) await test.append('k', 1n, producer(id, baseSequence))
+      for (const key of 'ab') await test.append(key, 1n)
+    })
+    for (const test of logs)
+      for (const index of [2, 3, 4]) fileOf(test).flipBit(index * batchBytes + 65)
+    expect(await giveUp((await planLosses()) as LossPlan)).toEqual(done)
+    const newReplica = await TestLog.open(logs[0].clock)
+    while (newReplica.log.logEndOffset < logs[0].log.logEndOffset)
+      await newReplica.write(await batchOf(logs[0], newReplica.log.logEndOffset))
+    expect((await readCommitted(newReplica)).visible).toEqual([0, 1, 5])
+    const record = { key: null, value: null, headers: [], timestamp: 1n }
+    for (const id of [7n, 8n]) {
+      const check = (sequence: number) =>
+        newReplica.state.producers.check(
+          readBatchHeader(encodeBatch([record], producer(id, sequence))),
+        )
+      expect(check(2)).toEqual({ kind: 'append', isFirst: false })
+      expect(check(3)).toMatchObject({ name: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
+    }
+  })
+
   /** The offsets that a `read_committed` consumer gets, and the last stable offset. */
   async function readCommitted(test: TestLog) {
     const { log, state, clock } = test
