@@ -97,6 +97,7 @@ describe('with all brokers', () => {
         isr: [2, 3, 1],
         elr: [],
         lastKnownElr: [],
+        damaged: null,
         offline: [],
         state: [],
         adding: [],

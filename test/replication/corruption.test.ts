@@ -239,6 +239,38 @@ it('an operator gives up a batch that no replica has, once all of them run', asy
   expect(await divergentReplicas(cluster, topic)).toEqual([])
 })
 
+it('a loss can be given up once a dead broker is moved out of the partition', async () => {
+  await using cluster = await prepareCluster({ settings })
+  await cluster.enableGrpc()
+  await cluster.startAll()
+  await createReplicated(cluster, topic, 1)
+  await write(cluster, topic)
+  const lost = Number(
+    await whileStopped(cluster, (it) => flipBit(segmentsOf(it, name)[0] as string)),
+  )
+  await waitForFullIsr(cluster, topic)
+  const dead = await leaderOf(cluster, topic)
+  await dead.kill()
+  const survivors = cluster.others(dead).map(({ id }) => id)
+  await eventually('the repair is refused', async () => {
+    const { stderr } = await repair(cluster, `${topic}:0`, '--yes')
+    return stderr.includes(`broker ${dead.id} may have it`) || undefined
+  })
+
+  const move = ['partition', 'move', `${topic}:0`, '--to', survivors.join(',')]
+  expect(await naru([...move, '--bootstrap', cluster.bootstrap])).toMatchObject({ code: 0 })
+  expect(await repair(cluster, `${topic}:0`, '--yes')).toMatchObject({ code: 0 })
+  const kept = written.filter((offset) => offset < lost || offset > lost + 4)
+  expect(await offsetsOf(cluster)).toEqual(kept)
+
+  await dead.start()
+  await waitForFullIsr(cluster, topic)
+  await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 30_000 })
+  await client.admin.partitions.reassign({ topic, partition: 0 }, [dead.id, ...survivors])
+  await elect(cluster, dead)
+  expect(await offsetsOf(cluster)).toEqual(kept)
+})
+
 it('a group coordinator loads once the damage to its topic is given up', async () => {
   const oneLog = { ...settings, 'offsets.topic.num.partitions': '1' }
   await using cluster = await prepareCluster({ size: 1, settings: oneLog })
@@ -293,4 +325,35 @@ it('health names a log whose identity is damaged', async () => {
   await broker.start()
   const symptom = `keeps ${name} offline for lack of a valid partition.metadata`
   expect(await waitForProbe(broker, '/healthz/cluster', 503)).toContain(symptom)
+})
+
+it('health names the command that lists all damaged logs', async () => {
+  await using cluster = await startCluster({ size: 1, settings })
+  const [broker] = cluster.brokers as [ClusterBroker]
+  await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 20_000 })
+  await client.admin.createTopic(topic, { partitions: 13, replicas: 1 })
+  const producer = client.producer()
+  for (let partition = 0; partition < 13; partition++)
+    for (const value of 'abc') await producer.send({ topic, partition, value: value.repeat(100) })
+  await broker.stop()
+  const segmentOf = (partition: number) => segmentsOf(broker, `${topic}-${partition}`)[0] as string
+  for (let partition = 0; partition < 6; partition++) {
+    flipBit(segmentOf(partition))
+    truncateSync(join(segmentOf(6 + partition), '../partition.metadata'))
+  }
+  await broker.start()
+  const run = (command: string) => naru([...command.split(' '), '--bootstrap', cluster.bootstrap])
+  // A read finds the damage sooner than the scrubber does.
+  const partitions = [0, 1, 2, 3, 4, 5].map((partition) => ({ topic, partition, fetchOffset: 0n }))
+  const health = await eventually('health counts the further log', async () => {
+    for (const partition of partitions)
+      await broker.request(apis.fetch, fetchVersion, fetch([partition]))
+    const { stdout } = await run('cluster health')
+    return stdout.includes('1 more log') ? stdout : undefined
+  })
+  const command = 'partition list --damaged'
+  expect(health).toContain(`1 more log (\`naru ${command}`)
+  expect(health).toContain(`and more (\`naru ${command}`)
+  const names = Array.from({ length: 12 }, (_, partition) => `${topic}:${partition}\n`)
+  expect((await run(`${command} --format name`)).stdout).toBe(names.join(''))
 })

@@ -44,7 +44,10 @@ export interface Ports {
   readonly partitions: Partitions
   readonly cluster: ClusterAdmin
   readonly partitionAdmin: Pick<PartitionAdmin, 'elect' | 'reassign' | 'reassignments'>
-  readonly health?: Pick<BrokerHealth, 'clusterSymptoms' | 'clusterRetentionWarnings'>
+  readonly health?: Pick<
+    BrokerHealth,
+    'clusterSymptoms' | 'clusterRetentionWarnings' | 'damagedLogs'
+  >
   readonly storageAdmin?: { readonly isInUse: boolean }
   readonly topics: Topics
   readonly topicConfigs: TopicConfigs

@@ -1,11 +1,16 @@
 import { printRows, type View } from '@naru/cli-kit'
 import { requireTopic, withClient } from '@naru/cli-kit/client'
 import { clientCommand, examples, integer, type OptionsOf } from '@naru/cli-kit/program'
-import { formatPartition, type PartitionView } from '@naru/client'
+import { type Admin, formatPartition, type PartitionView } from '@naru/client'
+import { topicPartitionKey } from '@naru/model'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { type PartitionState, partitionStates, statesOf } from '../cluster/partition-state.ts'
 
-type Row = PartitionView & { readonly states: readonly PartitionState[] }
+type Row = PartitionView & {
+  readonly states: readonly PartitionState[]
+  /** The brokers whose replicas are damaged. Null without `--damaged`. */
+  readonly damaged: readonly number[] | null
+}
 
 const view: View<Row> = {
   kind: 'PartitionList',
@@ -22,6 +27,7 @@ const view: View<Row> = {
     { name: 'removing', type: 'int32[]', in: 'wide', value: ({ removing }) => removing },
     { name: 'minIsr', type: 'int32', in: 'wide', value: ({ minIsr }) => minIsr },
     { name: 'offline', type: 'int32[]', in: 'wide', value: ({ offline }) => offline },
+    { name: 'damaged', type: 'int32[]', in: 'wide', value: ({ damaged }) => damaged },
     { name: 'lastKnownElr', type: 'int32[]', in: 'wide', value: (row) => row.lastKnownElr },
     { name: 'leaderEpoch', type: 'int32', in: 'wide', value: ({ leaderEpoch }) => leaderEpoch },
   ],
@@ -35,6 +41,7 @@ export const command = clientCommand('list', view)
   .option('--under-min-isr', 'only partitions whose ISR is below min.insync.replicas')
   .option('--under-replicated', 'only partitions with an out-of-sync replica')
   .option('--moving', 'only partitions being reassigned')
+  .option('--damaged', 'only partitions in which a running broker has found damage')
   .addHelpText(
     'after',
     examples('naru partition list --topic orders', 'naru partition list --under-replicated'),
@@ -48,10 +55,22 @@ command.action((options) => {
     const { topic } = options
     if (topic !== undefined) await requireTopic(client, topic, operation)
     const all = await client.admin.partitions.list(topic === undefined ? null : [topic])
-    const rows = all.map((partition) => ({ ...partition, states: statesOf(partition) }))
+    const damagedOf = options.damaged ? await fetchDamage(client.admin) : () => null
+    const rows = all.map((it) => ({ ...it, states: statesOf(it), damaged: damagedOf(it) }))
     await printRows(view, rows.filter(filterOf(options)), options)
   })
 })
+
+/** Asks every running broker, and returns a lookup of those whose replica is damaged. */
+async function fetchDamage({ cluster }: Admin): Promise<(partition: PartitionView) => number[]> {
+  const running = (await cluster.describe()).brokers.filter(({ isFenced }) => !isFenced)
+  const replies = running.map(
+    async ({ nodeId }) => [nodeId, new Set(await cluster.damagedLogs(nodeId))] as const,
+  )
+  const logsByBroker = new Map(await Promise.all(replies))
+  return ({ topic, partition, replicas }) =>
+    replicas.filter((id) => logsByBroker.get(id)?.has(topicPartitionKey(topic, partition)))
+}
 
 /** Accepts partitions that are in all of the given states. */
 function filterOf({ leader, ...options }: ListOptions): (row: Row) => boolean {
@@ -64,5 +83,6 @@ function filterOf({ leader, ...options }: ListOptions): (row: Row) => boolean {
   const requiredStates = partitionStates.filter((state) => flags[state] === true)
   return (row) =>
     (leader === undefined || row.leader === leader) &&
+    (row.damaged === null || row.damaged.length > 0) &&
     requiredStates.every((state) => row.states.includes(state))
 }

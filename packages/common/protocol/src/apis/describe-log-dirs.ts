@@ -3,6 +3,8 @@
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
+const damagedLogsTag = 10_000
+
 /** The array of a response that grows with the cluster. */
 export const logDirTopics = s.incrementalArray(
   s.struct({
@@ -43,5 +45,7 @@ export const describeLogDirsApi = defineApi({
         isCordoned: s.since(5, s.boolean, false),
       }),
     ),
+    /** A Naru extension: the names of all logs with known damage, in any topic. */
+    damagedLogs: s.tagged(damagedLogsTag, 2, s.array(s.string), []),
   }),
 })

@@ -227,6 +227,19 @@ export class ClusterAdmin {
   }
 
   /**
+   * Returns the names of the logs, such as `orders-0`, in which a broker has found damage that is
+   * not repaired yet. Empty with Apache Kafka. Rejects like `logDirectories`.
+   */
+  async damagedLogs(nodeId: number): Promise<string[]> {
+    checkArguments('damagedLogs', arguments, { nodeId: is.int32 })
+    const connection = await this.#cluster.refreshedBroker(nodeId)
+    const response = await connection.request(apis.describeLogDirs, { topics: [] })
+    const details = { address: connection.address }
+    checkErrorCode(response.errorCode, `list the damaged logs of broker ${nodeId}`, details)
+    return [...response.damagedLogs]
+  }
+
+  /**
    * Demotes a broker until `reinstateBroker`, even across restarts. Resolves when the other in-sync
    * replicas lead its partitions; a controller hands over its role shortly afterwards. Idempotent.
    * Uses gRPC. Rejects with BROKER_ID_NOT_REGISTERED for an unknown id or a dedicated controller.

@@ -257,6 +257,13 @@ export class BrokerHealth {
     ]
   }
 
+  /** The names of all local logs with known damage. The `symptoms` name only the first few. */
+  damagedLogs(): string[] {
+    const { repairs, partitions } = this.#access ?? {}
+    const names = repairs?.damaged.map(({ log }) => log.name) ?? []
+    return [...names, ...(partitions?.unidentifiedLogs() ?? [])]
+  }
+
   /**
    * The `symptoms` of all unfenced brokers that respond. An isolated broker reports that too,
    * because its metadata lacks even its own fencing.

@@ -7,6 +7,7 @@ import type { LocalReplica, ReplicaRepairs } from '@naru/replicas'
 import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
 
 const maxListed = 5
+const listHint = '`naru partition list --damaged --format wide` lists all'
 
 const partitionDamage = defineOperation({
   name: 'partitionDamage',
@@ -20,13 +21,14 @@ export function describeUnrepairable(nodeId: NodeId, damaged: readonly LocalRepl
   const replicas = damaged.filter(({ log }) => log.damage.isUnrepairable)
   const listed = replicas.slice(0, maxListed).map((replica) => describeDamage(nodeId, replica))
   const more = replicas.length - listed.length
-  if (more > 0) listed.push(`broker ${nodeId} cannot repair ${pluralize(more, 'more log')}`)
+  if (more > 0)
+    listed.push(`broker ${nodeId} cannot repair ${pluralize(more, 'more log')} (${listHint})`)
   return listed
 }
 
 export function describeUnidentified(nodeId: NodeId, logNames: readonly string[]): string[] {
   if (logNames.length === 0) return []
-  const more = logNames.length > maxListed ? ' and more' : ''
+  const more = logNames.length > maxListed ? ` and more (${listHint})` : ''
   const listed = `${logNames.slice(0, maxListed).join(', ')}${more}`
   return [
     `broker ${nodeId} keeps ${listed} offline for lack of a valid partition.metadata: see "Corrupt data" in docs/guides/RECOVERY.md`,

@@ -330,6 +330,7 @@ describe('DescribeCluster', () => {
         health: {
           clusterSymptoms: async () => ['sick'],
           clusterRetentionWarnings: async () => ['sick'],
+          damagedLogs: () => [],
         },
       }
       const request = {

@@ -10,12 +10,14 @@ type RequestedTopics = RequestOf<typeof apis.describeLogDirs>['topics']
 type Result = ResponseOf<typeof apis.describeLogDirs>['results'][number]
 type Topic = Result['topics'][number]
 
-export function describeLogDirs(ports: Pick<Ports, 'describeLogDirs' | 'executor'>) {
+export function describeLogDirs(ports: Pick<Ports, 'describeLogDirs' | 'executor' | 'health'>) {
   return defineHandler(apis.describeLogDirs, async (request, caller) => {
     const directories = await ports.describeLogDirs()
     const steps = describeAll(directories, request.topics, caller.apiVersion)
     const results = await ports.executor.build(steps, caller)
-    return results === undefined ? closeConnection : { errorCode: kafkaErrors.NONE.code, results }
+    if (results === undefined) return closeConnection
+    const damagedLogs = ports.health?.damagedLogs() ?? []
+    return { errorCode: kafkaErrors.NONE.code, results, damagedLogs }
   })
 }
 
