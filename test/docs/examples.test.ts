@@ -4,7 +4,13 @@ import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { run } from '../support/run.ts'
 import { root, sourceFiles } from '../support/sources.ts'
-import { codeBlocksOf, programOf, programsOf, scratchDirectory } from './programs.ts'
+import {
+  codeBlocksOf,
+  programOf,
+  programOfSection,
+  programsOf,
+  scratchDirectory,
+} from './programs.ts'
 
 /** The pages whose `ts` blocks form one program. */
 const pages = [
@@ -59,6 +65,7 @@ it('the examples compile, and a wrong one does not', async () => {
     ...Object.fromEntries(examples.map(({ name, blocks }) => [name, blocks.join('')])),
     ...Object.fromEntries(pages.map((page) => [page, programOf(page)])),
     ...Object.fromEntries(separatePrograms),
+    revenue: programOfSection('docs/guides/STREAMS.md', 'Compute hourly revenue'),
     wrong: "import { connect } from '@naru/client'\nawait connect(9092)",
   })
   expect(output.match(/\S+(?=: error)/g), output).toEqual([expect.stringMatching(/wrong\.ts\(2,/)])

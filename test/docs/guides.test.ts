@@ -1,11 +1,14 @@
 // Runs the guides whose examples form one program, and compares its output with their comments.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { defaultBootstrap } from '@naru/model'
 import { startCluster } from '@naru/testing'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
+import { commandsOf, runCommands, runConsoleExamples } from '../support/guide-examples.ts'
 import { run } from '../support/run.ts'
-import { programOf, programsOf, scratchDirectory } from './programs.ts'
+import { programOf, programOfSection, programsOf, scratchDirectory } from './programs.ts'
 
 async function expectOutput(program: string): Promise<void> {
   using directory = scratchDirectory()
@@ -47,4 +50,21 @@ it('the examples of TYPED-TOPICS.md print what the guide says', async () => {
       .replace(defaultBootstrap, cluster.bootstrap)
       .replace('http://localhost:8081', registry.url),
   )
+})
+
+it('the revenue program of STREAMS.md writes the totals that the guide shows', async () => {
+  const [page, section] = ['docs/guides/STREAMS.md', 'Compute hourly revenue']
+  await using cluster = await startCluster()
+  using directory = scratchDirectory()
+  const env = { ...process.env, NARU_BOOTSTRAP: cluster.bootstrap, INIT_CWD: directory.path }
+  await runCommands(commandsOf(page, 'Run it'), { env })
+
+  const program = programOfSection(page, section).replace(defaultBootstrap, cluster.bootstrap)
+  writeFileSync(join(directory.path, 'revenue.ts'), program)
+  const child = spawn(process.execPath, ['revenue.ts'], { cwd: directory.path, stdio: 'inherit' })
+  onTestFinished(() => void child.kill('SIGKILL'))
+  const exit = once(child, 'exit')
+  await runConsoleExamples(page, env, { section })
+  child.kill('SIGINT')
+  expect(await exit).toEqual([0, null])
 })

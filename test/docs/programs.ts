@@ -17,6 +17,14 @@ export function programOf(page: string): string {
   return programsOf(page).join('\n')
 }
 
+/** The `ts` code blocks of one `##` section of a page, concatenated. */
+export function programOfSection(page: string, heading: string): string {
+  const sections = readFileSync(join(root, page), 'utf8').split(/^## /m)
+  const section = sections.find((text) => text.startsWith(`${heading}\n`))
+  if (section === undefined) throw new Error(`${page} has no heading "${heading}"`)
+  return codeBlocksOf(section).join('\n')
+}
+
 /** A temporary directory in the repository, where imports of `@naru` packages resolve. */
 export function scratchDirectory() {
   const parent = join(root, '.scratch')
