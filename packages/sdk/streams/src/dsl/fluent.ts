@@ -406,9 +406,9 @@ export class KGroupedStream<K, V, RowKey = K> {
   }
 
   /**
-   * Aggregates per key and window of event time. A window closes when the highest timestamp in its
-   * partition passes its end and grace; later records for it are dropped, and counted in
-   * `lateRecords`. A repartition can make records late even if every input partition is in order.
+   * Aggregates per key and window of event time. A window closes when the event time of its
+   * slowest input passes its end and grace period. Later records for it are dropped, and counted in
+   * `lateRecords`.
    */
   windowedBy(windows: WindowOptions): KGroupedStream<K, V, Windowed<K>> {
     return new KGroupedStream({ ...this.#grouping, windows })
