@@ -48,8 +48,21 @@ export function scriptOf(query: Query, workload: Workload): string {
   return [...declarations, ...query.statements].join('\n')
 }
 
-/** Plans the statements as a server would. `problems` receives the errors of expressions. */
-export async function planQuery(query: Query, workload: Workload, placement: Placement) {
+interface PlannedQuery {
+  readonly compiled: readonly ReturnType<typeof naru.compilePersistentQuery>[]
+  readonly sink: naru.Source
+  /** The partition count of each topic. */
+  readonly counts: ReadonlyMap<string, number>
+  /** Receives the errors of expressions. */
+  readonly problems: readonly string[]
+}
+
+/** Plans the statements as a server would. */
+export async function planQuery(
+  query: Query,
+  workload: Workload,
+  placement: Placement,
+): Promise<PlannedQuery> {
   const sources = [...new Set(query.reads)]
   const counts = new Map(sources.map((source) => [source.name, placement.countOf(source)]))
   const problems: string[] = []
