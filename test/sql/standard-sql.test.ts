@@ -286,6 +286,30 @@ it.each([
   'SELECT n, MIN(d) low, SUM(n) total FROM pairs GROUP BY n',
 ])('MIN and MAX follow the updates and deletes of a table: %s', table)
 
+describe.each(['clicks', 'users'])('the aggregates of %s', (source) => {
+  const query = (columns: string[]) =>
+    `SELECT id % 5 k, ${columns.map((each, index) => `${each} c${index}`)} FROM ${source} GROUP BY id % 5`
+
+  it('include deviations and variances', () => {
+    const names = ['STDDEV', 'STDDEV_SAMP', 'STDDEV_POP', 'VARIANCE', 'VAR_SAMP', 'VAR_POP']
+    const calls = names.flatMap((name) => [`${name}(a)`, `${name}(d) FILTER (WHERE a = 1)`])
+    // The factor is irrational, so that no result is halfway between two integers.
+    return table(query(calls.map((call) => `CAST(ROUND(${call} * SQRT(2e8)) AS BIGINT)`)))
+  })
+
+  it('include ARRAY_AGG, which keeps NULLs and is NULL without rows', () => {
+    const calls = ['(a)', '(DISTINCT a)', '(a) FILTER (WHERE v = 256)'].map(
+      (it) => `ARRAY_AGG${it}`,
+    )
+    const parts = (call: string) => [
+      `ARRAY_LENGTH(${call})`,
+      `ARRAY_SORT(${call})[1]`,
+      `ARRAY_SORT(${call})[3]`,
+    ]
+    return table(query(calls.flatMap(parts)))
+  })
+})
+
 describe('STATE_TTL separates the rows of a key at each gap', () => {
   const ttl = "result WITH (STATE_TTL = '5 MILLISECONDS') AS"
   const gaps = `(SELECT *, COALESCE(rowtime - LAG(rowtime) OVER (PARTITION BY a ORDER BY n), 5) >= 5 gap

@@ -9,8 +9,6 @@ import { parseBoolean } from '../types/text.ts'
 import type { Typed } from './typed.ts'
 
 const replacements: ReadonlyMap<string, string> = new Map([
-  ['STDDEV', 'STDDEV_SAMPLE(x)'],
-  ['VARIANCE', 'VAR_SAMP(x)'],
   ['DATEDIFF', 'TIMESTAMPDIFF(DAY, earlier, later)'],
   ['AGE', 'TIMESTAMPDIFF(unit, earlier, later)'],
   ['FIRST_VALUE', 'EARLIEST_BY_OFFSET(x)'],

@@ -32,7 +32,7 @@ const rowSteps = new Set<string>([
 const typeBlind = new Set<string>(
   `slot field comparison between in isNull case array map struct subscript COALESCE IFNULL NULLIF
   GREATEST LEAST AS_VALUE COUNT SUM MIN MAX AVG LATEST_BY_OFFSET EARLIEST_BY_OFFSET COLLECT_LIST
-  COLLECT_SET TOPK TOPKDISTINCT`.split(/\s+/),
+  ARRAY_AGG COLLECT_SET TOPK TOPKDISTINCT`.split(/\s+/),
 )
 /**
  * With a wider type, these differ only where they used to overflow. That is acceptable unless an

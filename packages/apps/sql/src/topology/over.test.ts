@@ -26,6 +26,12 @@ it('OVER waits for the watermark, and omits a later row', async () => {
   ])
 })
 
+it('ARRAY_AGG has the values of a frame in order', async () => {
+  const inputs = [1, 2, 1, 3].map((v, time) => at(time, v))
+  const statement = `CREATE STREAM out AS ${over('ARRAY_AGG(v)', 'ROWS 2 PRECEDING')}`
+  expect((await engine.run(statement, [...inputs, at(99, 0)])).at(-1)).toBe('a {N:[2,1,3]}')
+})
+
 it('a row that fails after waiting has the position of its input', async () => {
   await engine.run(`CREATE STREAM out AS ${over('1 / SUM(v)')}`, [at(1, 1), at(0, 0), at(9, 1)])
   expect(engine.log).toMatchObject([{ position: { topic: 's', offset: 1n } }])

@@ -45,6 +45,9 @@ describe('aggregates', () => {
     ['MAX'],
     ['AVG'],
     ['STDDEV_SAMPLE'],
+    ['STDDEV_POP'],
+    ['VAR_POP'],
+    ['ARRAY_AGG'],
     ['COUNT_DISTINCT'],
     ['ATTR'],
     ['COLLECT_LIST'],
@@ -63,7 +66,7 @@ describe('aggregates', () => {
     )
   })
 
-  it.each(['COUNT', 'SUM', 'AVG', 'STDDEV_SAMP', 'COLLECT_LIST', 'HISTOGRAM', 'ATTR'])(
+  it.each(['COUNT', 'SUM', 'AVG', 'STDDEV_SAMP', 'VAR_POP', 'HISTOGRAM', 'ATTR'])(
     '%s reverts a row of a table',
     (name) => {
       const { fold, undo, result } = aggregatorFor('table', name)
@@ -77,6 +80,31 @@ describe('aggregates', () => {
       )
     },
   )
+
+  it.each(['COLLECT_LIST', 'ARRAY_AGG'])('%s keeps its order as the oldest row leaves', (name) => {
+    const { fold, undo, result } = aggregatorFor('table', name)
+    fc.assert(
+      fc.property(fc.array(fc.option(fc.nat(2)), { minLength: 1 }), (rows) => {
+        expectSame(result(undo!(fold(rows), rows.slice(0, 1))), result(fold(rows.slice(1))))
+      }),
+    )
+  })
+
+  it.each(['stream', 'table'] as const)('VAR_POP of a %s is exact far from zero', (input) => {
+    const { fold, merge, result } = aggregatorFor(input, 'VAR_POP')
+    expect(result(merge(fold([1e12 + 1, 1e12 + 3]), fold([1e12 + 5, 1e12 + 7])))).toBe(5)
+    expect([[], [null], [7], [Infinity]].map((rows) => result(fold(rows)))).toEqual([
+      null,
+      null,
+      0,
+      Number.NaN,
+    ])
+  })
+
+  it('STDDEV_POP forgets an outlier that is retracted', () => {
+    const { fold, undo, result } = aggregatorFor('table', 'STDDEV_POP')
+    expect(result(undo!(fold([1e200, 1, 3]), [1e200]))).toBe(1)
+  })
 
   it('STDDEV_SAMPLE keeps its precision far from zero', () => {
     const { fold, result } = aggregatorOf('STDDEV_SAMPLE')

@@ -72,7 +72,15 @@ function merge(): never {
   throw new Error('The aggregation of a table has no sessions')
 }
 
-export function listOfTable(type: SqlType, cap: Cap): Aggregator<Capped<Row>> {
+/**
+ * @param findEqual Chooses which of several equal values a retraction removes. A frame of OVER
+ *   retracts its oldest row, so only removing the first keeps its values in order.
+ */
+export function listOfTable(
+  type: SqlType,
+  cap: Cap,
+  findEqual: 'findIndex' | 'findLastIndex',
+): Aggregator<Capped<Row>> {
   const capacity = reserveFactor * cap.limit
   return {
     stateType: cappedType(type),
@@ -80,7 +88,7 @@ export function listOfTable(type: SqlType, cap: Cap): Aggregator<Capped<Row>> {
     add: ([items, omitted], [value = null]) =>
       items.length < capacity ? [[...items, value], omitted] : [items, omitted + 1n],
     undo([items, omitted], [value = null]) {
-      const index = items.findLastIndex((item) => valuesEqual(item, value))
+      const index = items[findEqual]((item) => valuesEqual(item, value))
       return index < 0 ? [items, omitted - 1n] : [items.toSpliced(index, 1), omitted]
     },
     merge,

@@ -1,5 +1,6 @@
 /** Aggregates that keep some of the values. */
 import { SqlError } from '../../errors.ts'
+import { semanticsOf } from '../../semantics.ts'
 import { valuesEqual } from '../../types/compare.ts'
 import {
   arrayOf,
@@ -24,6 +25,7 @@ import {
 import { checkArrayLength, maxArrayLength } from '../limits.ts'
 import { distinct } from '../scalar/collections.ts'
 import { Cap, histogramOfTable, listOfTable } from './capped.ts'
+import { requiringElements } from './empty-groups.ts'
 
 const defaultLimit = 1000
 
@@ -68,7 +70,12 @@ function collecting(kind: 'list' | 'set'): AggregateOverload {
     return kind === 'set' ? list : { ...list, undo }
   }
   const overload = { parameters: [T], returns: arrayLike(T), create }
-  const createForTable = (call: BoundCall) => listOfTable(call.returnType, capOf(call))
+  const createForTable = (call: BoundCall) =>
+    listOfTable(
+      call.returnType,
+      capOf(call),
+      semanticsOf(call.properties) === 'ksqldb' ? 'findLastIndex' : 'findIndex',
+    )
   return kind === 'set' ? overload : { ...overload, createForTable }
 }
 
@@ -207,6 +214,14 @@ const offsetOptions = 'or the n such values. With a last argument of false, NULL
 export const collectingAggregates = [
   aggregate('COLLECT_LIST', `The values, ${limited('list')}`, collecting('list')),
   aggregate('COLLECT_SET', `The distinct values, ${limited('set')}`, collecting('set')),
+  {
+    ...aggregate(
+      'ARRAY_AGG',
+      'Like COLLECT_LIST, but NULL without rows. NULL values are included.',
+      requiringElements(collecting('list')),
+    ),
+    isReplaceable: true,
+  },
   aggregate(
     'TOPK',
     'The k greatest values. With further columns before k, structs of `sort_col`, `col0` and so on.',

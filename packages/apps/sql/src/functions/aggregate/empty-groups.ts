@@ -14,6 +14,23 @@ export function requiringValues(minCount: 1 | 2, overload: AggregateOverload): A
   }
 }
 
+/** Makes the result of `overload` NULL instead of an empty array. */
+export function requiringElements(overload: AggregateOverload): AggregateOverload {
+  const { create, createForTable = create } = overload
+  const nullIfEmpty = (inner: Aggregator): Aggregator => ({
+    ...inner,
+    result(state) {
+      const items = inner.result(state) as Row
+      return items.length === 0 ? null : items
+    },
+  })
+  return {
+    ...overload,
+    create: (call) => nullIfEmpty(create(call)),
+    createForTable: (call) => nullIfEmpty(createForTable(call)),
+  }
+}
+
 /** Without retractions, no count is needed: the state is NULL until the first value. */
 function nullUntilValue(inner: Aggregator): Aggregator {
   return {

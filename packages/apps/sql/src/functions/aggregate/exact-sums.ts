@@ -65,11 +65,16 @@ export const exactAverage = exact({
   isLinear: true,
 })
 
-export function exactVariance(finish: (variance: number) => number): Aggregator<State> {
+export function exactVariance(
+  finish: (variance: number) => number,
+  correction: number,
+): Aggregator<State> {
   return exact({
     terms: (x) => [one, x, x.times(x)],
     result: (n, x, xx) =>
-      n.lt(2) ? 0 : finish(Number(Rounded.div(comoment(n, x, x, xx), n.times(n.minus(1))))),
+      n.lte(correction)
+        ? 0
+        : finish(Number(Rounded.div(comoment(n, x, x, xx), n.times(n.minus(correction))))),
   })
 }
 

@@ -184,8 +184,12 @@ function addFields(state: Moments, other: Moments, sign: number): Moments {
   return state.map((value, index) => value + sign * (other[index] as number))
 }
 
-/** The algorithm of Youngs and Cramer, which avoids the cancellation of a sum of squares. */
-function variance(finish: (variance: number) => number): AggregateOverload {
+/**
+ * The algorithm of Youngs and Cramer, which avoids the cancellation of a sum of squares.
+ *
+ * @param correction Is subtracted from the count: 1 for a sample, and 0 for a population.
+ */
+function variance(finish: (variance: number) => number, correction = 1): AggregateOverload {
   return statistic(1, {
     fields: ['COUNT', 'SUM', 'M2'],
     of: (x) => [1, x, 0],
@@ -198,8 +202,11 @@ function variance(finish: (variance: number) => number): AggregateOverload {
       const delta = part * total - n * totalSum
       return [count, sum, Math.max(0, m2 + (sign * (delta * delta)) / (n * total * (total - n)))]
     },
-    result: ([count = 0, , m2 = 0]) => (count < 2 ? 0 : finish(m2 / (count - 1))),
-    ofTable: exactVariance(finish),
+    result([count = 0, sum = 0, m2 = 0]) {
+      if (count <= correction) return 0
+      return Number.isFinite(sum) ? finish(m2 / (count - correction)) : Number.NaN
+    },
+    ofTable: exactVariance(finish, correction),
   })
 }
 
@@ -260,7 +267,13 @@ export const numericAggregates = [
     'VAR_SAMP.',
     variance(Number),
   ),
-  { ...ofValues('VAR_SAMP', 'The sample variance.', 2, variance(Number)), isReplaceable: true },
+  ...[
+    ofValues('STDDEV', 'Another name for STDDEV_SAMPLE.', 2, variance(Math.sqrt)),
+    ofValues('STDDEV_POP', 'The population standard deviation.', 1, variance(Math.sqrt, 0)),
+    ofValues('VAR_SAMP', 'The sample variance.', 2, variance(Number)),
+    ofValues('VARIANCE', 'Another name for VAR_SAMP.', 2, variance(Number)),
+    ofValues('VAR_POP', 'The population variance.', 1, variance(Number, 0)),
+  ].map((definition) => ({ ...definition, isReplaceable: true })),
   aggregate(
     'CORRELATION',
     "Pearson's correlation coefficient.",
