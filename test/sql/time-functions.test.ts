@@ -1,4 +1,4 @@
-// The date and time functions agree with PostgreSQL and DuckDB on generated inputs.
+// The date and time functions and SIMILAR TO agree with PostgreSQL and DuckDB on generated inputs.
 import { DuckDBInstance } from '@duckdb/node-api'
 import { SeededRandom } from '@naru/fakes'
 import pg from 'pg'
@@ -113,4 +113,29 @@ it(`TIMESTAMPDIFF counts whole units, as DuckDB's DATE_SUB does (seed ${seed})`,
     const call = `TIMESTAMPDIFF(${unit}, ${times})`
     expect(evaluate(call), call).toBe(String(result.getRows()[0]?.[0]))
   }
+})
+
+it(`SIMILAR TO has PostgreSQL's result, or rejects its pattern (seed ${seed})`, async () => {
+  const random = new SeededRandom(seed)
+  const pieces = String.raw`a a b 1 é % % _ _ . ^ $ - , | * + ? {2} {1,2} ( ) (a|b) (ab)* [ab] [^a]
+    [a-c] []a] [%_.] [[:digit:]] [\]] [\d] [ ] \% \_ \\ \d \. # #% ##`.split(/\s+/)
+  const characters = [...'aaabb1é%_.^$-]#\\\n']
+  const textOf = (items: string[], length: number) =>
+    Array.from({ length }, () => random.pick(items)).join('')
+  let matches = 0
+  for (let round = 0; round < rounds; round++) {
+    const texts = Array.from({ length: 8 }, () => textOf(characters, random.below(4)))
+    const clause = random.chance(0.2) ? "ESCAPE '#'" : ''
+    const test = `${random.pick(['', 'NOT'])} SIMILAR TO '${textOf(pieces, 1 + random.below(3))}' ${clause}`
+    const array = `ARRAY[${texts.map((text) => `'${text}' ${test}`)}, NULL ${test}]`
+    const expected = await inPostgres(array).catch(() => undefined)
+    try {
+      const actual = JSON.parse(evaluate(array))
+      if (expected !== undefined) expect(actual, array).toEqual(expected)
+      if (actual.includes(true) && actual.includes(false)) matches++
+    } catch (error) {
+      if (!(error instanceof SqlError)) throw error
+    }
+  }
+  expect(matches).toBeGreaterThan(rounds / 10)
 })

@@ -66,8 +66,8 @@ export function operation(
         throw new SqlError('INVALID_VALUE', `ESCAPE must be one character, got '${syntax.escape}'`)
       }
       return predicate(
-        { kind: 'like', escape: syntax.escape, ignoresCase: syntax.ignoresCase },
-        all('LIKE', types.STRING),
+        { kind: 'like', escape: syntax.escape, operator: syntax.operator },
+        all(syntax.operator, types.STRING),
       )
     case 'subscript':
       return subscript(a, b, syntax)

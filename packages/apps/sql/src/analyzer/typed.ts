@@ -1,7 +1,13 @@
 /** Expressions with resolved names, types and overloads, and with explicit conversions. */
 import { EvaluationError, SqlError } from '../errors.ts'
 import type { Call, FunctionDefinition } from '../functions/definition.ts'
-import type { ArithmeticOperator, ComparisonOperator, Expression, Frame } from '../parser/ast.ts'
+import type {
+  ArithmeticOperator,
+  ComparisonOperator,
+  Expression,
+  Frame,
+  PatternOperator,
+} from '../parser/ast.ts'
 import { formatExpression } from '../parser/expressions.ts'
 import { castBetween } from '../types/cast.ts'
 import { fingerprint } from '../types/compare.ts'
@@ -22,7 +28,11 @@ export type Operation =
   | { readonly kind: 'arithmetic'; readonly operator: ArithmeticOperator }
   | { readonly kind: 'comparison'; readonly operator: ComparisonOperator }
   | { readonly kind: 'logical'; readonly operator: 'AND' | 'OR' }
-  | { readonly kind: 'like'; readonly escape: string | undefined; readonly ignoresCase: boolean }
+  | {
+      readonly kind: 'like'
+      readonly escape: string | undefined
+      readonly operator: PatternOperator
+    }
   | { readonly kind: 'call'; readonly definition: FunctionDefinition; readonly overload: number }
   /** The operands are `arity` arguments, the time and the partition. `LAG` has no aggregate. */
   | {

@@ -1,6 +1,7 @@
 /** A *source* is a stream or table of the catalog: a topic with declared columns and formats. */
 import { type Span, SqlError } from '../errors.ts'
 import type { SourceKind, WindowType } from '../parser/ast.ts'
+import type { Semantics } from '../semantics.ts'
 import {
   BIGINT,
   checkTypeSize,
@@ -12,8 +13,12 @@ import {
 } from '../types/sql-type.ts'
 
 export interface Column extends Field {
-  /** A `proctime` column is not in the record. It has the time at which that is read. */
-  readonly role: 'key' | 'value' | 'header' | 'proctime'
+  /**
+   * Two roles are not in the record. A `proctime` column has the time at which the record is read,
+   * and a `computed` column has the event time, which an expression derives from other columns.
+   */
+  readonly role: 'key' | 'value' | 'header' | 'proctime' | 'computed'
+  readonly computation?: Computation | undefined
   /** For a header column, the header that it holds. Without one, it holds all headers. */
   readonly header?: string | undefined
   /** The registered schema that it was declared from, which has its aliases, default and unit. */
@@ -22,6 +27,15 @@ export interface Column extends Field {
   readonly hasDefault?: boolean | undefined
   /** Whether a time in a finer unit is cut to milliseconds, instead of failing its record. */
   readonly isTruncated?: boolean | undefined
+}
+
+/** Describes the expression of a computed column, which is compiled from `Source.statement`. */
+export interface Computation {
+  /** The expression, for display and comparison. */
+  readonly text: string
+  /** The names of the columns that the expression reads. */
+  readonly inputs: readonly string[]
+  readonly semantics: Semantics
 }
 
 export type FormatName =
@@ -103,7 +117,11 @@ type Columns = Pick<Source, 'columns'>
 export const keyColumns = ({ columns }: Columns) => columns.filter(({ role }) => role === 'key')
 export const valueColumns = ({ columns }: Columns) => columns.filter(({ role }) => role === 'value')
 export const recordColumns = ({ columns }: Columns) =>
-  columns.filter(({ role }) => role !== 'proctime')
+  columns.filter(({ role }) => role !== 'proctime' && role !== 'computed')
+
+/** Whether the event time of a source is in the column `name`, or is computed from it. */
+export const determinesTime = ({ columns, timestamp }: Source, name: string) =>
+  name === timestamp?.column || columns.some((it) => it.computation?.inputs.includes(name))
 
 /**
  * Whether a table is the result of a computation, such as a running total. Each update then
@@ -146,9 +164,10 @@ export function formatColumns(columns: readonly Column[], nameOf = formatName): 
     if (role !== 'header') return role === 'key' ? ' KEY' : ''
     return header === undefined ? ' HEADERS' : ` HEADER('${header}')`
   }
-  const definitionOf = (column: Column) =>
-    column.role === 'proctime'
-      ? 'AS PROCTIME()'
-      : formatType(column.type, nameOf) + constraintOf(column)
+  const definitionOf = (column: Column) => {
+    if (column.role === 'proctime') return 'AS PROCTIME()'
+    if (column.computation) return `AS ${column.computation.text}`
+    return formatType(column.type, nameOf) + constraintOf(column)
+  }
   return columns.map((column) => `${nameOf(column.name)} ${definitionOf(column)}`).join(', ')
 }

@@ -44,9 +44,9 @@ export function compilePersistentQuery(
 ): CompiledQuery {
   const root = replan(query, runtime.functions)
   const source = query.sources[0] as Source
-  // A source table stores its header columns like values.
+  // A source table stores its header and computed columns like values.
   const columns = source.columns.map((column) =>
-    column.role === 'header' ? { ...column, role: 'value' as const } : column,
+    column.role === 'key' ? column : { ...column, role: 'value' as const },
   )
   const target = query.sink ?? { ...source, columns }
   const { properties, sink } = query

@@ -1,4 +1,6 @@
 /** `CREATE STREAM` and `CREATE TABLE` over a topic, and `ALTER`. */
+
+import { checkComputedTime } from '../analyzer/computed-time.ts'
 import { checkUnique, resolveType } from '../analyzer/type-syntax.ts'
 import {
   type Catalog,
@@ -18,8 +20,18 @@ import {
   valueColumns,
 } from '../catalog/source.ts'
 import { didYouMean, type Span, SqlError } from '../errors.ts'
+import { compile } from '../expressions/compile.ts'
 import { usesRegistry } from '../formats/capabilities.ts'
-import type { ColumnDefinition, SourceKind, StatementOf } from '../parser/ast.ts'
+import type {
+  ColumnDefinition,
+  ComputedColumnDefinition,
+  Name,
+  SourceKind,
+  StatementOf,
+} from '../parser/ast.ts'
+import { formatExpression } from '../parser/expressions.ts'
+import { slotsOf } from '../plan/filters.ts'
+import { semanticsOf } from '../semantics.ts'
 import {
   arrayOf,
   BYTES,
@@ -28,6 +40,7 @@ import {
   STRING,
   sameType,
   structOf,
+  TIMESTAMP,
 } from '../types/sql-type.ts'
 import type { Environment, StatementPlan } from './plan.ts'
 import { inferColumns, schemasToRegister, withSchemaIds, withTimeUnit } from './registry-schemas.ts'
@@ -63,7 +76,9 @@ export async function planCreateSource(
   const skipped = rules.checkName(statement, catalog)
   if (skipped !== undefined) return skipped
 
-  const declared = statement.columns.map((column) => columnOf(column, kind, catalog))
+  const declared = statement.columns.flatMap((it) =>
+    'type' in it ? columnOf(it, kind, catalog) : [],
+  )
   const inferred = async (role: 'key' | 'value', format: Format): Promise<Column[]> => {
     if (declared.some((column) => column.role === role)) {
       if (format.schemaId === undefined) return []
@@ -76,11 +91,12 @@ export async function planCreateSource(
     const fields = await inferColumns(format, role === 'key', topic, at, environment)
     return fields.map((field) => ({ ...field, role }))
   }
-  const columns = [
-    ...(await inferred('key', keyFormat)),
-    ...declared,
-    ...(await inferred('value', valueFormat)),
-  ]
+  const [keys, values] = [await inferred('key', keyFormat), await inferred('value', valueFormat)]
+  const stored = [...keys, ...declared, ...values]
+  const written = statement.columns.map((it) =>
+    'type' in it ? columnOf(it, kind, catalog) : computedColumnOf(it, kind, stored, environment),
+  )
+  const columns = [...keys, ...written, ...values]
   checkColumns(columns, statement.columns, at)
   const existing = catalog.sources.get(name)
   const definition: Source = {
@@ -99,6 +115,7 @@ export async function planCreateSource(
     derivedFrom: [],
     statement: text,
   }
+  checkComputedColumns(definition, statement.columns)
   checkKey(definition, at)
   rules.checkFormats(definition)
   const source = await withTimeUnit(
@@ -143,11 +160,6 @@ function columnOf(definition: ColumnDefinition, kind: SourceKind, catalog: Catal
   const { name, constraint, at } = definition
   const type = resolveType(definition.type, catalog.types)
   if (constraint === undefined) return { name, type, role: 'value' }
-  if (constraint === 'PROCTIME') {
-    if (kind === 'STREAM') return { name, type, role: 'proctime' }
-    const hint = 'A join as of PROCTIME() needs the column only on its stream.'
-    throw new SqlError('WRONG_SOURCE_KIND', 'A table cannot have a PROCTIME() column', { at, hint })
-  }
   if (constraint === 'KEY' || constraint === 'PRIMARY KEY') {
     const expected = kind === 'STREAM' ? 'KEY' : 'PRIMARY KEY'
     if (constraint === expected) return { name, type, role: 'key' }
@@ -161,11 +173,39 @@ function columnOf(definition: ColumnDefinition, kind: SourceKind, catalog: Catal
   throw new SqlError('INVALID_HEADER_COLUMN', message, { at: definition.type.at })
 }
 
-function checkColumns(
-  columns: readonly Column[],
-  written: readonly ColumnDefinition[],
-  at: Span,
-): void {
+/** @param stored The columns of the record. */
+function computedColumnOf(
+  { name, expression, at }: ComputedColumnDefinition,
+  kind: SourceKind,
+  stored: readonly Column[],
+  { properties }: Environment,
+): Column {
+  const text = formatExpression(expression)
+  if (text === 'PROCTIME()') {
+    if (kind === 'STREAM') return { name, type: TIMESTAMP, role: 'proctime' }
+    const hint = 'A join as of PROCTIME() needs the column only on its stream.'
+    throw new SqlError('WRONG_SOURCE_KIND', 'A table cannot have a PROCTIME() column', { at, hint })
+  }
+  const semantics = semanticsOf(properties)
+  const typed = checkComputedTime(expression, stored, semantics)
+  // Some functions check their constant arguments only when they are compiled.
+  compile(typed, { properties, now: () => 0, onError() {} })
+  const positions = slotsOf(typed)
+  const inputs = stored.filter((_, index) => positions.includes(index)).map((it) => it.name)
+  return { name, type: typed.type, role: 'computed', computation: { text, inputs, semantics } }
+}
+
+function checkComputedColumns({ columns, timestamp }: Source, written: readonly Name[]): void {
+  const other = columns.find(({ name, role }) => role === 'computed' && name !== timestamp?.column)
+  if (other === undefined) return
+  const message = `A computed column must be PROCTIME() or the event time, got ${formatName(other.name)}`
+  throw new SqlError('INVALID_TIMESTAMP_COLUMN', message, {
+    at: written.find(({ name }) => name === other.name)?.at,
+    hint: 'Declare a WATERMARK for it, or select the expression in a query or a view.',
+  })
+}
+
+function checkColumns(columns: readonly Column[], written: readonly Name[], at: Span): void {
   checkColumnCount(columns.length, at)
   checkColumnTypes(
     columns.map(({ type }) => type),
@@ -250,6 +290,12 @@ export async function planAlterSource(
     const column = columnOf(definition, existing.kind, catalog)
     const index = columns.findIndex(({ name }) => name === column.name)
     if (definition.action === 'ADD') columns.push(column)
+    else if (columns[index]?.role === 'computed')
+      throw new SqlError(
+        'INCOMPATIBLE_UPGRADE',
+        `The type of ${formatName(column.name)} follows from its expression`,
+        { at: definition.at },
+      )
     else if (index >= 0) columns[index] = { ...(columns[index] as Column), type: column.type }
     else {
       const hint = didYouMean(

@@ -39,7 +39,7 @@ export function sourceReader(source: Source, registry?: SchemaRegistryClient): S
   const schema = toDataSchema(structOf(fields), undefined)
   const write = writerOf(structOf(fields), schema)
   const { keySerde, valueSerde } = sourceSerdes(source, registry)
-  const timestampOf = source.timestamp && timestampReader(columns, source.timestamp)
+  const timestampOf = timestampReader(source)
   const build = rowBuilder(source)
   const rowOf = (record: KeyedRecord) => {
     const row = build(record, {})

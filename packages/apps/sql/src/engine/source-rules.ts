@@ -2,6 +2,7 @@
 import type { Catalog } from '../catalog/catalog.ts'
 import {
   type Column,
+  determinesTime,
   type Format,
   formatColumns,
   keyColumns,
@@ -79,8 +80,9 @@ export function checkReplacement(existing: Source, source: Source): void {
 }
 
 /** Whether the records in the topic can still be read if `column` gets the type `to`. */
-function canWiden({ valueFormat, timestamp }: Source, column: Column, to: SqlType): boolean {
-  if (column.role !== 'value' || column.name === timestamp?.column) return false
+function canWiden(source: Source, column: Column, to: SqlType): boolean {
+  const { valueFormat } = source
+  if (column.role !== 'value' || determinesTime(source, column.name)) return false
   if (valueFormat.name === 'KAFKA') return false
   const keepsEncoding = sameType(withBigints(column.type), withBigints(to))
   return widensTo(column.type, to) && (keepsEncoding || valueFormat.name !== 'PROTOBUF_NOSR')
@@ -135,6 +137,8 @@ export function timestampOf(
     const message = `The timestamp column ${formatName(name)} must be in the record, got PROCTIME()`
     throw new SqlError('INVALID_TIMESTAMP_COLUMN', message, { at })
   }
+  if (column.role === 'computed' && format !== undefined)
+    throw clause.error('TIMESTAMP_FORMAT', 'does not apply to a computed column')
   const kinds = format === undefined ? ['BIGINT', 'TIMESTAMP'] : ['STRING']
   if (!kinds.includes(column.type.kind)) {
     const message = `The timestamp column ${formatName(name)} must be ${kinds.join(' or ')}, got ${formatType(column.type)}`

@@ -6,6 +6,7 @@ import type { Serde } from '@naru/client'
 import type { SchemaRegistryClient } from '@naru/serdes'
 import { type Windowed, windowedSerdes } from '@naru/streams'
 import {
+  determinesTime,
   type KeyWindow,
   keyColumns,
   type Source,
@@ -96,7 +97,7 @@ export function sourceSerdes(
 ) {
   const [key, value] = payloadsOf(source)
   const isSkipped = (name: string, index: number) =>
-    used?.has(systemColumns.length + index) === false && name !== source.timestamp?.column
+    used?.has(systemColumns.length + index) === false && !determinesTime(source, name)
   const skipped = new Set(source.columns.map(({ name }) => name).filter(isSkipped))
   return {
     keySerde: withWindow(bounded(rowSerde(key, source.topic, registry)), source.window),

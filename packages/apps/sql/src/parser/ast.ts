@@ -74,10 +74,11 @@ interface Sign extends Node<'sign', [Expression]> {
   readonly operator: '+' | '-'
 }
 
+export type PatternOperator = 'LIKE' | 'ILIKE' | 'SIMILAR TO'
+
 interface Like extends Node<'like', [value: Expression, pattern: Expression]> {
   readonly escape: string | undefined
-  /** `ILIKE`. */
-  readonly ignoresCase: boolean
+  readonly operator: PatternOperator
 }
 
 interface Cast extends Node<'cast', [Expression]> {
@@ -262,14 +263,12 @@ export type SourceKind = 'STREAM' | 'TABLE'
 
 export interface ColumnDefinition extends Name {
   readonly type: TypeSyntax
-  /** `PROCTIME` stands for `name AS PROCTIME()`. */
-  readonly constraint:
-    | 'KEY'
-    | 'PRIMARY KEY'
-    | 'HEADERS'
-    | 'PROCTIME'
-    | { readonly header: string }
-    | undefined
+  readonly constraint: 'KEY' | 'PRIMARY KEY' | 'HEADERS' | { readonly header: string } | undefined
+}
+
+/** `name AS expression`. */
+export interface ComputedColumnDefinition extends Name {
+  readonly expression: Expression
 }
 
 /** `WATERMARK FOR name AS name - INTERVAL ...`. */
@@ -316,7 +315,7 @@ interface Assertion {
 interface Statements {
   select: { query: Query }
   createSource: CreateClause & {
-    columns: readonly ColumnDefinition[]
+    columns: readonly (ColumnDefinition | ComputedColumnDefinition)[]
     watermark: WatermarkDefinition | undefined
   }
   createAsSelect: CreateClause & { query: Query }

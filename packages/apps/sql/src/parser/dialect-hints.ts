@@ -15,8 +15,8 @@ const hints: readonly (readonly [RegExp, string])[] = [
   [/\bPOSITION \( [^()]*@ /, 'Write STRPOS(text, substring).'],
   [/\bTRIM \( (BOTH|LEADING|TRAILING) @/, 'Write BTRIM, LTRIM or RTRIM(text, characters).'],
   [
-    /SIMILAR @ TO\b|@ (NOT )?SIMILAR TO\b/,
-    'SIMILAR TO is not supported. Use LIKE or REGEXP_EXTRACT.',
+    /\bARRAY_AGG \( [^()]*@ ORDER BY\b/,
+    'An aggregate has no ORDER BY. To sort the values, write ARRAY_SORT(ARRAY_AGG(x)).',
   ],
   [/\bTRY_CAST \( .*@ AS\b/, 'Use CAST. By default, a failed CAST is NULL and is logged.'],
   [

@@ -1,6 +1,6 @@
 import { type Span, SqlError } from '../errors.ts'
 import { STRING } from '../types/sql-type.ts'
-import type { ArithmeticOperator, ComparisonOperator, Expression } from './ast.ts'
+import type { ArithmeticOperator, ComparisonOperator, Expression, PatternOperator } from './ast.ts'
 import type { Rule } from './grammar.ts'
 import { literal } from './literals.ts'
 import { overOf } from './named-windows.ts'
@@ -131,11 +131,11 @@ export class ExpressionGrammar extends OverGrammar {
       })
       return negateIf(isNegated, test)
     }
-    const like = (index: number, ignoresCase: boolean): Unplaced => ({
+    const like = (index: number, operator: PatternOperator): Unplaced => ({
       kind: 'like',
       operands: [left, sum()],
       escape: this.clause(index, 'ESCAPE', () => this.text()),
-      ignoresCase,
+      operator,
     })
     const membership = () => {
       const isNegated = this.flag(2, 'NOT')
@@ -149,8 +149,9 @@ export class ExpressionGrammar extends OverGrammar {
           const candidates = this.enclosed('(', () => this.list(0, () => this.inner()), ')')
           return { kind: 'in', operands: [left, ...candidates] }
         },
-        LIKE: () => like(3, false),
-        ILIKE: () => like(4, true),
+        LIKE: () => like(3, 'LIKE'),
+        ILIKE: () => like(4, 'ILIKE'),
+        'SIMILAR TO': () => like(5, 'SIMILAR TO'),
       })
       return negateIf(isNegated, test)
     }

@@ -100,7 +100,7 @@ export function formatExpression(node: Expression): string {
     case 'isNull':
       return `(${a} IS NULL)`
     case 'like':
-      return `(${a} ${node.ignoresCase ? 'ILIKE' : 'LIKE'} ${b}${node.escape === undefined ? '' : ` ESCAPE ${quoteString(node.escape)}`})`
+      return `(${a} ${node.operator} ${b}${node.escape === undefined ? '' : ` ESCAPE ${quoteString(node.escape)}`})`
     case 'between':
       return `(${a} BETWEEN ${b} AND ${c})`
     case 'in':

@@ -137,7 +137,7 @@ describe('errors', () => {
     ["SELECT POSITION('x' IN a) FROM s", 'STRPOS'],
     ["SELECT TRIM(BOTH 'x' FROM a) FROM s", 'BTRIM'],
     ['SELECT FLOOR(t TO WEEK) FROM s', 'DATE_TRUNC'],
-    ["SELECT a FROM s WHERE a SIMILAR TO 'x'", 'LIKE'],
+    ['SELECT ARRAY_AGG(a ORDER BY a) FROM s', 'ARRAY_SORT'],
     ['SELECT TRY_CAST(a AS INT) FROM s', 'Use CAST'],
     ['SELECT a FROM TABLE(TUMBLE(TABLE s))', 'DESCRIPTOR(time)'],
     ['SELECT a FROM s GROUP BY a WINDOW TUMBLING (SIZE 1 HOUR)', 'before WHERE'],

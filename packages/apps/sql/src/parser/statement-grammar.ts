@@ -1,13 +1,13 @@
 import { SqlError } from '../errors.ts'
 import type {
   ColumnDefinition,
+  ComputedColumnDefinition,
   CreateClause,
   Listing,
   Property,
   StatementBody,
   WatermarkDefinition,
 } from './ast.ts'
-import { formatExpression } from './expressions.ts'
 import type { Rule } from './grammar.ts'
 import { QueryGrammar } from './query-grammar.ts'
 import { Identifier, Text, unquote } from './tokens.ts'
@@ -140,7 +140,7 @@ export class StatementGrammar extends QueryGrammar {
 
   readonly sourceElements: Rule<SourceElements> = this.RULE('sourceElements', () => {
     const element = () =>
-      this.firstOf<WatermarkDefinition | ColumnDefinition>(0, [
+      this.firstOf<WatermarkDefinition | ColumnDefinition | ComputedColumnDefinition>(0, [
         { ALT: () => this.SUBRULE(this.watermark) },
         { ALT: () => this.SUBRULE(this.computedColumn) },
         { ALT: () => this.SUBRULE(this.column) },
@@ -148,7 +148,8 @@ export class StatementGrammar extends QueryGrammar {
     const elements = this.enclosed('(', () => this.list(0, element), ')')
     return this.ACTION(() => {
       const [watermark, second] = elements.filter((it) => 'lagMs' in it)
-      if (second === undefined) return { columns: elements.filter((it) => 'type' in it), watermark }
+      const columns = elements.filter((it) => 'type' in it || 'expression' in it)
+      if (second === undefined) return { columns, watermark }
       throw new SqlError('SYNTAX', 'A source can have only one WATERMARK', { at: second.at })
     })
   })
@@ -165,17 +166,10 @@ export class StatementGrammar extends QueryGrammar {
     return { ...column, lagMs: this.clause(0, '-', () => this.duration()) ?? 0 }
   })
 
-  readonly computedColumn: Rule<ColumnDefinition> = this.RULE('computedColumn', () => {
+  readonly computedColumn: Rule<ComputedColumnDefinition> = this.RULE('computedColumn', () => {
     const column = this.name()
     const expression = this.words('AS') && this.inner()
-    return this.ACTION(() => {
-      const { at } = expression
-      const type = { kind: 'named', name: 'TIMESTAMP', parameters: [], at } as const
-      const isProcTime = formatExpression(expression) === 'PROCTIME()'
-      if (isProcTime) return { ...column, type, constraint: 'PROCTIME' as const }
-      const hint = 'Select other expressions in a query.'
-      throw new SqlError('SYNTAX', 'A computed column must be PROCTIME()', { at, hint })
-    })
+    return { ...column, expression }
   })
 
   readonly column: Rule<ColumnDefinition> = this.RULE('column', () => ({

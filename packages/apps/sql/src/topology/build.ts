@@ -134,12 +134,12 @@ function fusionOf(step: Step, context: BuildContext): Fusion {
 }
 
 function readSource({ source, isTable }: SourceStep, context: BuildContext): Fusion {
-  const { columns, timestamp, topic } = source
+  const { topic } = source
   const used = context.usedColumns.get(source.name)
   const build = rowBuilder(source, context.now, used)
   const records = context.builder.stream<Key | null, Row | null>(topic, {
     ...sourceSerdes(source, context.registry, used),
-    timestampExtractor: timestamp && timestampReader(columns, timestamp),
+    timestampExtractor: timestampReader(source),
     delayMs: source.delayMs,
     isUnordered: source.isUnordered,
     hasPriority: isTable,

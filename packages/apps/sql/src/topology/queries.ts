@@ -127,7 +127,7 @@ export function persistentTopology(
 function sinkMapper(root: ProjectStep, sink: Source, { onError }: BuildContext) {
   const [keyPayload, valuePayload] = payloadsOf(sink)
   const [toKey, toValue] = [nullIfBare(keyPayload), nullIfBare(valuePayload)]
-  const timestampOf = sink.timestamp && timestampReader(sink.columns, sink.timestamp)
+  const timestampOf = timestampReader(sink)
   const { format, columns } = keyPayload
   const isTable = sink.kind === 'TABLE'
   // Some formats write a NULL key column as zero, which would overwrite the row whose key is zero.

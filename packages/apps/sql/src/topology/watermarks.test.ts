@@ -154,3 +154,83 @@ describe('WATERMARK FOR', () => {
     expect(actual).toContain(message)
   })
 })
+
+describe('a computed event time', () => {
+  const computed = (expression: string, input = 'secs INT') =>
+    `${input}, ts AS ${expression}, WATERMARK FOR ts AS ts - INTERVAL '4' SECOND`
+  const seconds = declare('a', computed('TO_TIMESTAMP_LTZ(secs, 0)'))
+  const inputs = [1, 13, 2, 14, 3].map((secs): Input => ['a', 'x', { secs }])
+
+  it.each([
+    'TO_TIMESTAMP_LTZ(secs, 0)',
+    'CAST(secs AS BIGINT) * 1000',
+    "TO_TIMESTAMP(secs + 60) - INTERVAL '1' MINUTE",
+  ])('closes windows, although the query omits the input of %s', async (expression) => {
+    const engine = await TestEngine.of(declare('a', computed(expression)))
+    expect(await engine.run(counts('a'), inputs)).toEqual(['x@0 {N:2}'])
+  })
+
+  it('is a column, and stays the event time of a copy', async () => {
+    const engine = await TestEngine.of(`${seconds} ALTER STREAM a ADD COLUMN n INT;`)
+    const copy = await engine.run('CREATE STREAM copy AS SELECT * FROM a', inputs.slice(0, 1))
+    expect(copy).toEqual(['x {SECS:1,TS:1000,N:null}'])
+    await engine.execute(`CREATE STREAM counts AS SELECT COUNT(*) AS n
+      FROM TUMBLE(TABLE copy, DESCRIPTOR(ts), INTERVAL '10' SECOND) GROUP BY window_start`)
+  })
+
+  it('is not written by INSERT INTO', async () => {
+    const engine = await TestEngine.of(seconds + declare('b', 'secs INT'))
+    const output = await engine.run('INSERT INTO a SELECT * FROM b', [['b', 'x', { secs: 5 }]])
+    expect(output).toEqual(['x {SECS:5}'])
+  })
+
+  it('orders the versions of a table, whose tombstones lack it', async () => {
+    const engine = await TestEngine.of(`${seconds}
+      CREATE TABLE t (k STRING PRIMARY KEY, ${computed('TO_TIMESTAMP(secs)')}) WITH (KAFKA_TOPIC = 't');`)
+    const join = 'CREATE STREAM out AS SELECT a.k, t.ts FROM a JOIN t ON a.k = t.k'
+    const output = await engine.run(join, [
+      ['t', 'x', { secs: 1 }],
+      ['t', 'x', { secs: 5 }],
+      ['t', 'y', null],
+      ['t', 'z', { secs: 60 }],
+      ['a', 'x', { secs: 3 }],
+      ['a', 'x', { secs: 6 }],
+    ])
+    expect(output).toEqual(['x {TS:1000}', 'x {TS:5000}'])
+    expect(engine.log).toEqual([])
+  })
+
+  it('fails a record for which it fails or is NULL', async () => {
+    const engine = await TestEngine.of(
+      declare('a', computed('CAST(text AS BIGINT)', 'text STRING')),
+    )
+    const texts = ['soon', null, '7'].map((text): Input => ['a', 'x', { text }])
+    expect(await engine.run('CREATE STREAM out AS SELECT k, ts FROM a', texts)).toEqual([
+      'x {TS:7}',
+    ])
+    expect(engine.log.map(({ message }) => message)).toEqual([
+      expect.stringContaining('soon'),
+      expect.stringContaining('TS is NULL'),
+    ])
+  })
+
+  it.each([
+    ['secs INT, double AS secs * 2', 'must be PROCTIME() or the event time, got DOUBLE'],
+    [computed('secs'), 'must be BIGINT or TIMESTAMP, got INTEGER'],
+    [computed('NOW()'), 'only on the columns of its record, got NOW()'],
+    [computed('SUM(n)', 'n BIGINT'), 'only on the columns of its record'],
+    [computed('ts'), 'Column TS does not exist'],
+    [computed('TO_TIMESTAMP_LTZ(secs, 6)'), 'must be the literal 0 or 3'],
+  ])('is rejected in %s', async (elements, message) => {
+    expect((await new TestEngine().rejection(declare('a', elements))).message).toContain(message)
+  })
+
+  it.each([
+    seconds.replace('CREATE', 'CREATE OR REPLACE').replace('secs, 0', 'secs, 3'),
+    'ALTER STREAM a ALTER COLUMN secs TYPE BIGINT',
+    'ALTER STREAM a ALTER COLUMN ts TYPE BIGINT',
+  ])('cannot change: %s', async (statement) => {
+    const engine = await TestEngine.of(seconds)
+    expect((await engine.rejection(statement)).code).toBe('INCOMPATIBLE_UPGRADE')
+  })
+})

@@ -75,7 +75,8 @@ function featuresOf({ format, columns, isKey }: sql.Payload): string[] {
 
 function parseColumns(list: string, catalog: sql.Catalog): string {
   const [statement] = sql.parseScript(`CREATE STREAM S (${list})`)
-  const definitions = statement?.kind === 'createSource' ? statement.columns : []
+  const definitions =
+    statement?.kind === 'createSource' ? statement.columns.filter((it) => 'type' in it) : []
   return sql.formatColumns(
     definitions.map(({ name, type: syntax, constraint }) => {
       const type = sql.resolveType(syntax, catalog.types)

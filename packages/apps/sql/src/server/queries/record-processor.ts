@@ -11,10 +11,10 @@ import type { ResultRow } from './result.ts'
 /** Computes the rows of a record, and applies the failure policy if it cannot. */
 export function recordProcessor(runtime: Runtime, { source, root, apply }: RowQuery) {
   const onError = errorHandler(runtime)
-  const { topic, columns } = source
+  const { topic } = source
   const [used] = usedColumnsOf(root).values()
   const { keySerde, valueSerde } = sourceSerdes(source, runtime.registry, used)
-  const timestampOf = source.timestamp && timestampReader(columns, source.timestamp)
+  const timestampOf = timestampReader(source)
   const rowOf = rowBuilder(source, runtime.now, used)
   return async (
     partition: number,

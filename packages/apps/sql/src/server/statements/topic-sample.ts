@@ -64,17 +64,18 @@ export async function firstEventTime(
   source: Source,
   since?: number,
 ): Promise<number> {
-  const { topic, columns, timestamp: column } = source
+  const { topic } = source
+  const timestampOf = timestampReader(source)
   const { keySerde, valueSerde } = sourceSerdes(source, registry, new Set())
   const timeOf = async (record: ConsumedBatch['records'][number]) => {
     const { headers } = record
     const timestamp = Number(record.timestamp)
-    if (column === undefined) return timestamp
+    if (timestampOf === undefined) return timestamp
     const key =
       record.key && (await keySerde.deserialize(record.key, { topic, isKey: true, headers }))
     const value =
       record.value && (await valueSerde.deserialize(record.value, { topic, isKey: false, headers }))
-    return timestampReader(columns, column)({ key, value, timestamp, headers })
+    return timestampOf({ key, value, timestamp, headers })
   }
   let first = Infinity
   for await (const { batch } of sample(client, topic, since)) {
