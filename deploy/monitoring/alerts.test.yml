@@ -361,6 +361,25 @@ tests:
           - { labels: '{alertname="NaruConnectTaskFailed"}', value: 1 }
           - { labels: '{alertname="NaruSqlQueryFailed"}', value: 1 }
 
+  - name: a query that skips rows, also before its first scrape, until it has stopped for 10 minutes
+    interval: 1m
+    input_series:
+      - { series: 'naru_sql_query_skipped_rows{query="healthy"}', values: 0+0x20 }
+      - { series: 'naru_sql_query_skipped_rows{query="new"}', values: 7+0x20 }
+      - { series: 'naru_sql_query_late_rows{query="late"}', values: 0+1x20 }
+      - { series: 'naru_sql_query_failed_expressions{query="later"}', values: 0+0x9 1+0x10 }
+    promql_expr_test:
+      - expr: count by (alertname, query) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{alertname="NaruSqlRowsSkipped",query="new"}', value: 1 }
+          - { labels: '{alertname="NaruSqlRowsSkipped",query="late"}', value: 1 }
+      - expr: count by (alertname, query) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="NaruSqlRowsSkipped",query="late"}', value: 1 }
+          - { labels: '{alertname="NaruSqlRowsSkipped",query="later"}', value: 1 }
+
   - name: a table that is set aside, but not one that is loading
     interval: 1m
     input_series:

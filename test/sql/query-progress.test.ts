@@ -103,6 +103,9 @@ it('a busy partition on one server closes the windows of a silent one on another
     heldBackBy: { source: 'CLICKS', partition: 0, reason: 'no newer rows' },
     lateRecords: 2,
     skippedRecords: 1,
+    notices: expect.arrayContaining([
+      expect.objectContaining({ message: expect.stringMatching(/1 skipped row.*clicks-1/) }),
+    ]),
   })
   const [{ id }] = await descriptionsOf('COUNTS')
   const query = `query="${id}"`

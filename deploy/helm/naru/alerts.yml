@@ -406,6 +406,19 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has failed persistent queries'
 
+      - alert: NaruSqlRowsSkipped
+        # Not increase(): a new query can skip its whole backlog before its first scrape.
+        expr: |
+          (naru_sql_query_skipped_rows > 0
+            unless naru_sql_query_skipped_rows == naru_sql_query_skipped_rows offset 10m)
+          or (naru_sql_query_late_rows > 0
+            unless naru_sql_query_late_rows == naru_sql_query_late_rows offset 10m)
+          or (naru_sql_query_failed_expressions > 0
+            unless naru_sql_query_failed_expressions == naru_sql_query_failed_expressions offset 10m)
+        labels: { severity: warning }
+        annotations:
+          summary: 'Query {{ $labels.query }} has skipped or late rows, or failed expressions'
+
       - alert: NaruMirrorFailed
         expr: naru_mirror_failed_partitions > 0 or naru_mirror_sync_errors > 0
         for: 5m

@@ -6,7 +6,11 @@ export {
   type PersistentQuery,
 } from './catalog/catalog.ts'
 export { type Column, type Format, formatColumns, type Source } from './catalog/source.ts'
-export { compilePersistentQuery, compilePushQuery } from './engine/compile-query.ts'
+export {
+  type CompiledQuery,
+  compilePersistentQuery,
+  compilePushQuery,
+} from './engine/compile-query.ts'
 export { insertedRecords } from './engine/insert-values.ts'
 export type { Environment, StatementPlan } from './engine/plan.ts'
 export { changesCatalog, planStatement } from './engine/plan-statement.ts'

@@ -49,6 +49,7 @@ export {
 } from './errors.ts'
 export { KafkaStreams, type StreamsEvents, type StreamsState } from './kafka-streams.ts'
 export type {
+  DroppedRecord,
   IdleOptions,
   InputStatus,
   LateRecord,

@@ -10,7 +10,6 @@ import {
   deploy,
   Failovers,
   isRecoverable,
-  loggingLateRecords,
   Recoveries,
   type RestoreProgress,
   resolveConfig,
@@ -23,6 +22,7 @@ import {
   type StreamsOptions,
   type TaskStatus,
   TopicLimits,
+  withRecordLogs,
 } from './runtime/index.ts'
 import type { PlannedStore } from './state/store-definition.ts'
 import type { TopologyPlan } from './topology/plan.ts'
@@ -100,7 +100,7 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
   constructor(topology: Topology, options: StreamsOptions) {
     super()
     const config = resolveConfig(options)
-    this.#config = { ...config, onLateRecord: loggingLateRecords(config) }
+    this.#config = withRecordLogs(config)
     this.#recoveries = new Recoveries(config.transactionTimeoutMs)
     this.#limits = new TopicLimits(this.#config.clock, options.producer?.compression)
     this.#limits.onExpired = (reason) => {
@@ -144,14 +144,27 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
    * @internal
    */
   async allTasks(): Promise<TaskStatus[]> {
+    return (await this.#askPeers<TaskStatus>('tasks')).concat(this.tasks)
+  }
+
+  /**
+   * The results of the option `report` on the instances that `allTasks` asks.
+   *
+   * @internal
+   */
+  peerReports<Report>(): Promise<Report[]> {
+    return this.#askPeers('report')
+  }
+
+  async #askPeers<Line>(request: 'tasks' | 'report'): Promise<Line[]> {
     const { clock, queryServer } = this.#config
     const requests = (this.#session?.group.peers ?? []).map(async ({ endpoint, active }) => {
       if (endpoint === undefined || active.length === 0) return []
       const signed = signEndpoint(endpoint, queryServer?.secret)
-      const tasks = queryRemote<TaskStatus>(signed, 'tasks', clock, peerTimeoutMs)
-      return await Array.fromAsync(tasks).catch(() => [])
+      const lines = queryRemote<Line>(signed, request, clock, peerTimeoutMs)
+      return await Array.fromAsync(lines).catch(() => [])
     })
-    return (await Promise.all(requests)).flat().concat(this.tasks)
+    return (await Promise.all(requests)).flat()
   }
 
   /**
@@ -259,7 +272,7 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
         config.queryServer,
         randomId(config.random),
         (name, partition) => this.#session?.tasks.store(name, partition),
-        () => this.tasks,
+        (request) => (request === 'tasks' ? this.tasks : [config.report?.() ?? {}]),
       ))
     const { signal } = this.#stopping
     const committedOffsets = new Map<string, bigint>()

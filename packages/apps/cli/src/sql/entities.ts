@@ -26,11 +26,9 @@ interface SourceDescription {
   readonly writeQueries: readonly { readonly id: string }[]
 }
 
-interface QueryDescription {
+/** What the server knows of a persistent query that is running. */
+interface QueryProgress {
   readonly id?: string
-  readonly statementText: string
-  readonly state?: string | null
-  readonly executionPlan: string
   readonly watermark?: number | null
   readonly heldBackBy?: {
     readonly source: string
@@ -40,6 +38,14 @@ interface QueryDescription {
   readonly lateRecords?: number
   readonly skippedRecords?: number
   readonly missingTasks?: number
+  /** A hint says why the query may have no results, which is often no fault. */
+  readonly notices?: readonly { readonly message: string; readonly isHint?: boolean }[]
+}
+
+interface QueryDescription extends QueryProgress {
+  readonly statementText: string
+  readonly state?: string | null
+  readonly executionPlan: string
   readonly queryErrors?: readonly { readonly errorMessage: string }[]
 }
 
@@ -61,12 +67,11 @@ export interface Entity {
   readonly types?: Readonly<Record<string, TypeDescription>>
   readonly properties?: readonly object[]
   readonly topics?: readonly { readonly name: string; readonly replicaInfo: readonly number[] }[]
-  readonly queries?: readonly {
-    readonly id: string
+  readonly queries?: readonly (QueryProgress & {
     readonly queryType: string
     readonly state: string
     readonly queryString: string
-  }[]
+  })[]
   readonly name?: string
   readonly description?: string
   readonly functions?: readonly ({ readonly name: string } & Overload)[]
@@ -82,6 +87,7 @@ export async function printEntity(entity: Entity, printer: ResultPrinter): Promi
   if (queryDescription !== undefined) {
     const error = lastError(queryDescription)
     if (error !== undefined) warn(`The last failure of the query: ${error}`)
+    for (const { message } of queryDescription.notices ?? []) warn(message)
     const lines = queryDescription.executionPlan.trimEnd().split('\n')
     return printer.rows({ columns: ['PLAN'], rows: [lines.map((line) => [line])] })
   }
@@ -91,7 +97,12 @@ export async function printEntity(entity: Entity, printer: ResultPrinter): Promi
     return
   }
   const summary = summaryOf(entity)
-  if (summary !== undefined) return printList(summary, printer)
+  if (summary !== undefined) {
+    await printList(summary, printer)
+    for (const { id, notices = [] } of entity.queries ?? entity.queryDescriptions ?? [])
+      for (const { message } of notices.filter((it) => !it.isHint)) warn(`Query ${id}: ${message}`)
+    return
+  }
   const members = Object.entries(entity).filter(([name]) => !envelope.has(name))
   const list = members.length === 1 ? members[0]?.[1] : undefined
   await (Array.isArray(list) ? printList(list, printer) : printMembers(members, printer))
@@ -99,7 +110,7 @@ export async function printEntity(entity: Entity, printer: ResultPrinter): Promi
 
 const lastError = ({ queryErrors }: QueryDescription) => queryErrors?.at(-1)?.errorMessage
 
-function progressOf(query: QueryDescription) {
+function progressOf(query: QueryProgress) {
   const { watermark, heldBackBy: input, missingTasks } = query
   return {
     watermark: typeof watermark === 'number' ? dateOf(watermark).toJSON() : undefined,
@@ -129,11 +140,12 @@ function summaryOf(entity: Entity): readonly object[] | undefined {
         ...consumerCounts,
       }))
     case 'queries':
-      return entity.queries?.map(({ id, queryType: type, state, queryString }) => ({
-        id,
-        type,
-        state,
-        statement: oneLine(queryString),
+      return entity.queries?.map((query) => ({
+        id: query.id,
+        type: query.queryType,
+        state: query.state,
+        heldBackBy: progressOf(query).heldBackBy,
+        statement: oneLine(query.queryString),
       }))
     case 'query_descriptions':
       return entity.queryDescriptions?.map((query) => ({

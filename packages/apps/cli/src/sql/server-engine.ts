@@ -1,4 +1,4 @@
-import { escapeLine, Failure, print } from '@naru/cli-kit'
+import { escapeLine, Failure, print, warn } from '@naru/cli-kit'
 import type { ResultPrinter, Rows, SqlEngine } from './engine.ts'
 import { type Entity, printEntity } from './entities.ts'
 import { parseExactly, type ServerConnection } from './server-connection.ts'
@@ -59,7 +59,7 @@ export class ServerEngine implements SqlEngine {
   async #select(sql: string, signal: AbortSignal): Promise<void> {
     const { streamsProperties: properties, sessionVariables } = this.#request(sql)
     const chunks = this.#server.lines(
-      '/query-stream?tombstones=true',
+      '/query-stream?tombstones=true&notices=true',
       { sql, properties, sessionVariables },
       signal,
     )
@@ -97,11 +97,15 @@ export class ServerEngine implements SqlEngine {
   }
 }
 
-/** A row is an array. An object is a tombstone, or the error that has ended the query. */
+/** A row is an array. An object is a tombstone, a notice, or the error that has ended the query. */
 function* parseRows(lines: readonly string[]): Generator<Rows> {
-  const error = lines.find((line) => /^\{(?!"tombstone")/.test(line))
-  yield lines.filter((line) => line !== error).map(parseRow)
-  if (error !== undefined) throw new Failure('SQL_REJECTED', JSON.parse(error).message)
+  const isRow = (line: string) => !/^\{(?!"tombstone")/.test(line)
+  yield lines.filter(isRow).map(parseRow)
+  for (const line of lines.filter((line) => !isRow(line))) {
+    const { notice, message } = JSON.parse(line)
+    if (notice === undefined) throw new Failure('SQL_REJECTED', message)
+    warn(notice.message)
+  }
 }
 
 /** A tombstone has only its key. The other columns get the marker of ksqlDB's shell. */

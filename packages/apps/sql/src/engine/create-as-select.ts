@@ -17,7 +17,13 @@ import { chooseOrdering, keptOrdering } from './output-order.ts'
 import { outputLagOf, outputTimeOf } from './output-time.ts'
 import { type AnalyzedQuery, analyze, validate } from './persistent-query.ts'
 import type { Environment, StatementPlan } from './plan.ts'
-import { planStart, repeatedRowWarnings, staleRowWarnings, startProperty } from './query-start.ts'
+import {
+  ignoredRowWarnings,
+  planStart,
+  repeatedRowWarnings,
+  staleRowWarnings,
+  startProperty,
+} from './query-start.ts'
 import { schemasToRegister } from './registry-schemas.ts'
 import { withReplayRetention } from './replay-retention.ts'
 import * as rules from './source-rules.ts'
@@ -94,6 +100,7 @@ export async function planCreateAsSelect(
     warnings: [
       ...(running ? [] : await staleRowWarnings(sink, environment)),
       ...(running || start ? [] : await repeatedRowWarnings(sink, environment)),
+      ...(running || start ? [] : await ignoredRowWarnings(plan, environment)),
       ...warnings,
       ...replay.warnings,
     ],

@@ -13,7 +13,7 @@ import { checkDelay, versionedTopicsOf } from './input-order.ts'
 import { chooseOrdering } from './output-order.ts'
 import { analyze, validate } from './persistent-query.ts'
 import type { Environment, StatementPlan } from './plan.ts'
-import { planStart, staleRowWarnings, startProperty } from './query-start.ts'
+import { ignoredRowWarnings, planStart, staleRowWarnings, startProperty } from './query-start.ts'
 import { newQueryId, titleOf } from './source-rules.ts'
 import { WithClause } from './with-clause.ts'
 
@@ -87,7 +87,11 @@ export async function planInsertSelect(
   }
   return {
     message: `Created query with ID ${query.id}`,
-    warnings: [...(await staleRowWarnings(sink, environment)), ...warnings],
+    warnings: [
+      ...(await staleRowWarnings(sink, environment)),
+      ...(start ? [] : await ignoredRowWarnings(plan, environment)),
+      ...warnings,
+    ],
     command: {
       queries: [[query.id, query]],
       ...(delayMs > (target.delayMs ?? 0) && { sources: [[target.name, { ...target, delayMs }]] }),

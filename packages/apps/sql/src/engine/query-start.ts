@@ -2,7 +2,7 @@
 import { type Catalog, hasSupportedState } from '../catalog/catalog.ts'
 import type { Source } from '../catalog/source.ts'
 import { hasStreamState } from '../plan/stream-state.ts'
-import { startPositionOf } from '../start-position.ts'
+import { offsetResetKey, startPositionOf } from '../start-position.ts'
 import { parseTimestamp } from '../types/text.ts'
 import { replan } from './compile-query.ts'
 import type { AnalyzedQuery } from './persistent-query.ts'
@@ -74,6 +74,23 @@ function timeOf(text: string, clause: WithClause): number {
     // Falls through to an error that names both valid forms, a query id and a time.
   }
   throw clause.invalid(startProperty, "the id of a query, or a time such as '2026-01-31T12:00:00Z'")
+}
+
+/** With ksqlDB's semantics, a query starts after the existing rows by default. */
+export async function ignoredRowWarnings(
+  { sources }: AnalyzedQuery,
+  environment: Environment,
+): Promise<string[]> {
+  const { properties } = environment
+  if (properties[offsetResetKey] || startPositionOf('persistent', properties) === 'earliest')
+    return []
+  for (const { kind, name, topic } of sources) {
+    if (kind !== 'STREAM' || !(await environment.hasRecords?.(topic))) continue
+    return [
+      `The query ignores the rows that ${name} already has. To include them, first run SET 'auto.offset.reset' = 'earliest'.`,
+    ]
+  }
+  return []
 }
 
 /** A new query overwrites only the keys that it writes itself, and deletes no others. */

@@ -115,5 +115,8 @@ function withoutNullKeys({ step, keys }: JoinInput): Step {
       syntax: { kind: 'not', operands: [syntax], at },
     }
   }
-  return keys.map(isPresent).reduce(filter, step)
+  return keys.reduce(
+    (input, key) => ({ ...filter(input, isPresent(key)), isOfJoinKey: true }),
+    step,
+  )
 }

@@ -48,6 +48,8 @@ export interface SourceStep extends Output {
 
 export interface FilterStep extends Output {
   readonly kind: 'filter'
+  /** Set if the planner has added it, to remove the rows whose join key is NULL. */
+  readonly isOfJoinKey?: true
   readonly input: Step
   readonly predicate: Typed
 }

@@ -6,7 +6,7 @@
 import { defaultGraceMs } from '@naru/streams/internal'
 import { SqlError } from '../errors.ts'
 import type { WindowClause } from '../parser/ast.ts'
-import { inputsOf, type Step } from './steps.ts'
+import { allSteps, inputsOf, type Step } from './steps.ts'
 
 /** Whether the step emits its rows as the watermark passes them, and so in order. */
 function emitsOnClose(step: Step): boolean {
@@ -14,6 +14,15 @@ function emitsOnClose(step: Step): boolean {
   if (step.kind === 'rank') return (step.resultTimeMs ?? step.graceMs) !== undefined
   return step.kind === 'windowResults' || step.kind === 'over'
 }
+
+/** Whether some results of a plan appear only when the watermark has passed them. */
+export const waitsForWatermark = (root: Step) =>
+  allSteps(root).some(
+    (step) =>
+      emitsOnClose(step) ||
+      (step.kind === 'aggregate' && step.emitsFinal) ||
+      (step.kind === 'join' && step.type !== 'INNER' && step.within?.graceMs !== undefined),
+  )
 
 /** The inputs that determine a step's event time. A table that a stream looks up is not one. */
 function timedInputsOf(step: Step): readonly Step[] {

@@ -1,8 +1,11 @@
 /** A topic of the records that queries could not process, in the layout of ksqlDB. */
+import type { Timer } from '@naru/base'
 import type { Producer } from '@naru/client'
 import { quoteString } from '../parser/expressions.ts'
 import type { ProcessingLogEntry } from '../topology/runtime.ts'
 import type { ClusterContext } from './config.ts'
+import { EntryBatches } from './entry-batches.ts'
+import { kindOf } from './query-report.ts'
 
 const detail = 'errorMessage STRING, topic STRING, `PARTITION` INT, offset BIGINT'
 const columns = `logger STRING, level STRING, time BIGINT, message STRUCT<type INT, deserializationError STRUCT<${detail}>, recordProcessingError STRUCT<${detail}>, productionError STRUCT<${detail}>>`
@@ -14,15 +17,16 @@ const kinds = {
   evaluate: [1, 'recordProcessingError'],
   late: [1, 'recordProcessingError'],
   warning: [1, 'recordProcessingError'],
+  hint: [1, 'recordProcessingError'],
   serialize: [2, 'productionError'],
   write: [2, 'productionError'],
 } as const
 
 const slots = { failures: 0, dropped: 1, late: 2 } as const
 const maxEntriesInFlight = 10_000
-/** A replay can make every row late, which must not crowd out the failures. */
-const maxLateEntriesPerSecond = 100
-const maxMessageLength = 1000
+const flushIntervalMs = 1000
+
+const isWarning = (entry: ProcessingLogEntry) => ['warning', 'hint'].includes(kindOf(entry))
 
 /** Writes at most once, outside of the queries' transactions. */
 export class ProcessingLog {
@@ -32,8 +36,9 @@ export class ProcessingLog {
   readonly #counts: BigInt64Array
   readonly #context: ClusterContext
   readonly #producer: Producer
+  readonly #batches = new EntryBatches((queryId, entry) => this.#send(queryId, entry))
   #inFlight = 0
-  #lateEntries = { second: 0, count: 0 }
+  #timer: Timer | undefined
 
   constructor(context: ClusterContext, counters = new SharedArrayBuffer(24)) {
     const { config, client } = context
@@ -65,21 +70,32 @@ export class ProcessingLog {
     return `CREATE STREAM IF NOT EXISTS KSQL_PROCESSING_LOG (${columns}) WITH (${options});`
   }
 
-  write(queryId: string, { stage, message, position }: ProcessingLogEntry): void {
-    const { topic, partition, offset } = position ?? {}
-    if (stage !== 'warning') this.#count(stage === 'late' ? 'late' : 'failures')
-    if (stage === 'late' && !this.#admitLateEntry()) return
+  write(queryId: string, entry: ProcessingLogEntry): void {
+    if (!isWarning(entry)) this.#count(entry.stage === 'late' ? 'late' : 'failures')
     // A query that fails on the log's own entries would otherwise feed itself.
-    if (topic === this.topic) return
+    if (entry.position?.topic === this.topic) return
+    this.#batches.add(queryId, entry)
+    this.#timer ??= this.#context.clock.setTimer(flushIntervalMs, () => this.flush())
+  }
+
+  /** Hands the entries that are being combined to the producer. */
+  flush(): void {
+    this.#timer?.cancel()
+    this.#timer = undefined
+    this.#batches.flush()
+  }
+
+  #send(queryId: string, entry: ProcessingLogEntry): void {
+    const { stage, message: errorMessage, position } = entry
+    const { topic, partition, offset } = position ?? {}
     if (this.#inFlight >= maxEntriesInFlight) {
       this.#count('dropped')
       return
     }
     const [type, kind] = kinds[stage]
-    const errorMessage = message.slice(0, maxMessageLength)
     const value = JSON.stringify({
       logger: `processing.${queryId}`,
-      level: stage === 'warning' ? 'WARN' : 'ERROR',
+      level: isWarning(entry) ? 'WARN' : 'ERROR',
       time: this.#context.clock.now(),
       message: {
         type,
@@ -96,12 +112,6 @@ export class ProcessingLog {
       .send({ topic: this.topic, value })
       .catch(() => this.#count('dropped'))
       .finally(() => this.#inFlight--)
-  }
-
-  #admitLateEntry(): boolean {
-    const second = Math.floor(this.#context.clock.monotonic() / 1000)
-    if (second !== this.#lateEntries.second) this.#lateEntries = { second, count: 0 }
-    return ++this.#lateEntries.count <= maxLateEntriesPerSecond
   }
 
   #count(name: keyof typeof slots): void {

@@ -8,7 +8,7 @@ import {
 import type { StatementOf } from '../parser/ast.ts'
 import { parseStatement } from '../parser/parse.ts'
 import { type Backend, openBackend } from './backend.ts'
-import type { QueryProgress } from './cluster/query-progress.ts'
+import type { QuerySummary } from './cluster/query-summary.ts'
 import { aliases, sqlKeys } from './config.ts'
 import { addQueryRoutes } from './http/query-routes.ts'
 import { addStatementRoute } from './http/statement-route.ts'
@@ -76,7 +76,7 @@ function addQueryMetrics({ context, persistent }: Backend): void {
   const gauge = (
     name: string,
     help: string,
-    read: (progress: QueryProgress) => [value: number, labels?: Record<string, string>] | null,
+    read: (progress: QuerySummary) => [value: number, labels?: Record<string, string>] | null,
     labelNames: readonly string[] = [],
   ) => {
     const names = ['query', ...labelNames]
@@ -96,8 +96,11 @@ function addQueryMetrics({ context, persistent }: Backend): void {
     ({ heldBackBy }) => heldBackBy && [1, { source: heldBackBy.source, cause: heldBackBy.cause }],
     ['source', 'cause'],
   )
-  gauge('late_rows', 'Late rows of the current tasks.', (it) => [it.lateRecords])
-  gauge('skipped_rows', 'Skipped rows of the current tasks.', (it) => [it.skippedRecords])
+  gauge('late_rows', 'Late rows since the query started here.', (it) => [it.lateRecords])
+  gauge('skipped_rows', 'Skipped rows since the query started here.', (it) => [it.skippedRecords])
+  gauge('failed_expressions', 'Failed expressions since the query started here.', (it) => [
+    it.failedExpressions,
+  ])
 }
 
 function addMetrics({ context, persistent, transient, threads, processingLog }: Backend): void {

@@ -71,6 +71,7 @@ export class TestEngine {
     const driver = new TopologyTestDriver(compiled.topology, {
       onError: compiled.onError,
       onLateRecord: compiled.onLateRecord,
+      onDroppedRecord: compiled.onDroppedRecord,
       caching: false,
     })
     await feed(driver, inputs)

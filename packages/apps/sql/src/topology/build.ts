@@ -1,11 +1,11 @@
 /** Translates each step of a plan to operators of the Streams DSL. */
 import { isComputed } from '../catalog/source.ts'
 import { type Key, sourceSerdes } from '../formats/row-serde.ts'
-import { isFold, type SourceStep, type Step } from '../plan/steps.ts'
+import { type FilterStep, isFold, type SourceStep, type Step } from '../plan/steps.ts'
 import type { Row } from '../types/value.ts'
 import { buildAggregate } from './aggregate.ts'
 import { buildClockWindows } from './clock-windows.ts'
-import { failurePolicyOf } from './failure-policy.ts'
+import { failurePolicyOf, RecordError } from './failure-policy.ts'
 import { buildGroupAggregate } from './group-aggregates.ts'
 import { buildJoin } from './join.ts'
 import { buildConvertKey, buildRekey, buildRepartition, buildUnion } from './keys.ts'
@@ -66,7 +66,7 @@ export function buildStep(step: Step, context: BuildContext, store?: string): St
     case 'over':
       return buildOver(step, build(step.input) as Stream, context)
     case 'filter': {
-      const matches = predicateOf(step, context)
+      const matches = filterOf(step, context)
       return (build(step.input) as Table).filter((_key, row) => matches(row))
     }
     case 'project': {
@@ -84,6 +84,16 @@ export function buildStep(step: Step, context: BuildContext, store?: string): St
 
 export const toStream = (step: Step, built: Stream | Table) =>
   (step.isTable ? (built as Table).toStream() : built) as Stream
+
+function filterOf(step: FilterStep, context: BuildContext): (row: Row | null) => boolean {
+  const matches = predicateOf(step, context)
+  if (!step.isOfJoinKey) return matches
+  return (row) => {
+    if (matches(row)) return true
+    if (row !== null) context.onDropped({ reason: 'nullKey' })
+    return false
+  }
+}
 
 /** The records of a node, and the steps that have yet to be applied to them. */
 interface Fusion {
@@ -125,7 +135,7 @@ function fusionOf(step: Step, context: BuildContext): Fusion {
     case 'project':
       return after(step.input, projectionOf(step, context))
     case 'filter': {
-      const matches = predicateOf(step, context)
+      const matches = filterOf(step, context)
       return after(step.input, (row) => (matches(row) ? row : undefined))
     }
     default:
@@ -148,7 +158,12 @@ function readSource({ source, isTable }: SourceStep, context: BuildContext): Fus
     hasCustomPartitioner: source.partitioner === 'CUSTOM',
     hasMixedPartitioners: source.partitioner === 'MIXED',
   })
-  return { records, rowOf: (record, origin) => record.value && build(record, origin) }
+  const rowOf: Fusion['rowOf'] = (record, origin) => {
+    if (isTable && record.key === null)
+      throw new RecordError(`The record has no key, which the table ${source.name} requires`)
+    return record.value && build(record, origin)
+  }
+  return { records, rowOf }
 }
 
 function buildSourceTable(step: SourceStep, context: BuildContext): Table {

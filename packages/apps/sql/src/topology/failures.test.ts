@@ -16,6 +16,22 @@ beforeEach(async () => {
 
 const sale = (value: object): Input => ['sales', 'a', value]
 
+it('a record of a table without a key fails', async () => {
+  const statement = 'CREATE TABLE out AS SELECT * FROM items'
+  const keyless: Input = ['items', null, { n: 1 }]
+  expect(await engine.run(statement, [keyless])).toEqual([])
+  expect(engine.log).toMatchObject([
+    { stage: 'process', message: expect.stringContaining('no key'), position: { offset: 0n } },
+  ])
+})
+
+it('NULL join keys are no failure, and cause one hint', async () => {
+  const statement = `CREATE STREAM out AS
+    SELECT i.id, s.price FROM sales s JOIN items i ON s.n = i.id`
+  expect(await engine.run(statement, [sale({}), sale({})])).toEqual([])
+  expect(engine.log).toMatchObject([{ stage: 'hint', position: { topic: 'sales', offset: 0n } }])
+})
+
 describe('an overflow', () => {
   it.each([
     'n + 1',

@@ -158,7 +158,7 @@ function withoutNullKeys(step: JoinStep, [left, right]: Sides, context: BuildCon
     return [left, right].map((side) => (side as Stream).filter((key) => !hasNull(key))) as Sides
   const isKept = (key: Key) => {
     if (hasNull(key))
-      context.onError('Its key has a NULL, so it is omitted', 'a right row of a full join')
+      context.skip('A right row of a full join is omitted, because its key has a NULL')
     return !hasNull(key)
   }
   return [left, (right as Table).filter(isKept)]

@@ -4,6 +4,7 @@
  */
 
 import {
+  type DroppedRecord,
   type LateRecord,
   type ProcessingError,
   type Produced,
@@ -27,10 +28,16 @@ import { usedColumnsOf } from '../plan/used-columns.ts'
 import type { Row } from '../types/value.ts'
 import { foldOf } from './aggregate.ts'
 import { buildStep, toStream } from './build.ts'
-import { deadLetterTopicOf, failurePolicyKey } from './failure-policy.ts'
+import {
+  deadLetterTopicOf,
+  failurePolicyKey,
+  failurePolicyOf,
+  RecordError,
+} from './failure-policy.ts'
 import { composeRowSteps } from './row-steps.ts'
 import {
   type BuildContext,
+  droppedRecordHandler,
   errorHandler,
   evaluationContext,
   lateRecordHandler,
@@ -46,6 +53,8 @@ export interface QueryTopology {
   readonly onError: (error: ProcessingError) => 'continue' | 'fail'
   /** The `onLateRecord` option. */
   readonly onLateRecord: (record: LateRecord) => void
+  /** The `onDroppedRecord` option. */
+  readonly onDroppedRecord: (record: DroppedRecord) => void
   /** Set for a persistent query with the policy `dead-letter`. */
   readonly deadLetterTopic?: string | undefined
   /** Undefined unless the query maintains a table. */
@@ -73,6 +82,10 @@ function contextOf(root: ProjectStep, runtime: Runtime, isOrdered = false): Buil
   const { registry, createdAt } = runtime
   const warn = (message: string) =>
     runtime.log({ stage: 'warning', message, position: positionIn(tasks) })
+  const skip = (message: string) => {
+    if (failurePolicyOf(runtime) !== 'skip') throw new RecordError(message)
+    runtime.log({ stage: 'process', message, position: positionIn(tasks) })
+  }
   return {
     ...evaluationContext(runtime, tasks),
     registry,
@@ -82,6 +95,8 @@ function contextOf(root: ProjectStep, runtime: Runtime, isOrdered = false): Buil
     versionedSteps: new Set(versionedStepsOf(root)),
     usedColumns: usedColumnsOf(root),
     warn,
+    skip,
+    onDropped: droppedRecordHandler(runtime, tasks),
     builder: new StreamsBuilder(),
   }
 }
@@ -119,12 +134,13 @@ export function persistentTopology(
     topology: context.builder.build(),
     onError: errorHandler(runtime),
     onLateRecord: lateRecordHandler(runtime),
+    onDroppedRecord: context.onDropped,
     materialization,
     deadLetterTopic: deadLetterTopicOf(runtime.properties),
   }
 }
 
-function sinkMapper(root: ProjectStep, sink: Source, { onError }: BuildContext) {
+function sinkMapper(root: ProjectStep, sink: Source, { skip }: BuildContext) {
   const [keyPayload, valuePayload] = payloadsOf(sink)
   const [toKey, toValue] = [nullIfBare(keyPayload), nullIfBare(valuePayload)]
   const timestampOf = timestampReader(sink)
@@ -138,8 +154,10 @@ function sinkMapper(root: ProjectStep, sink: Source, { onError }: BuildContext) 
   return (record: KeyedRecord): KeyedRecord | undefined => {
     const key = isTable ? record.key : record.key && toKey(valuesOf(record.key)) && record.key
     if (isTable && (key === null || notNullable.some((index) => valuesOf(key)[index] === null))) {
-      const reason = `The format ${format.name} cannot hold its NULL, so the row is omitted`
-      if (record.value !== null) onError(reason, `the key of ${sink.name}`)
+      if (record.value !== null)
+        skip(
+          `A row of ${sink.name} is omitted, because a key in ${format.name} cannot hold its NULL`,
+        )
       return undefined
     }
     const timestamp = timestampOf?.(record) ?? record.timestamp
@@ -197,6 +215,7 @@ export function transientTopology(
     topology: context.builder.build(),
     onError: errorHandler(runtime),
     onLateRecord: lateRecordHandler(runtime),
+    onDroppedRecord: context.onDropped,
     materialization: undefined,
   }
 }

@@ -2,6 +2,7 @@
 import type { Serde } from '@naru/client'
 import type { SchemaRegistryClient } from '@naru/serdes'
 import type {
+  DroppedRecord,
   KStream,
   KTable,
   LateRecord,
@@ -25,12 +26,15 @@ import type { KeyedRecord, Origin } from './source-rows.ts'
 export interface ProcessingLogEntry {
   /**
    * After `evaluate` the record is processed with a NULL result. A `warning` changes no result,
-   * but shows a likely mistake in the query. Otherwise the record is late, or has failed.
+   * but shows a likely mistake in the query. A `hint` shows one only if the result is empty.
+   * Otherwise the record is late, or has failed and is skipped.
    */
-  readonly stage: ProcessingStage | 'evaluate' | 'late' | 'warning'
+  readonly stage: ProcessingStage | 'evaluate' | 'late' | 'warning' | 'hint'
   readonly message: string
   /** The input record that was being processed. */
   readonly position: RecordPosition | undefined
+  /** The number of rows, if several had been combined. */
+  readonly count?: number | undefined
 }
 
 export interface Runtime extends Omit<EvaluationContext, 'onError' | 'onCut'> {
@@ -66,6 +70,10 @@ export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry
   /** Whether the output may omit the updates of `queriedStore` between two commits. */
   readonly maySkipUpdates?: boolean
   warn(message: string): void
+  /** Applies the failure policy to a row that the caller then leaves out. */
+  skip(message: string): void
+  /** Without a position, the record is the current one. */
+  onDropped(record: DroppedRecord | Pick<DroppedRecord, 'reason'>): void
 }
 
 /** A processor that maps each record to at most one. It knows the position of the record. */
@@ -163,7 +171,27 @@ export function lateRecordHandler({ log }: Runtime): (record: LateRecord) => voi
         : `is late: ${lateReasons[reason ?? 'windowClosed']}`
     const subject = count === undefined ? 'The row of' : `A group of ${count} rows up to`
     const message = `${subject} ROWTIME ${timestamp} ${outcome}`
-    log({ stage: 'late', message, position: { topic, partition, offset } })
+    log({ stage: 'late', message, position: { topic, partition, offset }, count })
+  }
+}
+
+/**
+ * A NULL key matches no row, and with ksqlDB's semantics it has no group. Such a row is therefore
+ * not skipped. But if its producer has omitted the key by mistake, the whole result is empty.
+ */
+export function droppedRecordHandler(
+  { log }: Runtime,
+  tasks: Iterable<TaskContext>,
+): BuildContext['onDropped'] {
+  const reported = new Set<DroppedRecord['reason']>()
+  return (record) => {
+    if (reported.has(record.reason)) return
+    reported.add(record.reason)
+    const message =
+      record.reason === 'nullKey'
+        ? 'A row is left out of a join or a GROUP BY, because its key there is NULL'
+        : 'A record of a stream has no value, so it is not a row'
+    log({ stage: 'hint', message, position: 'topic' in record ? record : positionIn(tasks) })
   }
 }
 

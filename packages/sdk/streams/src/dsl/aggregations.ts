@@ -115,7 +115,8 @@ export function aggregateStream(
     const writer = new TableWriter(context, store.name, emission)
     return {
       process(record) {
-        if (record.key === null || record.value === null) context.countDropped()
+        if (record.key === null || record.value === null)
+          context.countDropped(record.value === null ? 'nullValue' : 'nullKey')
         else accumulate(writer, aggregation, writer.store.idOf(record.key), record)
       },
     }
@@ -191,7 +192,7 @@ function aggregateWindows(
     return {
       process(record) {
         if (record.key === null || (dropsNullValues && record.value === null)) {
-          context.countDropped()
+          context.countDropped(record.key === null ? 'nullKey' : 'nullValue')
           return
         }
         const before = time.now

@@ -102,7 +102,7 @@ function subscribe<K, V>(
         const send = (key: unknown, action: string) =>
           context.emit(derive(record, key, pack([action, ...sender])))
         if (newKey === null && !join.isLeftJoin) {
-          if (newValue !== null) context.countDropped()
+          if (newValue !== null) context.countDropped('nullKey')
           if (oldKey !== null) send(oldKey, actions.removeAndEmit)
           return
         }

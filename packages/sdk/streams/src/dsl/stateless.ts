@@ -226,7 +226,8 @@ function gathered<K, V>(
 }
 
 const dropNullKeys: Operator = (context) => ({
-  process: (record) => (record.key === null ? context.countDropped() : context.emit(record)),
+  process: (record) =>
+    record.key === null ? context.countDropped('nullKey') : context.emit(record),
 })
 
 /** Sends the records through the internal topic `<name>-repartition`. */

@@ -130,7 +130,7 @@ class JoinProcessor implements Processor {
     const isBusy = this.#jobs.size > 0
     const now = isBusy ? this.#time.now : this.#time.observe(record.timestamp)
     const releases = this.#releases(record, now)
-    if (isDropped) this.#context.countDropped()
+    if (isDropped) this.#context.countDropped(record.value === null ? 'nullValue' : 'nullKey')
     else if (isBusy || this.#context.task.runner.isSaturated) this.#enqueue(record)
     // Older results go first, so that they are not late for downstream windows.
     else if (releases && this.#nextClosed(now) !== undefined) this.#enqueue(record)

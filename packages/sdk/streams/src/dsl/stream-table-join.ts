@@ -61,7 +61,7 @@ function lookUp<K, L, R>(
         const { key, value, timestamp } = record
         const tableKey = keyOf === undefined || value === null ? key : (keyOf(key, value) ?? null)
         if (value === null || (tableKey === null && type === 'inner')) {
-          context.countDropped()
+          context.countDropped(value === null ? 'nullValue' : 'nullKey')
           return
         }
         versionStore?.seek(timestamp)

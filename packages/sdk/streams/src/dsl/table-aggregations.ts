@@ -39,7 +39,7 @@ function regroup<K, V>(
         checkOrder?.(record)
         const added = select(record.key, record.value.newValue)
         const removed = select(record.key, record.value.oldValue)
-        if (added === undefined && record.value.newValue !== null) context.countDropped()
+        if (added === undefined && record.value.newValue !== null) context.countDropped('nullKey')
         if (added !== undefined && added.id === removed?.id) {
           context.emit(derive(record, added.key, pack([added.data, removed.data])))
           return

@@ -105,7 +105,7 @@ export function tableOf(upserts: Flow, name: string, options: Materialized): Tab
     return {
       process(record) {
         const { key, value, timestamp } = record
-        if (key === null) context.countDropped()
+        if (key === null) context.countDropped('nullKey')
         else if (writer) writer.put(writer.store.idOf(key), record, value, timestamp)
         else context.emit(derive(record, key, { newValue: value, oldValue: null }))
       },

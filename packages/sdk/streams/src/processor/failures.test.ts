@@ -13,6 +13,26 @@ function rejectThirteen(value: number): number {
   return value
 }
 
+it('a record that an operator drops is reported with its position', async () => {
+  const builder = new StreamsBuilder()
+  builder.stream('in').groupByKey().count()
+  const dropped: unknown[] = []
+  using driver = new TopologyTestDriver(builder.build(), {
+    onDroppedRecord: (record) => dropped.push(record),
+  })
+  const records = [
+    { key: 'a', value: 1 },
+    { key: null, value: 1 },
+    { key: 'a', value: null },
+  ]
+  await driver.input('in').pipe(...records)
+  expect(dropped).toMatchObject([
+    { topic: 'in', partition: 0, offset: 1n, reason: 'nullKey' },
+    { topic: 'in', partition: 0, offset: 2n, reason: 'nullValue' },
+  ])
+  expect(driver.metrics.droppedRecords).toBe(2)
+})
+
 describe('a skipped update of a table', () => {
   const update = fc.record({
     key: fc.constantFrom('a', 'b', 'c'),

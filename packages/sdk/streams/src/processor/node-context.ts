@@ -16,6 +16,7 @@ import type { ProcessorContext, Schedule, StreamRecord } from '../topology/proce
 import { checkTimestamp } from './input-queue.ts'
 import { type NodeTime, OperatorTime } from './node-time.ts'
 import type { Jobs, Resumable } from './pending-work.ts'
+import type { DroppedRecord } from './ports.ts'
 import type { Step } from './step-runner.ts'
 import type { TaskScope } from './task-scope.ts'
 
@@ -182,8 +183,14 @@ export class NodeContext implements ProcessorContext {
     this.task.lateRecords.add(this.name, timestamp, undefined, count)
   }
 
-  countDropped(): void {
-    this.task.runner.count('droppedRecords')
+  /** Reports a record that an operator cannot use. The report is void if the step fails. */
+  countDropped(reason: DroppedRecord['reason']): void {
+    const { runner, options } = this.task
+    const { position, timestamp } = this.currentStep()
+    runner.count('droppedRecords')
+    if (position === undefined || options.onDroppedRecord === undefined) return
+    const run = () => options.onDroppedRecord?.({ ...position, operator: this.name, reason })
+    runner.defer([{ position: undefined, timestamp, run }])
   }
 
   #isGlobal(store: string): boolean {

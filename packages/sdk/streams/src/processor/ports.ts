@@ -216,6 +216,14 @@ export interface LateRecord extends RecordPosition {
   readonly count?: number
 }
 
+/** A record that an operator cannot use, by the position of its input. */
+export interface DroppedRecord extends RecordPosition {
+  /** The name of the operator that dropped it. */
+  readonly operator: string
+  /** What is null. The key is the one by which the operator groups, joins or stores records. */
+  readonly reason: 'nullKey' | 'nullValue'
+}
+
 /** How long watermarks wait for inputs without records. */
 export interface IdleOptions {
   /**
@@ -245,6 +253,8 @@ export interface ProcessingOptions {
   readonly lateRecordTopic?: string | undefined
   /** Called for each late record. An exception stops the task. */
   readonly onLateRecord?: ((record: LateRecord) => void) | undefined
+  /** Called for each record that counts in `droppedRecords`. An exception stops the task. */
+  readonly onDroppedRecord?: ((record: DroppedRecord) => void) | undefined
   /** Whether stored tables emit only the last update of a key per commit. Default: true. */
   readonly caching?: boolean | undefined
 }

@@ -1,7 +1,8 @@
 /**
  * Queries between instances: a POST of a `Query`, and a response with one JSON `Row` per line. TLS
  * with the endpoint's token as the pre-shared key authenticates both sides without certificates.
- * The request `"tasks"` gets the status of one task per line instead.
+ * The request `"tasks"` gets the status of one task per line instead, and `"report"` gets the
+ * application's own report of the instance.
  */
 import { createHmac, hash } from 'node:crypto'
 import { once } from 'node:events'
@@ -44,13 +45,15 @@ export interface QueryServerOptions {
   readonly secret?: string | undefined
 }
 
+type StatusRequest = 'tasks' | 'report'
+type StatusLookup = (request: StatusRequest) => readonly object[]
 type StoreLookup = (name: string, partition: number) => StateStore | undefined
 
 export async function startQueryServer(
   { host, port = 0, advertisedHost = host, secret }: QueryServerOptions,
   token: string,
   findStore: StoreLookup,
-  listTasks: () => readonly object[] = () => [],
+  statusOf: StatusLookup = () => [],
 ): Promise<AsyncDisposable & { readonly endpoint: QueryEndpoint }> {
   if (advertisedHost === '0.0.0.0' || advertisedHost === '::') {
     throw new TopologyError(
@@ -69,7 +72,7 @@ export async function startQueryServer(
   }
   server.on('request', (request, response) => {
     if (Number(request.headers['content-length']) <= maxRequestBytes)
-      respond(request, response, findStore, listTasks).catch(() => response.destroy())
+      respond(request, response, findStore, statusOf).catch(() => response.destroy())
     else response.writeHead(413, { connection: 'close' }).end()
   })
   return {
@@ -91,11 +94,11 @@ async function respond(
   request: IncomingMessage,
   response: ServerResponse,
   findStore: StoreLookup,
-  listTasks: () => readonly object[],
+  statusOf: StatusLookup,
 ) {
-  const query = (await json(request)) as Query | 'tasks'
-  if (query === 'tasks') {
-    const lines = listTasks().map((task) => `${JSON.stringify(task)}\n`)
+  const query = (await json(request)) as Query | StatusRequest
+  if (typeof query === 'string') {
+    const lines = statusOf(query).map((line) => `${JSON.stringify(line)}\n`)
     response.writeHead(200, ndjson).end(lines.join(''))
     return
   }
@@ -113,7 +116,7 @@ async function respond(
 /** Throws if the response does not begin within `timeoutMs`, or is truncated. */
 export async function* queryRemote<Line = Row>(
   endpoint: QueryEndpoint,
-  query: Query | 'tasks',
+  query: Query | StatusRequest,
   clock: Clock,
   timeoutMs: number,
 ): AsyncGenerator<Line> {

@@ -77,6 +77,12 @@ export interface StreamsOptions extends ProcessingOptions, IdleOptions, Partial<
   readonly upstream?: ((topic: string) => readonly UpstreamApplication[]) | undefined
   /** Lets other instances query the stores of this one. */
   readonly queryServer?: QueryServerOptions
+  /**
+   * Returns a JSON value that the other instances get from `peerReports`.
+   *
+   * @internal
+   */
+  readonly report?: (() => object) | undefined
   /** Options of the connection, such as `ssl` and `sasl`. Default `clientId`: `applicationId`. */
   readonly client?: Omit<ConnectOptions, keyof Settings>
   /**

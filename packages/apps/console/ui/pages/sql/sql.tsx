@@ -7,7 +7,7 @@ import { formatTimestamp, plural } from '../../lib/format.ts'
 import { setParams, useParam } from '../../lib/router.ts'
 import { FlowLink } from '../flow/flow-link.tsx'
 import { Editor } from './editor.tsx'
-import { type Outcome, type Row, useStatement } from './use-statement.ts'
+import { type Outcome, type QueryNotice, type Row, useStatement } from './use-statement.ts'
 
 interface Source {
   readonly name: string
@@ -27,7 +27,9 @@ interface Query {
   } | null
   readonly lateRecords?: number
   readonly skippedRecords?: number
+  readonly failedExpressions?: number
   readonly missingTasks?: number
+  readonly notices?: readonly QueryNotice[]
   readonly error?: string
 }
 
@@ -86,7 +88,8 @@ export function Sql() {
   )
 }
 
-function Results({ outcome: { isRunning, columns, rows, messages, error } }: { outcome: Outcome }) {
+function Results({ outcome }: { outcome: Outcome }) {
+  const { isRunning, columns, rows, messages, notices, error } = outcome
   const cellText = (json = '') =>
     (json.startsWith('"') ? JSON.parse(json) : json).slice(0, maxCellLength)
   const tableColumns = columns.map(
@@ -110,6 +113,11 @@ function Results({ outcome: { isRunning, columns, rows, messages, error } }: { o
     <>
       {messages.length > 0 && <Notice tone="good">{messages.join('\n')}</Notice>}
       {error && <Notice>{error}</Notice>}
+      {notices.map(({ subject, message, isHint }) => (
+        <Notice key={subject} tone={isHint ? 'neutral' : 'warn'}>
+          {message}
+        </Notice>
+      ))}
       {(isRunning || columns.length > 0 || (messages.length === 0 && !error)) && (
         <Card title="Results" actions={status}>
           <Table
@@ -126,10 +134,11 @@ function Results({ outcome: { isRunning, columns, rows, messages, error } }: { o
 }
 
 function Progress(query: Partial<Query>) {
-  const { watermark, heldBackBy: input } = query
+  const { watermark, heldBackBy: input, notices = [] } = query
   const counts = [
     [query.lateRecords, 'late row'],
     [query.skippedRecords, 'skipped row'],
+    [query.failedExpressions, 'failed expression'],
     [query.missingTasks, 'missing task'],
   ] as const
   return (
@@ -139,6 +148,14 @@ function Progress(query: Partial<Query>) {
         <small>
           Held back by {input.source} partition {input.partition}: {input.reason}
         </small>
+      )}
+      {notices.map(
+        ({ subject, message, isHint }) =>
+          !isHint && (
+            <small key={subject} title={message}>
+              {message}
+            </small>
+          ),
       )}
       {counts.map(
         ([count = 0, noun]) =>

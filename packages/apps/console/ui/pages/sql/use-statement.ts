@@ -10,11 +10,19 @@ export interface Row {
   readonly cells: readonly string[]
 }
 
+/** What the server says about a running query. A hint explains why there are no rows. */
+export interface QueryNotice {
+  readonly subject: string
+  readonly message: string
+  readonly isHint?: boolean
+}
+
 export interface Outcome {
   readonly isRunning: boolean
   readonly columns: readonly string[]
   readonly rows: readonly Row[]
   readonly messages: readonly string[]
+  readonly notices: readonly QueryNotice[]
   readonly error: string
 }
 
@@ -27,7 +35,14 @@ type Entity = Readonly<Record<string, unknown>> & {
 }
 
 const maxRows = 1000
-const idle: Outcome = { isRunning: false, columns: [], rows: [], messages: [], error: '' }
+const idle: Outcome = {
+  isRunning: false,
+  columns: [],
+  rows: [],
+  messages: [],
+  notices: [],
+  error: '',
+}
 
 /** Runs one query, or any number of other statements. Starting another stops the previous one. */
 export function useStatement() {
@@ -68,7 +83,7 @@ export function useStatement() {
   return { outcome, run, stop: () => stop() }
 }
 
-/** The response has one JSON value per line: a header, the rows, and possibly an error. */
+/** The response has one JSON value per line: a header, rows and notices, and possibly an error. */
 async function select(
   body: object,
   signal: AbortSignal,
@@ -77,19 +92,24 @@ async function select(
   let pending = ''
   let rows: Row[] = []
   let count = 0
-  const path = '/sql/query-stream?tombstones=true'
+  let notices: QueryNotice[] = []
+  const path = '/sql/query-stream?tombstones=true&notices=true'
   for await (const chunk of stream<string>('POST', path, { body, signal })) {
     const lines = (pending + chunk).split('\n')
     pending = lines.pop() ?? ''
     for (const line of lines) {
       const cells = cellsOf(line)
-      if (cells !== undefined) rows.push({ number: ++count, cells })
-      if (cells !== undefined || !line.startsWith('{')) continue
-      const { columnNames, message } = JSON.parse(line)
-      update(columnNames ? { columns: columnNames } : { error: message })
+      if (cells !== undefined) {
+        rows.push({ number: ++count, cells })
+        notices = notices.filter(({ isHint }) => !isHint)
+      } else if (line.startsWith('{')) {
+        const { columnNames, notice, message } = JSON.parse(line)
+        if (notice) notices = [...notices.filter((it) => it.subject !== notice.subject), notice]
+        else update(columnNames ? { columns: columnNames } : { error: message })
+      }
     }
     rows = rows.slice(-maxRows)
-    update({ rows: rows.toReversed() })
+    update({ rows: rows.toReversed(), notices })
   }
   update({ rows })
 }

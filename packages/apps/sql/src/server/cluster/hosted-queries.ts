@@ -7,18 +7,19 @@ import { sleep } from '@naru/base'
 import type { KafkaStreams, StreamsState, TaskStatus, UpstreamApplication } from '@naru/streams'
 import type { PersistentQuery } from '../../catalog/catalog.ts'
 import { type CompiledQuery, compilePersistentQuery } from '../../engine/compile-query.ts'
-import { timedSourcesOf } from '../../plan/watermarks.ts'
 import { storedProperties } from '../config.ts'
+import { mergeReports, type Report, type Reporter } from '../query-report.ts'
 import type { Call } from '../threads/channel.ts'
 import type { Executor } from '../threads/executor.ts'
 import { PauseGate } from './pause-gate.ts'
-import { progressOf, type QueryProgress } from './query-progress.ts'
+import { type QuerySummary, type Summarizer, summarizerOf } from './query-summary.ts'
 import { type Application, createStreams, silenceWarning } from './streams.ts'
 
 export interface RunningQuery extends CompiledQuery {
   readonly streams: KafkaStreams
   readonly gate: PauseGate
-  summarize(tasks: readonly TaskStatus[]): QueryProgress
+  readonly reporter: Reporter
+  readonly summarize: Summarizer
 }
 
 /**
@@ -40,7 +41,7 @@ export interface QueryStatus {
   readonly state: StreamsState
   readonly tasks: readonly TaskStatus[]
   /** The progress of this server's tasks. */
-  readonly progress?: QueryProgress
+  readonly progress?: QuerySummary
   /** Why the query makes no progress, while it keeps recovering. */
   readonly stall?: string | undefined
   /** Asks the main thread to apply all commands before it acknowledges. See `PauseGate`. */
@@ -61,6 +62,9 @@ export function followUpstream(applicationId: string, initial: Upstream) {
   return {
     applicationsOf: (name: string) =>
       upstreams.get(applicationId)?.find(({ topic }) => topic === name)?.applications ?? [],
+    has: (name: string) =>
+      upstreams.get(applicationId)?.some((it) => it.topic === name && it.applications.length > 0) ??
+      false,
     [Symbol.dispose]: () => void upstreams.delete(applicationId),
   }
 }
@@ -72,26 +76,28 @@ export async function runPersistent(
   { signal, emit }: Call<QueryStatus>,
 ): Promise<void> {
   const environment = runtime(query.id, query.properties)
+  const { reporter } = environment
   const compiled = compilePersistentQuery(query, environment)
   const properties = storedProperties(context.config, query.properties)
   using inputs = followUpstream(application.applicationId, upstream)
   const streams = createStreams(
     context,
-    { ...application, isShared: true, upstream: inputs.applicationsOf },
+    {
+      ...application,
+      isShared: true,
+      upstream: inputs.applicationsOf,
+      report: () => reporter.report,
+    },
     compiled,
     properties,
   )
   const gate = new PauseGate(streams, query.isPaused)
-  const timed = timedSourcesOf(compiled.root)
-  const summarize = (tasks: readonly TaskStatus[]) => {
-    const sources = query.sources.map((source) => ({
-      ...source,
-      isLookup: !timed.includes(source.name),
-      hasUpstream: inputs.applicationsOf(source.topic).length > 0,
-    }))
-    return progressOf(tasks, streams.taskCount, sources)
-  }
-  hostedQueries.set(application.applicationId, { ...compiled, streams, gate, summarize })
+  const summarize = summarizerOf(
+    { root: compiled.root, sources: query.sources },
+    streams,
+    inputs.has,
+  )
+  hostedQueries.set(application.applicationId, { ...compiled, streams, gate, reporter, summarize })
   const failures: unknown[] = []
   let changed = new AbortController()
   const fail = (error: unknown) => {
@@ -109,7 +115,8 @@ export async function runPersistent(
     while (failures.length === 0 && streams.state !== 'closed') {
       changed = new AbortController()
       const { state, tasks } = streams
-      const status = { state, tasks, progress: summarize(tasks), stall: stallOf(streams) }
+      const progress = summarize(tasks, reporter.report)
+      const status = { state, tasks, progress, stall: stallOf(streams) }
       const open = gate.beginCatchUp()
       await emit({ ...status, needsCatchUp: open !== undefined })
       if (!signal.aborted) open?.()
@@ -131,9 +138,12 @@ function stallOf({ stall }: KafkaStreams): string | undefined {
 export async function gatherProgress(
   _executor: Executor,
   { applicationId }: { readonly applicationId: string },
-): Promise<QueryProgress | undefined> {
+): Promise<QuerySummary | undefined> {
   const query = hostedQueries.get(applicationId)
-  return query?.summarize(await query.streams.allTasks())
+  if (query === undefined) return undefined
+  const { streams, reporter, summarize } = query
+  const [tasks, reports] = await Promise.all([streams.allTasks(), streams.peerReports<Report>()])
+  return summarize(tasks, mergeReports([...reports, reporter.report]))
 }
 
 export function setUpstream(

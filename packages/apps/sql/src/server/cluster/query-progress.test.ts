@@ -34,8 +34,6 @@ it('takes the slowest input that is not looked up, minus its lag', () => {
   expect(progressOf(tasks, 2, sources)).toEqual({
     watermark: 50,
     heldBackBy: { source: 'PAYMENTS', partition: 1, cause: 'silence', reason: 'no newer rows' },
-    lateRecords: 2,
-    skippedRecords: 10,
     missingTasks: 0,
   })
 })
@@ -72,7 +70,6 @@ it('counts a moving task once, and tasks that are not running as missing', () =>
   const tasks: TaskStatus[] = [task(0), task(0), { ...task(1), state: 'restoring' }]
   expect(progressOf(tasks, 3, sources)).toMatchObject({
     heldBackBy: null,
-    lateRecords: 1,
     missingTasks: 2,
   })
 })

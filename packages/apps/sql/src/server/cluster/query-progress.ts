@@ -23,10 +23,6 @@ export interface QueryProgress {
   readonly heldBackBy:
     | (Explanation & { readonly source: string; readonly partition: number })
     | null
-  /** Counted once for each window or join, since each task started on its current server. */
-  readonly lateRecords: number
-  /** Rows that failed, or that lacked a key or a value which an operator requires. */
-  readonly skippedRecords: number
   /** The number of tasks that are not known to be running, which the fields above do not cover. */
   readonly missingTasks: number
 }
@@ -41,21 +37,12 @@ export function progressOf(
 ): QueryProgress {
   // Two servers can both report a task that is moving between them.
   const running = new Map(tasks.filter(({ state }) => state === 'running').map((it) => [it.id, it]))
-  let [lateRecords, skippedRecords] = [0, 0]
-  for (const { metrics } of running.values()) {
-    lateRecords += metrics?.lateRecords ?? 0
-    skippedRecords += (metrics?.failedRecords ?? 0) + (metrics?.droppedRecords ?? 0)
-  }
-  const counts = {
-    lateRecords,
-    skippedRecords,
-    missingTasks: Math.max(0, taskCount - running.size),
-  }
+  const missingTasks = Math.max(0, taskCount - running.size)
   const slowest = slowestOf(
     [...running.values()].flatMap(({ inputs }) => inputs),
     sources,
   )
-  if (slowest === undefined) return { watermark: null, heldBackBy: null, ...counts }
+  if (slowest === undefined) return { watermark: null, heldBackBy: null, missingTasks }
   const { input, source } = slowest
   const { watermarkLagMs = defaultGraceMs } = source
   return {
@@ -65,7 +52,7 @@ export function progressOf(
       partition: input.partition,
       ...explain(input, source, sources),
     },
-    ...counts,
+    missingTasks,
   }
 }
 

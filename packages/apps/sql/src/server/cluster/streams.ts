@@ -8,7 +8,7 @@ import type { QueryTopology } from '../../topology/queries.ts'
 import type { ProcessingLogEntry } from '../../topology/runtime.ts'
 import type { ClusterContext, QueryProperties, SqlConfig } from '../config.ts'
 
-export interface Application extends Pick<StreamsOptions, 'upstream'> {
+export interface Application extends Pick<StreamsOptions, 'upstream' | 'report'> {
   readonly applicationId: string
   readonly clientId: string
   /** Whether it runs on all servers, which then ask each other for rows and progress. */
@@ -24,7 +24,7 @@ const minTransactionTimeoutMs = 10_000
 
 export function createStreams(
   context: ClusterContext,
-  { applicationId, clientId, isShared, secret, reader, upstream }: Application,
+  { applicationId, clientId, isShared, secret, reader, upstream, report }: Application,
   query: QueryTopology,
   properties: QueryProperties,
 ): KafkaStreams {
@@ -58,6 +58,8 @@ export function createStreams(
     upstream,
     lateRecordTopic: properties['naru.query.late.rows.topic'] || undefined,
     onLateRecord: query.onLateRecord,
+    onDroppedRecord: query.onDroppedRecord,
+    report,
     standbyReplicas: properties['ksql.streams.num.standby.replicas'],
     sessionTimeoutMs: config['ksql.streams.session.timeout.ms'],
     // The engine has validated that a replacement suits the state of its predecessor.

@@ -2,6 +2,7 @@ import { type HttpReply, type Static, StreamedResponse } from '@naru/service-kit
 import type { Statement } from '../../parser/ast.ts'
 import { onlyStatement } from '../../parser/parse.ts'
 import type { Backend } from '../backend.ts'
+import { withNotices } from '../queries/notices.ts'
 import { QueryRequest } from '../queries/query-request.ts'
 import { tryLookup } from '../queries/start-lookup.ts'
 import { runQuery } from '../queries/start-query.ts'
@@ -11,7 +12,10 @@ import { errorBody, statusOf } from './error-body.ts'
 import type { queryStreamRequest } from './requests.ts'
 import { resultFormats } from './result-writer.ts'
 
-type Query = Static<typeof queryStreamRequest> & { readonly marksTombstones: boolean }
+type Query = Static<typeof queryStreamRequest> & {
+  readonly marksTombstones: boolean
+  readonly wantsNotices: boolean
+}
 
 export async function respond(
   backend: Backend,
@@ -19,7 +23,9 @@ export async function respond(
   format: keyof typeof resultFormats,
   reply: HttpReply,
 ): Promise<void> {
-  const text = await tryLookup(backend, reply.request.caller, query, format)
+  const text = query.wantsNotices
+    ? undefined
+    : await tryLookup(backend, reply.request.caller, query, format)
   if (text === undefined) await streamResponse(backend, query, format, reply)
   else void reply.type(resultFormats[format].contentType).send(text)
 }
@@ -27,7 +33,7 @@ export async function respond(
 /** A failure before the first part sets the status. A later one becomes the last element. */
 async function streamResponse(
   backend: Backend,
-  { sql, properties, sessionVariables: variables, marksTombstones }: Query,
+  { sql, properties, sessionVariables: variables, marksTombstones, wantsNotices }: Query,
   format: keyof typeof resultFormats,
   reply: HttpReply,
 ): Promise<void> {
@@ -44,11 +50,22 @@ async function streamResponse(
   try {
     const session = new Session(reply.request.caller, backend.defaults, properties, variables)
     const write = (text: string) => response.write(text)
-    request = new QueryRequest({ sql, format, marksTombstones, session, controller, write })
+    request = new QueryRequest({
+      sql,
+      format,
+      marksTombstones,
+      wantsNotices,
+      session,
+      controller,
+      write,
+    })
     void reply.type(resultFormats[format].contentType)
     statement = onlyStatement(await backend.parser.parse(sql, variables))
     if (statement.kind === 'print') void reply.type('text/plain; charset=utf-8')
-    const text = await runQuery(backend, request, statement)
+    const result = runQuery(backend, request, statement)
+    const text = await (wantsNotices && statement.kind === 'select'
+      ? withNotices(backend, request, statement.query, result)
+      : result)
     if (controller.signal.reason instanceof Error) throw controller.signal.reason
     response.end(text)
   } catch (error) {

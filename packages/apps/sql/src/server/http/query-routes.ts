@@ -17,19 +17,33 @@ export function addQueryRoutes(app: HttpApp, backend: Backend): void {
       const { ksql: sql, streamsProperties: properties = {}, sessionVariables = {} } = body
       if ((body.commandSequenceNumber ?? -1) >= backend.log.catalog.version)
         await backend.log.catchUp()
-      const query = { sql, properties, sessionVariables, marksTombstones: true }
+      const query = {
+        sql,
+        properties,
+        sessionVariables,
+        marksTombstones: true,
+        wantsNotices: false,
+      }
       await respond(backend, query, 'v1', reply)
       return reply
     },
   )
-  const querystring = Type.Object({ tombstones: Type.Optional(Type.Boolean()) })
+  const querystring = Type.Object({
+    tombstones: Type.Optional(Type.Boolean()),
+    notices: Type.Optional(Type.Boolean()),
+  })
   app.post(
     '/query-stream',
     { config: longLived, schema: { summary, body: queryStreamRequest, querystring } },
     async ({ body, headers, query }, reply) => {
       const format = negotiate(headers.accept)
       const marksTombstones = format === 'v1' || query.tombstones === true
-      await respond(backend, { ...body, marksTombstones }, format, reply)
+      const wantsNotices = query.notices === true
+      if (wantsNotices && format !== 'delimited') {
+        const expected = resultFormats.delimited.contentType
+        throw new HttpError(40600, `Accept must be ${expected} for notices, got ${headers.accept}`)
+      }
+      await respond(backend, { ...body, marksTombstones, wantsNotices }, format, reply)
       return reply
     },
   )

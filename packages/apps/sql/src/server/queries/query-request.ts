@@ -1,4 +1,5 @@
 import type { Catalog } from '../../catalog/catalog.ts'
+import type { Notice } from '../query-report.ts'
 import type { Session } from '../session.ts'
 import type { Chunk, Cursor, ResultFormatName, SelectJob } from './result.ts'
 
@@ -6,6 +7,7 @@ interface RequestOptions {
   readonly sql: string
   readonly format: ResultFormatName
   readonly marksTombstones: boolean
+  readonly wantsNotices: boolean
   readonly session: Session
   /** Aborts when the response ends. A reason other than an `Error` is a normal end. */
   readonly controller: AbortController
@@ -28,6 +30,8 @@ export class QueryRequest {
   sentCount: number | undefined
   /** The query's id, once it has one. */
   id = ''
+  /** As the query's thread has last passed them. */
+  notices: readonly Notice[] = []
   readonly #options: RequestOptions
   #onLastPart: ((text: string) => void) | undefined
   #writing: Promise<void> | undefined
@@ -52,10 +56,18 @@ export class QueryRequest {
   readonly hasOutput = () => this.sentCount !== undefined
 
   job(id: string): SelectJob {
-    const { sql, format, marksTombstones, session } = this.#options
+    const { sql, format, marksTombstones, wantsNotices, session } = this.#options
     const variables = Object.fromEntries(session.variables)
     this.id = id
-    return { id, sql, variables, format, marksTombstones, properties: session.properties }
+    return {
+      id,
+      sql,
+      variables,
+      format,
+      marksTombstones,
+      wantsNotices,
+      properties: session.properties,
+    }
   }
 
   /** The options of a job that writes the response. */
@@ -63,11 +75,21 @@ export class QueryRequest {
     return { catalog, signal: this.signal, onData: this.#onChunk }
   }
 
-  readonly #onChunk = ({ text, count, cursors, isLast }: Chunk) => {
+  /** Writes after the previous text, which a slow client may not have taken yet. */
+  write(text: string): Promise<void> {
+    const write = () => this.#options.write(text)
+    this.#writing = this.#writing?.then(write) ?? write()
+    return this.#writing
+  }
+
+  readonly #onChunk = ({ text, count, cursors, isLast, notices }: Chunk) => {
+    if (notices !== undefined) {
+      this.notices = notices
+      return
+    }
     if (isLast) return this.#onLastPart?.(text)
     this.sentCount = count
     for (const cursor of cursors) this.cursors.set(cursor.partition, cursor)
-    this.#writing = this.#options.write(text)
-    return this.#writing
+    return this.write(text)
   }
 }

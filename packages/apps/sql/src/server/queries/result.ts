@@ -10,6 +10,7 @@ import type { StatementOf } from '../../parser/ast.ts'
 import { parseStatement } from '../../parser/parse.ts'
 import type { Row } from '../../types/value.ts'
 import type { QueryProperties } from '../config.ts'
+import type { Notice } from '../query-report.ts'
 
 /** How far the output of a partition has got. */
 export interface Cursor {
@@ -49,6 +50,8 @@ export interface Chunk {
   readonly cursors: readonly Cursor[]
   /** Ends the response, although the job has yet to clean up. */
   readonly isLast?: boolean
+  /** If set, the chunk has nothing but the current notices of the query. */
+  readonly notices?: readonly Notice[]
 }
 
 export type ResultFormatName = 'v1' | 'array' | 'delimited'
@@ -62,6 +65,8 @@ export interface SelectJob {
   readonly format: ResultFormatName
   /** Whether to send tombstones. The clients of ksqlDB would take one for an error. */
   readonly marksTombstones: boolean
+  /** Whether the client has asked for notices. See notices.ts. */
+  readonly wantsNotices: boolean
   /** The number of rows that a lost thread has sent, if it has sent the header. */
   readonly sentCount?: number | undefined
 }

@@ -5,9 +5,11 @@ import { compileRowQuery, type RowQuery } from '../../engine/row-query.ts'
 import { semanticsOf } from '../../semantics.ts'
 import { defaultProperties } from '../config.ts'
 import { formatResult, writeResult } from '../http/result-writer.ts'
+import { noticesOf } from '../query-report.ts'
 import type { Call } from '../threads/channel.ts'
 import type { Executor } from '../threads/executor.ts'
 import { type Lookup, LookupCache } from './lookup-cache.ts'
+import { passNotices } from './pass-notices.ts'
 import { checkPull } from './pull-rules.ts'
 import {
   type Chunk,
@@ -83,6 +85,7 @@ export async function pullTable(
     }
   }
   const result = resultOf({ statement, query }, batches())
+  using _notices = passNotices(context.clock, job, call, () => noticesOf(runtime.reporter.report))
   return { text: await writeResult(result, { ...job, properties }, call, slicer), isLookup }
 }
 

@@ -3,8 +3,10 @@ import type { FetchOptions } from '@naru/client'
 import type { Catalog } from '../../catalog/catalog.ts'
 import { compileRowQuery } from '../../engine/row-query.ts'
 import { writeResult } from '../http/result-writer.ts'
+import { noticesOf } from '../query-report.ts'
 import type { Call } from '../threads/channel.ts'
 import type { Executor } from '../threads/executor.ts'
+import { passNotices } from './pass-notices.ts'
 import { checkPull } from './pull-rules.ts'
 import { recordProcessor } from './record-processor.ts'
 import {
@@ -70,5 +72,8 @@ export async function queryTopic(
   const columns = query.columns.map((column) => ({ ...column, role: 'value' as const }))
   const { limit } = statement.query
   const result = { columns, isContinuous, limit, batches: batches(), finalMessage }
+  using _notices = passNotices(executor.context.clock, job, call, () =>
+    noticesOf(runtime.reporter.report),
+  )
   return await writeResult(result, job, call, slicer)
 }

@@ -11,11 +11,13 @@ import { isRowQuery } from '../../engine/row-query.ts'
 import { startPositionOf } from '../../start-position.ts'
 import type { QueryTopology } from '../../topology/queries.ts'
 import { followUpstream, type Upstream } from '../cluster/hosted-queries.ts'
+import { summarizerOf } from '../cluster/query-summary.ts'
 import { startAt } from '../cluster/start-offsets.ts'
 import { type Application, createStreams, silenceWarning } from '../cluster/streams.ts'
 import { writeResult } from '../http/result-writer.ts'
 import type { Call } from '../threads/channel.ts'
 import type { CallerHeaders, Executor } from '../threads/executor.ts'
+import { passNotices } from './pass-notices.ts'
 import { type Chunk, finalMessage, type ResultRow, type SelectJob, statementOf } from './result.ts'
 
 /**
@@ -95,7 +97,13 @@ export async function queryTopology(
   const columns = query.columns.map((column) => ({ ...column, role: 'value' as const }))
   const { limit } = statement.query
   const result = { columns, isContinuous: true, limit, batches: batches(), finalMessage }
-  const text = await writeResult(result, job, call, slicer)
+  const summarize = summarizerOf(query, streams, inputs.has)
+  const notices = () => summarize(streams.tasks, environment.reporter.report).notices
+  const write = async () => {
+    using _notices = passNotices(context.clock, job, call, notices)
+    return await writeResult(result, job, call, slicer)
+  }
+  const text = await write()
   // The response does not wait for the application to close.
   await call.emit({ text, count: 0, cursors: [], isLast: true })
 }

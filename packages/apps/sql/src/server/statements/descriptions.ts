@@ -17,6 +17,7 @@ import { semanticsOf } from '../../semantics.ts'
 import { deadLetterTopicOf } from '../../topology/failure-policy.ts'
 import type { Field, SqlType } from '../../types/sql-type.ts'
 import type { Backend } from '../backend.ts'
+import { readableNotices } from '../persistent-notices.ts'
 import type { Session } from '../session.ts'
 import { runStatementJob } from './planning.ts'
 
@@ -68,9 +69,16 @@ export function summarizeQuery(
   }
 }
 
-/** Adds the watermark and the row counts of all servers to the description of a query. */
-export async function withProgress<T extends { id: string }>({ persistent }: Backend, query: T) {
-  return { ...query, ...(await persistent.runners.get(query.id)?.progress()) }
+/** The watermark, the row counts and the notices of a query on all servers. */
+export async function progressFor(
+  { persistent }: Backend,
+  query: PersistentQuery,
+  { caller }: Session,
+) {
+  const progress = await persistent.runners.get(query.id)?.progress()
+  return (
+    progress && { ...progress, notices: await readableNotices(caller, query, progress.notices) }
+  )
 }
 
 export async function describeSource(backend: Backend, source: Source, extended: boolean) {
@@ -191,8 +199,10 @@ export async function explainStatement(
   session: Session,
 ) {
   const { catalog } = backend.log
-  if (explained.kind === 'explainQuery')
-    return withProgress(backend, describeQuery(backend, findQuery(catalog, explained.query)))
+  if (explained.kind === 'explainQuery') {
+    const running = findQuery(catalog, explained.query)
+    return { ...describeQuery(backend, running), ...(await progressFor(backend, running, session)) }
+  }
   const { kind } = explained.statement
   if (kind === 'select') {
     const { columns, ...rest } = await runStatementJob(

@@ -13,9 +13,9 @@ import { Connectors } from './connectors.ts'
 import {
   describeQuery,
   describeSource,
+  progressFor,
   schemaOf,
   summarizeQuery,
-  withProgress,
 } from './descriptions.ts'
 import type { Entity } from './entity.ts'
 
@@ -173,7 +173,10 @@ async function listQueries(backend: Backend, extended: boolean, session: Session
   )
   const describe = extended ? describeQuery : summarizeQuery
   const described = await Promise.all(
-    persistent.map((query) => withProgress(backend, describe(backend, query))),
+    persistent.map(async (query) => ({
+      ...describe(backend, query),
+      ...(await progressFor(backend, query, session)),
+    })),
   )
   if (extended) return { '@type': 'query_descriptions', queryDescriptions: described }
   const transient = [...backend.transient.running.values()]

@@ -8,6 +8,7 @@ import type { QueryRuntime } from '../../engine/compile-query.ts'
 import { loadFunctions } from '../../functions/user-defined.ts'
 import { type ClusterContext, registryOf, type SqlConfig } from '../config.ts'
 import { ProcessingLog } from '../processing-log.ts'
+import { Reporter } from '../query-report.ts'
 import type { Channel } from './channel.ts'
 import { threadLogger } from './thread-logger.ts'
 
@@ -21,6 +22,11 @@ interface CallerQuery {
   readonly headers: CallerHeaders
 }
 
+/** The runtime of one query, with the report of what it has logged. */
+export interface ReportingRuntime extends QueryRuntime {
+  readonly reporter: Reporter
+}
+
 /** What the jobs of one thread share. */
 export interface Executor {
   readonly context: ClusterContext & { readonly anonymousFetch: ListenerTls['fetch'] }
@@ -30,7 +36,7 @@ export interface Executor {
   /** A loop over rows must yield when this says so, or it would keep the thread to itself. */
   readonly slicer: TimeSlicer
   readonly host: Channel
-  runtime(queryId: string, properties: QueryRuntime['properties']): QueryRuntime
+  runtime(queryId: string, properties: QueryRuntime['properties']): ReportingRuntime
   /** How to connect as the caller of a query, also after a renewal of the caller's token. */
   connectionOf(query: CallerQuery): Connection
   /** A client that acts as the caller, until `resources` is disposed of. */
@@ -67,13 +73,14 @@ export async function openExecutor(
     processingLog,
     slicer: new TimeSlicer(clock),
     host,
-    runtime: (queryId, properties) => ({
-      functions,
-      registry,
-      properties,
-      now: () => clock.now(),
-      log: (entry) => processingLog.write(queryId, entry),
-    }),
+    runtime(queryId, properties) {
+      const reporter = new Reporter()
+      const log: QueryRuntime['log'] = (entry) => {
+        reporter.add(entry, clock.now())
+        processingLog.write(queryId, entry)
+      }
+      return { functions, registry, properties, now: () => clock.now(), log, reporter }
+    },
     connectionOf: asCaller,
     async clientOf(query, resources) {
       if (query.headers['authorization'] === undefined) return client

@@ -48,5 +48,8 @@ export const jobs = {
   /** Changes the config in place, since the clients read their secrets from it at each login. */
   renewSecrets: ({ context }: Executor, config: SqlConfig) =>
     void Object.assign(context.config, config),
-  close: ({ context }: Executor, _input: undefined) => context.client.close(),
+  close({ context, processingLog }: Executor, _input: undefined) {
+    processingLog.flush()
+    return context.client.close()
+  },
 }
