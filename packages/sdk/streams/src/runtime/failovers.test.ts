@@ -113,6 +113,15 @@ it('gives producers as long as the partition was offline, if its leader crashed'
   expect(formerLeaderAt(10n)).toBeUndefined()
 })
 
+it('keeps waiting for a silent leader when a later change has ended', async () => {
+  const { failovers, cluster, wait, elect, formerLeaderAt } = start()
+  cluster.silentBroker = 1
+  elect(3)
+  elect(2)
+  await wait(60_000)
+  expect([formerLeaderAt(99n), failovers.endedAt('a')]).toEqual([1, Infinity])
+})
+
 it('stops a task with a backlog only at the rows that were written meanwhile', async () => {
   const { cluster, wait, elect, formerLeaderAt } = start()
   elect(3)

@@ -80,7 +80,10 @@ interface Topic {
   readonly topicId: string
   readonly partitions: Partition[]
   failovers: Failover[]
+  /** When the last failover ended. Infinity while one is pending. */
   endedAt: number
+  /** Those of the last failover that has ended. */
+  endOffsets?: ReadonlyMap<number, bigint>
 }
 
 type Config = Pick<StreamsConfig, 'applicationId' | 'clock' | 'logger'>
@@ -126,8 +129,13 @@ export class Failovers implements FailoverStatus {
     }
   }
 
-  formerLeaderAt({ topic, partition }: TopicPartition, offset: bigint): number | undefined {
-    for (const failover of this.#topics.get(topic)?.failovers ?? []) {
+  formerLeaderAt({ topic: name, partition }: TopicPartition, offset: bigint): number | undefined {
+    const topic = this.#topics.get(name)
+    if (topic === undefined) return undefined
+    // This runs for each record, and almost all of them follow the last failover.
+    if (topic.endedAt < Infinity && offset >= (topic.endOffsets?.get(partition) ?? 0n))
+      return undefined
+    for (const failover of topic.failovers) {
       const start = failover.startOffsets[partition]
       if (start !== undefined && offset < start) continue
       // Without a start, an ended failover would stop the time of a backlog of any length.
@@ -138,8 +146,7 @@ export class Failovers implements FailoverStatus {
   }
 
   endedAt(name: string): number {
-    const topic = this.#topics.get(name)
-    return topic?.failovers.some(isPending) ? Infinity : (topic?.endedAt ?? -Infinity)
+    return this.#topics.get(name)?.endedAt ?? -Infinity
   }
 
   #compare({ name, topicId, partitions }: TopicView, ports: FailoverPorts): void {
@@ -180,6 +187,7 @@ export class Failovers implements FailoverStatus {
     }
     const ended = topic.failovers.filter((it) => !isPending(it)).slice(-maxEndedFailovers)
     topic.failovers = [...ended, ...topic.failovers.filter(isPending), failover]
+    topic.endedAt = Infinity
     this.#awaitProducers(name, topic, failover, ports).catch(ports.fail)
   }
 
@@ -193,7 +201,8 @@ export class Failovers implements FailoverStatus {
     for (; !signal.aborted; await sleep(clock, retryDelayMs, signal)) {
       try {
         failover.endOffsets = await ports.endOffsetsOf(name)
-        topic.endedAt = clock.monotonic()
+        topic.endOffsets = failover.endOffsets
+        if (!topic.failovers.some(isPending)) topic.endedAt = clock.monotonic()
         return ports.wake()
       } catch (err) {
         if (!NaruError.is(err)) throw err
