@@ -9,7 +9,7 @@ export async function delayCommits(bootstrap: string, delayMs: number): Promise<
   prototype.beginTransaction = async function (this: Producer) {
     const transaction = await beginTransaction.call(this)
     const commit = transaction.commit.bind(transaction)
-    transaction.commit = () => sleep(delayMs).then(commit)
+    transaction.commit = () => sleep(delayMs).then(() => commit())
     return transaction
   }
 }
