@@ -91,6 +91,7 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
   #running: Promise<void> | undefined
   #session: Session | undefined
   #isPaused = false
+  #drainedInputs: ReadonlySet<string> = new Set()
 
   /**
    * Plans the topology, without any I/O.
@@ -189,9 +190,23 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
     this.#session?.wake()
   }
 
-  /** Undoes `pause`. */
+  /**
+   * Stops processing the given input topics, but finishes the records that have been read from
+   * them, which may be in repartition topics. Other inputs continue, so list only streams, and not
+   * the tables that they look up. Ends a `pause`.
+   *
+   * While it drains, a task no longer merges its streams by event time, because an earlier record
+   * may be one that will not be read. Results can therefore be out of order.
+   */
+  drain(topics: readonly string[]): void {
+    this.resume()
+    this.#drainedInputs = new Set(topics)
+  }
+
+  /** Undoes `pause` and `drain`. */
   resume(): void {
     this.#isPaused = false
+    this.#drainedInputs = new Set()
     this.#session?.wake()
   }
 
@@ -286,6 +301,7 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
           directory,
           endpoint: server?.endpoint,
           isPaused: () => this.#isPaused,
+          drainedInputs: () => this.#drainedInputs,
           onState: (state) => this.#setState(state),
           onRestore: (progress) => this.emit('restore', progress),
           onSilentSource: (source) => {

@@ -61,7 +61,15 @@ export interface PersistentQuery {
   /** Whether the query defines its sink or source table, as opposed to inserting into it. */
   readonly isDefining: boolean
   readonly isPaused: boolean
+  /** Set while the paused query writes the rows that it has read. See server/cluster/drains.ts. */
+  readonly drain?: { readonly until: number; readonly wasPaused: boolean } | undefined
 }
+
+/** A query that is paused only for a drain continues by itself afterward. */
+export const isPausedByUser = ({ isPaused, drain }: PersistentQuery) => drain?.wasPaused ?? isPaused
+
+export const topicsOfKind = (sources: readonly Source[], kind: Source['kind']) =>
+  new Set(sources.flatMap((source) => (source.kind === kind ? source.topic : [])))
 
 /** The streams, tables, views, types and queries that exist. Immutable. */
 export interface Catalog {

@@ -2,6 +2,7 @@ import {
   type Catalog,
   currentStateVersion,
   definingQuery,
+  isPausedByUser,
   type PersistentQuery,
   type Properties,
 } from '../catalog/catalog.ts'
@@ -27,7 +28,7 @@ import {
 import { schemasToRegister } from './registry-schemas.ts'
 import { withReplayRetention } from './replay-retention.ts'
 import * as rules from './source-rules.ts'
-import { checkUpgrade } from './upgrade.ts'
+import { planUpgrade } from './upgrade.ts'
 import { formatOf, sinkProperties, WithClause, withWrapping } from './with-clause.ts'
 
 type Statement = StatementOf<'createAsSelect'>
@@ -45,8 +46,7 @@ export async function planCreateAsSelect(
   const current = definingQuery(catalog, statement.source.name)
   const startFrom = clause.text(startProperty)
   // A script that is run again must not discard the state of its queries.
-  const running = startFrom === undefined || startFrom === current?.startFrom ? current : undefined
-  const terminated = current === undefined || running ? [] : [[current.id, null] as const]
+  const upgraded = startFrom === undefined || startFrom === current?.startFrom ? current : undefined
   const plan = analyze(statement.query, clause, catalog, environment)
   const existing = catalog.sources.get(statement.source.name)
   const sink = sinkOf(statement, plan, clause, existing, environment)
@@ -61,14 +61,14 @@ export async function planCreateAsSelect(
     estimatesDeletions: plan.sources.some(estimatesDeletions) || undefined,
   }
   if (existing !== undefined) rules.checkReplacement(existing, source)
-  if (running !== undefined) checkUpgrade(running, plan, environment)
-  const { start, warnings = [] } = running
-    ? {}
+  const takeover = upgraded && (await planUpgrade(upgraded, statement, plan, environment))
+  /** The query that continues, with its id and state. */
+  const running = takeover ? undefined : upgraded
+  const terminated = current === undefined || running ? [] : [[current.id, null] as const]
+  const { start, warnings = [] } = upgraded
+    ? { start: takeover }
     : planStart(clause, plan, sink, catalog, environment)
-  if (start !== undefined && current?.isPaused === false) {
-    const message = `starts a new query, whose rows would mix with those of ${current.id}`
-    throw clause.error(startProperty, message, `First run PAUSE ${current.id}.`)
-  }
+  if (upgraded === undefined) checkPaused(current, clause)
   const defaults = { ...sourceTopic, retentionMs: statement.query.window?.retentionMs }
   const topic = await environment.describeTopic(sink.topic)
   const declared = rules.topicToCreate(sink, clause, topic, defaults)
@@ -85,18 +85,19 @@ export async function planCreateAsSelect(
     types: plan.types,
     stateTtlMs: plan.stateTtlMs,
     stateVersion: currentStateVersion,
-    createdAt: running ? running.createdAt : environment.now(),
-    startFrom: startFrom ?? running?.startFrom,
+    createdAt: upgraded ? upgraded.createdAt : environment.now(),
+    startFrom: startFrom ?? upgraded?.startFrom,
     sink,
     ordering: running
       ? keptOrdering(running, clause)
       : await chooseOrdering(plan, sink, partitions, clause, catalog, environment),
     versionedTopics: versionedTopicsOf(plan.root),
     isDefining: true,
-    isPaused: running?.isPaused ?? false,
+    isPaused: running?.isPaused ?? (upgraded !== undefined && isPausedByUser(upgraded)),
+    drain: running?.drain,
   }
   return {
-    message: `Created query with ID ${query.id}`,
+    message: `Created query with ID ${query.id}${takeover ? `, which continues ${upgraded?.id}` : ''}`,
     warnings: [
       ...(running ? [] : await staleRowWarnings(sink, environment)),
       ...(running || start ? [] : await repeatedRowWarnings(sink, environment)),
@@ -112,6 +113,12 @@ export async function planCreateAsSelect(
     reads: plan.sources.map(({ topic }) => topic),
     writes: [sink.topic],
   }
+}
+
+function checkPaused(replaced: PersistentQuery | undefined, clause: WithClause): void {
+  if (replaced === undefined || isPausedByUser(replaced)) return
+  const message = `starts a new query, whose rows would mix with those of ${replaced.id}`
+  throw clause.error(startProperty, message, `First run PAUSE ${replaced.id}.`)
 }
 
 function checkNotRead({ topic }: Source, { sources }: AnalyzedQuery, clause: WithClause): void {

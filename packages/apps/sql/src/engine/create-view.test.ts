@@ -46,8 +46,8 @@ it('a running query keeps the definition that it was created with', async () => 
   )
   expect(plan?.warnings).toEqual([expect.stringContaining('still applies to CSAS_OUT_0')])
   expect(plans()).toEqual(before)
-  expect((await engine.rejection(create)).code).toBe('INCOMPATIBLE_UPGRADE')
   expect((await engine.rejection('DROP VIEW large')).message).toContain('used by CSAS_OUT_0')
+  expect((await engine.execute(create))?.start).toMatchObject({ queryId: 'CSAS_OUT_0' })
 })
 
 it('a widened column passes through a view', async () => {

@@ -71,7 +71,7 @@ export function planCreateView(
   }
   checkViewLength([view, ...used], at)
   const outdated = queryIdsWith(catalog, (copy) => copy.name === name && copy.statement !== text)
-  const warning = `The former definition of ${name} still applies to ${outdated.join(', ')}. Replace each query, with START_FROM.`
+  const warning = `The former definition of ${name} still applies to ${outdated.join(', ')}. Replace each query, with START_FROM if it has state.`
   return {
     message: `View ${name} created`,
     warnings: outdated.length > 0 ? [warning] : [],

@@ -147,7 +147,9 @@ function planControlQuery(
       (query) =>
         [
           query.id,
-          action === 'TERMINATE' ? null : { ...query, isPaused: action === 'PAUSE' },
+          action === 'TERMINATE'
+            ? null
+            : { ...query, isPaused: action === 'PAUSE', drain: undefined },
         ] as const,
     )
   const outcome = { TERMINATE: 'terminated', PAUSE: 'paused', RESUME: 'resumed' }[action]

@@ -20,6 +20,8 @@ export interface Environment {
   describeTopic(name: string): Promise<TopicInfo | undefined>
   /** Whether a topic exists and is not empty. */
   hasRecords?(topic: string): Promise<boolean>
+  /** Whether records of a topic have been deleted other than by compaction. */
+  hasDeletedRecords?(topic: string): Promise<boolean>
   /** Whether a sample shows that the keys of a topic were not partitioned by murmur2. */
   hasMisplacedKeys?(topic: string): Promise<boolean>
   /**
@@ -42,10 +44,24 @@ export interface NewSchema {
   readonly schema: Schema
 }
 
+/** How a new query takes the offsets of another, its *predecessor*. */
+export interface Handover {
+  readonly queryId: string
+  /**
+   * - `copy`: the predecessor keeps running.
+   * - `fence`: it is paused, and the rows in its state are not taken over.
+   * - `drain`: it first writes all rows that it has read, so that the handover is exact.
+   * - `check`: it cannot run on this server, so it must have written them already.
+   */
+  readonly mode: 'copy' | 'fence' | 'drain' | 'check'
+  /** The predecessor's repartition topics that need no drain, since tables are read again. */
+  readonly tableRepartitions?: readonly string[] | undefined
+}
+
 /** Where a new query starts in `topics`: at a time in epoch milliseconds, or where another is. */
 export type QueryStart = { readonly topics: readonly string[] } & (
   | { readonly timestamp: number }
-  | { readonly queryId: string; readonly isStateless: boolean }
+  | Handover
 )
 
 /** The effects of a statement. Create the topic and schemas, apply the command, then delete. */

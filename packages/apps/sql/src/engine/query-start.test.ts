@@ -23,7 +23,7 @@ it('a query starts at a time in its streams, but not in the tables that it looks
 it('a replacement with START_FROM is a new query without state, once', async () => {
   const engine = await TestEngine.of(`${sources} PAUSE ctas_totals_0;`)
   const plan = await engine.execute(totals('ctas_totals_0'))
-  expect(plan?.start).toEqual({ topics: ['orders'], queryId: 'CTAS_TOTALS_0', isStateless: false })
+  expect(plan?.start).toEqual({ topics: ['orders'], queryId: 'CTAS_TOTALS_0', mode: 'fence' })
   expect(plan?.warnings?.join()).toMatch(/without state.*not taken over/)
   expect((await engine.execute(totals('ctas_totals_0')))?.start).toBeUndefined()
   expect([...engine.catalog.queries.values()]).toMatchObject([

@@ -1,12 +1,19 @@
 /** `START_FROM`: where a new query starts in its streams. It always reads its tables in full. */
-import { type Catalog, hasSupportedState } from '../catalog/catalog.ts'
+import { repartitionsApartFrom } from '@naru/streams/internal'
+import {
+  type Catalog,
+  hasSupportedState,
+  isPausedByUser,
+  type PersistentQuery,
+  topicsOfKind,
+} from '../catalog/catalog.ts'
 import type { Source } from '../catalog/source.ts'
 import { hasStreamState } from '../plan/stream-state.ts'
 import { offsetResetKey, startPositionOf } from '../start-position.ts'
 import { parseTimestamp } from '../types/text.ts'
-import { replan } from './compile-query.ts'
+import { compilePersistentQuery, replan } from './compile-query.ts'
 import type { AnalyzedQuery } from './persistent-query.ts'
-import type { Environment, QueryStart } from './plan.ts'
+import type { Environment, Handover, QueryStart } from './plan.ts'
 import { planSuccessor } from './stored-query.ts'
 import type { WithClause } from './with-clause.ts'
 
@@ -17,12 +24,11 @@ export function planStart(
   { root, sources }: AnalyzedQuery,
   sink: Source,
   catalog: Catalog,
-  { functions }: Environment,
+  environment: Environment,
 ): { start?: QueryStart; warnings: string[] } {
   const text = clause.text(startProperty)
   if (text === undefined) return { warnings: [] }
-  const topicsOf = (kind: Source['kind']) =>
-    new Set(sources.flatMap((source) => (source.kind === kind ? source.topic : [])))
+  const topicsOf = (kind: Source['kind']) => topicsOfKind(sources, kind)
   const topics = [...topicsOf('STREAM')]
   if (topics.length === 0)
     throw clause.error(startProperty, 'requires a stream, because tables are read in full')
@@ -40,7 +46,8 @@ export function planStart(
   const predecessor = catalog.queries.get(text.toUpperCase()) ?? catalog.queries.get(text)
   if (predecessor === undefined)
     return { start: { topics, timestamp: timeOf(text, clause) }, warnings }
-  const { id, isPaused } = predecessor
+  const { id } = predecessor
+  const isPaused = isPausedByUser(predecessor)
   const unread = topics.find((topic) => !predecessor.sources.some((it) => it.topic === topic))
   if (unread !== undefined)
     throw clause.error(startProperty, `names ${id}, which has no position in ${unread}`)
@@ -48,17 +55,30 @@ export function planStart(
     const message = `names ${id}, which would write the same rows to ${sink.topic}`
     throw clause.error(startProperty, message, `First run PAUSE ${id}.`)
   }
-  const previous = hasSupportedState(predecessor)
-    ? replan(predecessor, functions)
-    : planSuccessor(predecessor, functions)?.root
-  const isStateless = previous !== undefined && !hasStreamState(previous)
-  if (!isPaused)
+  const handover: Handover = isPaused
+    ? handoverFrom(predecessor, environment)
+    : { queryId: id, mode: 'copy' }
+  if (handover.mode === 'copy')
     warnings.push(`${id} is not paused, so both queries process the rows from its last commit on.`)
-  else if (!isStateless)
+  if (handover.mode === 'fence')
     warnings.push(
       `Rows that ${id} has read but not yet written, as in open windows, are not taken over.`,
     )
-  return { start: { topics, queryId: id, isStateless }, warnings }
+  return { start: { topics, ...handover }, warnings }
+}
+
+/** The most exact handover from a query that stops. */
+export function handoverFrom(predecessor: PersistentQuery, environment: Environment): Handover {
+  const { id: queryId, sources } = predecessor
+  const isSupported = hasSupportedState(predecessor)
+  const root = isSupported
+    ? replan(predecessor, environment.functions)
+    : planSuccessor(predecessor, environment.functions)?.root
+  if (root === undefined || hasStreamState(root)) return { queryId, mode: 'fence' }
+  if (!isSupported) return { queryId, mode: 'check' }
+  const { topology } = compilePersistentQuery(predecessor, { ...environment, log() {} })
+  const tableRepartitions = repartitionsApartFrom(topology, [...topicsOfKind(sources, 'STREAM')])
+  return { queryId, mode: 'drain', tableRepartitions }
 }
 
 function timeOf(text: string, clause: WithClause): number {

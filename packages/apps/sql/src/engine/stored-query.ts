@@ -15,7 +15,7 @@ import { hasStreamState } from '../plan/stream-state.ts'
 import { allSemantics, type Semantics, semanticsKey } from '../semantics.ts'
 import { formatName } from '../types/sql-type.ts'
 
-const statementOf = ({ statement }: PersistentQuery) =>
+const statementOf = ({ statement }: Pick<PersistentQuery, 'statement'>) =>
   parseStatement(statement) as StatementOf<'createAsSelect' | 'insertSelect'>
 
 /** @param query Must have a SELECT, which the query of `CREATE SOURCE TABLE` lacks. */
@@ -118,7 +118,12 @@ function remedyOf(query: PersistentQuery, functions: FunctionRegistry): string[]
  * The statement of `query`, with `head` in place of its verb and target, and with `name = value` in
  * its WITH clause. The original START_FROM and QUERY_ID are removed.
  */
-function rewritten(query: PersistentQuery, head: string, name?: string, value?: string): string {
+export function rewritten(
+  query: Pick<PersistentQuery, 'statement'>,
+  head: string,
+  name?: string,
+  value?: string,
+): string {
   const statement = statementOf(query)
   const text = query.statement
   const properties = statement.properties

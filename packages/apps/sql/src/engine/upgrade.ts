@@ -1,40 +1,80 @@
-/** Whether `CREATE OR REPLACE` can continue from the offsets and the state of a running query. */
+/**
+ * Decides how `CREATE OR REPLACE` changes a running query. If possible, the query keeps its state
+ * and its id. Otherwise, a query that remembers no rows of its streams, such as a lookup, is handed
+ * over to a new one, which starts at its offsets and reads its tables again.
+ */
 import { identityOf, isSame, type Typed, textOf } from '../analyzer/typed.ts'
-import type { PersistentQuery } from '../catalog/catalog.ts'
+import { type PersistentQuery, topicsOfKind } from '../catalog/catalog.ts'
 import { SqlError } from '../errors.ts'
+import type { StatementOf } from '../parser/ast.ts'
 import { stateLayout } from '../plan/explain.ts'
 import type { QueryPlan } from '../plan/query-planner.ts'
 import { allSteps, type ProjectStep } from '../plan/steps.ts'
+import { hasStreamState } from '../plan/stream-state.ts'
 import { semanticsKey, semanticsOf } from '../semantics.ts'
+import { formatName } from '../types/sql-type.ts'
 import { replan } from './compile-query.ts'
 import { hasState } from './output-order.ts'
-import type { Environment } from './plan.ts'
+import type { Environment, QueryStart } from './plan.ts'
+import { handoverFrom, startProperty } from './query-start.ts'
+import { rewritten } from './stored-query.ts'
 
-export function checkUpgrade(
+type Statement = StatementOf<'createAsSelect'>
+
+/**
+ * Returns the start of the query that must take over, or undefined if `running` can continue.
+ * @throws SqlError if neither would be exact.
+ */
+export async function planUpgrade(
   running: PersistentQuery,
-  { root }: QueryPlan,
-  { functions, properties }: Environment,
-): void {
-  const current = replan(running, functions)
-  const [before, after] = [running.properties, properties].map(semanticsOf)
+  statement: Statement,
+  plan: QueryPlan,
+  environment: Environment,
+): Promise<QueryStart | undefined> {
+  const { root, sources } = plan
+  const current = replan(running, environment.functions)
+  const [before, after] = [running, environment].map(({ properties }) => semanticsOf(properties))
   if (before !== after && allSteps(current).some(hasState)) {
     const message = `The new query has ${after} semantics, but the state of ${running.id} has ${before} semantics`
     throw new SqlError('INCOMPATIBLE_UPGRADE', message, {
       hint: `First run SET '${semanticsKey}' = '${before}'.`,
     })
   }
-  if (stateLayout(current).join('\n') !== stateLayout(root).join('\n')) {
-    const message = `The new query cannot take over the state of ${running.id}`
+  const keepsLayout = stateLayout(current).join('\n') === stateLayout(root).join('\n')
+  const change = changeOfRows(current, root)
+  if (keepsLayout && change === undefined) return undefined
+  if (keepsLayout && root.isTable) {
+    const message = `The new query changes ${change}, but the rows that ${running.id} has written would stay as they are`
     throw new SqlError('INCOMPATIBLE_UPGRADE', message, {
-      hint: 'Sources, keys, joins, windows and aggregates must stay the same. To start without state, add START_FROM.',
+      hint: 'Create another table, or drop this one with DELETE TOPIC and create it again.',
     })
   }
-  const change = changeOfRows(current, root)
-  if (change === undefined) return
-  const message = `The new query changes ${change}, but the rows that ${running.id} has written would stay as they are`
-  throw new SqlError('INCOMPATIBLE_UPGRADE', message, {
-    hint: 'Create another table, or drop this one with DELETE TOPIC and create it again.',
-  })
+  const streams = topicsOfKind(sources, 'STREAM')
+  const tables = topicsOfKind(sources, 'TABLE')
+  const problem = `The new query cannot take over the state of ${running.id}`
+  const hasOffsets = streams.size > 0 && streams.isSubsetOf(topicsOfKind(running.sources, 'STREAM'))
+  if (!hasOffsets || !streams.isDisjointFrom(tables)) {
+    const name = `${statement.sourceKind} ${formatName(statement.source.name)}`
+    const hint = `To compute it from the start, run DROP ${name} DELETE TOPIC, and create it again.`
+    throw new SqlError('INCOMPATIBLE_UPGRADE', `${problem}, nor its offsets`, { hint })
+  }
+  const rejection = (reason: string) =>
+    new SqlError('INCOMPATIBLE_UPGRADE', `${problem}. ${reason}`, {
+      hint: `To continue at its offsets without that state, run:\n${restartOf(running, statement)}`,
+    })
+  if (hasStreamState(current) || hasStreamState(root))
+    throw rejection('Its sources, keys, joins, windows and aggregates must stay the same')
+  for (const topic of tables.intersection(topicsOfKind(running.sources, 'TABLE'))) {
+    if (await environment.hasDeletedRecords?.(topic))
+      throw rejection(`It may have rows of a table that have since been deleted from ${topic}`)
+  }
+  return { topics: [...streams], ...handoverFrom(running, environment) }
+}
+
+/** The statements that replace `running` with a query that starts without state. */
+function restartOf({ id }: PersistentQuery, { text, sourceKind, source }: Statement): string {
+  const head = `CREATE OR REPLACE ${sourceKind} ${formatName(source.name)}`
+  return `PAUSE ${formatName(id)};\n${rewritten({ statement: text }, head, startProperty, id)}`
 }
 
 /**

@@ -36,11 +36,11 @@ it('a bad value fails the row if only a condition uses its column', async () => 
   expect(engine.log).toMatchObject([{ stage: 'deserialize' }])
 })
 
-it('a replacement cannot read a column that the stored rows lack', async () => {
+it('a replacement that reads another column does not keep the stored rows', async () => {
   const create = (columns: string) =>
     `CREATE OR REPLACE STREAM out AS SELECT ${columns} FROM ${lookup};`
   const engine = await TestEngine.of(schema + create('k, m'))
-  expect((await engine.rejection(create('k, m, worse'))).code).toBe('INCOMPATIBLE_UPGRADE')
+  expect((await engine.execute(create('k, m, worse')))?.start).toMatchObject({ mode: 'drain' })
 })
 
 it.each(['JSON', 'JSON_SR', 'AVRO', 'PROTOBUF', 'PROTOBUF_NOSR', 'DELIMITED'])(

@@ -93,6 +93,20 @@ class Pipeline {
 const range = (from: number, count: number, step = 1) =>
   Array.from({ length: count }, (_, index) => from + index * step)
 
+it('a drain takes no input, and passes an upstream task that has a backlog', async () => {
+  const drained = new Set<string>()
+  const pipeline = new Pipeline({ drainedInputs: () => drained })
+  pipeline.ends[1]!++
+  await pipeline.write(0, 50)
+  for (let round = 0; round < 3; round++) await pipeline.waitAndRead(60_000)
+  expect(pipeline.seen).toEqual([])
+  drained.add('in')
+  await pipeline.write(0, 60)
+  await pipeline.read()
+  expect(pipeline.seen).toEqual([50])
+  expect(await pipeline.upstream[0]!.commit()).toMatchObject([{ topic: 'in', offset: 1n }])
+})
+
 describe('an upstream task', () => {
   it('with a backlog is never idle, even if it was before', async () => {
     const pipeline = new Pipeline()

@@ -10,6 +10,7 @@
  *
  * Invariant: a record is never taken while an input that it waits for has an earlier head. The only
  * exception is a record without a valid timestamp, which is taken at once so that it can fail.
+ * While the application *drains*, its stopped inputs have no head, and no stream is waited for.
  *
  * For example, `orders` has buffered the times 10 and 30, and `payments` the time 20. The task
  * takes 10 and 20. The order at 30 then waits, because a payment at 25 may be on its way. If no
@@ -83,6 +84,7 @@ export class InputMerge {
   #emptySince: number | undefined
   /** The entry of the last record. */
   #taken: Entry | undefined
+  #isDraining = false
 
   constructor(scope: TaskScope, allSources: readonly Source[]) {
     const { options } = scope
@@ -166,7 +168,13 @@ export class InputMerge {
     this.#idleness.wakeAt = Infinity
     let progress: Step | undefined
     let hasTableAdvanced = false
+    const drained = this.#scope.options.drainedInputs?.()
+    this.#isDraining = drained !== undefined && drained.size > 0
     for (const entry of this.#entries) {
+      if (this.#isDraining && drained?.has(entry.input.topic)) {
+        entry.head = undefined
+        continue
+      }
       if (entry.input.advance()) {
         progress = progressStep
         hasTableAdvanced ||= entry.role === 'detached'
@@ -220,6 +228,8 @@ export class InputMerge {
     // Checking an input starts its idle timeout. The loop does not stop at the first input to wait
     // for, or the timeouts would run one after another.
     for (const { input, role } of entry.waitsFor) {
+      // A stream's backlog will not arrive during a drain. Tables are still read, and awaited.
+      if (this.#isDraining && role === 'stream') continue
       const state = input.stateFor(head, role !== 'stream' && entry.role === 'stream')
       if (mustWaitFor(state)) entry.awaitedTopic = input.topic
     }

@@ -293,4 +293,6 @@ export interface TaskOptions extends ProcessingOptions, IdleOptions {
   readonly readAheadBytes?: number
   /** Called when a serde or `mapAsync` call has settled, so `process` can make progress. */
   readonly onReady?: () => void
+  /** The input topics from which no record may be taken now. See `KafkaStreams.drain`. */
+  readonly drainedInputs?: (() => ReadonlySet<string>) | undefined
 }

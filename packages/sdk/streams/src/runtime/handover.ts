@@ -2,11 +2,14 @@
  * Lets one application take over the input offsets of another that has been paused. That is safe
  * only if the paused one can commit nothing more (`fence`), and has no unprocessed records in its
  * repartition topics (`findUndrained`), since its input offsets have already passed those records.
+ * `KafkaStreams.drain` empties those topics.
  */
 import type { Client, CommittedOffset, TopicPartition } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { readStamp } from '../processor/progress.ts'
 import { channelLeadsOf } from '../processor/repartition-input.ts'
+import { closure } from '../topology/graph.ts'
+import type { Topology } from '../topology/topology.ts'
 import { ignoring } from './failures.ts'
 import { readManifest, repartitionContent } from './manifest.ts'
 
@@ -26,14 +29,31 @@ export async function fence(client: Client, applicationId: string): Promise<Comm
   return groups.offsets(applicationId, { requireStable: true })
 }
 
-/** Returns a partition of a repartition topic with a record that `offsets` do not cover. */
+/** The repartition topics that no record of `inputs` reaches, without the application's ID. */
+export function repartitionsApartFrom(topology: Topology, inputs: readonly string[]): string[] {
+  const applicationId = 'any'
+  const { subtopologies, repartitionTopics } = topology.plan(applicationId)
+  const reached = closure(inputs, (topic) =>
+    subtopologies.flatMap((it) => (it.sourceTopics.includes(topic) ? it.sinkTopics : [])),
+  )
+  return [...repartitionTopics.keys()]
+    .filter((topic) => !reached.has(topic))
+    .map((topic) => topic.slice(`${applicationId}-`.length))
+}
+
+/**
+ * Returns a partition of a repartition topic with a record that `offsets` do not cover.
+ * @param ignored Topics whose records the successor reads again, from `repartitionsApartFrom`.
+ */
 export async function findUndrained(
   client: Client,
   applicationId: string,
   offsets: readonly CommittedOffset[],
+  ignored: readonly string[] = [],
 ): Promise<TopicPartition | undefined> {
   for (const [topic, { content, exists }] of await readManifest(client, applicationId)) {
     if (content !== repartitionContent || !exists) continue
+    if (ignored.some((name) => topic === `${applicationId}-${name}`)) continue
     const ends = await client.offsets(topic, 'latest', undefined, 'read_uncommitted')
     for (const [partition, end] of ends) {
       const committed = offsets.find((it) => it.topic === topic && it.partition === partition)

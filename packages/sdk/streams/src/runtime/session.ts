@@ -2,6 +2,7 @@ import { sleep } from '@naru/base'
 import { type Client, type ConsumerGroupMetadata, NaruError } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
 import { MisplacedKeyError, ProcessingError } from '../errors.ts'
+import type { TaskOptions } from '../processor/ports.ts'
 import { CommitSchedule } from './commit-schedule.ts'
 import { checkNoReroutes, checkUnchanged, type Deployment, guardedTopicsOf } from './deployment.ts'
 import { EndOffsetProbe } from './end-offset-probe.ts'
@@ -38,6 +39,7 @@ export interface SessionOptions extends GroupOptions {
   readonly committedOffsets: Map<string, bigint>
   readonly failovers: Failovers
   readonly isPaused: () => boolean
+  readonly drainedInputs?: TaskOptions['drainedInputs']
   readonly onState: (state: 'rebalancing' | 'restoring' | 'running') => void
   readonly onRestore: (progress: RestoreProgress) => void
   readonly onSilentSource: (source: SilentSource) => void
@@ -112,6 +114,7 @@ export class Session {
       marks: this.#marks,
       failovers: options.failovers,
       committedOffsets: options.committedOffsets,
+      drainedInputs: options.drainedInputs,
       wake: this.wake,
       fail: this.#fail,
     })
@@ -206,7 +209,7 @@ export class Session {
     if (tasks.completedWork > completedWork) this.#schedule.onProgress(clock.monotonic())
     if ((tasks.needsEndOffsets || this.#probe.hasNews) && !this.#probe.isBusy)
       this.#findEndOffsets().catch(this.#fail)
-    if (isPaused() && tasks.hasUncommittedWork)
+    if ((isPaused() || this.#options.drainedInputs?.().size) && tasks.hasUncommittedWork)
       this.#pausedCommitAt = Math.min(this.#pausedCommitAt, clock.monotonic() + pausedCommitDelayMs)
     if (tasks.isCommitRequested || clock.monotonic() >= this.#commitAt) {
       hasWork ||= tasks.hasUncommittedWork || tasks.isCommitRequested

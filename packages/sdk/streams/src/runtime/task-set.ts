@@ -28,7 +28,7 @@ import {
 } from '@naru/client'
 import { clientTracing, startOf } from '@naru/client/internal'
 import { FutureLimit } from '../processor/future-limit.ts'
-import type { EndOffsets, FailoverStatus, TaskOffset } from '../processor/ports.ts'
+import type { EndOffsets, FailoverStatus, TaskOffset, TaskOptions } from '../processor/ports.ts'
 import { SourceTimes } from '../processor/source-times.ts'
 import { StreamTask } from '../processor/stream-task.ts'
 import { formerInputsOf } from '../topology/plan.ts'
@@ -63,6 +63,7 @@ interface TaskSetOptions {
   readonly marks: PositionMarks
   readonly failovers: FailoverStatus
   readonly committedOffsets: Map<string, bigint>
+  readonly drainedInputs?: TaskOptions['drainedInputs']
   readonly wake: () => void
   readonly fail: (error: unknown) => void
 }
@@ -438,6 +439,7 @@ export class TaskSet {
       tracing: this.#options.client[clientTracing]?.forConsumer({ groupId: config.applicationId }),
       slicer: this.#slicer,
       onReady: wake,
+      drainedInputs: this.#options.drainedInputs,
     })
     local.phase = { state: 'running', task, marks }
     for (const input of inputs) {

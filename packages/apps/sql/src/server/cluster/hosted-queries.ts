@@ -11,7 +11,7 @@ import { storedProperties } from '../config.ts'
 import { mergeReports, type Report, type Reporter } from '../query-report.ts'
 import type { Call } from '../threads/channel.ts'
 import type { Executor } from '../threads/executor.ts'
-import { PauseGate } from './pause-gate.ts'
+import { PauseGate, type PauseState, pauseStateOf } from './pause-gate.ts'
 import { type QuerySummary, type Summarizer, summarizerOf } from './query-summary.ts'
 import { type Application, createStreams, silenceWarning } from './streams.ts'
 
@@ -91,7 +91,7 @@ export async function runPersistent(
     compiled,
     properties,
   )
-  const gate = new PauseGate(streams, query.isPaused)
+  const gate = new PauseGate(streams, pauseStateOf(query))
   const summarize = summarizerOf(
     { root: compiled.root, sources: query.sources },
     streams,
@@ -155,7 +155,7 @@ export function setUpstream(
 
 export function setPaused(
   _executor: Executor,
-  { applicationId, isPaused }: { readonly applicationId: string; readonly isPaused: boolean },
+  { applicationId, pause }: { readonly applicationId: string; readonly pause: PauseState },
 ): void {
-  hostedQueries.get(applicationId)?.gate.setPaused(isPaused)
+  hostedQueries.get(applicationId)?.gate.setPaused(pause)
 }

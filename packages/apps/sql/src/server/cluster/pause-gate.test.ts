@@ -15,7 +15,7 @@ class FakeStreams extends EventEmitter {
 
 it('a query runs only after a catch-up that began after its last join', () => {
   const streams = new FakeStreams()
-  const gate = new PauseGate(streams as never, false)
+  const gate = new PauseGate(streams as never, { isPaused: false })
   streams.enter('rebalancing')
   expect(gate.beginCatchUp()).toBeUndefined()
   streams.enter('restoring')
@@ -29,13 +29,13 @@ it('a query runs only after a catch-up that began after its last join', () => {
 
 it('a server that learns of a PAUSE after it has joined again processes nothing', () => {
   const streams = new FakeStreams()
-  const gate = new PauseGate(streams as never, false)
+  const gate = new PauseGate(streams as never, { isPaused: false })
   streams.enter('running')
   gate.beginCatchUp()?.()
   streams.enter('recovering', 'running')
   expect(streams.isPaused).toBe(true)
   const open = gate.beginCatchUp()
-  gate.setPaused(true)
+  gate.setPaused({ isPaused: true })
   open?.()
   expect(streams.isPaused).toBe(true)
 })

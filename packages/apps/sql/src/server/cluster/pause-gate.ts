@@ -1,4 +1,16 @@
 import type { KafkaStreams } from '@naru/streams'
+import { type PersistentQuery, topicsOfKind } from '../../catalog/catalog.ts'
+
+export interface PauseState {
+  readonly isPaused: boolean
+  /** Set if the paused query still writes the rows that it has read from these topics. */
+  readonly drainedTopics?: readonly string[] | undefined
+}
+
+export const pauseStateOf = ({ isPaused, drain, sources }: PersistentQuery): PauseState => ({
+  isPaused,
+  drainedTopics: drain && [...topicsOfKind(sources, 'STREAM')],
+})
 
 /**
  * Keeps a query paused after it joins its consumer group, until this server has read the command
@@ -8,13 +20,13 @@ import type { KafkaStreams } from '@naru/streams'
  */
 export class PauseGate {
   readonly #streams: KafkaStreams
-  #isPaused: boolean
+  #pause: PauseState
   /** Identifies the last attempt to join, until the server has caught up after it. */
   #join: object | undefined = {}
 
-  constructor(streams: KafkaStreams, isPaused: boolean) {
+  constructor(streams: KafkaStreams, pause: PauseState) {
     this.#streams = streams
-    this.#isPaused = isPaused
+    this.#pause = pause
     streams.on('state', () => {
       if (!this.#isMember) this.#join = {}
       this.#apply()
@@ -26,8 +38,8 @@ export class PauseGate {
     return this.#streams.state === 'running' || this.#streams.state === 'restoring'
   }
 
-  setPaused(isPaused: boolean): void {
-    this.#isPaused = isPaused
+  setPaused(pause: PauseState): void {
+    this.#pause = pause
     this.#apply()
   }
 
@@ -42,7 +54,10 @@ export class PauseGate {
   }
 
   #apply(): void {
-    if (this.#isPaused || this.#join !== undefined) this.#streams.pause()
+    const { isPaused, drainedTopics } = this.#pause
+    if (this.#join !== undefined) this.#streams.pause()
+    else if (drainedTopics !== undefined) this.#streams.drain(drainedTopics)
+    else if (isPaused) this.#streams.pause()
     else this.#streams.resume()
   }
 }

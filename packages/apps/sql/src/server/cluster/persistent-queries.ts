@@ -6,6 +6,7 @@ import {
   upstreamOf,
 } from '../../catalog/lineage.ts'
 import type { CommandLog } from './command-log.ts'
+import { DrainExpiry } from './drains.ts'
 import type { Upstream } from './hosted-queries.ts'
 import { QueryRunner, type RunnerDependencies } from './query-runner.ts'
 
@@ -17,11 +18,13 @@ export class PersistentQueries implements AsyncDisposable {
   readonly listeners = new Set<() => void>()
   readonly #dependencies: RunnerDependencies
   readonly #log: CommandLog
+  readonly #drainExpiry: DrainExpiry
   readonly #removals = new Map<string, Promise<void>>()
 
   constructor(dependencies: RunnerDependencies, log: CommandLog) {
     this.#dependencies = dependencies
     this.#log = log
+    this.#drainExpiry = new DrainExpiry(dependencies.context, log)
     log.onChange = () => this.#reconcile()
     this.#reconcile()
   }
@@ -55,6 +58,7 @@ export class PersistentQueries implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#log.onChange = () => {}
+    this.#drainExpiry[Symbol.dispose]()
     await Promise.all([
       ...this.runners.values().map((runner) => runner.stop()),
       ...this.#removals.values(),
@@ -88,6 +92,7 @@ export class PersistentQueries implements AsyncDisposable {
     }
     for (const [id, query] of catalog.queries)
       this.runners.get(id)?.setUpstream(this.upstreamOf(query))
+    this.#drainExpiry.update()
     for (const listener of this.listeners) listener()
   }
 

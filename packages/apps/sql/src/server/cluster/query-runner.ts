@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { Backoff } from '@naru/async'
 import { isAssertionFailure, sleep } from '@naru/base'
 import { HttpError } from '@naru/service-kit'
@@ -14,6 +15,7 @@ import type { QueryThread } from '../threads/query-thread.ts'
 import type { ThreadGroup, ThreadPool } from '../threads/thread-pool.ts'
 import type { Applications } from './applications.ts'
 import type { QueryStatus, Upstream } from './hosted-queries.ts'
+import { pauseStateOf } from './pause-gate.ts'
 
 export interface RunnerDependencies {
   readonly context: SqlContext
@@ -91,12 +93,12 @@ export class QueryRunner {
 
   /** Takes a later version of the same definition, which may be paused or resumed. */
   update(query: PersistentQuery): void {
-    const { isPaused } = query
-    const isChanged = isPaused !== this.#query.isPaused
+    const pause = pauseStateOf(query)
+    const isChanged = !isDeepStrictEqual(pause, pauseStateOf(this.#query))
     this.#query = query
     if (!isChanged) return
     // If the thread has ended, the error can be ignored: the next thread starts from `query`.
-    this.#thread?.run('setPaused', { applicationId: this.applicationId, isPaused }).catch(() => {})
+    this.#thread?.run('setPaused', { applicationId: this.applicationId, pause }).catch(() => {})
   }
 
   /** Updates the queries that write this query's input. See `Upstream` in hosted-queries.ts. */

@@ -3,19 +3,9 @@
  * the query is written to the command topic, so every server finds the same start.
  */
 import { formatPartition, type Position, type TopicPartition } from '@naru/client'
-import { fence, findUndrained } from '@naru/streams/internal'
-import { SqlError } from '../../errors.ts'
 import type { ClusterContext } from '../config.ts'
 
 type Offset = TopicPartition & { readonly offset: bigint }
-
-interface Predecessor {
-  readonly queryId: string
-  readonly applicationId: string
-  readonly isPaused: boolean
-  /** Whether the rows in its repartition topics are all that a handover could lose. */
-  readonly isStateless: boolean
-}
 
 export async function startAt(
   context: ClusterContext,
@@ -51,29 +41,13 @@ export async function deletedInputWarnings(
   return warnings
 }
 
-/**
- * Starts a query where its predecessor stopped, by copying the committed offsets. A partition
- * without an offset is read from its beginning.
- *
- * A slow server may still run a paused predecessor, so its group's members are fenced first. A
- * server that rejoins learns of the pause before it processes a row (pause-gate.ts).
- */
+/** Copies the offsets of another query. A partition without one is read from its beginning. */
 export async function startAfter(
   context: ClusterContext,
   applicationId: string,
   topics: readonly string[],
-  { queryId, applicationId: previous, isPaused, isStateless }: Predecessor,
+  all: readonly Offset[],
 ): Promise<void> {
-  const { client } = context
-  const all = isPaused
-    ? await fence(client, previous)
-    : await client.admin.groups.offsets(previous, { requireStable: true })
-  const undrained = isPaused && isStateless && (await findUndrained(client, previous, all))
-  if (undrained) {
-    const message = `START_FROM would lose rows that ${queryId} has read, but still holds in ${undrained.topic}`
-    const hint = `Stop the producers of its input, run RESUME ${queryId}, and pause it when it has no lag.`
-    throw new SqlError('IN_USE', message, { hint })
-  }
   const offsets = all.flatMap(({ topic, partition, offset }) =>
     topics.includes(topic) ? { topic, partition, offset } : [],
   )

@@ -4,7 +4,7 @@
  * another server appends first, the attempt is *lost*, and the statement is planned again.
  */
 
-import { NaruError } from '@naru/client'
+import { type CommittedOffset, NaruError } from '@naru/client'
 import { fence } from '@naru/streams/internal'
 import type { Catalog, PersistentQuery } from '../../catalog/catalog.ts'
 import type { StatementPlan } from '../../engine/plan.ts'
@@ -17,6 +17,7 @@ import { authorize, authorizeSources, permissionsOf } from '../permissions.ts'
 import type { Session } from '../session.ts'
 import { commandIdOf } from './command-id.ts'
 import { type Entity, warning } from './entity.ts'
+import { inheritedOffsets, withDrain } from './handover.ts'
 import { planAsCaller } from './planning.ts'
 import { authorizeAliases, checkDeletable, createData, deleteData } from './source-data.ts'
 
@@ -26,7 +27,15 @@ interface Change {
   readonly lostAttempts: AsyncDisposableStack
 }
 
-export async function changeCatalog(
+export function changeCatalog(
+  backend: Backend,
+  statement: CatalogStatement,
+  session: Session,
+): Promise<Entity> {
+  return withDrain(backend, session, () => attemptChange(backend, statement, session))
+}
+
+async function attemptChange(
   backend: Backend,
   statement: CatalogStatement,
   session: Session,
@@ -79,8 +88,8 @@ async function fenceWidened({ context, log }: Backend, { widenedQueries = [] }: 
 
 /** Fixes the start now, so that no record is missed while the tasks start. */
 async function commitStart(
-  { context, log }: Backend,
-  catalog: Catalog,
+  { context }: Backend,
+  inherited: readonly CommittedOffset[],
   { start }: StatementPlan,
   { sources }: PersistentQuery,
   applicationId: string,
@@ -89,13 +98,7 @@ async function commitStart(
     const topics = sources.flatMap(({ kind, topic }) => (kind === 'STREAM' ? topic : []))
     return startAt(context, applicationId, topics, 'latest')
   }
-  if ('queryId' in start) {
-    return startAfter(context, applicationId, start.topics, {
-      ...start,
-      applicationId: log.applications.get(start.queryId) as string,
-      isPaused: catalog.queries.get(start.queryId)?.isPaused === true,
-    })
-  }
+  if ('queryId' in start) return startAfter(context, applicationId, start.topics, inherited)
   // A future time resolves to the end offsets, so the query would also read rows before that time.
   if (start.timestamp > context.clock.now()) {
     const time = new Date(start.timestamp).toISOString()
@@ -114,7 +117,7 @@ async function commit(
   plan: StatementPlan,
   { id, session, lostAttempts }: Change,
 ): Promise<boolean> {
-  const { command = {}, message } = plan
+  const { command = {}, message, start } = plan
   const created = (command.queries ?? []).flatMap(([queryId, query]) =>
     catalog.queries.has(queryId) ? [] : (query ?? []),
   )
@@ -126,6 +129,8 @@ async function commit(
       `There are already ${limit} queries (ksql.query.persistent.active.limit)`,
     )
   }
+  const inherited =
+    start && 'queryId' in start ? await inheritedOffsets(backend, catalog, start) : []
   const rollback = lostAttempts.use(new AsyncDisposableStack())
   const onFailure = (undo: () => Promise<unknown>) =>
     rollback.defer(async () => {
@@ -138,9 +143,9 @@ async function commit(
   for (const query of created) {
     const applicationId = backend.applications.newId(query.id)
     applications.push([query.id, applicationId])
-    if (!plan.start && startPositionOf('persistent', session.properties) === 'earliest') continue
+    if (!start && startPositionOf('persistent', session.properties) === 'earliest') continue
     onFailure(() => backend.applications.remove(applicationId))
-    await commitStart(backend, catalog, plan, query, applicationId)
+    await commitStart(backend, inherited, plan, query, applicationId)
   }
   const isLogged = await backend.log
     .append(catalog, { id, message, command, applications, principal: session.caller.principal })

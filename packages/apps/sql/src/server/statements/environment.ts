@@ -55,6 +55,13 @@ export function callerEnvironment(
     now: () => context.clock.now(),
     describeTopic,
     hasRecords,
+    async hasDeletedRecords(topic) {
+      const { client } = context
+      const starts = await client.offsets(topic, 'earliest')
+      if (starts.values().every((start) => start === 0n)) return false
+      const configs = await client.admin.describeTopicConfigs(topic)
+      return configs.find(({ name }) => name === 'cleanup.policy')?.value !== 'compact'
+    },
     hasMisplacedKeys: (topic) => hasMisplacedKeys(context.client, topic),
     async findOldRow(source, minAgeMs, since) {
       const time = await firstEventTime(context.client, registry, source, since)
