@@ -3,7 +3,8 @@
  * (query-runner.ts), which calls these functions and receives the query's status.
  */
 import { addAbortListener } from 'node:events'
-import { sleep } from '@naru/base'
+import { isDeepStrictEqual } from 'node:util'
+import { backoffMs, sleep } from '@naru/base'
 import type { KafkaStreams, StreamsState, TaskStatus, UpstreamApplication } from '@naru/streams'
 import type { PersistentQuery } from '../../catalog/catalog.ts'
 import { type CompiledQuery, compilePersistentQuery } from '../../engine/compile-query.ts'
@@ -48,7 +49,8 @@ export interface QueryStatus {
   readonly needsCatchUp?: boolean
 }
 
-const statusIntervalMs = 250
+/** The interval between two reports grows while the status stays the same. */
+const statusInterval = { initialMs: 250, maxMs: 1000 }
 
 /** By application id. Each thread has its own instance of this module. */
 export const hostedQueries = new Map<string, RunningQuery>()
@@ -111,6 +113,8 @@ export async function runPersistent(
   streams.on('silentSource', (source) => environment.log(silenceWarning(source, query.sources)))
   streams.start().catch(fail)
   using _listener = addAbortListener(signal, () => void streams.close())
+  let previous: QueryStatus | undefined
+  let repeats = 0
   try {
     while (failures.length === 0 && streams.state !== 'closed') {
       changed = new AbortController()
@@ -120,7 +124,9 @@ export async function runPersistent(
       const open = gate.beginCatchUp()
       await emit({ ...status, needsCatchUp: open !== undefined })
       if (!signal.aborted) open?.()
-      await sleep(context.clock, statusIntervalMs, changed.signal)
+      repeats = isDeepStrictEqual(status, previous) ? repeats + 1 : 0
+      previous = status
+      await sleep(context.clock, backoffMs(statusInterval, repeats), changed.signal)
     }
   } finally {
     hostedQueries.delete(application.applicationId)
