@@ -82,7 +82,7 @@ interface Topic {
   failovers: Failover[]
   /** When the last failover ended. Infinity while one is pending. */
   endedAt: number
-  /** Those of the last failover that has ended. */
+  /** The end offsets of the last failover that has ended. */
   endOffsets?: ReadonlyMap<number, bigint>
 }
 
