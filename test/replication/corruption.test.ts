@@ -271,6 +271,67 @@ it('a loss can be given up once a dead broker is moved out of the partition', as
   expect(await offsetsOf(cluster)).toEqual(kept)
 })
 
+it('transactions keep their outcome and their producer when their markers are lost', async () => {
+  await using cluster = await prepareCluster({ settings })
+  await cluster.enableGrpc()
+  await cluster.startAll()
+  await createReplicated(cluster, topic, 1)
+  const brokers = cluster.bootstrap.split(',')
+  const kafka = new Kafka({
+    brokers,
+    logLevel: logLevel.NOTHING,
+    retry: { retries: 20, maxRetryTime: 1_000 },
+  })
+  const producer = kafka.producer({ transactionalId: 'writer', maxInFlightRequests: 1 })
+  await producer.connect()
+  await using _ = { [Symbol.asyncDispose]: () => producer.disconnect() }
+  const transact = async (end: 'commit' | 'abort') => {
+    const transaction = await producer.transaction()
+    await transaction.send({ topic, messages: [{ value: end }] })
+    await transaction[end]()
+  }
+  const committedOffsets = async () => {
+    await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 30_000 })
+    const options = { from: 'earliest', untilEnd: true, isolationLevel: 'read_committed' } as const
+    const records = await Array.fromAsync(client.consume(topic, options))
+    return records.map(({ offset }) => Number(offset))
+  }
+  const expectVisible = (offsets: number[]) =>
+    eventually(
+      `consumers read ${offsets}`,
+      async () => String(await committedOffsets()) === String(offsets) || undefined,
+    )
+  // The records are at 0, 2 and 4, and the markers at 1, 3 and 5.
+  for (const end of ['commit', 'abort', 'commit'] as const) await transact(end)
+  await expectVisible([0, 4])
+  await write(cluster, topic, 5)
+  const visible = [0, 4, 6, 7, 8, 9, 10]
+  await expectVisible(visible)
+  await whileStopped(cluster, (broker) => {
+    for (const offset of [1n, 3n, 5n]) flipBit(segmentsOf(broker, name)[0] as string, offset)
+  })
+  await waitForFullIsr(cluster, topic)
+
+  const { stdout } = await repair(cluster, `${topic}:0`, '--dry-run')
+  expect(stdout.match(/\d+ to \d+/g)).toEqual(['1 to 1', '3 to 3', '5 to 5'])
+  expect(await repair(cluster, `${topic}:0`, '--yes')).toMatchObject({ code: 0 })
+  expect(await committedOffsets()).toEqual(visible)
+
+  // A new replica knows only what the log says.
+  const [partition] = (await partitionsOf(cluster, topic)) ?? []
+  const rebuilt = cluster.brokers.find(
+    ({ id }) => id === partition?.replicaNodes[0],
+  ) as ClusterBroker
+  await rebuilt.stop()
+  removeLog(rebuilt, name)
+  await rebuilt.start()
+  await waitForFullIsr(cluster, topic)
+  await elect(cluster, rebuilt)
+  await transact('commit')
+  await expectVisible([...visible, 11])
+  expect(await divergentReplicas(cluster, topic)).toEqual([])
+})
+
 it('a group coordinator loads once the damage to its topic is given up', async () => {
   const oneLog = { ...settings, 'offsets.topic.num.partitions': '1' }
   await using cluster = await prepareCluster({ size: 1, settings: oneLog })

@@ -23,13 +23,18 @@ export function segmentsOf(broker: ClusterBroker, name: string): string[] {
   return names.sort().map((file) => join(directory, file))
 }
 
-/** Flips a bit in the records of a segment's middle batch and returns the batch's base offset. */
-export function flipBit(segment: string): bigint {
+/**
+ * Flips a bit in the records of the batch that begins at `offset`, by default the segment's middle
+ * one. Returns the batch's base offset.
+ */
+export function flipBit(segment: string, offset?: bigint): bigint {
   const batches = [...batchesOf(readFileSync(segment))]
-  const index = batches.length >> 1
-  const position = batches
-    .slice(0, index)
-    .reduce((bytes, { length }) => bytes + length, positionInBatch)
+  const index =
+    offset === undefined
+      ? batches.length >> 1
+      : batches.findIndex((batch) => readBatchHeader(batch).baseOffset === offset)
+  const inBatch = Math.min(positionInBatch, (batches[index] as Buffer).length - 1)
+  const position = batches.slice(0, index).reduce((bytes, { length }) => bytes + length, inBatch)
   const file = openSync(segment, 'r+')
   try {
     const byte = Buffer.alloc(1)

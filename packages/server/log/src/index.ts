@@ -47,7 +47,7 @@ export {
   type RetentionPolicy,
 } from './retention.ts'
 export { bytesFrom, describeSegments } from './segment-metadata.ts'
-export { readSnapshots } from './snapshot-loader.ts'
+export { discardDerivedState, readSnapshots } from './snapshot-loader.ts'
 export { batchForTimestamp, offsetOfMaxTimestamp } from './timestamp-search.ts'
 export { AbortIndex } from './transactions/abort-index.ts'
 export { AbortedBatches } from './transactions/aborted-batches.ts'

@@ -173,6 +173,19 @@ export class LogStorage {
     await this.#remove(log, (await this.fileSystem.list(log.path)).filter(isAbove))
   }
 
+  /** Removes snapshots durably, after the writes that are queued. */
+  removeSnapshotsAbove(log: LogView, offset: bigint): Promise<void> {
+    const isAbove = (name: string) => (offsetOfFileName(name, '.snapshot') ?? -1n) > offset
+    return this.#enqueue(log, async () => {
+      const { names } = await this.checksumsOf(log)
+      const stored = await this.fileSystem.list(log.path)
+      for (const name of [...names].filter(isAbove)) this.#checksums.get(log)?.forget(name)
+      await this.#remove(log, stored.filter(isAbove))
+      await this.#storeChecksums(log)
+      await this.fileSystem.syncDirectory(log.path)
+    })
+  }
+
   /** Removes all files of a log except its identity, durably. */
   async removeAll(log: LogView): Promise<void> {
     const isDataFile = (name: string) =>

@@ -3,7 +3,7 @@
  * snapshot, so that only the later batches need a replay. Each `.snapshot` file has the producers
  * at one offset. The epochs are in one separate file.
  */
-import { FileSystemError } from '@naru/base'
+import { FileSystemError, max } from '@naru/base'
 import type { DerivedState } from './derived-state.ts'
 import {
   isDerivedFile,
@@ -57,6 +57,16 @@ export async function restoreLatestSnapshot(log: Log, derived: DerivedState): Pr
   await derived.restore({ producers: undefined, epochs, offset: start })
   attachPages(log, derived.aborted, names)
   return start
+}
+
+/**
+ * Durably removes the snapshots above `offset`, because a repair changes the transactions of the
+ * batches from there on. The derived state is incomplete until the log is replayed.
+ */
+export async function discardDerivedState(log: Log, offset: bigint): Promise<void> {
+  log.damage.requireReplay()
+  // The first snapshot stands for deleted segments, which no replay can bring back.
+  await log.storage.removeSnapshotsAbove(log, max(offset, (log.segments[0] as Segment).baseOffset))
 }
 
 /** Yields the producer snapshots at or below `maxOffset`, latest first. Throws LOG_UNREADABLE. */

@@ -59,7 +59,7 @@ const giveUpOperation = defineOperation({
     partition: int32,
     losses: logRanges,
     abandoned: logRanges,
-    committed: logRanges,
+    markers: array(struct({ offset: int64, producerId: int64, isCommit: boolean })),
     sequenceEnds: array(
       struct({
         producerId: int64,

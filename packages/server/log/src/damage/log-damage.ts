@@ -45,6 +45,7 @@ export class LogDamage {
   /** The offsets that the replay of the derived state had to skip. */
   #skipped: readonly OffsetRange[] = none
   #replayEndOffset = 0n
+  #isReplayRequired = false
 
   constructor(log: Owner) {
     this.#log = log
@@ -57,11 +58,12 @@ export class LogDamage {
 
   /** Whether the derived state lacks batches. If so, it must not be saved as a snapshot. */
   get isStateIncomplete(): boolean {
-    return this.#retained(this.#skipped).length > 0
+    return this.#isReplayRequired || this.#retained(this.#skipped).length > 0
   }
 
-  /** Whether batches that the derived state lacks have been repaired since. */
+  /** Whether batches have been repaired or changed since the derived state was built. */
   get needsReplay(): boolean {
+    if (this.#isReplayRequired) return true
     return this.#retained(this.#skipped).some(
       (skipped) => !this.#ranges.some((range) => overlaps(range, skipped)),
     )
@@ -119,9 +121,16 @@ export class LogDamage {
       .sort((a, b) => Number(a.baseOffset - b.baseOffset))
   }
 
+  /** Called when a repair changes batches that the derived state has seen. */
+  requireReplay(): void {
+    this.#isReplayRequired = true
+    this.#replayEndOffset = this.#log.logEndOffset
+  }
+
   /** Called before the derived state is replayed from `offset`, around the known damage. */
   onReplay(offset: bigint): void {
     const skipped = this.ranges.filter(({ endOffset }) => endOffset > offset)
+    this.#isReplayRequired = false
     this.#skipped = skipped.length === 0 ? none : skipped
     this.#replayEndOffset = this.#log.logEndOffset
   }

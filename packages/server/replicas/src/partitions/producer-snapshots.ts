@@ -124,7 +124,12 @@ function partAt(chunks: readonly Buffer[], position: number): Buffer {
 async function snapshotAt(log: Log, offset: bigint, slicer: TimeSlicer) {
   const target = { producers: new ProducerState(), slicer }
   try {
-    const isComplete = await replay(log, target, await restore(log, target, offset), offset)
+    const isComplete = await replay(
+      log,
+      target,
+      await restoreProducers(log, target, offset),
+      offset,
+    )
     // Snapshots are deleted with their segments, but only after the start offset has advanced.
     if (!isComplete || offset < log.logStartOffset) return undefined
     return await runSliced(encodeProducerSnapshot(target.producers.entries()), slicer)
@@ -140,7 +145,11 @@ interface Target {
 }
 
 /** Restores the latest valid snapshot at or below `offset`, and returns where replay begins. */
-async function restore(log: Log, { producers, slicer }: Target, offset: bigint): Promise<bigint> {
+export async function restoreProducers(
+  log: Log,
+  { producers, slicer }: Pick<Target, 'producers'> & Partial<Target>,
+  offset: bigint,
+): Promise<bigint> {
   for await (const snapshot of readSnapshots(log, offset)) {
     try {
       const { entries } = await runSliced(decodeProducerSnapshot(snapshot.producers), slicer)

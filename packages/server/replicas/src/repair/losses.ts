@@ -9,6 +9,7 @@
 import { runSliced } from '@naru/async'
 import { max, min, TimeSlicer } from '@naru/base'
 import {
+  discardDerivedState,
   type Log,
   LogDirectoryError,
   type OffsetRange,
@@ -16,10 +17,11 @@ import {
   recordDamage,
 } from '@naru/log'
 import { isError, kafkaErrors, type Result } from '@naru/model'
-import type { ProducerEntry } from '@naru/partition'
+import { type ProducerEntry, ProducerState } from '@naru/partition'
 import {
   assignOffset,
   batchesOf,
+  emptiedBatch,
   encodeMarker,
   endOffsetOf,
   fillerBatch,
@@ -30,11 +32,11 @@ import {
   readBatchHeader,
   type SequenceEnd,
   sequenceEndBatch,
-  withoutProducer,
 } from '@naru/records'
 import type { LocalReplica } from '../partitions/local-replica.ts'
+import { restoreProducers } from '../partitions/producer-snapshots.ts'
 import { maxPieceBytes, type RepairSource } from './intact-batches.ts'
-import { findOrphans } from './orphans.ts'
+import { abortMarkersIn, findOrphans, type RestoredMarker } from './orphans.ts'
 
 type Segment = Log['activeSegment']
 
@@ -45,9 +47,10 @@ const maxFillerOffsets = 2n ** 31n - 1n
 export interface LossPlan {
   /** The offsets of which no replica has an intact copy. */
   readonly losses: OffsetRange[]
-  /** The orphans that are given up too, and those that are kept (see orphans.ts). */
+  /** The orphans that are given up too (see orphans.ts). */
   readonly abandoned: OffsetRange[]
-  readonly committed: OffsetRange[]
+  /** The transaction markers that take the place of fillers. */
+  readonly markers: RestoredMarker[]
   /**
    * The producers whose latest record is lost. A replica that replays the log must still learn
    * their sequences, or it would reject their next batches as out of order.
@@ -70,20 +73,27 @@ export async function planLosses(
     damaged.push(...(await recordDamage(log, segment)))
   const losses = await findLosses(log, sources, minOffset)
   if (isError(losses)) return losses
-  if (losses.length === 0) return { losses, abandoned: [], committed: [], sequenceEnds: [] }
-  const ignored = [{ baseOffset: 0n, endOffset: max(minOffset, log.logStartOffset) }, ...losses]
+  if (losses.length === 0) return { losses, abandoned: [], markers: [], sequenceEnds: [] }
+  const fixed = { baseOffset: 0n, endOffset: max(minOffset, log.logStartOffset) }
+  // A transaction may have begun in a segment that is deleted, or only in the object store.
   const [first = log.activeSegment] = segmentsFrom(log, minOffset)
-  const range = { baseOffset: first.baseOffset, endOffset: log.confirmedOffset }
-  const content = contentOf(log, range, { damaged, losses: ignored, sources })
-  const { abandoned, committed } = await findOrphans(replica, content, ignored)
+  const producers = new ProducerState()
+  const baseOffset = await restoreProducers(log, { producers }, first.baseOffset)
+  const range = { baseOffset, endOffset: log.confirmedOffset }
+  const content = contentOf(log, range, {
+    damaged,
+    losses: [fixed, ...losses],
+    standIns: [],
+    sources,
+  })
+  const { openEntries } = producers.unstable
   const search = findSequenceEnds(replica.state.producers.entries(), losses)
   const sequenceEnds = await runSliced(search, new TimeSlicer(log.storage.clock))
-  return {
-    losses,
-    abandoned: mergeRanges(abandoned),
-    committed: mergeRanges(committed),
-    sequenceEnds,
-  }
+  const reserved = sequenceEnds.map(({ lastOffset }) => lastOffset)
+  const scan = { content, openEntries, losses, reserved }
+  const { abandoned, markers } = await findOrphans(replica, scan)
+  const rewritable = abandoned.filter(({ endOffset }) => endOffset > fixed.endOffset)
+  return { losses, abandoned: mergeRanges(rewritable), markers, sequenceEnds }
 }
 
 function* findSequenceEnds(producers: Iterable<ProducerEntry>, losses: readonly OffsetRange[]) {
@@ -127,22 +137,35 @@ async function findLosses(
  * The oldest segment comes first, so that no loss disappears before its orphans have been handled.
  */
 export async function giveUpLosses(
-  replica: Pick<LocalReplica, 'log' | 'directory'>,
+  replica: Pick<LocalReplica, 'log' | 'directory' | 'state'>,
   sources: readonly RepairSource[],
   plan: LossPlan,
 ): Promise<boolean> {
   const { log, directory } = replica
-  const { losses, sequenceEnds } = plan
+  const { losses, abandoned } = plan
   const affected = () => log.damage.ranges.filter((range) => losses.some(overlapping(range)))
-  const ranges = [...affected(), ...plan.abandoned, ...plan.committed]
+  const ranges = [...affected(), ...abandoned]
+  // A consumer discards a producer's records from the start of an aborted transaction up to its
+  // marker, so every abort that this replica reports needs one, even if the leader knows of none.
+  const markers = [...plan.markers]
+  for (const range of affected()) markers.push(...(await abortMarkersIn(replica.state, range)))
+  const standIns = standInsOf(markers, plan.sequenceEnds)
+  // A state that has not seen a lost marker would keep its transaction open for good, even if no
+  // batch of it is left. So would a replay from a snapshot that has seen such a batch.
+  const isStale = abandoned.length > 0 || log.damage.isStateIncomplete
+  const [first] = mergeRanges([...losses, ...abandoned])
+  const discardState = async () => {
+    if (isStale && first !== undefined) await discardDerivedState(log, first.baseOffset)
+  }
+  await discardState()
   for (const segment of segmentsFrom(log, 0n)) {
     if (!ranges.some(overlapping(readableRange(log, segment)))) continue
     if (segment === log.activeSegment) log.roll()
     const damaged = await recordDamage(log, segment)
-    const replacements = { damaged, losses, sequenceEnds, sources }
+    const replacements = { damaged, losses, standIns, sources }
     const batches = contentOf(log, readableRange(log, segment), replacements)
     const replacement = {
-      content: withoutOrphans(batches, plan),
+      content: withoutOrphans(batches, abandoned),
       compactedOffset: log.compactedOffset,
     }
     const outcome = await directory.rewrite(log, segment, replacement)
@@ -152,18 +175,21 @@ export async function giveUpLosses(
     }
     if (outcome !== 'done') return false
   }
+  // A change of role may have replayed the log meanwhile.
+  await discardState()
   return affected().length === 0
 }
 
+/** An abandoned batch keeps its sequence numbers, so that a new replica lets its producer go on. */
 async function* withoutOrphans(
   content: AsyncIterable<Buffer>,
-  { abandoned, committed }: LossPlan,
+  abandoned: readonly OffsetRange[],
 ): AsyncGenerator<Buffer> {
   const convert = (batch: Buffer) => {
     const header = readBatchHeader(batch)
     if (!isTransactional(header.attributes) || isControl(header.attributes)) return batch
-    if (abandoned.some(containing(header.baseOffset))) return fillerBatch(header)
-    return committed.some(containing(header.baseOffset)) ? withoutProducer(batch, header) : batch
+    if (!abandoned.some(containing(header.baseOffset))) return batch
+    return emptiedBatch({ ...header, attributes: 0 })
   }
   for await (const batches of content) yield Buffer.concat(Array.from(batchesOf(batches), convert))
 }
@@ -233,11 +259,28 @@ async function findCopy(
   return { batches: undefined, endOffset }
 }
 
+/** A batch of one offset that takes the place of a filler, to preserve a producer's state. */
+interface StandIn {
+  readonly offset: bigint
+  readonly batch: Buffer
+}
+
+/** Returns them in ascending order. */
+function standInsOf(markers: readonly RestoredMarker[], ends: readonly SequenceEnd[]): StandIn[] {
+  const standIns = markers.map(({ offset, producerId, isCommit }): StandIn => {
+    // The marker's epochs are lost. The lowest ones fence no producer.
+    const fields = { producerId, producerEpoch: 0, isCommit, coordinatorEpoch: 0 }
+    return { offset, batch: encodeMarker(fields, noTimestamp) }
+  })
+  for (const end of ends) standIns.push({ offset: end.lastOffset, batch: sequenceEndBatch(end) })
+  return standIns.sort((a, b) => Number(a.offset - b.offset))
+}
+
 interface Replacements {
   /** The segment's damage. Unlike `log.damage`, it includes that of deleted records. */
   readonly damaged: readonly OffsetRange[]
   readonly losses: OffsetRange[]
-  readonly sequenceEnds?: readonly SequenceEnd[]
+  readonly standIns: readonly StandIn[]
   readonly sources: readonly RepairSource[]
 }
 
@@ -259,11 +302,10 @@ async function* contentOf(
 }
 
 /** Returns the first batches that take the place of a damaged range. */
-async function replace(log: Log, range: OffsetRange, replacements: Replacements) {
-  const { losses, sequenceEnds = [], sources } = replacements
+async function replace(log: Log, range: OffsetRange, { losses, standIns, sources }: Replacements) {
   const { baseOffset } = range
   const fillUpTo = (end: bigint) =>
-    fill(log, { baseOffset, endOffset: min(end, range.endOffset) }, sequenceEnds)
+    fill(log, { baseOffset, endOffset: min(end, range.endOffset) }, standIns)
   const loss = losses.find(containing(baseOffset))
   if (loss !== undefined) return fillUpTo(loss.endOffset)
   const copy = await findCopy(log, range, sources)
@@ -273,46 +315,25 @@ async function replace(log: Log, range: OffsetRange, replacements: Replacements)
   throw unreadable(log, `offset ${baseOffset} is lost too, but the request does not give it up`)
 }
 
-/**
- * Returns fillers for the start of `range`, within one leader epoch, and restores the abort markers
- * that the index of aborted transactions remembers. A consumer discards a producer's records from
- * the start of an aborted transaction up to its marker. Without the marker, it would go on to
- * discard committed records. Each of `sequenceEnds` gets an empty batch of its own.
- */
-async function fill(
-  log: Log,
-  range: OffsetRange,
-  sequenceEnds: readonly SequenceEnd[],
-): Promise<Buffer> {
+/** Returns fillers and stand-ins for the start of `range`, within one leader epoch. */
+function fill(log: Log, range: OffsetRange, standIns: readonly StandIn[]): Buffer {
   let { baseOffset } = range
   const leaderEpoch = log.derived?.epochOf(baseOffset) ?? 0
   const endOffset = endOfEpoch(log, baseOffset, min(range.endOffset, baseOffset + maxFillerOffsets))
-  const { aborted = [] } = (await log.derived?.aborted.overlapping(baseOffset, endOffset)) ?? {}
   const batches: Buffer[] = []
   const fillUpTo = (end: bigint) => {
     const lastOffsetDelta = Number(end - baseOffset) - 1
     if (end > baseOffset) batches.push(fillerBatch({ baseOffset, lastOffsetDelta, leaderEpoch }))
   }
-  const restored = [...aborted, ...sequenceEnds].filter(
-    ({ lastOffset }) => lastOffset >= range.baseOffset && lastOffset < endOffset,
-  )
-  for (const entry of restored.sort(byLastOffset)) {
-    const { producerId, lastOffset } = entry
-    fillUpTo(lastOffset)
-    // The marker's epochs are lost. The lowest ones fence no producer.
-    const abort = { producerId, producerEpoch: 0, isCommit: false, coordinatorEpoch: 0 }
-    const batch =
-      'lastSequence' in entry ? sequenceEndBatch(entry) : encodeMarker(abort, noTimestamp)
-    assignOffset(batch, 0, { baseOffset: lastOffset, leaderEpoch })
+  for (const { offset, batch } of standIns) {
+    if (offset < baseOffset || offset >= endOffset) continue
+    fillUpTo(offset)
+    assignOffset(batch, 0, { baseOffset: offset, leaderEpoch })
     batches.push(batch)
-    baseOffset = lastOffset + 1n
+    baseOffset = offset + 1n
   }
   fillUpTo(endOffset)
   return Buffer.concat(batches)
-}
-
-function byLastOffset(a: { lastOffset: bigint }, b: { lastOffset: bigint }): number {
-  return Number(a.lastOffset - b.lastOffset)
 }
 
 /** The first offset after `offset` that has another leader epoch, but at most `limit`. */

@@ -6,51 +6,116 @@
  * replica would hide the records of T1, and compact them away. With the outcomes reversed, it would
  * serve aborted records. Without a next transaction, T1 would block `read_committed` for good.
  *
- * An orphan must therefore leave its transaction. One that is known to be committed stays as an
- * ordinary batch. Any other is given up with the loss.
+ * If the leader's state has seen the lost markers, they are restored at lost offsets, and the
+ * orphans need no change. Otherwise the orphans are *abandoned*: given up with the loss.
  */
+import { max, min } from '@naru/base'
 import type { Log, OffsetRange } from '@naru/log'
+import type { ProducerEntry } from '@naru/partition'
 import { batchesOf, decodeMarker, isControl, isTransactional, readBatchHeader } from '@naru/records'
 import type { PartitionState } from '../partitions/partition-state.ts'
 
-type Outcome = 'committed' | 'aborted' | 'open'
+export interface RestoredMarker {
+  readonly offset: bigint
+  readonly producerId: bigint
+  readonly isCommit: boolean
+}
 
-/** The offsets of the orphans, in no particular order. */
+/** Both lists are in no particular order. */
 export interface Orphans {
-  readonly committed: OffsetRange[]
+  readonly markers: RestoredMarker[]
   readonly abandoned: OffsetRange[]
 }
 
-/** `content` yields the log's batches in order. Those within `losses` are ignored. */
+export interface Scan {
+  /** The log's batches in order, with fillers for the losses. */
+  readonly content: AsyncIterable<Buffer>
+  /** The producers that have an open transaction where `content` begins. */
+  readonly openEntries: readonly ProducerEntry[]
+  /** Ascending. */
+  readonly losses: readonly OffsetRange[]
+  /** The lost offsets that no commit marker may take. */
+  readonly reserved: readonly bigint[]
+}
+
+/** The batches of a producer between two of its intact markers, as far as they precede a loss. */
+interface Run {
+  readonly producerId: bigint
+  readonly batches: readonly OffsetRange[]
+  /** The offset of the marker that follows, or else the log end offset. */
+  readonly endOffset: bigint
+  readonly endsWithCommit: boolean
+}
+
+/** Committed batches that need a marker after the last of them, and below `limit`. */
+interface Commit {
+  readonly producerId: bigint
+  readonly batches: OffsetRange[]
+  readonly limit: bigint
+}
+
 export async function findOrphans(
-  replica: { readonly log: Log; readonly state: PartitionState },
-  content: AsyncIterable<Buffer>,
-  losses: readonly OffsetRange[],
+  { log, state }: { readonly log: Log; readonly state: PartitionState },
+  scan: Scan,
 ): Promise<Orphans> {
-  const orphans: Orphans = { committed: [], abandoned: [] }
-  const lastLoss = losses.at(-1)?.baseOffset ?? 0n
-  /** Each producer's batches since its last intact marker, as far as they precede a loss. */
-  const unended = new Map<bigint, OffsetRange[]>()
-  const end = async (producerId: bigint, replayed: Outcome, endOffset: bigint) => {
-    const loss = losses.findLast(({ baseOffset }) => baseOffset < endOffset)
-    for (const batch of unended.get(producerId) ?? []) {
-      if (loss === undefined || batch.baseOffset >= loss.baseOffset) break
-      const outcome = await outcomeOf(replica, producerId, batch.baseOffset)
-      if (outcome !== replayed)
-        orphans[outcome === 'committed' ? 'committed' : 'abandoned'].push(batch)
+  // A transaction that ends during the scan has lost no marker.
+  const open = firstOffsetsOf(state.producers.unstable.openEntries)
+  const runs = await findRuns(scan, log.logEndOffset)
+  if (log.damage.isStateIncomplete)
+    return { markers: [], abandoned: runs.flatMap(({ batches }) => batches) }
+  const markers: RestoredMarker[] = []
+  for (const loss of scan.losses) markers.push(...(await abortMarkersIn(state, loss)))
+  const commits: Commit[] = []
+  for (const run of runs) commits.push(...(await commitsOf(run, state, open.get(run.producerId))))
+  // The exact offset of a commit marker is unknown and does not matter. Serving the lowest limit
+  // first finds a place for every marker, because each of them had one.
+  const taken = new Set([...scan.reserved, ...markers.map(({ offset }) => offset)])
+  const abandoned: OffsetRange[] = []
+  for (const { producerId, batches, limit } of commits.sort((a, b) => Number(a.limit - b.limit))) {
+    const window = { baseOffset: (batches.at(-1) as OffsetRange).endOffset, endOffset: limit }
+    const offset = firstFreeOffset(scan.losses, window, taken)
+    if (offset === undefined) abandoned.push(...batches)
+    else {
+      taken.add(offset)
+      markers.push({ offset, producerId, isCommit: true })
     }
+  }
+  return { markers, abandoned }
+}
+
+/** The abort markers in `range` that the index of aborted transactions remembers. */
+export async function abortMarkersIn(
+  state: Pick<PartitionState, 'aborted'>,
+  { baseOffset, endOffset }: OffsetRange,
+): Promise<RestoredMarker[]> {
+  const { aborted } = await state.aborted.overlapping(baseOffset, endOffset)
+  return aborted
+    .filter(({ lastOffset }) => lastOffset < endOffset)
+    .map(({ producerId, lastOffset }) => ({ offset: lastOffset, producerId, isCommit: false }))
+}
+
+async function findRuns({ content, openEntries, losses }: Scan, logEndOffset: bigint) {
+  const runs: Run[] = []
+  const lastLoss = losses.at(-1)?.baseOffset ?? 0n
+  /** Each producer's batches since its last intact marker. */
+  const unended = new Map<bigint, OffsetRange[]>()
+  for (const [producerId, baseOffset] of firstOffsetsOf(openEntries))
+    unended.set(producerId, [{ baseOffset, endOffset: baseOffset + 1n }])
+  const end = (producerId: bigint, endOffset: bigint, endsWithCommit: boolean) => {
+    const lostFrom = losses.findLast(({ baseOffset }) => baseOffset < endOffset)?.baseOffset ?? 0n
+    const batches = unended.get(producerId)?.filter(({ baseOffset }) => baseOffset < lostFrom) ?? []
+    if (batches.length > 0) runs.push({ producerId, batches, endOffset, endsWithCommit })
     unended.delete(producerId)
   }
   for await (const batches of content) {
     for (const batch of batchesOf(batches)) {
       const header = readBatchHeader(batch)
       const { producerId, baseOffset, lastOffset, attributes } = header
-      if (baseOffset >= lastLoss && unended.size === 0) return orphans
-      const isLost = losses.some((it) => it.baseOffset <= lastOffset && lastOffset < it.endOffset)
-      if (isLost || !isTransactional(attributes)) continue
+      if (baseOffset >= lastLoss && unended.size === 0) return runs
+      if (!isTransactional(attributes)) continue
       if (isControl(attributes)) {
         const marker = decodeMarker(batch, header)
-        if (marker) await end(producerId, marker.isCommit ? 'committed' : 'aborted', baseOffset)
+        if (marker) end(producerId, baseOffset, marker.isCommit)
       } else if (baseOffset < lastLoss) {
         const ranges = unended.get(producerId) ?? []
         ranges.push({ baseOffset, endOffset: lastOffset + 1n })
@@ -58,21 +123,49 @@ export async function findOrphans(
       }
     }
   }
-  for (const producerId of unended.keys()) await end(producerId, 'open', replica.log.logEndOffset)
-  return orphans
+  for (const producerId of unended.keys()) end(producerId, logEndOffset, false)
+  return runs
 }
 
-/** Undefined if the state was rebuilt from the damaged log, and so never saw the lost markers. */
-async function outcomeOf(
-  { log, state }: Parameters<typeof findOrphans>[0],
-  producerId: bigint,
-  offset: bigint,
-): Promise<Outcome | undefined> {
-  if (log.damage.isStateIncomplete) return undefined
-  for (const entry of state.producers.unstable.openEntries) {
-    const { transactionFirstOffset = offset + 1n } = entry
-    if (entry.producerId === producerId && transactionFirstOffset <= offset) return 'open'
+/**
+ * The committed batches of a run, grouped by the aborted or open transaction that follows them.
+ * Consecutive committed transactions can share one marker. `openOffset` is where the producer's
+ * open transaction begins.
+ */
+async function commitsOf(
+  { producerId, batches, endOffset, endsWithCommit }: Run,
+  state: PartitionState,
+  openOffset = endOffset,
+): Promise<Commit[]> {
+  const { baseOffset } = batches[0] as OffsetRange
+  const { aborted } = await state.aborted.overlapping(baseOffset, endOffset)
+  const own = aborted.filter((it) => it.producerId === producerId)
+  const limitOf = (batch: OffsetRange) =>
+    own.find(({ lastOffset }) => lastOffset > batch.baseOffset)?.firstOffset ??
+    min(openOffset, endOffset)
+  const committed = batches.filter((batch) => batch.baseOffset < limitOf(batch))
+  return [...Map.groupBy(committed, limitOf)]
+    .filter(([limit]) => limit < endOffset || !endsWithCommit)
+    .map(([limit, batches]) => ({ producerId, batches, limit }))
+}
+
+function firstFreeOffset(
+  losses: readonly OffsetRange[],
+  window: OffsetRange,
+  taken: ReadonlySet<bigint>,
+): bigint | undefined {
+  for (const loss of losses) {
+    const end = min(loss.endOffset, window.endOffset)
+    for (let offset = max(loss.baseOffset, window.baseOffset); offset < end; offset++)
+      if (!taken.has(offset)) return offset
   }
-  const { aborted } = await state.aborted.overlapping(offset, offset + 1n)
-  return aborted.some((it) => it.producerId === producerId) ? 'aborted' : 'committed'
+  return undefined
+}
+
+/** The first offsets of open transactions, by producer id. */
+function firstOffsetsOf(entries: Iterable<ProducerEntry>): Map<bigint, bigint> {
+  const offsets = new Map<bigint, bigint>()
+  for (const { producerId, transactionFirstOffset } of entries)
+    if (transactionFirstOffset !== undefined) offsets.set(producerId, transactionFirstOffset)
+  return offsets
 }

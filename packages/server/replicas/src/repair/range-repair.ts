@@ -1,21 +1,30 @@
 /**
  * Repairs one damaged range of a log with the batches of other replicas (the *sources*). Normally
  * those have the same bytes, which are written over the damage as a *patch*. If the replicas have
- * compacted differently, whole segments are replaced instead: see `adoptPrefix`, and
- * docs/internals/decisions/0017-repair-damaged-ranges.md.
+ * compacted differently, or the others have given up the range, whole segments are replaced
+ * instead: see `adoptPrefix`, and docs/internals/decisions/0017-repair-damaged-ranges.md.
  */
 import { max, min } from '@naru/base'
 import {
   type DamagedRange,
+  discardDerivedState,
   type Log,
   LogDirectoryError,
   type OffsetRange,
   readableRange,
   segmentOf,
 } from '@naru/log'
-import { endOffsetOf, fillerBatch } from '@naru/records'
+import {
+  batchesOf,
+  endOffsetOf,
+  fillerBatch,
+  isControl,
+  noTimestamp,
+  readBatchHeader,
+} from '@naru/records'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import { compactedOffsetOf, maxPieceBytes, type RepairSource } from './intact-batches.ts'
+import { abortMarkersIn } from './orphans.ts'
 
 /** Bounds the memory of one write. */
 const maxPatchBytes = 8 << 20
@@ -28,6 +37,7 @@ export async function repairRange(
 ): Promise<void> {
   const { log, directory } = replica
   let hasCopy = false
+  let isGivenUp = false
   for (const first of sources.keys()) {
     const batches = await collect(range, sources.slice(first))
     if (batches.length === 0) break
@@ -36,12 +46,27 @@ export async function repairRange(
     // Compaction only removes records, so batches of the same size are the ones that were here.
     const isSame =
       endOffsetOf(batches) === range.endOffset && batches.length === range.to - range.from
-    if (isSame || !mayDiffer(replica, range, sources))
+    isGivenUp ||= hasStandIns(batches, { log, isSame })
+    if (!isGivenUp && (isSame || !mayDiffer(replica, range, sources)))
       await directory.patch(log, range, { batches, position: range.from })
     if (!log.damage.ranges.includes(range)) return
   }
-  if (hasCopy || range.baseOffset < log.logStartOffset) await adoptPrefix(replica, range, sources)
+  if (hasCopy || range.baseOffset < log.logStartOffset)
+    await adoptPrefix(replica, range, { sources, isGivenUp })
   if (!hasCopy) await repairAfterGap(replica, range, sources)
+}
+
+/**
+ * Whether a peer's batches include fillers or restored markers in place of the ones that were here.
+ * This replica may then have missed `giveUpLosses`, and still has orphans that the peer has
+ * abandoned. With only the range patched, they would take the outcome of the next transaction.
+ */
+function hasStandIns(batches: Buffer, { log, isSame }: { log: Log; isSame: boolean }): boolean {
+  return batchesOf(batches).some((batch) => {
+    const { lastOffset, maxTimestamp, attributes, recordCount } = readBatchHeader(batch)
+    if (maxTimestamp !== noTimestamp || lastOffset < log.logStartOffset) return false
+    return isControl(attributes) || (recordCount === 0 && !isSame)
+  })
 }
 
 /** Whether compaction may have left the replicas with different batches in `range`. */
@@ -77,6 +102,7 @@ async function repairAfterGap(
     offset = endOffsetOf(batches) ?? baseOffset
     if (batches.length === 0 || (measured === undefined && offset < endOffset)) continue
     const position = measured ? range.from + measured.gapBytes : range.to - batches.length
+    if (hasStandIns(batches, { log, isSame: false })) return
     if (position > range.from && !mayDiffer(replica, range, sources))
       await directory.patch(log, range, { batches, position })
   }
@@ -127,9 +153,9 @@ function mostCompacted(log: Log, sources: readonly RepairSource[]): bigint {
  * replaced oldest first, which makes each step equivalent to one of compaction.
  */
 async function adoptPrefix(
-  { log, directory }: LocalReplica,
+  { log, directory, state }: LocalReplica,
   range: DamagedRange,
-  sources: readonly RepairSource[],
+  { sources, isGivenUp }: { sources: readonly RepairSource[]; isGivenUp: boolean },
 ): Promise<void> {
   const last = segmentOf(log, range.baseOffset)
   const { endOffset } =
@@ -142,6 +168,13 @@ async function adoptPrefix(
     for (const other of sources) await other.fetch({ baseOffset: endOffset, endOffset }, target)
     return
   }
+  // The local state may depend on batches that the peer no longer has: a transaction that is open
+  // in a snapshot, or an abort whose marker the peer could not restore.
+  if (
+    isGivenUp &&
+    (log.damage.isStateIncomplete || (await abortMarkersIn(state, range)).length > 0)
+  )
+    await discardDerivedState(log, log.logStartOffset)
   if (last === log.activeSegment && log.isLoaded) log.roll()
   for (const segment of log.segments.slice(0, log.segments.indexOf(last) + 1)) {
     const offsets = readableRange(log, segment)

@@ -32,11 +32,14 @@ const nodeIds = [0, 1, 2]
 const pace = { delayMs: 0, intervalMs: 1e9, bytesPerSecond: 1e9, minPauseMs: 1 }
 
 /** Three replicas of one log, each with its repairs. */
-async function setup(fill: (test: TestLog, nodeId: number) => Promise<unknown> = appendSix) {
+async function setup(
+  fill: (test: TestLog, nodeId: number) => Promise<unknown> = appendSix,
+  isr = nodeIds,
+) {
   const clock = new SimulatedClock()
   const down = new Set<number>()
   const submitted: object[] = []
-  const state = { replicas: nodeIds, isr: nodeIds, elr: [], directories: [], leaderEpoch: 0 }
+  const state = { replicas: nodeIds, isr, elr: [], directories: [], leaderEpoch: 0 }
   const metadata = {
     image: { brokers: new Map(), topicsById: { get: () => ({ partitions: [state] }) } },
     membership: { hasValidLease: true, brokerEpoch: 1n },
@@ -75,8 +78,8 @@ async function setup(fill: (test: TestLog, nodeId: number) => Promise<unknown> =
     for (const range of replica.log.damage.ranges) repairs.add(replica, range)
   const planLosses = (minOffset = 0n) =>
     clock.drive(nodes[0]!.repairs.planLosses(nodes[0]!.replica, minOffset))
-  const giveUp = (plan: LossPlan) =>
-    clock.drive(Promise.all(nodes.map(({ repairs, replica }) => repairs.giveUp(replica, plan))))
+  const giveUp = (plan: LossPlan, ids = nodeIds) =>
+    clock.drive(Promise.all(ids.map((id) => nodes[id]!.repairs.giveUp(nodes[id]!.replica, plan))))
   return { logs, down, submitted, planLosses, giveUp }
 }
 
@@ -448,28 +451,49 @@ describe('giving up a loss', () => {
       producerId: fc.constantFrom(1n, 2n),
       kind: fc.constantFrom('write', 'write', 'commit', 'abort'),
       isLost: fc.constantFrom(false, false, true),
+      rolls: fc.constantFrom(false, false, true),
     })
-    const steps = fc.array(step, { minLength: 4, maxLength: 14 })
-    // A replica that has replayed its damaged log knows nothing of the lost markers.
-    const property = fc.asyncProperty(steps, fc.subarray(nodeIds), async (random, replayed) => {
-      const ends = [1n, 2n].map((producerId) => ({ producerId, kind: 'commit', isLost: false }))
-      const history = [...random, ...ends.map((it, n) => ({ ...it, isLost: random[n]!.isLost }))]
-      const { logs, planLosses, giveUp } = await setup(async (test, nodeId) => {
-        const positions: number[] = []
-        for (const { producerId, kind, isLost } of history) {
-          if (isLost) positions.push(test.log.activeSegment.sizeBytes + 65)
-          const producer = { producerId, producerEpoch: 0, baseSequence: 0, isTransactional: true }
-          if (kind === 'write') await test.append('k', 1n, producer)
-          else await test.appendMarker(producerId, kind === 'commit')
-        }
-        await test.append('last', 1n)
-        for (const position of positions) fileOf(test).flipBit(position)
-        if (!replayed.includes(nodeId)) return
-        await test.clock.drive(recordDamage(test.log, test.log.activeSegment))
-        await test.clock.drive(test.directory.replay(test.log))
+    const scenario = fc.record({
+      random: fc.array(step, { minLength: 4, maxLength: 14 }),
+      // A replica that has replayed its damaged log knows nothing of the lost markers.
+      replayed: fc.subarray(nodeIds),
+      // The last replica may miss the plan, or be a new one that has copied up to the first loss.
+      last: fc.constantFrom('ordinary', 'interrupted', 'behind'),
+    })
+    const property = fc.asyncProperty(scenario, async ({ random, replayed, last }) => {
+      const ends = [1n, 2n].map((producerId, n) => {
+        return { producerId, kind: 'commit', isLost: random[n]!.isLost, rolls: false }
       })
+      const history = [...random, ...ends]
+      const { logs, planLosses, giveUp } = await setup(
+        async (test, nodeId) => {
+          const positions = new Map<bigint, number>()
+          for (const [offset, { producerId, kind, isLost, rolls }] of history.entries()) {
+            if (isLost && nodeId === 2 && last === 'behind') return
+            if (isLost) positions.set(BigInt(offset), test.log.activeSegment.sizeBytes + 65)
+            const producer = {
+              producerId,
+              producerEpoch: 0,
+              baseSequence: 0,
+              isTransactional: true,
+            }
+            if (kind === 'write') await test.append('k', 1n, producer)
+            else await test.appendMarker(producerId, kind === 'commit')
+            if (rolls) test.log.roll()
+          }
+          await test.append('last', 1n)
+          for (const [offset, position] of positions) fileOf(test, offset).flipBit(position)
+          if (!replayed.includes(nodeId)) return
+          for (const segment of test.log.segments)
+            await test.clock.drive(recordDamage(test.log, segment))
+          await test.clock.drive(test.directory.replay(test.log))
+        },
+        last === 'behind' ? [0, 1] : nodeIds,
+      )
       const plan = (await planLosses()) as LossPlan
-      expect(await giveUp(plan)).toEqual(done)
+      const informed = last === 'interrupted' ? [0, 1] : nodeIds
+      expect(await giveUp(plan, informed)).toEqual(done.slice(0, informed.length))
+      if (last === 'interrupted') await scrub(logs[2])
       const isCommitted = (offset: number) =>
         history.find(
           ({ producerId, kind }, n) =>
@@ -481,20 +505,51 @@ describe('giving up a loss', () => {
       )
       const abandoned = plan.abandoned.flatMap(offsetsIn)
       const kept = committed.filter((offset) => !abandoned.includes(offset))
-      if (!replayed.includes(0)) expect(kept).toEqual(committed)
+      if (!replayed.includes(0)) expect(abandoned).toEqual([])
       const newReplica = await TestLog.open(logs[0].clock)
-      while (newReplica.log.logEndOffset < logs[0].log.logEndOffset)
-        await newReplica.write(await batchOf(logs[0], newReplica.log.logEndOffset))
       for (const test of [...logs, newReplica]) {
-        if (test.log.damage.needsReplay) await test.clock.drive(test.directory.replay(test.log))
-        const stableOffset = BigInt(history.length + 1)
-        expect(await readCommitted(test)).toEqual({
-          visible: [...kept, history.length],
-          stableOffset,
-        })
+        const { log, clock, directory } = test
+        if (log.damage.needsReplay) await clock.drive(directory.replay(log))
+        while (log.logEndOffset < logs[0].log.logEndOffset)
+          await test.write(await batchOf(logs[0], log.logEndOffset))
+        const expected = { visible: [...kept, history.length], stableOffset: log.logEndOffset }
+        expect(await readCommitted(test)).toEqual(expected)
+        await test.restart()
+        expect(await readCommitted(test)).toEqual(expected)
       }
     })
-    await fc.assert(property, { numRuns: 40 })
+    await fc.assert(property, { numRuns: 80 })
+  })
+
+  const inTransaction = { producerId: 1n, producerEpoch: 0, baseSequence: 0, isTransactional: true }
+
+  it('restores the marker of a transaction whose records are in the object store', async () => {
+    const { logs, planLosses } = await setup(async (test) => {
+      await test.append('k', 1n, inTransaction)
+      test.log.roll()
+      await test.appendMarker(1n, true)
+      await test.append('last', 1n)
+    })
+    for (const test of logs) fileOf(test, 1n).flipBit(65)
+    expect(await planLosses(1n)).toMatchObject({
+      markers: [{ offset: 1n, producerId: 1n, isCommit: true }],
+    })
+  })
+
+  it('keeps the sequence numbers of the intact batches that it gives up', async () => {
+    const { logs, planLosses, giveUp } = await setup(async (test) => {
+      await test.append('k', 1n, inTransaction)
+      await test.appendMarker(1n, false)
+      await test.append('last', 1n)
+      fileOf(test).flipBit(batchBytes + 65)
+      await test.clock.drive(test.directory.replay(test.log))
+    })
+    expect(await giveUp((await planLosses()) as LossPlan)).toEqual(done)
+    expect(readBatchHeader(await batchOf(logs[0], 0n))).toMatchObject({
+      recordCount: 0,
+      producerId: 1n,
+      baseSequence: 0,
+    })
   })
 })
 

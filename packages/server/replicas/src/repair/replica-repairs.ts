@@ -75,7 +75,9 @@ export class ReplicaRepairs implements Disposable {
       return await this.#giveUp(replica, plan)
     } finally {
       this.#givingUp.delete(replica)
-      this.#retryNow(replica)
+      // A replica whose log ends before the loss has no damage, but may have to replay.
+      if (this.#repairs.has(replica)) this.#retryNow(replica)
+      else if (replica.log.damage.needsReplay) void this.#run(replica)
     }
   }
 
