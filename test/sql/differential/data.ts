@@ -80,6 +80,8 @@ export interface Workload {
   readonly disorderMs: number
   /** Whether the streams declare their disorder with `WATERMARK FOR`. */
   readonly hasWatermarks: boolean
+  /** When the queries are created, in epoch milliseconds. Default: `startTime`. */
+  readonly createdAt?: number
   readonly sources: readonly Source[]
   /** In the order in which they are written. */
   readonly events: readonly Event[]

@@ -146,8 +146,9 @@ export function joinStreamWithTable(
   if (syntax === '' && !b.isSnapshot && workload.phases > 1) generation.needs.push('recent rows')
   const isFirst = sql`V.TS = (SELECT MIN(TS) FROM EVENTS WHERE SOURCE = '${b.text}' AND ID = V.ID)`
   const versions = sql`(SELECT *, ${isFirst} AS IS_FIRST FROM ${b.text}_VERSIONS V)`
+  const { createdAt = startTime } = workload
   const usesFirst =
-    syntax === '' ? sql`${right.alias}.IS_FIRST AND ${time} < ${startTime}` : 'FALSE'
+    syntax === '' ? sql`${right.alias}.IS_FIRST AND ${time} < ${createdAt}` : 'FALSE'
   const isValid = sql`(${time} >= ${right.alias}.TS OR ${usesFirst}) AND ${time} < ${right.alias}.UNTIL`
   const from = differently(
     sql`${start} ${right.reference} ${asOf} ${on}`,

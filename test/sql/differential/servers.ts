@@ -76,7 +76,7 @@ function withoutAnomalies(workload: Workload): Workload {
   const events = workload.events
     .filter(({ anomaly }) => anomaly === undefined)
     .map((event) => ({ ...event, source: sources[workload.sources.indexOf(event.source)]! }))
-  return { ...workload, sources, events }
+  return { ...workload, sources, events, createdAt: Date.now() }
 }
 
 /** Tables go first, because a lookup of an old row does not wait for a version to be written. */
