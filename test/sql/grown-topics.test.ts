@@ -2,7 +2,6 @@
 import { crc32 } from 'node:zlib'
 import { partitionForKey } from '@naru/client'
 import { compilePersistentQuery } from '@naru/sql'
-import { MisplacedKeyError } from '@naru/streams'
 import { describe, expect, it } from 'vitest'
 import { TestEngine } from '../../packages/apps/sql/src/testing/test-engine.ts'
 import { TaskSimulator } from '../../packages/sdk/streams/src/testing/task-simulator.ts'
@@ -27,7 +26,6 @@ const backlog = [...before, ...after]
 
 const table = (options = '') =>
   `CREATE TABLE t (k INT PRIMARY KEY, v INT, ts BIGINT) WITH (KAFKA_TOPIC = 't'${options});`
-const mixed = ", PARTITIONER = 'MIXED'"
 const copy = 'CREATE TABLE out AS SELECT k, v FROM t;'
 const groups = 'CREATE TABLE out AS SELECT v, COUNT(*) AS n FROM t GROUP BY v;'
 const latest = Object.fromEntries(kept.map((key) => [key, { V: 3 }]))
@@ -63,28 +61,14 @@ describe.each([1, 2, 3])('with seed %i', (seed) => {
     expect(await rowsOf(simulator)).toEqual(latest)
   })
 
-  it.each([copy, groups])('%s stops at a misplaced key', async (query) => {
-    using simulator = await simulate(table() + query, seed)
-    await expect(simulator.run()).rejects.toMatchObject({ cause: expect.any(MisplacedKeyError) })
+  it('a row that librdkafka has written can be replaced and deleted by another client', async () => {
+    const rows = write(keys, 2, 1, 5).map((it) => ({ ...it, partition: crc32(it.key) % 5 }))
+    using simulator = await simulate(table() + copy, seed, 5, [...rows, ...after])
+    expect(await rowsOf(simulator)).toEqual(latest)
   })
 
-  it.each([copy, groups])(
-    '%s writes no stale row of a key that fits another partitioner',
-    async (query) => {
-      const isAmbiguous = (id: number) => {
-        const former = partitionForKey(json(id), 2)
-        return former === crc32(json(id)) % 5 && former !== partitionForKey(json(id), 5)
-      }
-      const ids = [Array.from({ length: 100 }, (_, id) => id).find(isAmbiguous)!]
-      const records = [...write(ids, 2, 1, 2), ...write(ids, 3, 2, 5)]
-      using simulator = await simulate(table() + query, seed, 5, records)
-      await expect(simulator.run()).rejects.toMatchObject({ cause: expect.any(MisplacedKeyError) })
-      expect(simulator.records('OUT')).toEqual([])
-    },
-  )
-
-  it.each(['', ", TIMESTAMP = 'ts'"])('a mixed table%s has the latest rows', async (time) => {
-    using simulator = await simulate(table(mixed + time) + copy, seed)
+  it.each(['', ", TIMESTAMP = 'ts'"])('a grown table%s has the latest rows', async (time) => {
+    using simulator = await simulate(table(time) + copy, seed)
     expect(await rowsOf(simulator)).toEqual(latest)
     expect(simulator.records('OUT').flatMap(({ headers }) => headers)).toEqual([])
     // An older record replaces a row only from the same partition.
@@ -95,14 +79,14 @@ describe.each([1, 2, 3])('with seed %i', (seed) => {
     expect(await rowsOf(simulator)).toEqual({ ...latest, 3: { V: 4 }, 4: { V: 5 } })
   })
 
-  it('the groups of a mixed table count each row once', async () => {
-    using simulator = await simulate(table(mixed) + groups, seed)
+  it('the groups of a grown table count each row once', async () => {
+    using simulator = await simulate(table() + groups, seed)
     const { 2: emptied = { N: 0 }, ...rows } = await rowsOf(simulator)
     expect([emptied, rows]).toEqual([{ N: 0 }, { 3: { N: 17 } }])
   })
 
-  it('a source table that is mixed stores each row once', async () => {
-    using simulator = await simulate(table(mixed).replace('TABLE', 'SOURCE TABLE'), seed)
+  it('a source table that has grown stores each row once', async () => {
+    using simulator = await simulate(table().replace('TABLE', 'SOURCE TABLE'), seed)
     await simulator.run()
     const stores = simulator.stores<[number], unknown[]>('result')
     const found = await Promise.all(keys.flatMap((key) => stores.map((store) => store.get([key]))))
@@ -110,9 +94,9 @@ describe.each([1, 2, 3])('with seed %i', (seed) => {
   })
 
   it.each(['', 'FOR SYSTEM_TIME AS OF PROCTIME()'])(
-    'a stream with fewer partitions joins a mixed table %s',
+    'a stream with fewer partitions joins a grown table %s',
     async (asOf) => {
-      const script = `${table(mixed)} CREATE STREAM s (k INT KEY, v INT) WITH (KAFKA_TOPIC = 's');
+      const script = `${table()} CREATE STREAM s (k INT KEY, v INT) WITH (KAFKA_TOPIC = 's');
         CREATE STREAM out AS SELECT s.k, t.v AS v FROM s JOIN t ${asOf} ON s.k = t.k;`
       using simulator = await simulate(script, seed)
       simulator.produce(write(keys, 0, 50, 2, 's'))
@@ -120,10 +104,37 @@ describe.each([1, 2, 3])('with seed %i', (seed) => {
     },
   )
 
-  it('a mixed stream is aggregated in the order of time', async () => {
-    const script = `CREATE STREAM t (k INT KEY, v INT) WITH (KAFKA_TOPIC = 't'${mixed});
+  it('a grown stream is aggregated in the order of time', async () => {
+    const script = `CREATE STREAM t (k INT KEY, v INT) WITH (KAFKA_TOPIC = 't');
       CREATE TABLE out AS SELECT k, LATEST_BY_OFFSET(v) AS v FROM t WHERE k > 2 GROUP BY k;`
     using simulator = await simulate(script, seed)
     expect(await rowsOf(simulator)).toEqual(latest)
+  })
+})
+
+describe('a query repartitions each input of its state once, and no other', () => {
+  const join = 'CREATE STREAM out WITH (ORDERED = FALSE) AS SELECT * FROM s JOIN'
+  it.each([
+    ['CREATE STREAM out AS SELECT * FROM s WHERE v > 1', 0],
+    ['CREATE TABLE out AS SELECT k, COUNT(*) FROM s GROUP BY k', 1],
+    ['CREATE TABLE out AS SELECT v, COUNT(*) FROM s GROUP BY v', 1],
+    [copy, 1],
+    ['CREATE STREAM out AS SELECT * FROM s JOIN t ON s.k = t.k', 2],
+    ['CREATE STREAM out AS SELECT * FROM s JOIN t ON s.v = t.k', 2],
+    ['CREATE STREAM out AS SELECT * FROM s JOIN other o WITHIN 1 HOUR ON s.k = o.k', 2],
+    [`${join} pairs p ON s.k = p.a AND s.v = p.b`, 2],
+    [`${join} latest l ON s.k = l.k`, 2],
+  ])('%s', async (query, count) => {
+    const engine = new TestEngine()
+    for (const name of [...'stop', 'OUT']) engine.topics.set(name, { partitions: 3, replicas: 1 })
+    await engine.execute(`${table()}
+      CREATE STREAM s (k INT KEY, v INT) WITH (KAFKA_TOPIC = 's');
+      CREATE STREAM other (k INT KEY, v INT) WITH (KAFKA_TOPIC = 'o');
+      CREATE TABLE latest (k INT PRIMARY KEY, v INT) WITH (KAFKA_TOPIC = 's');
+      CREATE TABLE pairs (a INT PRIMARY KEY, b INT PRIMARY KEY, v INT) WITH (KAFKA_TOPIC = 'p');
+      ${query}`)
+    const [created] = engine.catalog.queries.values()
+    const { topology } = compilePersistentQuery(created!, engine.runtime)
+    expect([...topology.plan('q').repartitionTopics.keys()]).toHaveLength(count)
   })
 })

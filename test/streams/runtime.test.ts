@@ -3,7 +3,6 @@ import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { crc32 } from 'node:zlib'
 import { silentLogger } from '@naru/base'
 import { connect, partitionForKey, serdes } from '@naru/client'
 import { defaultBootstrap } from '@naru/model'
@@ -11,11 +10,14 @@ import {
   KafkaStreams,
   type KStream,
   type RestoreProgress,
+  resetApplication,
   StreamsBuilder,
   type StreamsOptions,
+  stores,
 } from '@naru/streams'
 import { fence, findUndrained } from '@naru/streams/internal'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { layoutKey, manifestTopicOf } from '../../packages/sdk/streams/src/runtime/manifest.ts'
 import { StateStore } from '../../packages/sdk/streams/src/state/state-store.ts'
 import { naru } from '../support/naru.ts'
 import { describeOnNaruAndKafka, uniqueName } from '../support/naru-and-kafka.ts'
@@ -23,9 +25,9 @@ import { root } from '../support/sources.ts'
 
 type Definition = (input: KStream<string, number>, builder: StreamsBuilder) => unknown
 
-function customTable(topic: string) {
+function tableOf(topic: string) {
   const builder = new StreamsBuilder()
-  builder.table(topic, { store: 'rows', hasCustomPartitioner: true })
+  builder.table(topic, { store: 'rows' })
   return builder.build()
 }
 
@@ -33,6 +35,20 @@ const poll = <T>(read: () => T) => expect.poll(read, { timeout: 60_000 })
 const keys = [...'abcdefgh']
 const exactlyOnce = { processingGuarantee: 'exactly_once' } as const
 const count: Definition = (input) => input.groupByKey().count({ store: 'counts' })
+/** Keeps its counts in the tasks of the input partitions, as `count` did in earlier releases. */
+const countInPlace = (input: KStream<string, number>) => {
+  const store = stores.keyValue('counts', {
+    keySerde: serdes.string,
+    valueSerde: serdes.json<number>(),
+  })
+  return input.processValues<number>(
+    (context) => {
+      const counts = context.getStore(store)
+      return { process: ({ key }) => counts.put(key, (counts.get(key) ?? 0) + 1) }
+    },
+    { stores: [store] },
+  )
+}
 const regroup: Definition = (input) =>
   input.groupBy((key) => key, { name: 'by-key' }).count({ store: 'counts' })
 const tasksIn = (streams: KafkaStreams, state: string) =>
@@ -398,13 +414,13 @@ describeOnNaruAndKafka((broker) => {
     await poll(() => valuesOf(dead)).toEqual(keys.map(() => '3000'))
   })
 
-  it('finds the keys of any partitioner, and regroups an input that has grown', async () => {
+  it('finds the keys of any partitioner, also in an input that has grown', async () => {
     const app = await application()
     await using producer = broker.client.producer()
     const sendTo = (partition: number) =>
       producer.sendAll(keys.map((key) => ({ topic: app.topic, partition, key, value: '1' })))
     await sendTo(1)
-    const lookups = new KafkaStreams(customTable(app.topic), {
+    const lookups = new KafkaStreams(tableOf(app.topic), {
       applicationId: `${app.id}-rows`,
       bootstrap: broker.bootstrap,
       stateDir: temporaryDirectory(),
@@ -423,18 +439,46 @@ describeOnNaruAndKafka((broker) => {
     await expectCounts(streams, 2)
   })
 
-  it('does not start on an input that has a key in two partitions', async () => {
+  it('counts a key that is in two partitions once', async () => {
     const app = await application()
     await using producer = broker.client.producer()
-    // Each of the two partitions fits one partitioner.
-    const key = keys.find((it) => partitionForKey(Buffer.from(it), 2) !== crc32(it) % 2)!
-    await producer.sendAll(
-      [0, 1].map((partition) => ({ topic: app.topic, partition, key, value: '1' })),
+    for (const partition of [0, 1])
+      await producer.sendAll(keys.map((key) => ({ topic: app.topic, partition, key, value: '1' })))
+    await expectCounts(await app.start(count), 2)
+  })
+
+  it('stops if an input grows whose partitions a processor keeps state for', async () => {
+    const app = await application()
+    await broker.client.admin.createTopic(`${app.id}-wide`, { partitions: 3 })
+    // The wider topic hides the growth from the number of tasks.
+    const define: Definition = (input, builder) =>
+      countInPlace(input).merge(builder.stream(`${app.id}-wide`))
+    await (await app.start(define)).close()
+    await broker.client.admin.createPartitions(app.topic, 3)
+    await expect(app.start(define)).rejects.toThrow('has 3 partitions, but the state in')
+  })
+
+  it('continues the state of an earlier release only if it stays in the same tasks', async () => {
+    const { client } = broker
+    const [moved, kept] = [await application(), await application()]
+    for (const [app, define] of [
+      [moved, countInPlace],
+      [kept, regroup],
+    ] as const) {
+      const streams = await app.start(define)
+      await app.send()
+      await expectCounts(streams, 1)
+      await streams.close()
+      await using producer = client.producer()
+      await producer.send({ topic: manifestTopicOf(app.id), key: layoutKey, value: null })
+    }
+    await kept.send()
+    await expectCounts(await kept.start(regroup), 2)
+    await expect(moved.start(count, { allowOrphanedState: true })).rejects.toThrow(
+      /^An earlier release has built .* run `naru streams reset/,
     )
-    const failure = app.start(count).then(async (streams) => (await once(streams, 'error'))[0])
-    expect(await failure.catch((error) => error)).toMatchObject({
-      cause: { name: 'MisplacedKeyError' },
-    })
+    await resetApplication(client, moved.id)
+    await expectCounts(await moved.start(count), 1)
   })
 
   it('keeps the state of keys that move to added partitions, on two instances', async () => {

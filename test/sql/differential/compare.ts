@@ -172,11 +172,11 @@ export async function compare(
 }
 
 function conditionsOf({ reads }: Query, { phases, disorderMs, events }: Workload): string[] {
-  const ofSources = reads.flatMap(({ isTable, order, evolves, growth, isMixed }) => [
+  const ofSources = reads.flatMap(({ isTable, order, evolves, growth }) => [
     !isTable && disorderMs > 0 && 'disorder',
     order && `table in ${order} order`,
     evolves && 'schema changes',
-    growth && `added partitions${isMixed ? ', declared MIXED' : ''}`,
+    growth && 'added partitions',
   ])
   const all = [
     ...ofSources,

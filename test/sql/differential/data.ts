@@ -37,8 +37,6 @@ export interface Source {
   readonly evolves?: boolean
   /** How many partitions its topic gains before each later phase. */
   readonly growth?: number
-  /** Whether it declares that a key can be in several partitions. */
-  readonly isMixed?: boolean
 }
 
 /**
@@ -108,7 +106,7 @@ export function generateWorkload(random: SeededRandom): Workload {
     const hasTimeColumn = (isSnapshot || !isTable) && random.chance(0.6)
     const orders = [undefined, 'key', isSnapshot ? 'key' : 'random'] as const
     const growth = grows && !isTable ? random.pick([0, 1, 1, 2]) : 0
-    return {
+    const source = {
       name,
       isTable,
       isSnapshot,
@@ -116,8 +114,10 @@ export function generateWorkload(random: SeededRandom): Workload {
       order: isTable ? random.pick(orders) : undefined,
       evolves: evolves && random.chance(0.6),
       growth,
-      isMixed: growth > 0 && random.chance(0.3),
     }
+    // This draw keeps the workloads of the seeds that differential.test.ts names.
+    if (growth > 0) random.chance(0.3)
+    return source
   })
   const disorderMs = random.pick([0, 500, 4000])
   const anomalies = (['straggler', 'slow clock', 'fast clock', 'future clock'] as const).filter(

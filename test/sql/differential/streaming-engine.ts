@@ -193,7 +193,6 @@ function declare(source: Source, { hasWatermarks, disorderMs }: Workload): strin
     `KAFKA_TOPIC = '${name}'`,
     timeType && !hasWatermark ? "TIMESTAMP = 'TS'" : [],
     evolves ? "VALUE_FORMAT = 'AVRO'" : [],
-    "PARTITIONER = 'MIXED'",
   ].flat()
   return `CREATE ${isTable ? 'TABLE' : 'STREAM'} ${name} (${columns}) WITH (${properties});`
 }

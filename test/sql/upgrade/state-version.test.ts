@@ -12,6 +12,8 @@ import { executeSql, fromEarliest, queryRows } from '../../support/sql-client.ts
 const commandTopic = '_naru-sql.default_.commands'
 const declaration = `CREATE STREAM a (k STRING KEY, v INT)
   WITH (KAFKA_TOPIC = 'a', PARTITIONS = 1, FORMAT = 'JSON');`
+const sourceTable = `CREATE SOURCE TABLE latest (k STRING PRIMARY KEY, v INT)
+  WITH (KAFKA_TOPIC = 'a', FORMAT = 'JSON');`
 const counts = (name: string) =>
   `CREATE OR REPLACE TABLE ${name} AS SELECT k, COUNT(*) AS n FROM a GROUP BY k;`
 const poll = { timeout: 100_000, interval: 150 }
@@ -30,8 +32,7 @@ it('a query of another state version fails alone, keeps its state, and can be cr
   const rowsOf = (table: string) => queryRows(server, `SELECT * FROM ${table}`)
   const insert = (v: number) => `INSERT INTO a VALUES ('x', ${v});`
   const script = `${declaration} ${counts('stale')}
-    CREATE STREAM copy AS SELECT * FROM a;
-    CREATE SOURCE TABLE latest (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC = 'a', FORMAT = 'JSON');`
+    CREATE STREAM copy AS SELECT * FROM a; ${sourceTable}`
   const { commandSequenceNumber } = (await execute(script + counts('other'))).at(-1)
   await execute(insert(1))
   for (const name of ['stale', 'copy'])
@@ -52,14 +53,18 @@ it('a query of another state version fails alone, keeps its state, and can be cr
     }),
   })
 
-  const error = 'CTAS_STALE_0 has state version 3, but this server supports only version 4'
+  const error =
+    'CTAS_STALE_0 has state version 3, but this server would lay out its state by version 5'
   const describe = async () => (await execute('SHOW QUERIES EXTENDED;'))[0].queryDescriptions
   await expect
     .poll(describe, poll)
-    .toMatchObject(['ERROR', 'ERROR', 'RUNNING', 'RUNNING'].map((state) => ({ state })))
+    .toMatchObject(['ERROR', 'ERROR', 'ERROR', 'RUNNING'].map((state) => ({ state })))
   const [stale, copy] = await describe()
   await expect(rowsOf('stale')).rejects.toThrow(error)
   await expect(execute(counts('stale'))).rejects.toThrow(error)
+
+  await expect(rowsOf('latest')).rejects.toThrow('Drop LATEST, and create it again')
+  await execute(`DROP TABLE latest; ${sourceTable}`)
 
   await execute(insert(2))
   for (const name of ['other', 'latest'])
@@ -72,6 +77,6 @@ it('a query of another state version fails alone, keeps its state, and can be cr
   for (const { queryErrors } of [stale, copy])
     await executeSql(server, queryErrors[0].errorMessage.replace(/.*\n/, ''))
   await execute(insert(3))
-  await expect.poll(() => rowsOf('stale_v4'), poll).toEqual([['x', 3]])
+  await expect.poll(() => rowsOf('stale_v5'), poll).toEqual([['x', 3]])
   await expect.poll(() => rowsOf('copy'), poll).toEqual([1, 2, 3].map((v) => ['x', v]))
 })

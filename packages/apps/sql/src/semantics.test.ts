@@ -121,14 +121,14 @@ describe('GROUP BY', () => {
     ])
   })
 
-  it("needs no repartition topic for the key of a stream with ksqlDB's semantics", async () => {
+  it("repartitions a stream once for its own key with ksqlDB's semantics", async () => {
     const engine = await engineWith('ksqldb')
     const { topology, driver } = await engine.start(
       'CREATE TABLE out AS SELECT id, COUNT(*) FROM s GROUP BY id',
       [],
     )
     using _ = driver
-    expect(topology.plan('app').repartitionTopics.size).toBe(0)
+    expect(topology.plan('app').repartitionTopics.size).toBe(1)
   })
 
   it('cannot change its semantics in a replacement', async () => {

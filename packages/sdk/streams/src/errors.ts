@@ -20,16 +20,6 @@ export interface RecordPosition {
   readonly offset: bigint
 }
 
-/**
- * The `cause` of a `ProcessingError` or `TopologyError` if the input of a table, a join or an
- * aggregation has gained partitions, or was written with several partitioners or an unknown one.
- * Set `hasMixedPartitioners` on its source and reset the application, or set `hasCustomPartitioner`
- * if all its producers share a partitioner of your own and no key has ever changed its partition.
- */
-export class MisplacedKeyError extends Error {
-  override readonly name = 'MisplacedKeyError'
-}
-
 /** A topic would not accept a record that a step wrote to it, or to the store that it backs. */
 export class RejectedWriteError extends Error {
   override readonly name = 'RejectedWriteError'

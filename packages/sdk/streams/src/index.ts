@@ -41,7 +41,6 @@ export type {
 export { StreamsBuilder } from './dsl/streams-builder.ts'
 export type { ProcessingStage, RecordPosition } from './errors.ts'
 export {
-  MisplacedKeyError,
   ProcessingError,
   StateStoreError,
   StoreUnavailableError,

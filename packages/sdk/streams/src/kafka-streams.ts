@@ -347,7 +347,6 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
       this.#config,
       this.#limits,
       this.#scatteredSinks,
-      inputClient,
     )
     this.#session = new Session(client, deployment, { ...options, inputClient })
     await this.#session.run(this.#stopping.signal)

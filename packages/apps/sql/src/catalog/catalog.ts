@@ -22,11 +22,7 @@ export const defaultStateTtlMs = (properties: Properties) =>
  * Identifies how a statement is translated to internal topics, stores and results. A stored query
  * is planned again at each start, so one of another version would misread its own state.
  */
-export const currentStateVersion = 4
-
-/** The query of a source table only stores the rows of its topic, as it did in version 3. */
-export const hasSupportedState = ({ stateVersion, sink }: PersistentQuery) =>
-  stateVersion === currentStateVersion || (stateVersion === 3 && sink === undefined)
+export const currentStateVersion = 5
 
 /** Has all that is needed to build the query's topology, whatever happens to the catalog later. */
 export interface PersistentQuery {

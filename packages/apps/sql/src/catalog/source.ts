@@ -85,10 +85,7 @@ export interface Source {
   readonly timestamp?: TimestampColumn | undefined
   /** How far rows may be out of order: the lag of `WATERMARK FOR`, here or in a query's input. */
   readonly watermarkLagMs?: number | undefined
-  /**
-   * `CUSTOM` if all producers share a partitioner that is not a client's default, and `MIXED` if a
-   * key can be in several partitions. Otherwise the queries that rely on one partitioner check it.
-   */
+  /** Only in a source of state version 4, whose queries repartitioned it if it was `MIXED`. */
   readonly partitioner?: 'CUSTOM' | 'MIXED' | undefined
   /** How much event time the queries that write it can hold a row back, as an outer join does. */
   readonly delayMs?: number | undefined

@@ -2,7 +2,6 @@
 import {
   type Catalog,
   defaultStateTtlMs,
-  hasSupportedState,
   type PersistentQuery,
   withWriters,
 } from '../catalog/catalog.ts'
@@ -10,7 +9,6 @@ import type { Column, Source } from '../catalog/source.ts'
 import type { FunctionRegistry } from '../functions/definition.ts'
 import type { Query } from '../parser/ast.ts'
 import { planQuery } from '../plan/query-planner.ts'
-import { sourceTablePlan } from '../plan/source-table.ts'
 import { allSteps, type ProjectStep } from '../plan/steps.ts'
 import { semanticsOf } from '../semantics.ts'
 import {
@@ -20,7 +18,7 @@ import {
   transientTopology,
 } from '../topology/queries.ts'
 import type { Runtime } from '../topology/runtime.ts'
-import { planStored, unsupportedVersion } from './stored-query.ts'
+import { planIfSupported, unsupportedVersion } from './stored-query.ts'
 
 export interface QueryRuntime extends Runtime {
   readonly functions: FunctionRegistry
@@ -33,9 +31,9 @@ export interface CompiledQuery extends QueryTopology {
 
 /** The logical plan depends only on what the query has stored, so every server gets the same. */
 export function replan(query: PersistentQuery, functions: FunctionRegistry): ProjectStep {
-  if (!hasSupportedState(query)) throw unsupportedVersion(query, functions)
-  if (query.sink === undefined) return sourceTablePlan(query.sources[0] as Source)
-  return planStored(query, functions, semanticsOf(query.properties)).root
+  const root = planIfSupported(query, functions)
+  if (root === undefined) throw unsupportedVersion(query, functions)
+  return root
 }
 
 export function compilePersistentQuery(

@@ -109,7 +109,6 @@ export async function planCreateSource(
     window,
     timestamp: rules.timestampOf(clause, columns, statement.watermark),
     watermarkLagMs: statement.watermark?.lagMs,
-    partitioner: clause.oneOf('PARTITIONER', ['CUSTOM', 'MIXED']),
     isReadOnly,
     isSink: statement.isSink || undefined,
     derivedFrom: [],

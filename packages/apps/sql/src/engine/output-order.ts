@@ -10,7 +10,7 @@ import type { Catalog, PersistentQuery } from '../catalog/catalog.ts'
 import { keyColumns, type Source } from '../catalog/source.ts'
 import { hashesAlike } from '../formats/capabilities.ts'
 import type { QueryPlan } from '../plan/query-planner.ts'
-import { allSteps, type Step } from '../plan/steps.ts'
+import { allSteps, localSources, readsInput, type Step } from '../plan/steps.ts'
 import { hasOrderedReaders } from './input-order.ts'
 import type { Environment } from './plan.ts'
 import type { WithClause } from './with-clause.ts'
@@ -63,13 +63,12 @@ async function orderingOf(
   const columns = keyColumns(sink)
   if (columns.length === 0) return partitions >= tasks ? 'inPlace' : 'repartition'
   const staysInPartition =
-    counts.every((count) => count === partitions) &&
-    sources.every(({ partitioner }) => partitioner === undefined) &&
+    (readsInput(root) ? counts : [tasks]).every((count) => count === partitions) &&
     !root.key.isScattered &&
     !root.key.isOpaque &&
     hashesAlike(root.key, { columns, format: sink.keyFormat })
   if (!staysInPartition) return 'repartition'
-  for (const { topic, window } of sources) {
+  for (const { topic, window } of localSources(root).map(({ source }) => source)) {
     // A windowed key is not partitioned by all of its bytes, so it would always look misplaced.
     if (window === undefined && (await environment.hasMisplacedKeys?.(topic))) return 'repartition'
   }

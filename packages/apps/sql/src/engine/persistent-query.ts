@@ -9,7 +9,7 @@ import type { Column, Source } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
 import type { Query } from '../parser/ast.ts'
 import { planQuery, type QueryPlan, resultColumnsOf } from '../plan/query-planner.ts'
-import { allSteps, inputsOf, isExchange, type Step } from '../plan/steps.ts'
+import { allSteps, type Step } from '../plan/steps.ts'
 import { semanticsOf } from '../semantics.ts'
 import { persistentTopology } from '../topology/queries.ts'
 import type { Environment, TopicInfo } from './plan.ts'
@@ -75,41 +75,23 @@ export async function validate(
   sink: Source,
   environment: Environment,
 ): Promise<{ sourceTopic: TopicInfo; delayMs: number }> {
-  const sourceTopic = await checkTopics(root, sources, environment)
+  const sourceTopic = await checkTopics(sources, environment)
   const runtime = { ...environment, log: () => {} }
   const { topology } = persistentTopology(root, sink, {}, runtime)
   return { sourceTopic, delayMs: topology.outputDelayMs(sink.topic) }
 }
 
-/** Checks that the topics exist and can be joined. Returns the first source's topic. */
+/** Checks that the topics exist. Returns the first source's topic. */
 export async function checkTopics(
-  root: Step,
   sources: readonly Source[],
   environment: Environment,
 ): Promise<TopicInfo> {
-  const topics = new Map<string, TopicInfo>()
+  const topics: TopicInfo[] = []
   for (const { topic, name } of sources) {
     const info = await environment.describeTopic(topic)
     if (info === undefined)
       throw new SqlError('UNKNOWN_TOPIC', `Topic ${topic} of ${name} does not exist`)
-    topics.set(topic, info)
+    topics.push(info)
   }
-  checkCopartitioned(root, topics)
-  return topics.get((sources[0] as Source).topic) as TopicInfo
-}
-
-/** Returns a source that dictates the step's partition count. A repartition topic adapts. */
-function checkCopartitioned(
-  step: Step,
-  topics: ReadonlyMap<string, TopicInfo>,
-): Source | undefined {
-  if (step.kind === 'source') return step.source.partitioner === 'MIXED' ? undefined : step.source
-  const [left, right] = inputsOf(step).map((input) => checkCopartitioned(input, topics))
-  if (isExchange(step) || step.kind === 'union') return undefined
-  if (step.kind === 'join' && step.foreignKey !== undefined) return left
-  const [a, b] = [left, right].map((source) => source && topics.get(source.topic)?.partitions)
-  if (left === undefined || right === undefined || a === b) return left ?? right
-  const message = `Cannot join ${left.name}, which has ${a} partitions, with ${right.name}, which has ${b}`
-  const hint = 'Copy one of them with CREATE ... WITH (PARTITIONS = n) AS SELECT.'
-  throw new SqlError('INVALID_JOIN', message, { hint })
+  return topics[0] as TopicInfo
 }

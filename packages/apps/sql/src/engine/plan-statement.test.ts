@@ -181,17 +181,19 @@ describe('planning', () => {
     expect(plan!.queryId).toBe('CTAS_TOTALS_1')
   })
 
-  it('requires equal partition counts, unless a side is repartitioned', async () => {
+  it('joins topics with different partition counts', async () => {
     engine.topics.set('orders', { partitions: 2, replicas: 1 })
-    await engine.execute(
-      'CREATE STREAM a AS SELECT * FROM orders JOIN customers c ON customer = c.id',
-    )
+    await engine.execute('CREATE STREAM b AS SELECT * FROM orders o JOIN rates r ON o.id = r.id')
+  })
+
+  it('rejects PARTITIONER, and says that it is not needed', async () => {
     const error = await engine.rejection(
-      'CREATE STREAM b AS SELECT * FROM orders o JOIN rates r ON o.id = r.id',
+      "CREATE STREAM s (k INT KEY, v INT) WITH (KAFKA_TOPIC = 's', PARTITIONER = 'MIXED')",
     )
-    expect(error.message).toBe(
-      'Cannot join ORDERS, which has 2 partitions, with RATES, which has 1',
-    )
+    expect(error).toMatchObject({
+      code: 'INVALID_PROPERTY',
+      hint: expect.stringMatching(/^Remove/),
+    })
   })
 
   it('points at the mistake and suggests a fix', async () => {

@@ -1,20 +1,14 @@
 /** `START_FROM`: where a new query starts in its streams. It always reads its tables in full. */
 import { repartitionsApartFrom } from '@naru/streams/internal'
-import {
-  type Catalog,
-  hasSupportedState,
-  isPausedByUser,
-  type PersistentQuery,
-  topicsOfKind,
-} from '../catalog/catalog.ts'
+import { type Catalog, isPausedByUser, type PersistentQuery, topicsOfKind } from '../catalog/catalog.ts'
 import type { Source } from '../catalog/source.ts'
 import { hasStreamState } from '../plan/stream-state.ts'
 import { offsetResetKey, startPositionOf } from '../start-position.ts'
 import { parseTimestamp } from '../types/text.ts'
-import { compilePersistentQuery, replan } from './compile-query.ts'
+import { compilePersistentQuery } from './compile-query.ts'
 import type { AnalyzedQuery } from './persistent-query.ts'
 import type { Environment, Handover, QueryStart } from './plan.ts'
-import { planSuccessor } from './stored-query.ts'
+import { planIfSupported, planSuccessor } from './stored-query.ts'
 import type { WithClause } from './with-clause.ts'
 
 export const startProperty = 'START_FROM'
@@ -70,12 +64,10 @@ export function planStart(
 /** The most exact handover from a query that stops. */
 export function handoverFrom(predecessor: PersistentQuery, environment: Environment): Handover {
   const { id: queryId, sources } = predecessor
-  const isSupported = hasSupportedState(predecessor)
-  const root = isSupported
-    ? replan(predecessor, environment.functions)
-    : planSuccessor(predecessor, environment.functions)?.root
+  const supported = planIfSupported(predecessor, environment.functions)
+  const root = supported ?? planSuccessor(predecessor, environment.functions)?.root
   if (root === undefined || hasStreamState(root)) return { queryId, mode: 'fence' }
-  if (!isSupported) return { queryId, mode: 'check' }
+  if (supported === undefined) return { queryId, mode: 'check' }
   const { topology } = compilePersistentQuery(predecessor, { ...environment, log() {} })
   const tableRepartitions = repartitionsApartFrom(topology, [...topicsOfKind(sources, 'STREAM')])
   return { queryId, mode: 'drain', tableRepartitions }

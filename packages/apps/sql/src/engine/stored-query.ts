@@ -11,15 +11,41 @@ import type { StatementOf } from '../parser/ast.ts'
 import { parseStatement } from '../parser/parse.ts'
 import { tokenize } from '../parser/tokens.ts'
 import { planQuery, type QueryPlan, resultColumnsOf } from '../plan/query-planner.ts'
+import { sourceTablePlan } from '../plan/source-table.ts'
+import { allSteps, type ProjectStep, type Step } from '../plan/steps.ts'
 import { hasStreamState } from '../plan/stream-state.ts'
-import { allSemantics, type Semantics, semanticsKey } from '../semantics.ts'
+import { allSemantics, type Semantics, semanticsKey, semanticsOf } from '../semantics.ts'
 import { formatName } from '../types/sql-type.ts'
 
 const statementOf = ({ statement }: Pick<PersistentQuery, 'statement'>) =>
   parseStatement(statement) as StatementOf<'createAsSelect' | 'insertSelect'>
 
+/** The plan of a query, or undefined if this server would misread its state. */
+export function planIfSupported(
+  query: PersistentQuery,
+  functions: FunctionRegistry,
+): ProjectStep | undefined {
+  const { stateVersion, sink, sources } = query
+  // The query of a source table has no expressions, so version 3 planned it as version 4 did.
+  const isPrevious = stateVersion === 4 || (stateVersion === 3 && sink === undefined)
+  if (stateVersion !== currentStateVersion && !isPrevious) return undefined
+  const root = sink
+    ? planStored(query, functions, semanticsOf(query.properties)).root
+    : sourceTablePlan(sources[0] as Source)
+  return isPrevious && allSteps(root).some(differsFromVersion4) ? undefined : root
+}
+
+/**
+ * Version 4 kept state in the partitions that producers had chosen. It repartitioned a table only
+ * if that was declared as mixed, and then again for a join on an opaque key or a shared topic.
+ */
+function differsFromVersion4(step: Step): boolean {
+  if (step.kind !== 'source') return 'movesInput' in step && step.movesInput === true
+  return step.isTable && (step.source.partitioner !== 'MIXED' || step.key.isOpaque || step.isShared)
+}
+
 /** @param query Must have a SELECT, which the query of `CREATE SOURCE TABLE` lacks. */
-export function planStored(
+function planStored(
   query: PersistentQuery,
   functions: FunctionRegistry,
   semantics: Semantics,
@@ -47,7 +73,9 @@ export function planStored(
 export function planSuccessor(query: PersistentQuery, functions: FunctionRegistry) {
   const { sink, isDefining } = query
   if (sink === undefined) return undefined
-  for (const semantics of allSemantics) {
+  // Before version 4, a query had a mixture of both semantics.
+  const own = query.stateVersion >= 4 ? [semanticsOf(query.properties)] : allSemantics
+  for (const semantics of own) {
     try {
       const plan = planStored(query, functions, semantics)
       if (!isDefining || yields(plan, sink)) return { root: plan.root, semantics }
@@ -67,7 +95,7 @@ function yields(plan: QueryPlan, { kind, columns }: Source): boolean {
 
 /** The error of a query whose state this server would misread. Statements follow its first line. */
 export function unsupportedVersion(query: PersistentQuery, functions: FunctionRegistry): SqlError {
-  const problem = `Query ${query.id} has state version ${query.stateVersion}, but this server supports only version ${currentStateVersion}. Its state is kept for the version of Naru that created it.`
+  const problem = `Query ${query.id} has state version ${query.stateVersion}, but this server would lay out its state by version ${currentStateVersion}. Its state is kept for the version of Naru that created it.`
   return new SqlError('INCOMPATIBLE_UPGRADE', `${problem} ${remedyOf(query, functions).join('\n')}`)
 }
 
@@ -85,7 +113,9 @@ function remedyOf(query: PersistentQuery, functions: FunctionRegistry): string[]
     return [
       `Its statement no longer yields the columns of ${sink.name} (${reference}). Adapt it, and run it from the earliest offsets into a new topic.`,
     ]
-  const run = `Results can differ for NULL and some functions (${reference}). Set the overridden properties that EXPLAIN ${id} lists, and run:`
+  const caveat =
+    query.stateVersion < 4 ? `Results can differ for NULL and some functions (${reference}). ` : ''
+  const run = `${caveat}Set the overridden properties that EXPLAIN ${id} lists, and run:`
   const setting = `SET '${semanticsKey}' = '${semantics}';`
   if (!root.isTable && !hasStreamState(root)) {
     const verb = isDefining ? 'CREATE OR REPLACE STREAM' : 'INSERT INTO'

@@ -27,7 +27,6 @@ export const sourceProperties = [
   'WINDOW_TYPE',
   'WINDOW_SIZE',
   'SOURCED_BY_CONNECTOR',
-  'PARTITIONER',
 ]
 
 /** Typed access to the entries of a `WITH` clause. */
@@ -42,6 +41,10 @@ export class WithClause {
     checkUnique('property', entries)
     for (const { name, at } of entries) {
       if (allowed.includes(name)) continue
+      if (name === 'PARTITIONER') {
+        const hint = 'Remove it. Queries work with any partitioner and any partition counts.'
+        throw new SqlError('INVALID_PROPERTY', 'PARTITIONER is no longer supported', { at, hint })
+      }
       const hint = didYouMean(name, allowed) ?? `This statement accepts ${allowed.join(', ')}.`
       throw new SqlError('INVALID_PROPERTY', `Unknown property ${name}`, { at, hint })
     }

@@ -18,6 +18,7 @@ import {
   internalKey,
   isDistinct,
   type Keyed,
+  readsInput,
   type Step,
 } from './steps.ts'
 
@@ -65,7 +66,7 @@ export function planAggregation(
   if (window !== undefined) checkGrace(window, [input.step])
   const ttlMs = window === undefined ? ttlOver(input.step, planning) : undefined
   const isStandard = planning.semantics === 'standard'
-  const needsRepartition =
+  const isRekeyed =
     // In standard SQL, NULL keys form one group, but records without a key can be in any partition.
     isStandard ||
     ttlMs !== undefined ||
@@ -77,7 +78,8 @@ export function planAggregation(
     input.step.key.isScattered === true ||
     input.keys.length !== keys.length ||
     keys.some((key, index) => !input.keys[index]?.some((current) => typed.isSame(current, key)))
-  const layout = needsRepartition ? internalKey(keys.map(({ type }) => type)) : input.step.key
+  const movesInput = !isRekeyed && readsInput(input.step)
+  const layout = isRekeyed ? internalKey(keys.map(({ type }) => type)) : input.step.key
   // A fold stores only one state per group, and relies on the input table to supply the old row
   // that an update replaces. Otherwise the step must store each row's arguments (`keepsRows`).
   const canFold =
@@ -95,7 +97,8 @@ export function planAggregation(
     keepsEmptyGroups: !isStandard || isGlobal,
     ttlMs,
     keys,
-    needsRepartition,
+    needsRepartition: isRekeyed || movesInput,
+    movesInput,
     calls,
     // A window that emits every update loses nothing by staying open for long, as ksqlDB's does.
     window: window && isStandard && emit === 'FINAL' ? withDefaultLag(window, input.step) : window,

@@ -2,7 +2,8 @@
  * Brings the rows of a join's two sides that have equal join keys into the same task. A partition
  * is chosen by hashing the bytes of the key, so both sides must have the join key as their record
  * key, in the same encoding. If one side already has a suitable key, it is the *host*, and the
- * other side is repartitioned with the host's key format, unless it already matches.
+ * other side is repartitioned with the host's key format, unless it already matches. A stream that
+ * comes straight from its topic is repartitioned in any case (`readsInput`).
  */
 import type { Typed } from '../analyzer/typed.ts'
 import { hashesAlike } from '../formats/capabilities.ts'
@@ -31,13 +32,15 @@ function hasJoinKey({ step, keys, positions }: JoinInput): boolean {
   return positions?.every(isUnchanged) ?? false
 }
 
-/** Whether the side is already partitioned by the join key, in a way that the other can match. */
-function isInPlace(input: JoinInput): boolean {
+/** Whether the side already has the join key, in an encoding that the other can match. */
+function isSuitable(input: JoinInput): boolean {
   const { isOpaque, isScattered, format } = input.step.key
   // Equal keys must have equal bytes. That is uncertain for a topic's key of several columns:
   // producers differ in how they write them, and some formats read NULL as zero.
   const isCanonical = input.keys.length === 1 || format === undefined
-  return hasJoinKey(input) && !isOpaque && !isScattered && isCanonical
+  return (
+    hasJoinKey(input) && !(isOpaque && steps.readsInput(input.step)) && !isScattered && isCanonical
+  )
 }
 
 /** Repartitions as few sides as possible, and a stream rather than a table. */
@@ -47,19 +50,24 @@ export function copartition(
   { type, on }: Join,
   name: string,
 ): { left: Step; right: Step } {
-  const stays = (input: JoinInput) => isInPlace(input) && !steps.readsSharedTopic(input.step)
+  const keepsKey = (input: JoinInput) => isSuitable(input) && !steps.readsSharedTopic(input.step)
   const preferred = right.step.isTable && !left.step.isTable ? [right, left] : [left, right]
   // The key of a subquery's table can be NULL, which not every format can hold.
   const needsOwnEncoding = preferred.some(
     ({ step }) => step.isTable && steps.isComputedKey(step.key),
   )
   const host = preferred.find(
-    (input) => stays(input) && (!needsOwnEncoding || input.step.key.format === undefined),
+    (input) => keepsKey(input) && (!needsOwnEncoding || input.step.key.format === undefined),
   )
-  const target = host?.step.key ?? steps.internalKey(typesOf(left))
+  // With an opaque key, the sides meet in the engine's encoding, where the other may have a NULL.
+  const target = host ? { ...host.step.key, isOpaque: false } : steps.internalKey(typesOf(left))
   const align = (input: JoinInput, side: string, isPreserved: boolean): Step => {
     const step = isPreserved ? input.step : withoutNullKeys(input)
-    if (stays(input) && hashesAlike(step.key, target)) return step
+    if (keepsKey(input) && hashesAlike(step.key, target)) {
+      const key = { ...step.key, isOpaque: false }
+      if (!steps.readsInput(step)) return step.key.isOpaque ? { ...step, key } : step
+      return { ...steps.repartition(step, key, `${name}-${side}`, isPreserved), movesInput: true }
+    }
     const key = { ...target, window: step.key.window }
     if (input.positions === undefined && key.window !== undefined)
       throw invalidJoin('A windowed source can only be joined on its key', on.at)
@@ -85,7 +93,7 @@ export function copartitionFlagged(left: JoinInput, right: JoinInput, name: stri
  * The table that a foreign key refers to, repartitioned if a key's partition cannot be computed.
  */
 export function referencedTable(input: JoinInput, name: string): Step {
-  if (isInPlace(input)) return input.step
+  if (isSuitable(input)) return input.step
   return move(input, steps.internalKey(typesOf(input)), `${name}-right`, false)
 }
 

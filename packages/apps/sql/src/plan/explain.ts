@@ -17,9 +17,8 @@ function options(entries: Record<string, unknown>): string {
 function lineOf(step: Step): string {
   switch (step.kind) {
     case 'source': {
-      const { kind, name, topic, partitioner } = step.source
-      const gathered = step.isTable && partitioner === 'MIXED'
-      return `SOURCE ${kind} ${formatName(name)}${options({ topic, gathered })}`
+      const { kind, name, topic } = step.source
+      return `SOURCE ${kind} ${formatName(name)}${options({ topic })}`
     }
     case 'filter':
       return `FILTER ${textOf(step.predicate)}`
@@ -119,8 +118,16 @@ export function stateLayout(root: Step): string[] {
     // been emitted as final.
     const lag = closesByLag(step) ? ` ${inputsOf(step).map(watermarkLagOf)}` : ''
     if (step.kind === 'aggregate')
-      return lineOf(step) + [...step.keys, ...step.calls].map(identityOf) + step.keepsRows + lag
+      return (
+        lineOf(step) +
+        [...step.keys, ...step.calls].map(identityOf) +
+        step.keepsRows +
+        step.key.format?.name +
+        lag
+      )
     if (step.kind === 'rank') return lineOf(step) + step.columns.map(identityOf) + lag
+    // The encoding of a key decides its partition, and the stores after it have the same.
+    if (step.kind === 'repartition') return `${lineOf(step)} ${step.key.format?.name}`
     // The elements of UNNEST are in the state of the steps after it.
     if (step.kind === 'explode' && stored.has(step)) return step.calls.map(identityOf)
     return ['filter', 'project', 'explode'].includes(step.kind) ? [] : lineOf(step) + lag

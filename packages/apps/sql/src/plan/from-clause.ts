@@ -22,10 +22,12 @@ export interface FromClause extends Keyed {
 const maxJoins = 32
 
 export function sourceStep(source: Source, isStored: boolean): SourceStep {
-  const isOpaque = usesRegistry(source.keyFormat)
-  // With mixed partitioners, a key can be in several partitions. A table must have one row per key,
-  // so it is repartitioned as it is read, and only a stream stays scattered.
-  const isScattered = source.partitioner === 'MIXED' && source.kind === 'STREAM'
+  const isTable = source.kind === 'TABLE'
+  // A table is repartitioned as it is read. If its key has several columns, that happens in the
+  // engine's encoding, which the other side of a join can match even with a NULL.
+  const isOpaque = usesRegistry(source.keyFormat) || (isTable && keyColumns(source).length > 1)
+  // The stored queries of such a stream keep the key encoding with which they were created.
+  const isScattered = source.partitioner === 'MIXED' && !isTable
   const format = isOpaque ? undefined : source.keyFormat
   return {
     kind: 'source',
@@ -33,7 +35,7 @@ export function sourceStep(source: Source, isStored: boolean): SourceStep {
     source,
     isShared: false,
     isStored,
-    isTable: source.kind === 'TABLE',
+    isTable,
     key: { columns: keyColumns(source), format, isOpaque, isScattered, window: source.window },
     types: [...systemColumns, ...source.columns].map(({ type }) => type),
   }

@@ -19,8 +19,8 @@ export interface KeyLayout {
   /** The format whose bytes are hashed. Undefined for the engine's own encoding. */
   readonly format: Format | undefined
   /**
-   * Equal keys share a partition, but which one cannot be computed: the bytes of a registry format
-   * contain the id of whichever schema the producer used.
+   * The key comes from a topic, but its bytes there cannot be reproduced: those of a registry format
+   * contain the id of whichever schema the producer used. The engine's own encoding replaces them.
    */
   readonly isOpaque: boolean
   /** Equal keys may be in different partitions, as after `PARTITION BY` or `UNION ALL`. */
@@ -93,6 +93,8 @@ export interface RepartitionStep extends Output {
   readonly input: Step
   readonly name: string
   readonly keepsNullKeys: boolean
+  /** Whether the records keep their key, and move only because of `readsInput`. */
+  readonly movesInput?: boolean
 }
 
 /** Which version of a table's row a row of a stream joins. */
@@ -264,6 +266,8 @@ export interface AggregateStep extends Output {
   readonly ttlMs: number | undefined
   readonly keys: readonly Typed[]
   readonly needsRepartition: boolean
+  /** As in `RepartitionStep`. */
+  readonly movesInput: boolean
   readonly calls: readonly TypedCall[]
   readonly window: WindowClause | undefined
   readonly emitsFinal: boolean
@@ -314,6 +318,7 @@ export const isDistinct = ({ definition, overload }: TypedCall) =>
 
 /** Whether the step's input reaches it through a repartition topic. */
 export function isExchange(step: Step): boolean {
+  if (step.kind === 'source') return step.isTable
   if (step.kind === 'aggregate') return step.needsRepartition
   if (step.kind === 'window') return step.type === 'SESSION'
   return ['repartition', 'rank', 'over', 'updatingJoin'].includes(step.kind)
@@ -324,13 +329,22 @@ export function localSteps(step: Step): Step[] {
   return isExchange(step) ? [step] : [step, ...inputsOf(step).flatMap(localSteps)]
 }
 
+/** The sources whose topics the task of `step` reads. A table is repartitioned as it is read. */
+export const localSources = (step: Step) =>
+  localSteps(step).filter((local): local is SourceStep => local.kind === 'source' && !local.isTable)
+
+/**
+ * Whether rows reach `step` in the partitions that their producers chose. No state may rely on
+ * those: clients differ in their partitioners, and a topic can gain partitions at any time.
+ */
+export const readsInput = (step: Step) => localSources(step).length > 0
+
 /**
  * Whether the task of `step` reads a topic that the plan reads more than once. All readers of a
  * topic run in one task. If that task also read a repartition topic, it could be its own upstream,
  * and would wait for its own progress in event time. Such a step is therefore repartitioned too.
  */
-export const readsSharedTopic = (step: Step) =>
-  localSteps(step).some((local) => local.kind === 'source' && local.isShared)
+export const readsSharedTopic = (step: Step) => localSources(step).some(({ isShared }) => isShared)
 
 export function project(input: Step, columns: readonly Typed[]): ProjectStep {
   const types = columns.map(({ type }) => type)
@@ -350,7 +364,7 @@ export function repartition(
   key: KeyLayout,
   name: string,
   keepsNullKeys: boolean,
-): Step {
+): RepartitionStep {
   return { ...outputOf(input), kind: 'repartition', input, key, name, keepsNullKeys }
 }
 

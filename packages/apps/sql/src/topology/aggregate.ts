@@ -109,7 +109,8 @@ export function buildAggregate(
     ? rows.map<Key | null, Row>((_key, row) => [keyOf(row), argumentsOf(row)])
     : rows.filter((key) => key !== null && !valuesOf(key).includes(null)).mapValues(argumentsOf)
   const windows = windowsOf(step, context)
-  const options = { ...stored, merger: fold.merge }
+  const isCommutative = step.calls.every((call) => 'isCommutative' in call.definition)
+  const options = { ...stored, merger: fold.merge, isCommutative }
   const hasSets = step.calls.some(isDistinct)
   const local = localRows(step, combinedRows(step, keyed, fold, windows, context), grouped, context)
   const groups = (hasSets ? withSets(step, local, windows) : local).groupByKey(grouped)

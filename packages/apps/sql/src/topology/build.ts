@@ -155,8 +155,6 @@ function readSource({ source, isTable }: SourceStep, context: BuildContext): Fus
     hasPriority: isTable,
     isComputed: isTable && isComputed(source),
     estimatesDeletions: isTable && source.estimatesDeletions,
-    hasCustomPartitioner: source.partitioner === 'CUSTOM',
-    hasMixedPartitioners: source.partitioner === 'MIXED',
   })
   const rowOf: Fusion['rowOf'] = (record, origin) => {
     if (isTable && record.key === null)

@@ -172,20 +172,6 @@ describe('CREATE OR REPLACE', () => {
 })
 
 it.each([
-  ['STREAM', 'KEY', 'SELECT id, COUNT(*) AS n FROM mixed GROUP BY id'],
-  ['TABLE', 'PRIMARY KEY', 'SELECT * FROM mixed'],
-])('a %s with mixed partitioners is repartitioned by its key', async (kind, key, select) => {
-  await engine.execute(`CREATE ${kind} mixed (id INT ${key}, n INT)
-    WITH (KAFKA_TOPIC = 'mixed', PARTITIONER = 'MIXED')`)
-  const { topology, driver } = await engine.start(`CREATE TABLE out AS ${select}`, [
-    ['mixed', 7, { n: 1 }],
-  ])
-  using _ = driver
-  expect(topology.plan('app').repartitionTopics.size).toBe(1)
-  expect(await driver.output('OUT').read()).toMatchObject([{ key: '7', value: { N: 1 } }])
-})
-
-it.each([
   ['a lookahead', '[a-z](?=b)'],
   ['too many repetitions', 'a{1000}'.repeat(40)],
 ])('a literal pattern with %s is rejected', async (_, pattern) => {

@@ -177,7 +177,7 @@ function materializationOf(root: ProjectStep, table: Source, runtime: Runtime): 
   const build = rowBuilder(table)
   return {
     store: aggregate?.name ?? resultStore,
-    isRoutable: !root.key.isOpaque && !root.key.isScattered,
+    isRoutable: !root.key.isScattered,
     isSorted: root.key.format?.name === 'KAFKA',
     rowOf(key, stored, timestamp) {
       const [value] = fold === undefined ? [stored] : apply(fold.rowOf(stored, key))

@@ -196,10 +196,11 @@ it("a statement of ksqlDB's language keeps the names of its stores and topics", 
   const { subtopologies, repartitionTopics } = topology.plan('q')
   expect([...repartitionTopics.keys()]).toEqual([
     'q-join-1-left-repartition',
+    'q-table-OFFERS-repartition',
     'q-aggregate-repartition',
   ])
   const stores = subtopologies.flatMap((each) => each.stores.map(({ name }) => name))
-  expect(stores).toEqual(['table-OFFERS', 'join-1-history', 'aggregate'])
+  expect(stores).toEqual(['table-OFFERS-latest', 'table-OFFERS', 'join-1-history', 'aggregate'])
 })
 
 it('a replacement cannot change a subquery', async () => {

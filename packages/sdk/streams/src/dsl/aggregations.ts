@@ -10,6 +10,7 @@ import { windowedSerdes } from '../windowed.ts'
 import { finalResults } from './final-results.ts'
 import type { Flow, Operator, StreamFlow, TableFlow } from './graph-builder.ts'
 import {
+  type Aggregated,
   type Aggregator,
   defaultGraceMs,
   type Grouped,
@@ -77,7 +78,6 @@ export function group<K, V>(stream: StreamFlow, options: Grouped<K, V> = {}): Gr
     graph: stream.graph,
     input(store) {
       input ??= partitionedByKey(stream, options.name ?? store, options)
-      stream.graph.topology.requireGrouped(input.node)
       return input
     },
   }
@@ -104,7 +104,7 @@ export function cogroup(left: Grouping, right: Grouping): Grouping {
 export function aggregateStream(
   { graph, windows, input }: Grouping,
   aggregation: Aggregation,
-  options: Materialized = {},
+  options: Materialized & Pick<Aggregated<unknown, unknown>, 'isCommutative'> = {},
 ): TableFlow {
   const name = graph.name(aggregation.kind, { name: options.name ?? options.store })
   const stream = input(options.store ?? name)
@@ -121,7 +121,10 @@ export function aggregateStream(
       },
     }
   }
-  return storedTable(stream, graph.add(name, [stream.node], operator, [store]), store, emission)
+  // A key's records can come from several partitions, and only event time puts them in order.
+  const isCommutative = options.isCommutative ?? aggregation.kind === 'count'
+  graph.add(name, [stream.node], operator, [store], isCommutative ? {} : { order: 'state' })
+  return storedTable(stream, name, store, emission)
 }
 
 function windowStoreOf(

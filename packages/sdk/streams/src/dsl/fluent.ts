@@ -188,7 +188,7 @@ export class KStream<K, V> {
     return new KTable(tables.toTable(this[flow], options))
   }
 
-  /** Groups by the current key. Repartitions only if the key may have changed. */
+  /** Groups by the current key. Repartitions, unless the application has done so for that key. */
   groupByKey(options?: Grouped<K, V>): KGroupedStream<Present<K>, V> {
     return new KGroupedStream(group(this[flow], options))
   }
@@ -203,7 +203,7 @@ export class KStream<K, V> {
 
   /**
    * Emits a result for each pair of records with equal keys within `options.window`, at the later
-   * of their timestamps. Drops null keys and values. The inputs must be co-partitioned.
+   * of their timestamps. Drops null keys and values.
    */
   join<O, R>(
     other: KStream<K, O>,
@@ -212,7 +212,7 @@ export class KStream<K, V> {
   ): KStream<K, R>
   /**
    * Joins each record with the row of its key as of `options.asOf`, and drops it if there is none,
-   * or if its key or value is null. Table updates emit nothing. A `KTable` must be co-partitioned.
+   * or if its key or value is null. Table updates emit nothing.
    */
   join<O, R>(
     other: KTable<Present<K>, O> | GlobalKTable<Present<K>, O>,
@@ -337,7 +337,7 @@ export class KTable<K, V> {
 
   /**
    * Joins each row with the one that its `foreignKey` refers to, and omits it if there is none
-   * (KIP-213). A change on either side updates the result. Needs no co-partitioning.
+   * (KIP-213). A change on either side updates the result.
    */
   join<K2, O, R>(
     other: KTable<K2, O>,
@@ -345,7 +345,7 @@ export class KTable<K, V> {
     options: ForeignKeyJoined<K, V, K2, R>,
   ): KTable<K, R>
   /**
-   * Joins the rows with equal keys of two co-partitioned tables. A change on either side updates
+   * Joins the rows with equal keys of two tables. A change on either side updates
    * the result; a deletion, or null from `joiner`, deletes it.
    */
   join<O, R>(

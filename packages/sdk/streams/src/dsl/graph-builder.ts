@@ -29,7 +29,10 @@ export interface Flow {
 }
 
 export interface StreamFlow extends Flow {
-  /** Whether the key may have changed since the records were partitioned. */
+  /**
+   * Whether a record may be outside the task of its key: the key may have changed, or a producer
+   * has chosen the partition. Producers differ in their partitioners, and topics gain partitions.
+   */
   readonly needsRepartition: boolean
 }
 

@@ -88,11 +88,16 @@ it.each([
   ['a custom partitioner', () => 0, []],
 ])('a self-join through %s keeps the changelogs of its keys', (_, partitioner, aligned) => {
   const builder = new StreamsBuilder()
-  const stream = builder.stream<string, number>('a')
+  const stream = builder.stream<string, number>('a').repartition({ name: 'a', partitioner })
   const window = { beforeMs: 1, afterMs: 1, graceMs: 0 }
   stream.join(stream.repartition({ name: 'r', partitioner }), () => 0, { name: 'j', window })
   const layout = resolvePartitions(builder.build().plan('app'), new Map([['a', 4]]))
-  const former = ['app-r-repartition', 'app-j-left-changelog', 'app-j-right-changelog']
+  const former = [
+    'app-a-repartition',
+    'app-r-repartition',
+    'app-j-left-changelog',
+    'app-j-right-changelog',
+  ]
   expect(layout.internalTopics.map(({ name, partitions }) => [name, partitions]).sort()).toEqual(
     [...former, ...aligned].map((name) => [name, 4]).sort(),
   )

@@ -1,6 +1,7 @@
 /**
- * Builds a table from a topic in which one key can be in several partitions, as after partitions
- * were added. Offsets cannot order the updates of such a key, so the latest Kafka timestamp wins.
+ * Brings the upserts of an input topic to the tasks of their keys. One key can be in several
+ * partitions, if producers differ in their partitioners or partitions were added. Offsets cannot
+ * order the updates of such a key, so the latest Kafka timestamp wins.
  */
 import { type Binary, int32, readInt32 } from '../state/binary.ts'
 import { binarySerde } from '../state/codec.ts'
@@ -38,7 +39,7 @@ const dropSuperseded =
       process(record) {
         const at = record.headers.findLastIndex(({ key }) => key === headerKey)
         const origin = record.headers[at]?.value
-        // The record was repartitioned before the source was declared as mixed.
+        // An earlier release has repartitioned the record.
         if (!origin) return context.emit(record)
         const [partition, timestamp] = [origin.readInt32BE(0), origin.readDoubleBE(4)]
         const id = leaders.idOf(record.key)

@@ -36,17 +36,6 @@ export interface Consumed<K, V> extends Named, Serdes<K, V> {
   /** Goes first among equal timestamps. Default: true for a table, false for a stream. */
   readonly hasPriority?: boolean
   /**
-   * Asserts that all producers of the topics, and of those that they are joined with, share a
-   * partitioner that is not the default of a Kafka client. Their keys are then not checked.
-   */
-  readonly hasCustomPartitioner?: boolean | undefined
-  /**
-   * Declares that a key can be in several partitions, because the topic has gained some or its
-   * producers differ. Joins, aggregations and tables then repartition it, and merge its partitions
-   * by time. In a table, a record never replaces a later one of another partition.
-   */
-  readonly hasMixedPartitioners?: boolean | undefined
-  /**
    * Like `UpstreamApplication.isUnordered`, but also for the records of writers that are gone.
    *
    * @internal
@@ -115,6 +104,12 @@ export interface Materialized<K = unknown, V = unknown>
 export interface Aggregated<K, A> extends Materialized<K, A> {
   /** Combines the aggregates of two sessions. Required for session windows. */
   readonly merger?: Aggregator<K, A, A>
+  /**
+   * Whether the order of the records does not matter, so that none need wait for earlier ones.
+   *
+   * @internal
+   */
+  readonly isCommutative?: boolean
 }
 
 export interface Connected extends Named {

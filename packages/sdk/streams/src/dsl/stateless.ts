@@ -248,7 +248,6 @@ export function repartition<K, V>(
     ...chosen,
     topics: [topic],
     hasPriority: options.hasPriority ?? false,
-    hasCustomPartitioner: options.partitioner !== undefined,
   })
   return { ...chosen, graph, node, needsRepartition: false }
 }
@@ -270,7 +269,7 @@ export function alignedWith<K, V>(
   return repartition(stream, `${name}-aligned`, options)
 }
 
-/** Repartitions the stream if its key may have changed. */
+/** Repartitions the stream, unless the application has already placed its records by this key. */
 export function partitionedByKey<K, V>(
   stream: StreamFlow,
   name: string,

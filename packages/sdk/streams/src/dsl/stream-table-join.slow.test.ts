@@ -10,7 +10,7 @@ import {
   TopologyTestDriver,
 } from '../index.ts'
 import type { TaskOptions } from '../processor/ports.ts'
-import { TaskHarness } from '../testing/task-harness.ts'
+import { SingleTaskBuilder, TaskHarness } from '../testing/task-harness.ts'
 import { TaskSimulator } from '../testing/task-simulator.ts'
 
 type Stream = KStream<string, number>
@@ -27,8 +27,11 @@ const valueSerde = serdes.json<number>()
 const pair = (id: number, row: number | null) => `${id} ${row}`
 const moved = (stream: Stream) => stream.repartition({ valueSerde })
 
-function topologyOf(options: Options = {}, tableOf = (table: Table) => table) {
-  const builder = new StreamsBuilder()
+function topologyOf(
+  options: Options = {},
+  tableOf = (table: Table) => table,
+  builder = new StreamsBuilder(),
+) {
   builder
     .stream<string, number>('events')
     .leftJoin(tableOf(builder.table('rows', { store: 'rows' })), pair, { name: 'j', ...options })
@@ -271,7 +274,7 @@ class LiveJoin extends TaskHarness {
     previous?: Pick<TaskOptions, 'committed'> & { sent: never },
     tableOf?: (table: Table) => Table,
   ) {
-    const topology = topologyOf(options, tableOf)
+    const topology = topologyOf(options, tableOf, new SingleTaskBuilder())
     const late: LateRecord[] = []
     super(topology, {
       subtopology: topology.plan('app', { watermarks: true }).subtopologies[0]!,
@@ -439,7 +442,10 @@ it('a record that precedes every version of its row causes one warning', async (
 it('a join by stream time logs the first record that gets a later row', async () => {
   const events: string[] = []
   const logger = { warn: (event: string) => void events.push(event) }
-  const harness = new TaskHarness(topologyOf({ asOf: 'streamTime' }), { logger })
+  const harness = new TaskHarness(
+    topologyOf({ asOf: 'streamTime' }, undefined, new SingleTaskBuilder()),
+    { logger },
+  )
   harness.add('events')
   harness.add('rows', ['k', '1', 10])
   await harness.commit()

@@ -5,7 +5,7 @@ import { GlobalKTable } from './global-table.ts'
 import { type DefaultSerdes, GraphBuilder, type StreamFlow } from './graph-builder.ts'
 import { latestByKey } from './latest-by-key.ts'
 import type { Consumed, Materialized } from './options.ts'
-import { inputTable, keyValueStoreOf } from './tables.ts'
+import { keyValueStoreOf, tableOf } from './tables.ts'
 
 /**
  * The entry point of the DSL. Types are inferred from the serdes, or given as type arguments.
@@ -43,7 +43,8 @@ export class StreamsBuilder {
 
   /**
    * Reads a topic as a table: a record replaces the row of its key, a null value deletes it, and a
-   * record with a null key is dropped. Set `options.store` to make the table queryable.
+   * record with a null key is dropped. If a key is in several partitions, the record with the latest
+   * Kafka timestamp wins among them. Set `options.store` to make the table queryable.
    */
   table<K = string, V = unknown>(
     topic: string,
@@ -51,8 +52,7 @@ export class StreamsBuilder {
   ): KTable<K, V> {
     const name = this.#graph.name(`${topic}-table`, options)
     const source = this.#source(`${name}-source`, [topic], options, true)
-    const upserts = options.hasMixedPartitioners ? latestByKey(source, name, options) : source
-    return new KTable(inputTable(upserts, name, options))
+    return new KTable(tableOf(latestByKey(source, name, options), name, options))
   }
 
   /**
@@ -83,19 +83,17 @@ export class StreamsBuilder {
     const graph = this.#graph
     const serdes = graph.serdes(options)
     const timestampExtractor = options.timestampExtractor as SourceOptions['timestampExtractor']
-    const { hasPriority = isTable, hasCustomPartitioner, hasMixedPartitioners, delayMs } = options
+    const { hasPriority = isTable, delayMs } = options
     graph.topology.addSource(node, {
       ...serdes,
       topics,
       timestampExtractor,
       delayMs,
       hasPriority,
-      hasCustomPartitioner,
-      hasMixedPartitioners,
       isUnordered: options.isUnordered,
       isComputed: options.isComputed,
       estimatesDeletions: options.estimatesDeletions,
     })
-    return { ...serdes, graph, node, needsRepartition: hasMixedPartitioners === true }
+    return { ...serdes, graph, node, needsRepartition: true }
   }
 }

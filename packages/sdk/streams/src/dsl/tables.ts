@@ -66,6 +66,7 @@ export function storedTable(
   store: StoreDefinition,
   emission: Emission,
 ): TableFlow {
+  graph.topology.markTableStore(store.name)
   const emitEagerly = () => {
     if (emission.mode === 'onCommit') emission.mode = 'immediately'
   }
@@ -126,17 +127,11 @@ export function tableOf(upserts: Flow, name: string, options: Materialized): Tab
   }
 }
 
-/** Like `tableOf`, for upserts from topics, which must have each key in a single partition. */
-export function inputTable(upserts: Flow, name: string, options: Materialized): TableFlow {
-  upserts.graph.topology.readAsUpserts(upserts.node)
-  return tableOf(upserts, name, options)
-}
-
 export function toTable(stream: StreamFlow, options: Materialized = {}): TableFlow {
   const name = stream.graph.name('to-table', options)
-  const isMixed = stream.graph.topology.hasMixedInput(stream.node)
-  const upserts = (isMixed ? latestByKey : partitionedByKey)(stream, options.store ?? name, options)
-  return inputTable(upserts, name, options)
+  const isInput = stream.graph.topology.readsInput(stream.node)
+  const upserts = (isInput ? latestByKey : partitionedByKey)(stream, options.store ?? name, options)
+  return tableOf(upserts, name, options)
 }
 
 export function toStream(table: TableFlow, options?: Named): StreamFlow {

@@ -1,9 +1,7 @@
-import { crc32 } from 'node:zlib'
-import { partitionForKey } from '@naru/client'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { type Consumed, MisplacedKeyError, StreamsBuilder, TopologyTestDriver } from '../index.ts'
-import { TaskHarness } from '../testing/task-harness.ts'
+import { type Consumed, TopologyTestDriver } from '../index.ts'
+import { SingleTaskBuilder, TaskHarness } from '../testing/task-harness.ts'
 import type { OutputRecord, ProposedRecord } from './ports.ts'
 
 const skipping = { onError: () => 'continue' as const }
@@ -41,7 +39,7 @@ describe('a skipped update of a table', () => {
 
   it('is never retracted from an aggregate', async () => {
     const property = fc.asyncProperty(fc.array(update), async (updates) => {
-      const builder = new StreamsBuilder()
+      const builder = new SingleTaskBuilder()
       builder
         .table<string, number>('in')
         .mapValues(rejectThirteen)
@@ -64,7 +62,7 @@ describe('a skipped update of a table', () => {
   })
 
   it('does not fail the next update of its row', async () => {
-    const builder = new StreamsBuilder()
+    const builder = new SingleTaskBuilder()
     builder
       .table<string, number>('in', { store: 'rows' })
       .filter((_, value) => rejectThirteen(value) > 0)
@@ -76,7 +74,7 @@ describe('a skipped update of a table', () => {
   })
 
   it('stops the task if the table has already stored it', async () => {
-    const builder = new StreamsBuilder()
+    const builder = new SingleTaskBuilder()
     builder
       .table<string, number>('in')
       .groupBy((_, value) => ['all', value])
@@ -94,7 +92,7 @@ describe('a skipped update of a table', () => {
 
 describe('a write that its topic rejects', () => {
   it.each(['out', 'app-texts-changelog'])('to %s rolls back its input', async (limited) => {
-    const builder = new StreamsBuilder()
+    const builder = new SingleTaskBuilder()
     builder
       .stream<string, string>('in')
       .groupByKey()
@@ -118,72 +116,9 @@ describe('a write that its topic rejects', () => {
   })
 })
 
-describe('the keys of a join or an aggregation', () => {
-  const count = 8
-  const keysOf = (partitionOf: (key: Buffer) => number) =>
-    Array.from({ length: 200 }, (_, index) => `k${index}`)
-      .filter((key) => partitionOf(Buffer.from(key)) === 3)
-      .map((key) => [key, '1'] as const)
-  const java = keysOf((key) => partitionForKey(key, count))
-  const librdkafka = keysOf((key) => crc32(key) % count)
-  const options = { ...skipping, partitionCountOf: () => count }
-  const misplaced = { name: 'ProcessingError', topic: 'in', cause: expect.any(MisplacedKeyError) }
-
-  function joined(consumed: Consumed<string, number> = {}) {
-    const builder = new StreamsBuilder()
-    builder
-      .stream('in', consumed)
-      .join(builder.table('table'), (value) => value)
-      .to('out')
-    return builder.build()
-  }
-
-  it('may have any one default partitioner', async () => {
-    for (const keys of [java, librdkafka]) {
-      const harness = new TaskHarness(joined(), options)
-      for (const topic of ['table', 'in']) harness.add(topic, ...keys)
-      await harness.commit()
-      expect(harness.values()).toHaveLength(keys.length)
-    }
-  })
-
-  it('stop the task if the sides have different partitioners, even across a restart', async () => {
-    const first = new TaskHarness(joined(), options)
-    first.add('table', ...librdkafka)
-    first.add('in')
-    const second = new TaskHarness(joined(), { ...options, committed: await first.commit() })
-    second.add('table')
-    second.add('in', ...java)
-    await expect(second.commit()).rejects.toMatchObject(misplaced)
-  })
-
-  it('stop the task if the producers of a grouped topic have different partitioners', async () => {
-    const builder = new StreamsBuilder()
-    builder.stream('in').groupByKey().count()
-    const harness = new TaskHarness(builder.build(), options)
-    harness.add('in', ...java, ...librdkafka)
-    await expect(harness.commit()).rejects.toMatchObject(misplaced)
-  })
-
-  it('stop the task that has the left table of a foreign-key join too', async () => {
-    const builder = new StreamsBuilder()
-    builder.table('in').join(builder.table('table'), () => 0, { foreignKey: () => 'k' })
-    const harness = new TaskHarness(builder.build(), { ...options, maxTaskIdleMs: -1 })
-    harness.add('in', ...java, ...librdkafka)
-    await expect(harness.commit()).rejects.toMatchObject(misplaced)
-  })
-
-  it('are not checked for a custom partitioner', async () => {
-    const harness = new TaskHarness(joined({ hasCustomPartitioner: true }), options)
-    for (const topic of ['table', 'in']) harness.add(topic, ...java, ...librdkafka)
-    await harness.commit()
-    expect(harness.values()).toHaveLength(java.length + librdkafka.length)
-  })
-})
-
 describe('event time', () => {
   function counting(consumed: Consumed<string, number>, options = {}) {
-    const builder = new StreamsBuilder()
+    const builder = new SingleTaskBuilder()
     builder
       .stream<string, number>('in', consumed)
       .mapValues(rejectThirteen)

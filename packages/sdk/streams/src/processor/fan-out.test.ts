@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
-import { StreamsBuilder, TopologyTestDriver } from '../index.ts'
-import { TaskHarness } from '../testing/task-harness.ts'
+import { TopologyTestDriver } from '../index.ts'
+import { SingleTaskBuilder, TaskHarness } from '../testing/task-harness.ts'
 
 const range = (length: number) => Array.from({ length }, (_, index) => index)
 
 it('nested flatMaps keep their order, in steps of bounded size', () => {
-  const builder = new StreamsBuilder()
+  const builder = new SingleTaskBuilder()
   builder
     .stream<string, number>('in')
     .flatMapValues(range)
@@ -20,7 +20,7 @@ it('nested flatMaps keep their order, in steps of bounded size', () => {
 })
 
 it('hopping windows see the records of one step in order, however many windows they have', async () => {
-  const builder = new StreamsBuilder()
+  const builder = new SingleTaskBuilder()
   builder
     .stream<string, string>('in')
     .flatMapValues((text) => [...text])
@@ -34,7 +34,7 @@ it('hopping windows see the records of one step in order, however many windows t
 })
 
 it('a self-join with many matches yields each pair once, in steps of bounded size', () => {
-  const builder = new StreamsBuilder()
+  const builder = new SingleTaskBuilder()
   const input = builder.stream<string, string>('in')
   const side = (tag: string) => input.filter((_, value) => value.includes(tag))
   side('l')
@@ -51,7 +51,7 @@ it('a self-join with many matches yields each pair once, in steps of bounded siz
 })
 
 it('a failure beyond the first step skips only its own result', async () => {
-  const builder = new StreamsBuilder()
+  const builder = new SingleTaskBuilder()
   builder
     .stream<string, number>('in')
     .flatMapValues(function* (length) {
@@ -67,7 +67,7 @@ it('a failure beyond the first step skips only its own result', async () => {
 })
 
 it('processing and flushing stop at the end of a time slice', async () => {
-  const builder = new StreamsBuilder()
+  const builder = new SingleTaskBuilder()
   builder.stream<string, number>('in').flatMapValues(range).to('out')
   const slices: number[] = []
   let sliceEnd = 1100

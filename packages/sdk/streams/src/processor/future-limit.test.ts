@@ -1,7 +1,7 @@
 import { serdes } from '@naru/client'
 import { describe, expect, it } from 'vitest'
-import { type Consumed, type KStream, StreamsBuilder, stores } from '../index.ts'
-import { TaskHarness } from '../testing/task-harness.ts'
+import { type Consumed, type KStream, type StreamsBuilder, stores } from '../index.ts'
+import { SingleTaskBuilder, TaskHarness } from '../testing/task-harness.ts'
 import { TaskSimulator } from '../testing/task-simulator.ts'
 import type { TaskOptions } from './ports.ts'
 
@@ -18,7 +18,7 @@ function start(
   options: Partial<TaskOptions> = {},
   consumed: Consumed<string, number> = {},
 ) {
-  const builder = new StreamsBuilder()
+  const builder = new SingleTaskBuilder()
   define(builder.stream('in', consumed), builder)
   const topology = builder.build()
   const [subtopology] = topology.plan('app', { watermarks: true }).subtopologies
@@ -156,7 +156,7 @@ describe('a record that a filter removes', () => {
 })
 
 it('a record from the future does not become the time of an aggregate', async () => {
-  const builder = new StreamsBuilder()
+  const builder = new SingleTaskBuilder()
   builder.stream('in').groupByKey().count().toStream().to('out')
   const options = { seed: 1, partitions: 1, maxFutureMs: 1000, onError: () => 'continue' as const }
   using simulator = new TaskSimulator(builder.build(), options)

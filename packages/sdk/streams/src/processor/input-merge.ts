@@ -24,7 +24,6 @@ import type { ChannelRecord } from './channel.ts'
 import { Idleness } from './idleness.ts'
 import { type Head, type Input, mustWaitFor } from './input.ts'
 import { InputQueue, type Source } from './input-queue.ts'
-import { KeyPlacement } from './key-placement.ts'
 import { Origins } from './origins.ts'
 import type { EndOffsets, InputStatus } from './ports.ts'
 import { ChannelLayout } from './progress.ts'
@@ -92,13 +91,12 @@ export class InputMerge {
     const { idleTimeoutMs = defaultIdleTimeoutMs, maxTaskIdleMs = 0 } = options
     const { time: plan } = subtopology
     const timeoutMs = plan ? Math.max(idleTimeoutMs, maxTaskIdleMs) : maxTaskIdleMs
-    const placements = KeyPlacement.byTopic(options)
     this.#scope = scope
     this.#idleness = new Idleness(timeoutMs, options.clock)
     this.layout = new ChannelLayout(plan, options.partitionCountOf)
     const entries = topics.map((topic): Entry => {
       const sources = allSources.filter(({ node }) => node.topics.includes(topic))
-      const input = this.#createInput(topic, sources, placements.get(topic))
+      const input = this.#createInput(topic, sources)
       const isTable = plan?.tableTopics.has(topic) || sources.some(({ node }) => node.hasPriority)
       const role = plan?.detachedTopics.has(topic) ? 'detached' : isTable ? 'table' : 'stream'
       return { input, role, gates: [], waitsFor: [], head: undefined, awaitedTopic: undefined }
@@ -253,7 +251,7 @@ export class InputMerge {
     this.#emptySince = undefined
   }
 
-  #createInput(topic: string, sources: readonly Source[], placement?: KeyPlacement): Input {
+  #createInput(topic: string, sources: readonly Source[]): Input {
     const { options, runner: journal, wake, futureLimit: limit } = this.#scope
     const { subtopology, partition, readAheadBytes = defaultReadAheadBytes } = options
     const { versionedNodes, hasOrderedOutput } = subtopology
@@ -262,7 +260,6 @@ export class InputMerge {
       topic,
       partition,
       sources,
-      placement,
       origins: isRepartition ? new Origins(subtopology.originTopics) : undefined,
       journal,
       wake,

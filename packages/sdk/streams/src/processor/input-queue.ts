@@ -13,7 +13,6 @@ import { bindSchemaHeaders } from '../state/schema-headers.ts'
 import type { SourceNode } from '../topology/graph.ts'
 import type { StreamRecord } from '../topology/processor-api.ts'
 import { type FutureLimit, TimeGate } from './future-limit.ts'
-import type { KeyPlacement } from './key-placement.ts'
 import { type Origins, withoutOrigin } from './origins.ts'
 import type { FetchProgress, InputRecord } from './ports.ts'
 import { SerdeFailure, type Step } from './step-runner.ts'
@@ -72,7 +71,6 @@ interface QueueOptions {
   readonly partition: number
   readonly sources: readonly Source[]
   readonly journal: Journal
-  readonly placement: KeyPlacement | undefined
   /** Reads the header that names the original input record. Set only for a repartition topic. */
   readonly origins: Origins | undefined
   readonly wake: () => void
@@ -98,7 +96,6 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
   readonly topic: string
   readonly partition: number
   readonly sources: readonly Source[]
-  readonly placement: KeyPlacement | undefined
   readonly origins: Origins | undefined
   size = 0
   partitionTime = -1
@@ -123,7 +120,6 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
     this.topic = options.topic
     this.partition = options.partition
     this.sources = options.sources
-    this.placement = options.placement
     this.origins = options.origins
     this.#options = options
     this.#gate = new TimeGate(options.limit)
@@ -164,7 +160,6 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
   /** Removes the record that `peek` returned. */
   take(): InputStep {
     const head = this.#head as InputStep
-    this.#checkPlacement(head)
     this.#taken.offset = (this.first as R).offset
     this.partitionTime = Math.max(this.partitionTime, head.time)
     this.skip()
@@ -195,17 +190,6 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
     return this.#options.journal.retryAfter(
       decoded.catch((cause) => Promise.reject(failureOf(cause))),
     )
-  }
-
-  /**
-   * Checks that the key is in the right partition. A record that is going to fail has the timestamp
-   * -1, and is left to the error policy.
-   */
-  #checkPlacement({ timestamp }: Step): void {
-    const { placement } = this
-    if (placement === undefined || timestamp < 0) return
-    const { key, offset } = this.first as R
-    if (key !== null) placement.check(key, { topic: this.topic, partition: this.partition, offset })
   }
 
   #stepOf(input: R, decoded: Decoded): InputStep {

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import { type Consumed, StreamsBuilder } from '../index.ts'
-import { TaskHarness } from '../testing/task-harness.ts'
+import type { Consumed, StreamsBuilder } from '../index.ts'
+import { SingleTaskBuilder, TaskHarness } from '../testing/task-harness.ts'
 import type { EndOffsets, TaskOptions } from './ports.ts'
 import { WriterInputs } from './writer-inputs.ts'
 
 /** One task, with the times that the other tasks have committed, and the ends of its partitions. */
 function start(define: (builder: StreamsBuilder) => void, options: Partial<TaskOptions> = {}) {
-  const builder = new StreamsBuilder()
+  const builder = new SingleTaskBuilder()
   define(builder)
   const topology = builder.build()
   const times: Record<string, number> = {}

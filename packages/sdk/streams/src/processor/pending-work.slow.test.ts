@@ -1,7 +1,7 @@
 import { setImmediate as tick } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { type KStream, type KTable, StreamsBuilder, type Windowed } from '../index.ts'
-import { TaskHarness } from '../testing/task-harness.ts'
+import type { KStream, KTable, StreamsBuilder, Windowed } from '../index.ts'
+import { SingleTaskBuilder, TaskHarness } from '../testing/task-harness.ts'
 import { TaskSimulator } from '../testing/task-simulator.ts'
 import type { TaskOffset } from './ports.ts'
 import { heldTimeOf } from './watermarks.ts'
@@ -108,7 +108,7 @@ const scenarios: Record<string, Scenario> = {
 }
 
 function topologyOf({ define }: Pick<Scenario, 'define'>) {
-  const builder = new StreamsBuilder()
+  const builder = new SingleTaskBuilder()
   define(builder).to('out')
   return builder.build()
 }

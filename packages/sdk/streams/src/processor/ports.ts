@@ -266,8 +266,6 @@ export interface TaskOptions extends ProcessingOptions, IdleOptions {
   readonly topics?: readonly string[]
   /** The partition count of an input or repartition topic. Default: 1. */
   readonly partitionCountOf?: (topic: string) => number
-  /** For a topic whose keys are checked, the partitioners that fit all of its partitions. */
-  readonly partitioners?: ReadonlyMap<string, number>
   /** The sub-topology's restored stores and the global stores, by name. The caller closes them. */
   readonly stores: ReadonlyMap<string, StateStore>
   readonly collector: RecordCollector

@@ -11,6 +11,7 @@ import type { Step } from './step-runner.ts'
  * event time, and the idle detector decides whether other inputs must wait while it is empty.
  */
 export class SourceInput implements Input {
+  readonly metadata = ''
   time = -1
   readonly #queue: InputQueue
   readonly #idleness: Idleness
@@ -62,13 +63,8 @@ export class SourceInput implements Input {
     return this.nextOffset ?? 0n
   }
 
-  get metadata(): string {
-    return this.#queue.placement?.encode() ?? ''
-  }
-
-  restore(offset: bigint, partitionTime: number, metadata: string): void {
+  restore(offset: bigint, partitionTime: number): void {
     this.#queue.progress = { nextOffset: offset, isCaughtUp: false }
-    this.#queue.placement?.restore(metadata)
     this.#queue.partitionTime = partitionTime
     this.advance()
   }

@@ -1,11 +1,11 @@
 import { setImmediate as tick } from 'node:timers/promises'
 import { type Serde, serdes } from '@naru/client'
 import { describe, expect, it } from 'vitest'
-import { type KStream, StreamsBuilder, stores, TopologyTestDriver } from '../index.ts'
-import { TaskHarness } from '../testing/task-harness.ts'
+import { type KStream, type StreamsBuilder, stores, TopologyTestDriver } from '../index.ts'
+import { SingleTaskBuilder, TaskHarness } from '../testing/task-harness.ts'
 
 function topologyOf(define: (stream: KStream<string, number>, builder: StreamsBuilder) => void) {
-  const builder = new StreamsBuilder()
+  const builder = new SingleTaskBuilder()
   define(builder.stream('in'), builder)
   return builder.build()
 }
@@ -198,7 +198,7 @@ describe('asynchronous serdes', () => {
   }
 
   async function outputWith(serde: Serde<unknown>) {
-    const builder = new StreamsBuilder({ defaultKeySerde: serde, defaultValueSerde: serde })
+    const builder = new SingleTaskBuilder({ defaultKeySerde: serde, defaultValueSerde: serde })
     const stream = builder.stream<number, number>('in')
     const totals = stream.groupByKey().reduce(sum)
     totals

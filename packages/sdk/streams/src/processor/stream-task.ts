@@ -8,7 +8,6 @@
 import { assert } from '@naru/base'
 import type { Gap } from '@naru/client'
 import type { StateStore } from '../state/state-store.ts'
-import { formerInputsOf } from '../topology/plan.ts'
 import type { Input } from './input.ts'
 import { progressStep } from './input-merge.ts'
 import { gapStep } from './missing-input.ts'
@@ -29,7 +28,6 @@ import {
   encodeSortingTime,
   encodeVersionsSince,
   versionsSinceOf,
-  watermarksIn,
 } from './watermarks.ts'
 
 /**
@@ -68,7 +66,6 @@ export class StreamTask {
     for (const store of this.#stores) store.retentionTime ??= () => scope.futureLimit.latestTime
     for (const { topic, offset, metadata } of committed) {
       const partitionTime = scope.watermarks.restore(metadata, scope.correctTime)
-      if (formerInputsOf(subtopology).includes(topic)) continue
       this.#input(topic).restore(offset, partitionTime, metadata)
       if (!subtopology.time?.detachedTopics.has(topic))
         scope.streamTime = Math.max(scope.streamTime, partitionTime)
@@ -428,11 +425,7 @@ export class StreamTask {
 
 /** The fields of the offset metadata that a task takes over when it starts, and never changes. */
 function constantFieldsOf({ subtopology, committed = [] }: TaskOptions): string {
-  const { nodes, hasOrderedOutput, time } = subtopology
+  const { hasOrderedOutput, time } = subtopology
   const since = Math.max(-1, ...committed.map(({ metadata }) => versionsSinceOf(metadata)))
-  const versions = hasOrderedOutput && time ? encodeVersionsSince(since) : ''
-  // This task copies an input that has gained partitions (topology/reroutes.ts). The input's
-  // offsets still have the watermarks of its former reader, which may not have loaded them yet.
-  const isRegrouping = nodes.some((node) => node.kind === 'source' && node.isRegrouping)
-  return versions + (isRegrouping ? watermarksIn(committed[0]?.metadata ?? '') : '')
+  return hasOrderedOutput && time ? encodeVersionsSince(since) : ''
 }

@@ -5,7 +5,6 @@ import { SeededRandom } from '@naru/fakes'
 import { describe, expect, it } from 'vitest'
 import { type KStream, type KTable, StreamsBuilder, type Windowed } from '../index.ts'
 import { TaskSimulator } from '../testing/task-simulator.ts'
-import { watermarksIn } from './watermarks.ts'
 
 interface Row {
   readonly key: string
@@ -318,8 +317,4 @@ describe('a wrong clock affects only its own record', () => {
       expect(simulator.records('dead'), `seed ${seed}`).toHaveLength(failed.length)
     }
   })
-})
-
-it('a regrouping task keeps only the watermarks of the offset metadata', () => {
-  expect(watermarksIn('v1 9 Ab-d_fg1=7 channels=3 held=5 unmarked=2')).toBe(' Ab-d_fg1=7')
 })

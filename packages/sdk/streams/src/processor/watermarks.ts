@@ -120,10 +120,6 @@ export function partitionTimeOf(metadata: string): number {
   return tag === version ? parseTime(time) : -1
 }
 
-/** The fields of the offset metadata that `Watermarks.encode` has written for operators. */
-export const watermarksIn = (metadata: string) =>
-  metadata.match(/ (?!channels=|unmarked=)[\w-]{8}=-?\d+(?= |$)/g)?.join('') ?? ''
-
 /**
  * The field with the event time up to which the task has emitted the results that it delays. A
  * downstream application must not let its own time pass it, or those results would be late.

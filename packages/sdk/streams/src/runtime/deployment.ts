@@ -15,12 +15,11 @@ import {
 } from '../topology/plan.ts'
 import { isGatheredTopic } from '../topology/reroutes.ts'
 import type { AssignableTask } from './assignor.ts'
-import { changelogsOf, rerouted, rerouteTopicsOf } from './choose-reroutes.ts'
+import { rerouted, rerouteTopicsOf } from './choose-reroutes.ts'
 import type { StreamsConfig } from './config.ts'
 import { ignoring, StaleAssignmentError } from './failures.ts'
 import { findInputChanges } from './input-changes.ts'
 import { ensureInternalTopics } from './internal-topics.ts'
-import { findPartitioners } from './key-samples.ts'
 import type { TopicLimits } from './topic-limits.ts'
 
 const ignoreMissing = ignoring(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
@@ -47,8 +46,6 @@ export interface Deployment {
   readonly recreatedInputs: ReadonlySet<string>
   /** The partition count of each input topic when the application first read it. */
   readonly initialCounts: ReadonlyMap<string, number>
-  /** For each input whose keys are checked, the partitioners that fit all of its partitions. */
-  readonly partitioners: ReadonlyMap<string, number>
   /** Changes when the application is reset. */
   readonly incarnation: string
 }
@@ -60,10 +57,9 @@ export async function deploy(
   config: StreamsConfig,
   limits: TopicLimits,
   scatteredSinks: ReadonlySet<string>,
-  inputClient = client,
 ): Promise<Deployment> {
   const topics = await describeInputs(client, declaredPlan)
-  const plan = await withReroutes(client, declaredPlan, topics, config, scatteredSinks)
+  const plan = await withReroutes(client, declaredPlan, scatteredSinks)
   const sideOutputs = (['deadLetterTopic', 'lateRecordTopic'] as const).flatMap((option) => {
     const topic = config[option]
     if (topic === undefined || !plan.inputTopics.includes(topic)) return topic ?? []
@@ -91,7 +87,13 @@ export async function deploy(
     if (output === undefined) return topic
     return { ...topic, config: { ...topic.config, ...(await limitsOf(client, output)) } }
   })
-  const internal = await ensureInternalTopics(client, plan, await Promise.all(wanted), config)
+  const internal = await ensureInternalTopics(
+    client,
+    plan,
+    await Promise.all(wanted),
+    counts,
+    config,
+  )
   for (const view of internal.views) topics.set(view.name, view)
   const outputs = plan.subtopologies.flatMap(({ sinkTopics }) => sinkTopics).concat(sideOutputs)
   await Promise.all(outputs.map(requireOutput))
@@ -112,28 +114,18 @@ export async function deploy(
   const { manifestId: incarnation } = internal
   const inputs = plan.inputTopics.map((name) => topics.get(name) as TopicView)
   const inputChanges = await findInputChanges(client, config.applicationId, incarnation, inputs)
-  const partitioners = await findPartitioners(client, inputClient, plan, topics, config)
-  const found = { ...inputChanges, partitioners, incarnation }
+  const found = { ...inputChanges, incarnation }
   return { plan, declaredPlan, gatheredOutputs, tasks, topics, limits, ...found }
 }
 
 async function withReroutes(
   { admin }: Client,
   plan: TopologyPlan,
-  inputs: ReadonlyMap<string, TopicView>,
-  { applicationId, watermarks }: StreamsConfig,
   scatteredSinks: ReadonlySet<string>,
 ): Promise<TopologyPlan> {
-  const changelogs = changelogsOf(plan)
-  // The offsets must be read before the topics. Another instance may add a reroute, and then commit
-  // offsets that no longer show the need for it. In the opposite order, both could be missed.
-  const offsets =
-    changelogs.length > 0 ? await admin.groups.offsets(applicationId, { requireStable: false }) : []
-  const names = [...changelogs, ...rerouteTopicsOf(plan)].filter(isTopicName)
-  const internal = await Promise.all(names.map((name) => admin.findTopic(name)))
-  const views = [...inputs.values(), ...internal.filter((view) => view !== undefined)]
-  const counts = new Map(views.map(({ name, partitions }) => [name, partitions.length]))
-  return rerouted(plan, { counts, offsets, scatteredSinks, watermarks })
+  const names = rerouteTopicsOf(plan).filter(isTopicName)
+  const views = await Promise.all(names.map((name) => admin.findTopic(name)))
+  return rerouted(plan, new Set(views.flatMap((view) => view?.name ?? [])), scatteredSinks)
 }
 
 const isTopicName = (name: string) => name.length <= 249
@@ -160,7 +152,7 @@ export async function checkUnchanged(client: Client, topics: Iterable<TopicView>
 /**
  * The topics that are checked for new partitions before each commit: the ordered outputs, and the
  * inputs of tasks that keep state or follow event time. If a new input partition went unnoticed,
- * windows would close without its records, and keys would move away from their state.
+ * windows would close without its records, and keys would move away from a processor's state.
  */
 export function guardedTopicsOf({ plan, topics, gatheredOutputs }: Deployment): TopicView[] {
   return plan.subtopologies

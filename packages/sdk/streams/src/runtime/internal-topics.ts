@@ -12,28 +12,35 @@ import { isGatheredTopic } from '../topology/reroutes.ts'
 import type { StreamsConfig } from './config.ts'
 import { ignoring } from './failures.ts'
 import {
+  layoutKey,
   type Manifest,
   manifestTopicOf,
-  readManifest,
+  readLayout,
   repartitionContent,
   updateManifest,
 } from './manifest.ts'
 
 /**
  * Creates the internal topics that are new, and records them in the manifest.
+ * @param counts The partition counts of the input topics.
  * @throws TopologyError if existing state would be misread or orphaned, or has been deleted.
  */
 export async function ensureInternalTopics(
   client: Client,
   plan: TopologyPlan,
   topics: readonly InternalTopic[],
+  counts: ReadonlyMap<string, number>,
   config: StreamsConfig,
 ): Promise<{ manifestId: string; views: TopicView[] }> {
   const { applicationId } = config
-  const manifest = await readManifest(client, applicationId)
+  const { manifest, isMarked, isEarlier } = await readLayout(client, applicationId)
+  if (isEarlier) checkEarlierLayout(manifest, plan, config)
   const names = topics.map(({ name }) => name)
   const unused = [...manifest].filter(([name]) => !names.includes(name))
-  for (const name of names) checkContent(manifest, name, contentOf(plan, name), config)
+  for (const name of names) {
+    checkContent(manifest, name, contentOf(plan, name), config)
+    checkInputCounts(manifest, name, inputCountsOf(plan, name, counts), config)
+  }
   await checkOrphans(
     client,
     unused.flatMap(([name, { exists }]) => (exists ? name : [])),
@@ -54,6 +61,7 @@ export async function ensureInternalTopics(
   }
   // List new topics before creating them, so that a reset finds them even after a crash.
   await updateManifest(client, applicationId, [
+    ...(isMarked ? [] : [[layoutKey, { content: 'layout' }] as const]),
     ...added.map((name) => [name, { content: contentOf(plan, name) }] as const),
     ...unused.filter(([, { exists }]) => !exists).map(([name]) => [name, null] as const),
   ])
@@ -65,7 +73,11 @@ export async function ensureInternalTopics(
       .filter(({ name }) => added.includes(name))
       .map(({ name, topicId }) => [
         name,
-        { content: contentOf(plan, name), created: { topicId, manifestId } },
+        {
+          content: contentOf(plan, name),
+          inputCounts: inputCountsOf(plan, name, counts),
+          created: { topicId, manifestId },
+        },
       ]),
   )
   return { manifestId, views }
@@ -81,6 +93,48 @@ function contentOf({ subtopologies }: TopologyPlan, topic: string): string {
 }
 
 const resetHint = (applicationId: string) => `run \`naru streams reset ${applicationId}\``
+
+/**
+ * An earlier release has left each key's state in the task of its input partition, and its
+ * watermarks with the offsets of that partition. A task that now reads a new repartition topic
+ * would look for both in the wrong place.
+ */
+function checkEarlierLayout(
+  manifest: Manifest,
+  { repartitionTopics }: TopologyPlan,
+  { applicationId }: StreamsConfig,
+): void {
+  const added = repartitionTopics.keys().find((it) => !manifest.has(it) && !isGatheredTopic(it))
+  if (added === undefined) return
+  throw new TopologyError(
+    `An earlier release has built the state of ${applicationId} without the topic ${added}, through which its input now passes. The state is kept for that release. To reprocess, ${resetHint(applicationId)}`,
+  )
+}
+
+function inputCountsOf(
+  { subtopologies }: TopologyPlan,
+  changelog: string,
+  counts: ReadonlyMap<string, number>,
+) {
+  const inputs = subtopologies.flatMap(({ directInputs }) => directInputs.get(changelog) ?? [])
+  return Object.fromEntries(inputs.map((input) => [input, counts.get(input)]))
+}
+
+/** With more partitions, an input would bring keys to other tasks than those with their state. */
+function checkInputCounts(
+  manifest: Manifest,
+  topic: string,
+  current: Readonly<Record<string, number | undefined>>,
+  { applicationId }: StreamsConfig,
+): void {
+  const entry = manifest.get(topic)
+  for (const [input, count] of Object.entries((entry?.exists && entry.inputCounts) || {})) {
+    if (!Object.hasOwn(current, input) || current[input] === count) continue
+    throw new TopologyError(
+      `${input} has ${current[input]} partitions, but the state in ${topic} was built from ${count}. Repartition it before the processor with that store, and ${resetHint(applicationId)}`,
+    )
+  }
+}
 
 function checkContent(
   manifest: Manifest,
@@ -192,7 +246,7 @@ async function ensureTopic(
   }
   const view = await admin.describeTopic(name)
   if (view.partitions.length === partitions) return view
-  if (isGatheredTopic(name)) {
+  if (topic.mayGrow && view.partitions.length < partitions) {
     // Another instance may have been first.
     await admin.createPartitions(name, partitions).catch(ignoring(kafkaErrors.INVALID_PARTITIONS))
     return admin.describeTopic(name)

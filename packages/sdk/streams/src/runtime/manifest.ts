@@ -9,6 +9,12 @@ export const manifestTopicOf = (applicationId: string) => `${applicationId}-stre
 /** Begins the key of an input topic's IDs. No application ID has a colon. */
 const inputPrefix = 'input:'
 
+/**
+ * The key of the entry that marks an application whose DSL operators read only repartition topics.
+ * Earlier releases kept their state in the tasks of the input partitions.
+ */
+export const layoutKey = 'layout:repartitioned'
+
 /** The `content` of a repartition topic. */
 export const repartitionContent = 'repartitioned records'
 
@@ -17,6 +23,8 @@ export interface ManifestEntry {
   readonly content: string
   /** For an input topic, its partition count when it was listed. */
   readonly partitions?: number
+  /** For a changelog, the partition counts of the input topics that reach its store directly. */
+  readonly inputCounts?: Readonly<Record<string, number | undefined>>
   /**
    * Set once the topic exists. The IDs are void in a manifest topic with another ID, as after a
    * migration to another cluster.
@@ -27,13 +35,23 @@ export interface ManifestEntry {
 /** The manifest entries by internal topic, including topics that have been deleted. */
 export type Manifest = ReadonlyMap<string, ManifestEntry & { readonly exists: boolean }>
 
-export async function readManifest(client: Client, applicationId: string): Promise<Manifest> {
+export const readManifest = async (client: Client, applicationId: string): Promise<Manifest> =>
+  (await readLayout(client, applicationId)).manifest
+
+/** `isEarlier` is true if only releases without `layoutKey` have run the application. */
+export async function readLayout(client: Client, applicationId: string) {
   const existing = new Set((await client.admin.listTopics()).map(({ name }) => name))
-  const manifest = new Map()
-  if (!existing.has(manifestTopicOf(applicationId))) return manifest
-  for (const [topic, value] of await readValues(client, applicationId, `${applicationId}-`))
-    manifest.set(topic, { ...JSON.parse(value), exists: existing.has(topic) })
-  return manifest
+  const values = existing.has(manifestTopicOf(applicationId))
+    ? await readValues(client, applicationId, '')
+    : new Map<string, string>()
+  const manifest: Manifest = new Map(
+    values
+      .entries()
+      .filter(([key]) => key.startsWith(`${applicationId}-`))
+      .map(([topic, value]) => [topic, { ...JSON.parse(value), exists: existing.has(topic) }]),
+  )
+  const isMarked = values.has(layoutKey)
+  return { manifest, isMarked, isEarlier: values.size > 0 && !isMarked }
 }
 
 /** The IDs of the input topics, by name, as the application has last seen them in this cluster. */

@@ -1,10 +1,9 @@
 import { sleep } from '@naru/base'
 import { type Client, type ConsumerGroupMetadata, NaruError } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
-import { MisplacedKeyError, ProcessingError } from '../errors.ts'
 import type { TaskOptions } from '../processor/ports.ts'
 import { CommitSchedule } from './commit-schedule.ts'
-import { checkNoReroutes, checkUnchanged, type Deployment, guardedTopicsOf } from './deployment.ts'
+import { checkNoReroutes, type Deployment } from './deployment.ts'
 import { EndOffsetProbe } from './end-offset-probe.ts'
 import type { Failovers } from './failovers.ts'
 import { StaleAssignmentError } from './failures.ts'
@@ -165,10 +164,6 @@ export class Session {
       }
       await this.#commit()
     } catch (error) {
-      // A key also looks misplaced if its topic has just gained partitions. `checkUnchanged` then
-      // throws a recoverable error instead.
-      if (error instanceof ProcessingError && error.cause instanceof MisplacedKeyError)
-        await checkUnchanged(this.#client, guardedTopicsOf(this.deployment))
       if (this.tasks.hasStoppedAtRecord) {
         // The results of the records before the one that failed would otherwise be discarded.
         await this.#commit().catch((err) => config.logger.warn('streams-commit-failed', { err }))

@@ -31,7 +31,6 @@ import { FutureLimit } from '../processor/future-limit.ts'
 import type { EndOffsets, FailoverStatus, TaskOffset, TaskOptions } from '../processor/ports.ts'
 import { SourceTimes } from '../processor/source-times.ts'
 import { StreamTask } from '../processor/stream-task.ts'
-import { formerInputsOf } from '../topology/plan.ts'
 import { Alignment } from './alignment.ts'
 import type { TaskAssignment } from './assignor.ts'
 import type { StreamsConfig } from './config.ts'
@@ -384,12 +383,11 @@ export class TaskSet {
     const phase: RestoringPhase = { state: 'restoring' }
     local.phase = phase
     try {
-      const own = consumer.committed(local.spec.inputs)
-      const committed = own.then((offsets) => withFormerInputs(consumer, local.spec, offsets))
+      const committed = consumer.committed(local.spec.inputs)
       phase.target = await Promise.all([
         committed,
         state.restore(local.replicas, committed),
-        own.then((offsets) => marks.load(local.spec, offsets)),
+        committed.then((offsets) => marks.load(local.spec, offsets)),
       ])
       wake()
     } catch (error) {
@@ -433,7 +431,6 @@ export class TaskSet {
       committed,
       topics: inputs.map(({ topic }) => topic),
       partitionCountOf: (topic) => deployment.topics.get(topic)?.partitions.length ?? 1,
-      partitioners: deployment.partitioners,
       stores: new Map(replicas.map(({ store }) => [store.definition.name, store])),
       collector: producer,
       tracing: this.#options.client[clientTracing]?.forConsumer({ groupId: config.applicationId }),
@@ -465,17 +462,6 @@ export class TaskSet {
     this.#options.consumer.unassign(local.spec.inputs)
     await this.#options.state.follow(local.replicas)
   }
-}
-
-/** Until a task has committed its regrouped inputs, the topics behind them have its watermarks. */
-async function withFormerInputs(
-  consumer: TaskConsumer,
-  { subtopology, partition, inputs }: TaskSpec,
-  offsets: readonly CommittedOffset[],
-): Promise<readonly CommittedOffset[]> {
-  const former = formerInputsOf(subtopology).map((topic) => ({ topic, partition }))
-  if (former.length === 0 || offsets.length === inputs.length) return offsets
-  return [...offsets, ...(await consumer.committed(former))]
 }
 
 /** An input without an offset would be processed again after its output was committed. */

@@ -1,9 +1,3 @@
-import {
-  checkedTopicsOf,
-  committedPartitioners,
-  fittingPartitioners,
-  sampleSize,
-} from '../processor/key-placement.ts'
 import type { Lookup, TaskMetrics, TaskOffset, TaskOptions } from '../processor/ports.ts'
 import type { SourceTimes } from '../processor/source-times.ts'
 import { StreamTask } from '../processor/stream-task.ts'
@@ -12,7 +6,6 @@ import { WriterInputs } from '../processor/writer-inputs.ts'
 import { MemoryByteStore } from '../state/byte-store.ts'
 import { StateCache } from '../state/state-cache.ts'
 import { StateStore } from '../state/state-store.ts'
-import { formerInputsOf } from '../topology/plan.ts'
 import { type SimulatedTopics, Transaction } from './simulated-topics.ts'
 
 export interface SimulatedTaskOptions extends Omit<TaskOptions, 'collector' | 'committed'> {
@@ -36,7 +29,6 @@ export class SimulatedTask {
   #committed: readonly TaskOffset[] = []
   #committedMetrics: Partial<TaskMetrics> = {}
   #transaction = new Transaction()
-  readonly #partitioners = new Map<string, number>()
   readonly #lookups = new Map<string, Lookup>()
   readonly #writerInputs = new Map<string, WriterInputs>()
 
@@ -120,33 +112,11 @@ export class SimulatedTask {
 
   /** Takes this task's share of its application's committed offsets. */
   load(offsets: readonly TaskOffset[]): void {
-    const { partition, subtopology } = this.options
-    const topics = [...this.options.topics, ...formerInputsOf(subtopology)]
+    const { partition, topics } = this.options
     this.#committed = offsets.filter(
       (at) => at.partition === partition && topics.includes(at.topic),
     )
     this.options.sourceTimes.update(this.#committed)
-  }
-
-  /** Looks at all partitions of the inputs whose keys are checked, as a deployment does. */
-  findPartitioners(tasks: readonly SimulatedTask[]): void {
-    const { subtopology, partitionCountOf } = this.options
-    const offsets = tasks
-      .filter(({ options }) => options.subtopology === subtopology)
-      .flatMap(({ committed }) => committed)
-    for (const topic of checkedTopicsOf(subtopology)) {
-      const own = offsets.filter((at) => at.topic === topic)
-      const length = partitionCountOf?.(topic) ?? 1
-      const sample = (_: unknown, partition: number) => {
-        const from = own.find((at) => at.partition === partition)?.offset
-        const start = from ?? this.#topics.startOf(topic, partition)
-        return this.#topics.fetch(topic, partition, start, sampleSize).records
-      }
-      const found =
-        committedPartitioners(own) ??
-        fittingPartitioners(Array.from({ length }, sample).flat(), length)
-      this.#partitioners.set(topic, found)
-    }
   }
 
   /** Aborts the transaction, and starts again from the changelogs and the committed offsets. */
@@ -176,7 +146,6 @@ export class SimulatedTask {
       ...this.options,
       stores: this.stores,
       committed: this.#committed,
-      partitioners: this.#partitioners,
       collector: { send: (record) => this.#topics.append(record, this.#transaction) },
     })
     for (const topic of topics) {

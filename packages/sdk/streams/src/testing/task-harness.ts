@@ -1,4 +1,8 @@
 import { systemClock } from '@naru/platform'
+import { KStream, type KTable } from '../dsl/fluent.ts'
+import { flow } from '../dsl/graph-builder.ts'
+import type { Consumed, Materialized } from '../dsl/options.ts'
+import { StreamsBuilder } from '../dsl/streams-builder.ts'
 import type { OutputRecord, TaskOptions } from '../processor/ports.ts'
 import { StreamTask } from '../processor/stream-task.ts'
 import { MemoryByteStore } from '../state/byte-store.ts'
@@ -13,6 +17,29 @@ interface HarnessOptions extends Partial<TaskOptions> {
   readonly cacheBytes?: number
   /** Records from which the stores are restored. */
   readonly changelog?: readonly OutputRecord[]
+}
+
+/** Does not repartition its inputs, so that one task has both a source and the state it feeds. */
+export class SingleTaskBuilder extends StreamsBuilder {
+  override stream<K = string, V = unknown>(
+    topics: string | readonly string[],
+    options?: Consumed<K, V>,
+  ): KStream<K, V> {
+    Object.assign(this.build(), { readsInput: () => false, markTableStore() {} })
+    return new KStream({ ...super.stream(topics, options)[flow], needsRepartition: false })
+  }
+
+  override table<K = string, V = unknown>(
+    topic: string,
+    options: Consumed<K, V | null> & Materialized<K, V> = {},
+  ): KTable<K, V> {
+    const upserts = this.stream<K, V | null>(topic, {
+      hasPriority: true,
+      ...options,
+      name: undefined,
+    })
+    return upserts.toTable(options as never) as KTable<K, V>
+  }
 }
 
 /** The task of a topology's first sub-topology, with manual commits. */

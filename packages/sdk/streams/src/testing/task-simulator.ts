@@ -20,7 +20,6 @@ import { StoreView } from '../state/store-view.ts'
 import { closure } from '../topology/graph.ts'
 import { orderedOutputsOf, resolvePartitions, type TopologyPlan } from '../topology/plan.ts'
 import type { StreamRecord } from '../topology/processor-api.ts'
-import { isGatheredTopic } from '../topology/reroutes.ts'
 import type { Topology } from '../topology/topology.ts'
 import { SimulatedTask } from './simulated-task.ts'
 import { type PartitionContents, SimulatedTopics, type StoredRecord } from './simulated-topics.ts'
@@ -186,10 +185,7 @@ export class TaskSimulator implements Disposable {
       await store.checkpoint()
     }
     if (this.#isStale) this.#deploy()
-    if (!this.#isStarted) {
-      for (const task of this.#tasks) task.findPartitioners(this.#tasks)
-      for (const task of this.#tasks) await task.start()
-    }
+    if (!this.#isStarted) for (const task of this.#tasks) await task.start()
     this.#isStarted = true
     this.#now++
     await this.#settle(maySuspend)
@@ -293,13 +289,12 @@ export class TaskSimulator implements Disposable {
       for (const topic of declared.inputTopics) counts.set(topic, this.#countOf(topic))
       const scattered = this.#scattered.filter(({ applicationId }) => applicationId === id)
       const scatteredSinks = new Set(scattered.map(({ sink }) => sink))
-      const { watermarks = true } = this.#options
-      const plan = rerouted(declared, { counts, offsets, scatteredSinks, watermarks })
+      const plan = rerouted(declared, new Set(counts.keys()), scatteredSinks)
       for (const topic of orderedOutputsOf(plan).values()) counts.set(topic, this.#countOf(topic))
       const { taskCounts, internalTopics } = resolvePartitions(plan, counts)
-      for (const { name, partitions } of internalTopics) {
+      for (const { name, partitions, mayGrow } of internalTopics) {
         const existing = counts.get(name) ?? partitions
-        if (existing !== partitions && !isGatheredTopic(name))
+        if (existing !== partitions && !(mayGrow && existing < partitions))
           throw new TopologyError(`${name} has ${existing} partitions, expected ${partitions}`)
         counts.set(name, partitions)
       }

@@ -31,13 +31,6 @@ export interface SourceOptions<K = unknown, V = unknown> {
   readonly delayMs?: number | undefined
   /** Goes first among equal timestamps, as a table must for a join to see its update. */
   readonly hasPriority?: boolean
-  /**
-   * Asserts that all producers of the topics, and of those that they are joined with, share a
-   * partitioner that is not the default of a Kafka client. Their keys are then not checked.
-   */
-  readonly hasCustomPartitioner?: boolean | undefined
-  /** @internal */
-  readonly hasMixedPartitioners?: boolean | undefined
   /** @internal */
   readonly isComputed?: boolean | undefined
   /** @internal */
@@ -74,10 +67,6 @@ export interface SourceNode extends SourceOptions {
   readonly kind: 'source'
   readonly name: string
   readonly parents: readonly []
-  /** The input topic that this source read before that topic gained partitions (reroutes.ts). */
-  readonly regroupedFrom?: string
-  /** Whether this source was added to copy such a topic into a repartition topic. */
-  readonly isRegrouping?: boolean
 }
 
 /** How a join of a stream waits for a table that need not be merged with it by time. */
@@ -135,16 +124,13 @@ export interface Graph {
   /** The requested partition count of each repartition topic. */
   readonly repartitionTopics: Map<string, number | undefined>
   readonly copartitionGroups: string[][]
-  /** The topics that are aggregated by key. */
-  readonly groupedTopics: Set<string>
-  /** The topics that are read as tables. */
-  readonly upsertTopics: Set<string>
+  /** The stores of the DSL's tables, whose rows are in the task that their key hashes to. */
+  readonly tableStores: Set<string>
   /** The topics of foreign-key joins whose records go to the requesting task, and not by key. */
   readonly responseTopics: Set<string>
 }
 
 export const topicsOf = (node: TopologyNode) => (node.kind === 'source' ? node.topics : [])
-export const isMixed = (node: TopologyNode) => node.kind === 'source' && !!node.hasMixedPartitioners
 export const storesOf = (node: TopologyNode) => (node.kind === 'processor' ? node.stores : [])
 
 /** The items that `start` leads to, including itself. */
@@ -153,6 +139,27 @@ export function closure<T>(start: Iterable<T>, next: (item: T) => Iterable<T>): 
   for (const item of found) for (const other of next(item)) found.add(other)
   return found
 }
+
+/** The topics whose records reach the named nodes within their task. */
+export function topicsBefore({ nodes }: Graph, names: Iterable<string>): Set<string> {
+  const upstream = closure(names, (name) => nodes.get(name)?.parents ?? [])
+  return new Set([...upstream].flatMap((name) => topicsOf(nodes.get(name) as TopologyNode)))
+}
+
+/** The topics whose records reach a processor of `store` within its task. */
+export function topicsOfStore(graph: Graph, store: string): string[] {
+  const users = graph.nodes.values().filter((node) => storesOf(node).includes(store))
+  return [
+    ...topicsBefore(
+      graph,
+      users.map(({ name }) => name),
+    ),
+  ]
+}
+
+/** Whether the application writes `topic` with a partitioner of its own. */
+export const hasPartitioner = ({ nodes }: Graph, topic: string) =>
+  nodes.values().some((node) => node.kind === 'sink' && node.topic === topic && node.partitioner)
 
 /** Groups the items that share a label, directly or transitively. Preserves their order. */
 export function connectedGroups<T>(

@@ -1,8 +1,8 @@
 /**
  * Turns a declared topology into what an application runs. `planOf` splits the graph into
  * sub-topologies and names their internal topics. `resolvePartitions` then derives the number of
- * tasks and partitions from the topics in the cluster. reroutes.ts explains *regrouping* and
- * *gathering*, the two ways in which a plan gains repartition topics at run time.
+ * tasks and partitions from the topics in the cluster. reroutes.ts explains how a plan gains
+ * repartition topics at run time.
  */
 import { TopologyError } from '../errors.ts'
 import type { PlannedStore, StoreDefinition } from '../state/store-definition.ts'
@@ -10,10 +10,12 @@ import {
   checkName,
   connectedGroups,
   type Graph,
+  hasPartitioner,
   storesOf,
   subtopologiesOf,
   type TopologyNode,
   topicsOf,
+  topicsOfStore,
 } from './graph.ts'
 import { versionedNodesOf } from './lookup-plan.ts'
 import { isGatheredTopic, withReroutes } from './reroutes.ts'
@@ -50,10 +52,8 @@ export interface Subtopology {
   readonly stores: readonly PlannedStore[]
   /** The source topics that the application writes itself, by the murmur2 hash of their keys. */
   readonly hashedTopics: readonly string[]
-  /** Sets of source topics whose keys are expected where one default partitioner puts them. */
-  readonly keyedGroups: readonly (readonly string[])[]
-  /** The other input topics of which that is expected, because they are read as tables. */
-  readonly upsertTopics: readonly string[]
+  /** By changelog, the input topics that reach its store without a repartition topic. */
+  readonly directInputs: ReadonlyMap<string, readonly string[]>
   /** The nodes whose output becomes versions in the version store of a join. */
   readonly versionedNodes: ReadonlySet<string>
   /** Undefined if watermarks are disabled, or no operator here or downstream needs them. */
@@ -73,14 +73,16 @@ export interface TopologyPlan {
   readonly repartitionTopics: ReadonlyMap<string, number | undefined>
   /** Disjoint sets of topics that must have equal partition counts. */
   readonly copartitionGroups: readonly (readonly string[])[]
-  /** This plan with further topics, by their names without the application ID. */
-  reroute(counts: ReadonlyMap<string, number | undefined>): TopologyPlan
+  /** This plan with a repartition topic before each of the named sinks. */
+  reroute(sinks: ReadonlySet<string>): TopologyPlan
 }
 
 export interface InternalTopic {
   readonly name: string
   readonly partitions: number
   readonly config: Readonly<Record<string, string>>
+  /** Whether partitions can be added to it, because that moves no key away from its state. */
+  readonly mayGrow?: boolean
 }
 
 export interface PartitionLayout {
@@ -103,31 +105,43 @@ function changelogConfigOf({ logging = true, retentionMs }: StoreDefinition) {
 
 const distinct = <T>(items: readonly T[]) => [...new Set(items)]
 
+/** Whether the application puts each record of `topic` where the murmur2 hash of its key says. */
+function isHashed(graph: Graph, topic: string): boolean {
+  // Only a part of a windowed key is hashed.
+  const isWindowed = graph.nodes
+    .values()
+    .some((it) => it.kind === 'source' && it.topics.includes(topic) && 'windowBytes' in it.keySerde)
+  return graph.repartitionTopics.has(topic) && !hasPartitioner(graph, topic) && !isWindowed
+}
+
 /**
- * Whether the partition of each key can be predicted, and so checked. That excludes windowed keys,
- * because some producers hash the window too, and others do not.
+ * The disjoint sets of topics whose equal keys must meet in one task.
+ * @throws TopologyError if a set is partitioned in ways that cannot agree.
  */
-function hasDefaultPartitioner({ nodes }: Graph, topic: string): boolean {
-  return !nodes.values().some((node) => {
-    if (node.kind === 'sink') return node.topic === topic && node.partitioner !== undefined
-    if (node.kind !== 'source' || !node.topics.includes(topic)) return false
-    return node.hasCustomPartitioner === true || 'windowBytes' in node.keySerde
+function copartitionGroupsOf(graph: Graph): string[][] {
+  const tables = [...graph.tableStores].map((store) => {
+    const topics = topicsOfStore(graph, store)
+    const input = topics.find((topic) => !graph.repartitionTopics.has(topic))
+    if (input === undefined) return topics
+    throw new TopologyError(
+      `A processor reads ${input} as its producers have partitioned it, but uses the store ${store}, which is partitioned by key. Call repartition() before that processor`,
+    )
   })
+  const all = [...graph.copartitionGroups, ...tables.filter(({ length }) => length > 1)]
+  const groups = connectedGroups(all, (topics) => topics).map((group) => distinct(group.flat()))
+  for (const group of groups) {
+    const keyed = group.filter(
+      (topic) => graph.repartitionTopics.has(topic) && !graph.responseTopics.has(topic),
+    )
+    const custom = keyed.find((topic) => hasPartitioner(graph, topic))
+    const plain = keyed.find((topic) => !hasPartitioner(graph, topic))
+    if (custom === undefined || plain === undefined) continue
+    throw new TopologyError(
+      `Joined topics must have one partitioner, but ${custom} has a custom one, and ${plain} the default. Pass the same partitioner to repartition() on both sides, or on neither`,
+    )
+  }
+  return groups
 }
-
-function keyedGroupsOf(graph: Graph): string[][] {
-  const grouped = [...graph.groupedTopics].map((topic) => [topic])
-  return connectedGroups([...graph.copartitionGroups, ...grouped], (topics) => topics)
-    .map((group) => distinct(group.flat()).filter((topic) => !graph.responseTopics.has(topic)))
-    .filter((topics) => topics.every((topic) => hasDefaultPartitioner(graph, topic)))
-}
-
-const isOnlyUpserted = (graph: Graph, topic: string) =>
-  graph.upsertTopics.has(topic) &&
-  !graph.repartitionTopics.has(topic) &&
-  !graph.groupedTopics.has(topic) &&
-  !graph.copartitionGroups.flat().includes(topic) &&
-  hasDefaultPartitioner(graph, topic)
 
 /** Extends the retention of a store by the time for which its writers' input can be delayed. */
 function withRetention(store: StoreDefinition, nodes: readonly TopologyNode[], time?: TimePlan) {
@@ -162,7 +176,6 @@ export function planOf(graph: Graph, applicationId: string, watermarks: boolean)
       changelogConfig: changelogConfigOf(store),
     }
   }
-  const keyedGroups = keyedGroupsOf(graph)
   const repartitionTopics = new Map(
     graph.repartitionTopics.entries().map(([topic, count]) => [qualify(topic), count]),
   )
@@ -183,8 +196,8 @@ export function planOf(graph: Graph, applicationId: string, watermarks: boolean)
     const topics = distinct(group.flatMap(topicsOf))
     const isRepartitioned = sinkTopics.some((topic) => repartitionTopics.has(topic))
     const feedsState = stores.length > 0 || (isRepartitioned && graph.stores.size > 0)
-    const isHashed = (topic: string) =>
-      graph.repartitionTopics.has(topic) && hasDefaultPartitioner(graph, topic)
+    const directInputsOf = (store: string) =>
+      topicsOfStore(graph, store).filter((topic) => !graph.repartitionTopics.has(topic))
     return {
       id,
       applicationId,
@@ -200,27 +213,21 @@ export function planOf(graph: Graph, applicationId: string, watermarks: boolean)
       versionedNodes,
       time,
       rejectsFuture: time !== undefined || (watermarks && feedsState),
-      hashedTopics: topics.filter(isHashed).map(qualify),
-      upsertTopics: topics.filter((topic) => isOnlyUpserted(graph, topic)),
-      keyedGroups: keyedGroups
-        .filter((keyed) => keyed.every((topic) => topics.includes(topic)))
-        .map((keyed) => keyed.map(qualify)),
+      hashedTopics: topics.filter((topic) => isHashed(graph, topic)).map(qualify),
+      directInputs: new Map(
+        distinct(stores).map((name) => [internal(`${name}-changelog`), directInputsOf(name)]),
+      ),
     }
   })
-  const groups = connectedGroups(graph.copartitionGroups, (topics) => topics)
   return {
     subtopologies,
     globalStores: [...graph.globalTopics.keys()].map(storeNamed).map(planStore),
     inputTopics,
     repartitionTopics,
-    copartitionGroups: groups.map((group) => distinct(group.flat()).map(qualify)),
-    reroute: (counts) => planOf(withReroutes(graph, counts), applicationId, watermarks),
+    copartitionGroups: copartitionGroupsOf(graph).map((group) => group.map(qualify)),
+    reroute: (sinks) => planOf(withReroutes(graph, sinks), applicationId, watermarks),
   }
 }
-
-/** The input topics whose committed offsets have the watermarks from before a regrouping. */
-export const formerInputsOf = ({ nodes }: Subtopology) =>
-  nodes.flatMap((node) => (node.kind === 'source' ? (node.regroupedFrom ?? []) : []))
 
 /**
  * The output topic of each repartition topic that an ordered sink copies. With equal partition
@@ -282,11 +289,15 @@ export function resolvePartitions(
     name,
     partitions: countOf(name),
     config: repartitionConfig,
+    mayGrow: isGatheredTopic(name),
   }))
-  const taskCounts = plan.subtopologies.map(({ sourceTopics, stores }) => {
+  const taskCounts = plan.subtopologies.map(({ sourceTopics, stores, directInputs }) => {
     const partitions = Math.max(...sourceTopics.map((topic) => countOf(topic)))
     for (const { topic: name, changelogConfig: config } of stores) {
-      if (config !== undefined) internalTopics.push({ name, partitions, config })
+      // An input that merely shares its tasks with a store can grow. The new tasks get no records
+      // of the store's repartition topics, so their part of the store stays empty.
+      const mayGrow = directInputs.get(name)?.length === 0
+      if (config !== undefined) internalTopics.push({ name, partitions, config, mayGrow })
     }
     return partitions
   })

@@ -154,16 +154,20 @@ describe.each([1, 2, 3, 4])('with seed %i', (seed) => {
   })
 })
 
-it('state whose keys murmur2 has not placed stops before it reads a grown input', async () => {
-  const topology = topologyOf((input) => input.groupByKey().count())
+it('state continues when an input of another partitioner grows', async () => {
+  const topology = topologyOf((input) =>
+    input.groupByKey().count().toStream().to('out', { valueSerde: serdes.json() }),
+  )
   using simulator = new TaskSimulator(topology, { seed: 1, partitions: 3 })
-  simulator.produce(backlog(0, 10).map((it) => ({ ...it, partition: crc32(it.key) % 3 })))
-  await simulator.run()
-  simulator.addPartitions('in', 4)
-  await expect(simulator.run()).rejects.toThrow('in has 4 partitions, but its state has 3')
+  for (const count of [3, 4]) {
+    simulator.addPartitions('in', count)
+    simulator.produce(backlog(0, 10).map((it) => ({ ...it, partition: crc32(it.key) % count })))
+    await simulator.run()
+  }
+  expect(latestOf(simulator)).toEqual(byKey(() => 2))
 })
 
-it('an input that grows within the tasks of a larger one is regrouped too', async () => {
+it('an input that grows within the tasks of a larger one keeps its state', async () => {
   const topology = topologyOf((input, builder) =>
     input
       .groupByKey()
@@ -182,40 +186,16 @@ it('an input that grows within the tasks of a larger one is regrouped too', asyn
   expect(latestOf(simulator)).toEqual(byKey(() => 2))
 })
 
-it('a grown table with a custom partitioner names the option that gives its latest rows', async () => {
-  const start = (hasMixedPartitioners: boolean) => {
-    const builder = new StreamsBuilder()
-    const options = { hasMixedPartitioners, hasCustomPartitioner: !hasMixedPartitioners }
-    builder
-      .table('table', { store: 'rows', ...options })
-      .toStream()
-      .to('out')
-    const simulator = new TaskSimulator(builder.build(), { seed: 1, partitions: 2 })
-    simulator.produce(backlog(0, 200, 'table'))
-    return simulator
-  }
-  using plain = start(false)
-  await plain.run()
-  plain.addPartitions('table', 5)
-  await expect(plain.run()).rejects.toThrow('Set hasMixedPartitioners on its source, and then')
-  using mixed = start(true)
-  mixed.addPartitions('table', 5)
-  mixed.produce(backlog(200, 210, 'table'))
-  await mixed.run()
-  expect(latestOf(mixed)).toEqual(byKey((key) => 200 + key))
-})
-
-it('a table that was started without a check of its keys continues so', async () => {
-  const topologyWith = (hasCustomPartitioner: boolean) => {
-    const builder = new StreamsBuilder()
-    builder.table('table', { hasCustomPartitioner }).toStream().to('out')
-    return builder.build()
-  }
-  using simulator = new TaskSimulator(topologyWith(true), { seed: 1, partitions: 3 })
-  for (const from of [0, 10]) {
-    simulator.produce(backlog(from, from + 10, 'table').map((it) => ({ ...it, partition: 0 })))
-    await simulator.run()
-    simulator.replace(topologyWith(false))
-  }
-  expect(latestOf(simulator)).toEqual(byKey((key) => 10 + key))
+it.each([1, 2, 3])('inputs of any partitioners and counts join, with seed %i', async (seed) => {
+  const topology = topologyOf((input, builder) =>
+    input.join(builder.table<string, number>('table'), (_, row) => row).to('out'),
+  )
+  const partitions = (topic: string) => (topic === 'table' ? 3 : 2)
+  using simulator = new TaskSimulator(topology, { seed, partitions })
+  simulator.produce(backlog(0, 10, 'table').map((it) => ({ ...it, partition: crc32(it.key) % 3 })))
+  simulator.produce(backlog(10, 15, 'table'))
+  simulator.produce(backlog(20, 40).map((it, index) => ({ ...it, partition: +(index < 10) })))
+  await simulator.run()
+  expect(simulator.records('out')).toHaveLength(20)
+  expect(latestOf(simulator)).toEqual(byKey((key) => (key < 5 ? 10 + key : key)))
 })

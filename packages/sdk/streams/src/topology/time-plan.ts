@@ -22,7 +22,6 @@
 import { assert } from '@naru/base'
 import {
   closure,
-  isMixed,
   type ProcessorTiming,
   type SourceNode,
   storesOf,
@@ -92,16 +91,8 @@ const seesEveryUpdate = (node: TopologyNode) =>
 const ownDelayOf = (node: TopologyNode) =>
   (node.kind === 'source' ? node.delayMs : timingOf(node).delayMs) ?? 0
 
-/**
- * Whether the source reads an input that was repartitioned because its keys have changed
- * partitions. A key's updates from its new partition must not overtake those from its old one.
- */
-const isRegrouped = (node: TopologyNode) => node.kind === 'source' && !!node.regroupedFrom
-
 const needsOrder = (node: TopologyNode) =>
-  isRegrouped(node) ||
-  seesEveryUpdate(node) ||
-  (timingOf(node).order === 'state' && storesOf(node).length > 0)
+  seesEveryUpdate(node) || (timingOf(node).order === 'state' && storesOf(node).length > 0)
 
 /** The nodes of all sub-topologies, linked through the repartition topics. */
 class Dataflow {
@@ -287,11 +278,8 @@ export function planTime(
     const sinks = nodes.flatMap(topicsOf).flatMap((topic) => flow.sinksOf(topic))
     return subtopologies.filter((other) => other.some((node) => sinks.includes(node)))
   }
-  // In a mixed source, the records of one key are spread over several partitions. The task that
-  // gathers them needs event time to put them back in order.
-  const gathersMixed = (nodes: Nodes) => feedersOf(nodes).flat().some(isMixed)
   const ordered = closure(
-    subtopologies.filter((nodes) => nodes.some(needsOrder) || gathersMixed(nodes)),
+    subtopologies.filter((nodes) => nodes.some(needsOrder)),
     feedersOf,
   )
   const tableTopics = tableTopicsOf(flow)

@@ -1,5 +1,7 @@
+import { serdes } from '@naru/client'
 import { expect, it } from 'vitest'
 import { StreamsBuilder } from '../index.ts'
+import { SingleTaskBuilder } from '../testing/task-harness.ts'
 import { resolvePartitions } from './plan.ts'
 
 function layoutOf(builder: StreamsBuilder, counts: Record<string, number>) {
@@ -21,23 +23,53 @@ it.each([0, 2])('names internal topics independently of %i stateless operators',
   })
 })
 
-it('reports missing inputs and inputs that are not co-partitioned', () => {
+it('reports missing inputs', () => {
   const builder = new StreamsBuilder()
   builder.stream('a').join(builder.table('b'), String)
   expect(() => layoutOf(builder, { a: 4 })).toThrow('Missing input topics: b')
+})
+
+it('requires equal partition counts of the inputs that the Processor API declares so', () => {
+  const builder = new StreamsBuilder()
+  const text = { keySerde: serdes.string, valueSerde: serdes.string }
+  for (const name of 'ab') builder.build().addSource(name, { topics: [name], ...text })
+  builder.build().copartition(['a', 'b'])
   expect(() => layoutOf(builder, { a: 4, b: 2 })).toThrow('a has 4, b has 2')
 })
 
-it('sizes repartition topics like the topics they are joined with', () => {
+it('sizes repartition topics like the largest input that they are joined with', () => {
   const builder = new StreamsBuilder()
-  const right = builder.table('b')
+  const right = builder.table('b', { name: 'b' })
   builder.stream('c').selectKey(String).join(right, String, { name: 'lookup' })
-  builder.table('a').join(right, String, { name: 'fk', foreignKey: String })
-  expect(layoutOf(builder, { a: 4, b: 2, c: 9 })).toMatchObject({
-    'app-lookup-repartition': 2,
-    'app-fk-subscription-repartition': 2,
-    'app-fk-response-repartition': 4,
+  builder.stream('d').join(builder.table('e', { name: 'e' }), String, { name: 'other' })
+  const layout = Object.entries(layoutOf(builder, { b: 2, c: 9, d: 1, e: 3 }))
+  expect(Object.fromEntries(layout.filter(([name]) => name.endsWith('-repartition')))).toEqual({
+    'app-b-repartition': 9,
+    'app-lookup-repartition': 9,
+    'app-e-repartition': 3,
+    'app-other-repartition': 3,
   })
+})
+
+it('rejects a join of a custom partitioner with the default one', () => {
+  const builder = new StreamsBuilder()
+  builder
+    .stream('a')
+    .repartition({ partitioner: () => 0 })
+    .join(builder.table('b'), String)
+  expect(() => layoutOf(builder, { a: 2, b: 2 })).toThrow('Joined topics must have one partitioner')
+})
+
+it("requires a processor to be repartitioned before it uses a table's store", () => {
+  const layout = (isMoved: boolean) => {
+    const builder = new StreamsBuilder()
+    builder.table('b', { store: 'rows' })
+    const input = isMoved ? builder.stream('a').repartition({ name: 'a' }) : builder.stream('a')
+    input.processValues(() => ({ process() {} }), { stores: ['rows'] })
+    return layoutOf(builder, { a: 2, b: 3 })
+  }
+  expect(() => layout(false)).toThrow('Call repartition() before that processor')
+  expect(layout(true)).toMatchObject({ 'app-a-repartition': 3, 'app-rows-changelog': 3 })
 })
 
 it('rejects invalid topologies', () => {
@@ -55,7 +87,7 @@ it('rejects invalid topologies', () => {
 })
 
 it('describes itself as text and as Mermaid', () => {
-  const builder = new StreamsBuilder()
+  const builder = new SingleTaskBuilder()
   builder.stream('a').groupByKey().count().toStream().to('out')
   builder.globalTable('g')
   expect(builder.build().describe()).toMatchInlineSnapshot(`

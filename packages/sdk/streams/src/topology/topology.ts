@@ -5,11 +5,12 @@ import {
   checkName,
   closure,
   type Graph,
-  isMixed,
+  hasPartitioner,
   type ProcessorTiming,
   type SinkOptions,
   type SourceOptions,
   type TopologyNode,
+  topicsBefore,
   topicsOf,
 } from './graph.ts'
 import { planOf, type TopologyPlan } from './plan.ts'
@@ -61,8 +62,7 @@ export class Topology {
     globalTopics: new Map(),
     repartitionTopics: new Map(),
     copartitionGroups: [],
-    groupedTopics: new Set(),
-    upsertTopics: new Set(),
+    tableStores: new Set(),
     responseTopics: new Set(),
   }
 
@@ -124,38 +124,28 @@ export class Topology {
     return this
   }
 
-  /** Requires equal partition counts, and one partitioner, of all topics that feed these nodes. */
+  /**
+   * Requires equal partition counts of all topics that feed these nodes. Equal keys meet only if
+   * those topics also have one partitioner, which is not checked for input topics.
+   */
   copartition(nodes: readonly string[]): this {
     const topics = this.#topicsBefore(nodes)
     if (topics.size > 1) this.#graph.copartitionGroups.push([...topics])
     return this
   }
 
-  /**
-   * Requires that each key of the topics that feed `node` is in a single partition.
-   *
-   * @internal
-   */
-  requireGrouped(node: string): void {
-    for (const topic of this.#topicsBefore([node])) this.#graph.groupedTopics.add(topic)
+  /** @internal */
+  markTableStore(store: string): void {
+    this.#graph.tableStores.add(store)
   }
 
   /**
-   * Like `requireGrouped`, for a table. A task that has run without this check continues so.
+   * Whether an input topic feeds `node` within its task, and not through a repartition topic.
    *
    * @internal
    */
-  readAsUpserts(node: string): void {
-    for (const topic of this.#topicsBefore([node])) this.#graph.upsertTopics.add(topic)
-  }
-
-  /**
-   * Whether a source with mixed partitioners feeds `node` within its task.
-   *
-   * @internal
-   */
-  hasMixedInput(node: string): boolean {
-    return this.#nodesBefore([node]).some(isMixed)
+  readsInput(node: string): boolean {
+    return !this.#topicsBefore([node]).isSubsetOf(this.#graph.repartitionTopics)
   }
 
   /**
@@ -207,12 +197,8 @@ export class Topology {
    * @internal
    */
   isCustomRepartitioned(node: string): boolean {
-    const { nodes, repartitionTopics } = this.#graph
-    const topics = this.#topicsBefore([node]).intersection(repartitionTopics)
-    return nodes
-      .values()
-      .filter((source) => source.kind === 'source' && source.hasCustomPartitioner)
-      .some((source) => topicsOf(source).some((topic) => topics.has(topic)))
+    const topics = this.#topicsBefore([node]).intersection(this.#graph.repartitionTopics)
+    return topics.values().some((topic) => hasPartitioner(this.#graph, topic))
   }
 
   /**
@@ -251,14 +237,11 @@ export class Topology {
     return this
   }
 
-  #nodesBefore(nodes: readonly string[]): TopologyNode[] {
-    const upstream = new Set(nodes.map((name) => this.#node(name)))
-    for (const { parents } of upstream) for (const name of parents) upstream.add(this.#node(name))
-    return [...upstream]
-  }
-
   #topicsBefore(nodes: readonly string[]): Set<string> {
-    return new Set(this.#nodesBefore(nodes).flatMap(topicsOf))
+    return topicsBefore(
+      this.#graph,
+      nodes.map((name) => this.#node(name).name),
+    )
   }
 
   #addStore(store: StoreDefinition): string {

@@ -63,7 +63,7 @@ export async function queryTopology(
     const topic = await context.client.admin.findTopic(name)
     return topic && { partitions: topic.partitions.length, replicas: 1 }
   }
-  await checkTopics(query.root, query.sources, { ...environment, describeTopic })
+  await checkTopics(query.sources, { ...environment, describeTopic })
   for (const message of skippedVersionWarnings(query.root, catalog))
     environment.log({ stage: 'warning', message, position: undefined })
   // Rows are sent before they could be committed, so transactions would not prevent duplicates.

@@ -1,15 +1,11 @@
 /** `DESCRIBE` and `EXPLAIN`, in the shapes of ksqlDB's entities. */
 
-import {
-  type Catalog,
-  findQuery,
-  hasSupportedState,
-  type PersistentQuery,
-} from '../../catalog/catalog.ts'
+import { type Catalog, findQuery, type PersistentQuery } from '../../catalog/catalog.ts'
 import type { Column, Source } from '../../catalog/source.ts'
 import type { View } from '../../catalog/views.ts'
 import { compilePersistentQuery } from '../../engine/compile-query.ts'
 import { lateTopicOf } from '../../engine/side-topics.ts'
+import { planIfSupported } from '../../engine/stored-query.ts'
 import { SqlError } from '../../errors.ts'
 import type { StatementOf } from '../../parser/ast.ts'
 import { explainQuery } from '../../plan/explain.ts'
@@ -163,8 +159,9 @@ async function offsetsOf({ context, log }: Backend, queryId: string) {
 export function describeQuery(backend: Backend, query: PersistentQuery) {
   const { id, statement, sources, sink, properties } = query
   // A query of another state version has no plan, but must still be listed with its error.
-  const compiled = hasSupportedState(query)
-    ? compilePersistentQuery(query, backend.runtime(id, properties))
+  const runtime = backend.runtime(id, properties)
+  const compiled = planIfSupported(query, runtime.functions)
+    ? compilePersistentQuery(query, runtime)
     : undefined
   const runner = backend.persistent.runners.get(id)
   const defaults: Session['properties'] & Record<string, unknown> = backend.defaults

@@ -1,12 +1,7 @@
 import { AssertionError, isAssertionFailure } from '@naru/base'
 import { GapError } from '@naru/client'
 import { HttpError } from '@naru/service-kit/thread'
-import {
-  MisplacedKeyError,
-  ProcessingError,
-  type RecordPosition,
-  TopologyError,
-} from '@naru/streams'
+import { ProcessingError, type RecordPosition } from '@naru/streams'
 import { SqlError } from '../../errors.ts'
 import { isOutage } from '../../topology/failure-policy.ts'
 import { codeOf } from '../http/error-body.ts'
@@ -66,12 +61,6 @@ export type RemoteError = Error & Pick<EncodedError, 'record'>
 /** How SQL applies the remedy that an error of Streams names. */
 function withHint(error: Error): string {
   const { message, cause } = error
-  if (cause instanceof MisplacedKeyError) {
-    const remedy = "PARTITIONER = 'MIXED', and create the query again with a new output topic"
-    return error instanceof TopologyError
-      ? `${cause.message}. Declare the source with ${remedy}`
-      : `${message}: give the source ${remedy}, or give it PARTITIONER = 'CUSTOM'`
-  }
   if (error instanceof ProcessingError && cause instanceof GapError)
     return `${message}: replace the query under the failure policy 'skip', or run \`naru group seek\` and RESUME`
   return message
