@@ -1,6 +1,7 @@
 /**
  * `node test/sql/upgrade/main.ts CHECKOUT` records the scenarios for `upgrade.test.ts`. CHECKOUT
- * has the baseline commit (`test/upgrades/installed-commit.ts`) and its installed dependencies.
+ * has the baseline commit (`test/upgrades/installed-commit.ts`) or commit 3ba5e85d3, and its
+ * installed dependencies.
  */
 import assert from 'node:assert/strict'
 import { resolve } from 'node:path'
@@ -12,7 +13,7 @@ import type {
   Transaction,
 } from '../../../packages/sdk/streams/src/testing/simulated-topics.ts'
 import { type Recording, simulate, type Version, writeRecordings } from './recording.ts'
-import { applications, declarations, generateInput, partitions, scripts } from './scenarios.ts'
+import { applications, declarations, generateInput, keptScripts, movedScripts, partitions, scripts } from './scenarios.ts'
 
 const [checkout] = process.argv.slice(2)
 assert(checkout, 'usage: node test/sql/upgrade/main.ts CHECKOUT')
@@ -23,6 +24,8 @@ const version: Version = {
   ...(await load('sdk/streams/src/testing/task-simulator.ts')),
 }
 const { queryKeys } = await load('apps/sql/src/server/config.ts')
+const { currentStateVersion } = await load('apps/sql/src/catalog/catalog.ts')
+const release = currentStateVersion === 4 ? 'version-4' : 'baseline'
 const input = generateInput()
 
 /** The simulator does not expose its topics and offsets. */
@@ -72,7 +75,10 @@ async function commandsOf(script: string): Promise<string[]> {
   }
   const commands: string[] = []
   let catalog = sql.emptyCatalog
-  for (const statement of sql.parseScript(declarations + script).filter(sql.changesCatalog)) {
+  for (const statement of sql.parseScript(declarations + script)) {
+    if (statement.kind === 'set')
+      Object.assign(environment.properties, { [statement.name]: statement.value })
+    if (!sql.changesCatalog(statement)) continue
     const { command } = await sql.planStatement(statement, catalog, environment)
     commands.push(JSON.stringify(command))
     catalog = sql.applyCommand(catalog, command!)
@@ -142,7 +148,8 @@ async function record(title: string, commands: string[]): Promise<Recording> {
 }
 
 const recordings: Recording[] = []
-for (const [title, script] of Object.entries(scripts))
+const chosen = release === 'baseline' ? scripts : { ...keptScripts, ...movedScripts }
+for (const [title, script] of Object.entries(chosen))
   recordings.push(await record(title, await commandsOf(script)))
 for (const title of Object.keys(applications)) recordings.push(await record(title, []))
-writeRecordings(recordings)
+writeRecordings(release, recordings)

@@ -28,13 +28,16 @@ export interface Version {
   readonly TaskSimulator: typeof TaskSimulator
 }
 
-const path = new URL('baseline.v8.br', import.meta.url)
+/** The baseline commit has state version 3, and commit 3ba5e85d3 has version 4. */
+export type Release = 'baseline' | 'version-4'
 
-export const readRecordings = (): Recording[] =>
-  deserialize(brotliDecompressSync(readFileSync(path)))
+const pathOf = (release: Release) => new URL(`${release}.v8.br`, import.meta.url)
 
-export const writeRecordings = (recordings: readonly Recording[]) =>
-  writeFileSync(path, brotliCompressSync(serialize(recordings)))
+export const readRecordings = (release: Release): Recording[] =>
+  deserialize(brotliDecompressSync(readFileSync(pathOf(release))))
+
+export const writeRecordings = (release: Release, recordings: readonly Recording[]) =>
+  writeFileSync(pathOf(release), brotliCompressSync(serialize(recordings)))
 
 /** Starts the queries of `commands`, or else the application. */
 export function simulate(

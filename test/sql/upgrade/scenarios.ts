@@ -55,6 +55,30 @@ export const scripts: Readonly<Record<string, string>> = {
     table(`G, COUNT(*), SUM(N) FROM LINK ${tumbling} GROUP BY G EMIT FINAL`),
 }
 
+const picked = (...titles: string[]) =>
+  Object.fromEntries(titles.map((title) => [title, scripts[title]!]))
+const ksqldb = "SET 'naru.query.semantics' = 'ksqldb';"
+
+/** The queries of state version 4 whose state stays in the same tasks. */
+export const keptScripts: typeof scripts = {
+  ...picked('a filter', 'UNION ALL', 'an aggregate by the key', 'final tumbling windows'),
+  ...picked('a join of streams', 'a self-join', 'top-N of a stream'),
+  'a lookup of mixed sources': `
+    CREATE STREAM MA (ID INT KEY, N INT) WITH (KAFKA_TOPIC = 'A', PARTITIONER = 'MIXED');
+    CREATE TABLE MT (ID INT PRIMARY KEY, N INT) WITH (KAFKA_TOPIC = 'T', PARTITIONER = 'MIXED');
+    ${stream('MA.ID, MA.N, MT.N FROM MA LEFT JOIN MT ON MA.ID = MT.ID')}`,
+  'a copy of a mixed table': `
+    CREATE TABLE MT (ID INT PRIMARY KEY, N INT) WITH (KAFKA_TOPIC = 'T', PARTITIONER = 'MIXED');
+    ${table('* FROM MT')}`,
+}
+
+/** Those that kept state in the partitions of their input. */
+export const movedScripts: typeof scripts = {
+  ...picked('a lookup by the key', 'a foreign-key join', 'an aggregate of a table'),
+  'a join of streams by the key': stream(`A.ID, A.N, B.N FROM A JOIN B ${within} ON A.ID = B.ID`),
+  "ksqlDB's aggregate by the key": ksqldb + scripts['an aggregate by the key'],
+}
+
 type Row = { G: number; N: number }
 
 const byGroup = (builder: StreamsBuilder, topic: string) =>

@@ -1,10 +1,10 @@
-// Continues what the baseline commit has left in its topics. `main.ts` makes the recordings.
+// Continues what earlier commits have left in their topics. `main.ts` makes the recordings.
 import * as sql from '@naru/sql'
 import * as streams from '@naru/streams'
 import { describe, expect, it } from 'vitest'
 import { TaskSimulator } from '../../../packages/sdk/streams/src/testing/task-simulator.ts'
-import { readRecordings, simulate } from './recording.ts'
-import { generateInput, partitions } from './scenarios.ts'
+import { type Recording, readRecordings, simulate } from './recording.ts'
+import { generateInput, keptScripts, partitions } from './scenarios.ts'
 
 /** Appends the commands of a user who replaces each query as its error says. */
 async function followErrors(stored: readonly string[]): Promise<string[]> {
@@ -38,12 +38,14 @@ async function followErrors(stored: readonly string[]): Promise<string[]> {
   return commands
 }
 
-describe('after an upgrade from the baseline', () => {
+describe.each(['baseline', 'version-4'] as const)('after an upgrade from %s', (release) => {
   const rest = generateInput().at(-1)!
+  // The manifest stops this application, which test/streams/runtime.test.ts shows on a broker.
+  const recordings = readRecordings(release).filter(({ title }) => title !== 'Streams: a lookup')
+  const continues = ({ title, commands }: Recording) =>
+    commands.length === 0 || (release === 'version-4' && title in keptScripts)
 
-  const recordings = readRecordings()
-
-  it.each(recordings.filter(({ commands }) => commands.length === 0))(
+  it.each(recordings.filter(continues))(
     '$title continues to the same result',
     async (recording) => {
       for (const seed of [1, 2]) {
@@ -57,7 +59,7 @@ describe('after an upgrade from the baseline', () => {
     },
   )
 
-  it.each(recordings.filter(({ commands }) => commands.length > 0))(
+  it.each(recordings.filter((it) => !continues(it)))(
     '$title stops, and the statements in its error compute the same result',
     async (recording) => {
       const commands = await followErrors(recording.commands)
