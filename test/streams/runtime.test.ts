@@ -201,7 +201,7 @@ describeOnNaruAndKafka((broker) => {
     const first = await app.start(define, options)
     await expectCounts(first, 1)
     const second = await app.start(define, options)
-    await poll(() => tasksIn(second, 'running').length).toBe(2)
+    await poll(() => tasksIn(second, 'running').length).toBe(3)
     expect(tasksIn(first, 'running').map((task) => task.metrics!.processedRecords)).not.toContain(0)
     await app.send()
     for (const streams of [first, second]) {
@@ -228,7 +228,7 @@ describeOnNaruAndKafka((broker) => {
 
   it('discards uncommitted work and rejoins after it is removed from the group', async () => {
     const app = await application()
-    const streams = await app.start(count, { ...exactlyOnce, commitIntervalMs: 5000 })
+    const streams = await app.start(countInPlace, { ...exactlyOnce, commitIntervalMs: 5000 })
     await app.send()
     await expectCounts(streams, 1)
     await Promise.all([once(streams, 'recovery'), cli(['group', 'kick', app.id, '--all'])])
@@ -261,8 +261,10 @@ describeOnNaruAndKafka((broker) => {
     const app = await application()
     const other = `${app.id}-other`
     await broker.client.admin.createTopic(other, { partitions: 1 })
-    const joined: Definition = (input, builder) =>
-      input.join(builder.table<string, number>(other), (a) => a)
+    const joined: Definition = (_, builder) => {
+      builder.stream(other, { name: 'other' })
+      builder.build().copartition(['source-1', 'other'])
+    }
     await expect(app.start(joined)).rejects.toThrow('must be co-partitioned')
     await expect(app.start(count, { deadLetterTopic: app.topic })).rejects.toThrow(
       'must not be an input',
@@ -282,7 +284,7 @@ describeOnNaruAndKafka((broker) => {
       'holds a keyValue store, expected windows of 5 ms',
     )
     await expect(app.start(renamed)).rejects.toThrow(
-      `orphan the state in ${app.id}-counts-changelog`,
+      new RegExp(`orphan the state in .*${app.id}-counts-changelog`),
     )
     await expect(app.start(renamed, { allowOrphanedState: true })).rejects.toThrow(
       'other sources or stores',
@@ -611,7 +613,7 @@ describeOnNaruAndKafka((broker) => {
     const { client } = broker
     const app = await application()
     const options = { ...exactlyOnce, commitIntervalMs: 30_000, transactionTimeoutMs: 60_000 }
-    const streams = await app.start(count, options)
+    const streams = await app.start(countInPlace, options)
     await app.send()
     await expectCounts(streams, 1)
     const recovered = once(streams, 'recovery').then(() => streams.pause())
@@ -644,7 +646,7 @@ describeOnNaruAndKafka((broker) => {
     await transaction.send({ topic: app.topic, key: 'a', value: '1' })
     const events: string[] = []
     const logger = { ...silentLogger, warn: (event: string) => void events.push(event) }
-    await expectCounts(await app.start(count, { logger }), 1)
+    await expectCounts(await app.start(countInPlace, { logger }), 1)
     await poll(() => events).toContain('streams-open-transaction')
     await transaction.abort()
     const offsets = await broker.client.admin.groups.offsets(app.id)
@@ -682,7 +684,8 @@ describeOnNaruAndKafka((broker) => {
       2,
     )
     await admin.deleteTopic(app.topic)
-    await poll(() => admin.groups.offsets(app.id)).toEqual([])
+    const committedTopics = async () => (await admin.groups.offsets(app.id)).map((it) => it.topic)
+    await poll(committedTopics).not.toContain(app.topic)
     await (await application(app.id)).send()
     await expectGap(/was deleted and recreated/, 3)
   })

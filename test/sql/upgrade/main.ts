@@ -13,7 +13,15 @@ import type {
   Transaction,
 } from '../../../packages/sdk/streams/src/testing/simulated-topics.ts'
 import { type Recording, simulate, type Version, writeRecordings } from './recording.ts'
-import { applications, declarations, generateInput, keptScripts, movedScripts, partitions, scripts } from './scenarios.ts'
+import {
+  applications,
+  declarations,
+  generateInput,
+  keptScripts,
+  movedScripts,
+  partitions,
+  scripts,
+} from './scenarios.ts'
 
 const [checkout] = process.argv.slice(2)
 assert(checkout, 'usage: node test/sql/upgrade/main.ts CHECKOUT')
