@@ -92,7 +92,9 @@ export async function planQuery(
   }
   for (const { name } of evolving) await register(registry, name)
   const queries = [...catalog.queries.values()]
-  const compiled = queries.map((each) => naru.compilePersistentQuery(each, environment))
+  const compiled: ReturnType<typeof naru.compilePersistentQuery>[] = queries.map((each) =>
+    naru.compilePersistentQuery(each, environment),
+  )
   return { compiled, sink: queries.at(-1)!.sink!, counts, problems }
 }
 

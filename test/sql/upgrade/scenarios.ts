@@ -72,7 +72,7 @@ export const keptScripts: typeof scripts = {
     ${table('* FROM MT')}`,
 }
 
-/** Those that kept state in the partitions of their input. */
+/** The queries that kept state in the partitions of their input. */
 export const movedScripts: typeof scripts = {
   ...picked('a lookup by the key', 'a foreign-key join', 'an aggregate of a table'),
   'a join of streams by the key': stream(`A.ID, A.N, B.N FROM A JOIN B ${within} ON A.ID = B.ID`),

@@ -19,8 +19,8 @@ export interface KeyLayout {
   /** The format whose bytes are hashed. Undefined for the engine's own encoding. */
   readonly format: Format | undefined
   /**
-   * The key comes from a topic, but its bytes there cannot be reproduced: those of a registry format
-   * contain the id of whichever schema the producer used. The engine's own encoding replaces them.
+   * The key comes from a topic, but its bytes there cannot be reproduced: a registry format has the
+   * id of whichever schema the producer used. The engine's own encoding replaces them.
    */
   readonly isOpaque: boolean
   /** Equal keys may be in different partitions, as after `PARTITION BY` or `UNION ALL`. */

@@ -43,8 +43,8 @@ export class StreamsBuilder {
 
   /**
    * Reads a topic as a table: a record replaces the row of its key, a null value deletes it, and a
-   * record with a null key is dropped. If a key is in several partitions, the record with the latest
-   * Kafka timestamp wins among them. Set `options.store` to make the table queryable.
+   * record with a null key is dropped. If a key is in several partitions, the latest Kafka
+   * timestamp decides among them. Set `options.store` to make the table queryable.
    */
   table<K = string, V = unknown>(
     topic: string,
