@@ -172,11 +172,8 @@ it('running queries learn of a wider column, another writer and a join of their 
   await execute(`${stream('fast')} ${stream('slow')} ${stream('merged')} ${stream('asked')}
     CREATE TABLE sums AS SELECT k, SUM(v) AS total FROM fast GROUP BY k;
     INSERT INTO merged WITH (QUERY_ID = 'fast') SELECT * FROM fast;
-    -- Without a repartition topic, the updates of a window do not wait for the paused writer.
-    SET 'naru.query.semantics' = 'ksqldb';
     CREATE TABLE seconds AS SELECT k, COUNT(*) AS n FROM merged
       WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 1 DAY, GRACE PERIOD 0 SECONDS) GROUP BY k;
-    UNSET 'naru.query.semantics';
     INSERT INTO merged WITH (QUERY_ID = 'slow') SELECT * FROM slow; PAUSE slow;`)
   await send('fast', [0, 1])
   await expectRows('SELECT total FROM sums', [[1]])
@@ -193,7 +190,7 @@ it('running queries learn of a wider column, another writer and a join of their 
   )
   await send('asked', [3000, 0])
   await expectRows('SELECT total FROM enriched', [[1], [1.5]])
-  await expectRows('SELECT n FROM seconds', [[1], [1], [1]])
+  await expectRows(`SELECT n FROM seconds WHERE WINDOWSTART = ${time}`, [[1]])
   await execute('RESUME slow;')
   await expectRows('SELECT n FROM seconds', [[1], [1], [2]])
   expect(await pushed).toEqual([[2]])

@@ -127,8 +127,9 @@ it('a join continues the trace of its later record, even if a processor drops th
     }))
     .to('pairs')
   await runUntil(builder, ['pairs', 'lr'], { applicationId: 'join' })
+  const moved = ['send', 'process'].map((verb) => `${verb} join-join-1-right-repartition`)
   expect(await pathsOf('pairs')).toEqual({
-    lr: ['right r', 'send right', 'process right', 'send pairs'],
+    lr: ['right r', 'send right', 'process right', ...moved, 'send pairs'],
   })
 })
 
@@ -141,7 +142,10 @@ it('a suppressed update keeps its own trace when another record releases it', as
     .toStream()
     .to('released')
   await runUntil(builder, ['released', 'held'], { applicationId: 'suppress' })
-  expect(await pathsOf('released')).toEqual({ held: ['rows held', 'send rows', 'send released'] })
+  const moved = ['process rows', 'send suppress-rows-table-1-repartition']
+  expect(await pathsOf('released')).toEqual({
+    held: ['rows held', 'send rows', ...moved, 'send released'],
+  })
 })
 
 it('a failed record has an error, and its dead letter stays in the trace', async () => {
