@@ -83,7 +83,10 @@ it('a reset of a Streams application changes nothing if a changelog is protected
   const builder = new StreamsBuilder()
   builder.stream('clicks').groupByKey().count({ store: 'counts' })
   const options = { applicationId, bootstrap: broker.bootstrap, stateDir: stateDir.path }
-  const positions = async () => (await admin.groups.offsets(applicationId)).map((it) => it.offset)
+  const positions = async () =>
+    (await admin.groups.offsets(applicationId)).flatMap((it) =>
+      it.topic === 'clicks' ? it.offset : [],
+    )
   {
     await using streams = new KafkaStreams(builder.build(), { ...options, logger: silentLogger })
     await streams.start()
