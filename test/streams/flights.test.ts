@@ -18,7 +18,7 @@ import { TestCluster } from '../support/test-cluster.ts'
 import { weekMs } from './flights/week.ts'
 
 const partitions = 3
-const tasksPerInstance = 3
+const tasksPerInstance = 4
 let flights: Flight[]
 let airports: Airport[]
 
