@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { type Consumed, TopologyTestDriver } from '../index.ts'
+import { type Consumed, StreamsBuilder, TopologyTestDriver } from '../index.ts'
 import { SingleTaskBuilder, TaskHarness } from '../testing/task-harness.ts'
 import type { OutputRecord, ProposedRecord } from './ports.ts'
 
