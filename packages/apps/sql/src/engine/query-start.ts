@@ -1,6 +1,11 @@
 /** `START_FROM`: where a new query starts in its streams. It always reads its tables in full. */
 import { repartitionsApartFrom } from '@naru/streams/internal'
-import { type Catalog, isPausedByUser, type PersistentQuery, topicsOfKind } from '../catalog/catalog.ts'
+import {
+  type Catalog,
+  isPausedByUser,
+  type PersistentQuery,
+  topicsOfKind,
+} from '../catalog/catalog.ts'
 import type { Source } from '../catalog/source.ts'
 import { hasStreamState } from '../plan/stream-state.ts'
 import { offsetResetKey, startPositionOf } from '../start-position.ts'
