@@ -35,7 +35,7 @@ const retryDelayMs = 1000
 /** How many ended failovers of a topic are kept for tasks that have yet to read their rows. */
 const maxEndedFailovers = 16
 
-interface LastFetch {
+export interface LastFetch {
   /** On the monotonic clock. */
   readonly fetchedAtMs: number
   readonly endOffset: bigint

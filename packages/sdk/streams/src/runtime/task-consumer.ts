@@ -10,6 +10,7 @@ import {
 import type { TaskOffset } from '../processor/ports.ts'
 import type { StreamsConfig } from './config.ts'
 import type { Deployment } from './deployment.ts'
+import type { LastFetch } from './failovers.ts'
 
 /** The consumer of the inputs, changelogs and global topics of an instance. */
 export type TaskConsumer = Pick<
@@ -23,12 +24,14 @@ export type TaskConsumer = Pick<
   | 'position'
   | 'positions'
   | 'lag'
-  | 'lastFetchOf'
   | 'poll'
   | 'commit'
   | 'committed'
   | 'close'
->
+> & {
+  /** Not picked, because the client's published types omit its internal methods. */
+  lastFetchOf(partition: TopicPartition): LastFetch | undefined
+}
 
 /** Reads `inputTopics` with `input`. Other topics and the group's offsets are left to `own`. */
 function splitConsumer(
