@@ -181,7 +181,7 @@ it('running queries learn of a wider column, another writer and a join of their 
     CREATE STREAM enriched AS SELECT asked.k, total FROM asked JOIN sums ON asked.k = sums.k;`)
   await send('asked', [1, 0])
   await expectRows('SELECT total FROM enriched', [[1]])
-  await send('slow', [0, 1])
+  await send('slow', [0, 1], [4000, 1])
   await send('fast', [2000, 0.5], [4000, 0.25])
   const pushed = queryRows(
     server,
@@ -192,7 +192,7 @@ it('running queries learn of a wider column, another writer and a join of their 
   await expectRows('SELECT total FROM enriched', [[1], [1.5]])
   await expectRows(`SELECT n FROM seconds WHERE WINDOWSTART = ${time}`, [[1]])
   await execute('RESUME slow;')
-  await expectRows('SELECT n FROM seconds', [[1], [1], [2]])
+  await expectRows('SELECT n FROM seconds', [[1], [2], [2]])
   expect(await pushed).toEqual([[2]])
   await execute(`TERMINATE slow; TERMINATE fast;
     DROP STREAM enriched; DROP TABLE sums; DROP TABLE seconds;`)

@@ -7,6 +7,7 @@ import {
   TaskSimulator,
 } from '../../../packages/sdk/streams/src/testing/task-simulator.ts'
 import { CaseRegistry } from '../../../packages/tools/conformance/src/sql/registry.ts'
+import { simulatedUpstreamOf } from '../simulated-upstream.ts'
 import {
   dayMs,
   type Event,
@@ -49,6 +50,7 @@ export function scriptOf(query: Query, workload: Workload): string {
 }
 
 interface PlannedQuery {
+  readonly catalog: naru.Catalog
   readonly compiled: readonly ReturnType<typeof naru.compilePersistentQuery>[]
   readonly sink: naru.Source
   /** The partition count of each topic. */
@@ -95,7 +97,7 @@ export async function planQuery(
   const compiled: ReturnType<typeof naru.compilePersistentQuery>[] = queries.map((each) =>
     naru.compilePersistentQuery(each, environment),
   )
-  return { compiled, sink: queries.at(-1)!.sink!, counts, problems }
+  return { catalog, compiled, sink: queries.at(-1)!.sink!, counts, problems }
 }
 
 /** Throws if the query is rejected, stops, or fails to evaluate an expression. */
@@ -108,7 +110,7 @@ export async function runStreaming(
   const random = new SeededRandom(~seed)
   const sources = [...new Set(query.reads)]
   const placement = new Placement(seed, sources, workload)
-  const { compiled, sink, counts, problems } = await planQuery(query, workload, placement)
+  const { catalog, compiled, sink, counts, problems } = await planQuery(query, workload, placement)
   const placed = (event: Event, index: number): SimulatedInput => {
     const record = recordOf(random, event, index)
     const count = placement.countOf(event.source, Math.min(event.phase, phases - 1))
@@ -128,6 +130,7 @@ export async function runStreaming(
       maxFutureMs: 3_600_000,
       caching: random.chance(0.5),
       initialWallClockTime: startTime,
+      upstreamOf: simulatedUpstreamOf(catalog),
     },
   )
   for (let phase = 0; phase < phases; phase++) {

@@ -6,6 +6,7 @@ export {
   type PersistentQuery,
 } from './catalog/catalog.ts'
 export { type Column, type Format, formatColumns, type Source } from './catalog/source.ts'
+export { upstreamOf } from './catalog/upstream.ts'
 export {
   type CompiledQuery,
   compilePersistentQuery,

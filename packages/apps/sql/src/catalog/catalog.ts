@@ -54,6 +54,8 @@ export interface PersistentQuery {
   readonly versionedTopics?: readonly string[] | undefined
   /** Whether it must write every update, because a query has joined its table. See lineage.ts. */
   readonly writesVersions?: boolean | undefined
+  /** For `INSERT INTO`, the `TIMESTAMP` column of the target if it gets each row's event time. */
+  readonly timeColumn?: string | undefined
   /** Whether the query defines its sink or source table, as opposed to inserting into it. */
   readonly isDefining: boolean
   readonly isPaused: boolean

@@ -116,12 +116,3 @@ export function withDisorder(next: Streams, previous: Streams['sources']): Strea
     ...changed.map(([name, source]) => [name, { ...source, isUnordered: true }] as const),
   ])
 }
-
-/**
- * The queries whose backlog the query `id` must wait for before it treats `topic` as idle. None if
- * the query is part of a cycle, where it would wait for itself.
- */
-export function upstreamOf<Q extends Linked>(catalog: Queries<Q>, id: string, topic: string): Q[] {
-  const found = [...queriesBefore(catalog, [topic])]
-  return found.some((query) => query.id === id) ? [] : found
-}

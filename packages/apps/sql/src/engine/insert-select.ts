@@ -11,6 +11,7 @@ import { SqlError } from '../errors.ts'
 import type { Name, StatementOf } from '../parser/ast.ts'
 import { checkDelay, versionedTopicsOf } from './input-order.ts'
 import { chooseOrdering } from './output-order.ts'
+import { insertedTimeOf } from './output-time.ts'
 import { analyze, validate } from './persistent-query.ts'
 import type { Environment, StatementPlan } from './plan.ts'
 import { ignoredRowWarnings, planStart, staleRowWarnings, startProperty } from './query-start.ts'
@@ -82,6 +83,7 @@ export async function planInsertSelect(
     sink,
     ordering: await chooseOrdering(plan, sink, partitions, clause, catalog, environment),
     versionedTopics: versionedTopicsOf(plan.root),
+    timeColumn: insertedTimeOf(plan, target),
     isDefining: false,
     isPaused: false,
   }

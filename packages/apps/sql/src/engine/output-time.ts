@@ -38,3 +38,9 @@ export function outputTimeOf(
   })
   return column && { column: column.name }
 }
+
+/** The `TIMESTAMP` column of `target`, if the query writes the timestamp of each record to it. */
+export function insertedTimeOf({ root, valueColumns }: QueryPlan, { timestamp }: Source) {
+  const value = root.columns[valueColumns.findIndex(({ name }) => name === timestamp?.column)]
+  return value && isEventTime(root.input, value) ? timestamp?.column : undefined
+}

@@ -11,7 +11,7 @@ import {
   StreamsBuilder,
   type Topology,
 } from '@naru/streams'
-import type { Source } from '../catalog/source.ts'
+import { type Source, valueColumns } from '../catalog/source.ts'
 import { holdsNullKey } from '../formats/capabilities.ts'
 import {
   type Key,
@@ -24,6 +24,7 @@ import {
 import type { QueryPlan } from '../plan/query-planner.ts'
 import { sortedStepsOf, versionedStepsOf } from '../plan/row-order.ts'
 import { isFold, type ProjectStep } from '../plan/steps.ts'
+import { attributeOf } from '../plan/time-attributes.ts'
 import { usedColumnsOf } from '../plan/used-columns.ts'
 import type { Row } from '../types/value.ts'
 import { foldOf } from './aggregate.ts'
@@ -40,6 +41,7 @@ import {
   droppedRecordHandler,
   errorHandler,
   evaluationContext,
+  inTime,
   lateRecordHandler,
   mapRecords,
   positionIn,
@@ -118,11 +120,11 @@ export function persistentTopology(
   const built = buildStep(root, context, store)
   if (output !== undefined) {
     const { ordering, emitsVersions } = output
-    const keepsTimestamps = target.timestamp === undefined
     toStream(root, built)
-      .processValues<Row | null>(mapRecords(context, sinkMapper(root, target, context)), {
-        keepsTimestamps,
-      })
+      .processValues<Row | null>(
+        mapRecords(context, sinkMapper(root, target, context)),
+        sinkTimingOf(root, target),
+      )
       .to(target.topic, {
         ...sourceSerdes(target, runtime.registry),
         name: ordering && 'output',
@@ -138,6 +140,21 @@ export function persistentTopology(
     materialization,
     deadLetterTopic: deadLetterTopicOf(runtime.properties),
   }
+}
+
+/**
+ * A `TIMESTAMP` column that is a time attribute stays within a known distance of the record's
+ * timestamp, so the watermark still applies to it. A declared lag has grown by the attribute's
+ * spread (`outputLagOf`), which must not count twice.
+ */
+function sinkTimingOf(root: ProjectStep, sink: Source) {
+  if (sink.timestamp === undefined) return inTime
+  const { column } = sink.timestamp
+  const value = root.columns[valueColumns(sink).findIndex(({ name }) => name === column)]
+  const attribute = value && attributeOf(value, root.input)
+  if (attribute === undefined) return {}
+  const lagMs = sink.watermarkLagMs === undefined ? attribute.maxLagMs : attribute.minLagMs
+  return { ...inTime, delayMs: Math.max(0, lagMs) }
 }
 
 function sinkMapper(root: ProjectStep, sink: Source, { skip }: BuildContext) {

@@ -118,7 +118,14 @@ export interface Connected extends Named {
 }
 
 /** The options of `KStream.process` and `KStream.processValues`. */
-export interface Processed extends Connected, Pick<ProcessorOptions, 'keepsTimestamps'> {}
+export interface Processed extends Connected, Pick<ProcessorOptions, 'keepsTimestamps'> {
+  /**
+   * With `keepsTimestamps`, how far the processor may still move a timestamp back.
+   *
+   * @internal
+   */
+  readonly delayMs?: number | undefined
+}
 
 /** The options of `KStream.mapAsync`. */
 export interface AsyncOptions extends Named {

@@ -123,10 +123,10 @@ export function flatMapValues<K, V>(mapper: ValueMapper<K, V, Iterable<unknown>>
 export function custom<K, V>(
   changes: 'value' | 'both',
   operator: Operator<K, V>,
-  { keepsTimestamps = false }: Processed = {},
+  { keepsTimestamps = false, delayMs = 0 }: Processed = {},
 ): Transform<K, V> {
   const kind = changes === 'value' ? 'process-values' : 'process'
-  return { kind, changes, operator, timing: { keepsTimestamps, order: 'state' } }
+  return { kind, changes, operator, timing: { keepsTimestamps, delayMs, order: 'state' } }
 }
 
 /** Nodes are identified by name, so one of another builder could be mistaken for a local one. */

@@ -11,6 +11,7 @@ import type { Clock } from '@naru/base'
 import type { Head, InputState } from './input.ts'
 import type { EndOffsets, Lookup } from './ports.ts'
 
+export const defaultIdleTimeoutMs = 1000
 /** How often to ask again while an upstream application sorts the records that come first. */
 const sortingPollMs = 500
 
@@ -98,7 +99,7 @@ export class IdleDetector {
    */
   isLoaded(head: Head, position: bigint, marginMs = 0): boolean {
     const covers = (lookup: Lookup) =>
-      precedes(head, lookup, marginMs) && head.mergeTime < (lookup.sortingTime ?? Infinity)
+      precedes(head, lookup, marginMs) && head.mergeTime < (lookup.pendingTime ?? Infinity)
     // The goal is replaced only if its lookups are too old for this record. If it followed each new
     // lookup, a busy input would never reach it.
     if (!this.#goal?.lookups.every(covers)) {

@@ -21,7 +21,7 @@
  */
 import { assert } from '@naru/base'
 import type { ChannelRecord } from './channel.ts'
-import { Idleness } from './idleness.ts'
+import { defaultIdleTimeoutMs, Idleness } from './idleness.ts'
 import { type Head, type Input, mustWaitFor } from './input.ts'
 import { InputQueue, type Source } from './input-queue.ts'
 import { Origins } from './origins.ts'
@@ -33,7 +33,6 @@ import type { Step } from './step-runner.ts'
 import { TableGate } from './table-gate.ts'
 import type { TaskScope } from './task-scope.ts'
 
-const defaultIdleTimeoutMs = 1000
 /**
  * How much of a repartition topic's partition may be buffered. The bytes are divided among its
  * *channels*, one for each upstream task that writes to it. A channel gets at least a sixteenth.
@@ -126,6 +125,10 @@ export class InputMerge {
     return this.#idleness.needsEndOffsets
   }
 
+  get isCatchingUp(): boolean {
+    return this.inputs.some((input) => input instanceof SourceInput && input.isInRound)
+  }
+
   /** Whether the last record was that of a table that runs ahead of the streams. */
   get hasTakenDetached(): boolean {
     return this.#taken?.role === 'detached'
@@ -148,8 +151,10 @@ export class InputMerge {
 
   /** The input of an upstream application that holds back this input's time, if there is one. */
   #slowestUpstreamTopicOf({ topic, time }: Input): string | undefined {
-    const slowest = this.#idleness.ends?.lookups?.get(topic)?.slowestSource
-    return slowest !== undefined && slowest.time <= time ? slowest.topic : undefined
+    const { ends } = this.#idleness
+    const polled = ends?.progress?.get(topic)
+    const writers = polled?.isAdoptable ? polled : ends?.lookups?.get(topic)?.writers
+    return writers !== undefined && writers.time <= time ? writers.slowestTopic : undefined
   }
 
   /** Receives the ends of the logs, which show whether an empty input has unread records. */

@@ -1,8 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { Consumed, StreamsBuilder } from '../index.ts'
 import { SingleTaskBuilder, TaskHarness } from '../testing/task-harness.ts'
-import type { EndOffsets, TaskOptions } from './ports.ts'
-import { WriterInputs } from './writer-inputs.ts'
+import type { EndOffsets, TaskOptions, WriterProgress } from './ports.ts'
 
 /** One task, with the times that the other tasks have committed, and the ends of its partitions. */
 function start(define: (builder: StreamsBuilder) => void, options: Partial<TaskOptions> = {}) {
@@ -183,85 +182,68 @@ describe('a record that looks up a silent table with a lag of 5 s', () => {
   })
 })
 
-describe('an unordered partition', () => {
-  /** Returns a function that ends a round in which the writer has committed these offsets. */
-  function readerOf(streamTopics: string[], idleLagMs: { reader?: number; writer?: number } = {}) {
-    const { harness, wait } = start(counting({ isUnordered: true }))
-    const writers = [
-      {
-        applicationId: 'writer',
-        inputTopics: streamTopics,
-        streamTopics,
-        idleWatermarkLagMs: idleLagMs.writer,
-      },
-    ]
-    const inputs = new WriterInputs(idleLagMs.reader)
-    harness.add('a', ['k', '1', 900])
-    return async (...offsets: [topic: string, metadata: number | string][]) => {
-      const committed = offsets.map(([topic, metadata], partition) => ({
-        topic,
-        partition,
-        metadata: `naru1 ${metadata}`,
-      }))
-      const commits = new Map([['writer', committed]])
-      const found = (now: number) =>
-        inputs.update(writers, [commits, commits], now, { requestedAt: now, wallClockTime: now })
-      return (await wait(1000, found))['a']
+describe('an unordered partition with writers', () => {
+  /** `timeAfter` ends a round in which the writers have no backlog, and have come this far. */
+  function reader(options: Partial<TaskOptions> = {}) {
+    const test = start(counting({ isUnordered: true }), options)
+    test.harness.add('a', ['k', '1', 900])
+    async function timeAfter(published: Partial<WriterProgress>, pendingTime = Infinity) {
+      const defaults = { time: -1, isAdoptable: true, heldTime: Infinity, latestTime: 900 }
+      const writers = { ...defaults, ...published }
+      const found = (now: number) => ({
+        progress: new Map([['a', writers]]),
+        lookups: new Map([['a', { requestedAt: now, wallClockTime: now, writers, pendingTime }]]),
+      })
+      return (await test.wait(1000, found))['a']
     }
+    return { ...test, timeAfter }
   }
 
-  it('waits for an input partition of its writer until that stops advancing', async () => {
-    const timeAfter = readerOf(['x'])
-    expect(await timeAfter(['x', 900], ['x', 100], ['x', -1])).toBe(100)
-    expect(await timeAfter(['x', 900], ['x', 500], ['x', -1])).toBe(500)
-    expect(await timeAfter(['x', 900], ['x', 500], ['x', -1])).toBe(900)
+  it('has their time, whether that is before or after its last record', async () => {
+    const { timeAfter } = reader()
+    for (const time of [100, 100, 100, 5000]) expect(await timeAfter({ time })).toBe(time)
   })
 
-  it('never passes a silent stream of its writer', async () => {
-    const timeAfter = readerOf(['x', 'y'])
+  it('first reads what they had written by that time', async () => {
+    const { harness, ends, timeAfter } = reader()
+    ends['a'] = 2n
+    expect(await timeAfter({ time: 5000 })).toBe(undefined)
+    harness.add('a', ['k', '2', 950])
+    ends['a'] = 3n
+    expect(await timeAfter({ time: 6000 })).toBe(5000)
+  })
+
+  it('asks for nothing while they hold it back', async () => {
+    const { harness, timeAfter } = reader()
+    await timeAfter({ time: 100 })
+    expect([harness.task.needsEndOffsets, harness.task.wakeUpDelayMs]).toEqual([false, Infinity])
+  })
+
+  it('follows the records of another producer past a silent writer', async () => {
+    expect(await reader().timeAfter({ time: 100, latestTime: 100 })).toBe(900)
+  })
+
+  it('passes a writer that has been silent for its own idle watermark lag', async () => {
+    const { timeAfter } = reader({ idleWatermarkLagMs: 1500 })
+    for (const time of [100, 200, 300, 300]) expect(await timeAfter({ time })).toBe(time)
+    expect(await timeAfter({ time: 300 })).toBeGreaterThanOrEqual(900)
+  })
+
+  it('never passes the results that a writer has yet to release', async () => {
+    const { timeAfter } = reader({ idleWatermarkLagMs: 1500 })
+    for (let round = 0; round < 4; round++)
+      expect(await timeAfter({ time: 42, heldTime: 42, latestTime: 42 })).toBe(42)
+  })
+
+  it('never passes the records that a writer is still sorting', async () => {
+    const { timeAfter } = reader()
     for (let round = 0; round < 3; round++)
-      expect(await timeAfter(['x', 900], ['y', 100], ['y', -1])).toBe(100)
+      expect(await timeAfter({ time: Infinity, isAdoptable: false }, 7)).toBe(7)
   })
 
-  it.each([{ reader: 1500 }, { writer: 1500 }, { reader: 1, writer: 1500 }])(
-    'passes a stream of its writer that has been silent for the idle watermark lag: %j',
-    async (idleLagMs) => {
-      const timeAfter = readerOf(['x', 'y'], idleLagMs)
-      for (const time of [100, 200, 300, 400, 400])
-        expect(await timeAfter(['x', 900], ['y', time])).toBe(time)
-      expect(await timeAfter(['x', 900], ['y', 400])).toBe(900)
-    },
-  )
-
-  it('gives a stream of its writer the idle watermark lag to deliver a first record', async () => {
-    const timeAfter = readerOf(['x', 'y'], { reader: 1500 })
-    for (const time of [undefined, undefined, 900]) expect(await timeAfter(['x', 900])).toBe(time)
-  })
-
-  it('names the stream of its writer that limits its time', async () => {
-    const { harness, wait } = start(counting({ isUnordered: true }))
-    const topicAt = async (time: number) => {
-      const slowestSource = { topic: 'y', time }
-      await wait(1000, (now) => ({
-        lookups: new Map([['a', { requestedAt: now, wallClockTime: now, slowestSource }]]),
-      }))
-      return harness.task.inputs[0]?.slowestUpstreamTopic
-    }
-    harness.add('a', ['k', '1', 900])
-    expect([await topicAt(-1), await topicAt(100), await topicAt(950)]).toEqual([
-      'y',
-      'y',
-      undefined,
-    ])
-  })
-
-  it('never passes the records that its writer is still sorting', async () => {
-    const timeAfter = readerOf(['x'])
-    for (let round = 0; round < 3; round++) expect(await timeAfter(['x', '900 sorting=7'])).toBe(7)
-  })
-
-  it('never passes the results that its writer has yet to release', async () => {
-    const timeAfter = readerOf(['x'])
-    for (let round = 0; round < 3; round++) expect(await timeAfter(['x', '900 held=42'])).toBe(42)
+  it('names the stream of a writer that limits its time', async () => {
+    const { harness, timeAfter } = reader()
+    await timeAfter({ time: 100, slowestTopic: 'y' })
+    expect(harness.task.inputs[0]?.slowestUpstreamTopic).toBe('y')
   })
 })

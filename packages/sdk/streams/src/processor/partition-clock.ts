@@ -1,8 +1,9 @@
 import { assert } from '@naru/base'
 import type { SourceTiming } from '../topology/source-plan.ts'
-import type { Idleness } from './idleness.ts'
+import { defaultIdleTimeoutMs, type Idleness } from './idleness.ts'
 import type { InputQueue } from './input-queue.ts'
-import type { Lookup, TaskOptions } from './ports.ts'
+import type { Lookup, TaskOptions, WriterProgress } from './ports.ts'
+import { combinesStreams } from './writer-progress.ts'
 
 /** The shortest round, and how often the writers of the topic are checked for changes. */
 const minIntervalMs = 100
@@ -51,6 +52,11 @@ type Round =
  *
  * In an unordered topic, a record proves nothing. It may come from a writer that has reached 12:05,
  * while another is still at 12:00. There, even the partition's own time needs a round.
+ *
+ * If upstream applications write the topic, the partition instead *adopts* the time that they have
+ * published, once it has read what they had written by then. That time can be far beyond the last
+ * record, as after a filter. Rounds remain for what their time does not cover, such as the records
+ * of other producers.
  */
 export class PartitionClock {
   readonly #queue: InputQueue
@@ -62,6 +68,11 @@ export class PartitionClock {
   #timedRecords = 0
   /** When the last of them was fetched, on the monotonic clock. */
   #activeAt: number
+  /** The published time that the partition takes at an offset. */
+  #adoption: { readonly time: number; readonly endOffset: bigint } | undefined
+  /** The last progress of the writers, and when its `time` last rose, on the monotonic clock. */
+  #writers: WriterProgress | undefined
+  #writersAdvancedAt: number
   #isUnordered = false
   #checkedAt = -Infinity
 
@@ -71,6 +82,7 @@ export class PartitionClock {
     this.#idleness = idleness
     this.#options = options
     this.#activeAt = options.clock.monotonic()
+    this.#writersAdvancedAt = this.#activeAt
     this.checkWriters(this.#activeAt)
   }
 
@@ -88,17 +100,19 @@ export class PartitionClock {
   checkWriters(now: number): void {
     if (now < this.#checkedAt + minIntervalMs) return
     const { order } = this.#timing
-    const writers = order === 'byWriters' ? (this.#options.upstream?.(this.#queue.topic) ?? []) : []
+    const { upstream } = this.#options
+    const { topic } = this.#queue
     this.#checkedAt = now
-    // The records of a writer with several streams pass one of them that is silent.
-    this.#isUnordered =
-      order === 'unordered' ||
-      writers.some(({ isUnordered, streamTopics = [] }) => isUnordered || streamTopics.length > 1)
+    if (order !== 'byWriters' || upstream === undefined) this.#isUnordered = order === 'unordered'
+    else {
+      this.#isUnordered =
+        upstream(topic).some(({ isUnordered }) => isUnordered) || combinesStreams(upstream, topic)
+    }
   }
 
   onTimedRecord(fetchedAt: number): void {
     this.#timedRecords++
-    this.#activeAt = fetchedAt
+    this.#activeAt = Math.max(this.#activeAt, fetchedAt)
   }
 
   /**
@@ -110,13 +124,55 @@ export class PartitionClock {
       this.#round = { state: 'level' }
       return time
     }
-    const own = this.#isUnordered ? time : Math.max(time, this.#queue.partitionTime, nextTime)
+    const adopted = this.#adopt(time)
+    const proven = this.#isUnordered ? -1 : Math.max(this.#queue.partitionTime, nextTime)
+    const own = Math.max(adopted, proven)
     if (nextTime < 0 || this.#isUnordered) return Math.max(this.#confirm(own), this.#wallTime())
     if (this.isInRound) this.#round = { state: 'level' }
     return own
   }
 
+  /**
+   * An adoption is replaced only once it is done. If it followed each new lookup, a partition that
+   * is always a little behind would never reach it.
+   */
+  #adopt(time: number): number {
+    const { topic, partition } = this.#queue
+    const { ends } = this.#idleness
+    const writers = ends?.progress?.get(topic)
+    if (writers !== this.#writers) this.#onWriters(writers)
+    if (this.#adoption === undefined && ends && writers?.isAdoptable && writers.time > time)
+      this.#adoption = { time: writers.time, endOffset: ends.endOf(topic, partition) }
+    const adoption = this.#adoption
+    if (adoption === undefined || this.#position < adoption.endOffset) return time
+    this.#adoption = undefined
+    return this.#adopt(Math.max(time, adoption.time))
+  }
+
+  /** A writer that filters out all of its input is not silent. */
+  #onWriters(writers: WriterProgress | undefined): void {
+    const { time = -1, latestTime = -1 } = this.#writers ?? {}
+    const now = this.#options.clock.monotonic()
+    this.#writers = writers
+    if (writers === undefined) return
+    if (writers.time > time) this.#writersAdvancedAt = now
+    if (writers.time > time || writers.latestTime > latestTime) this.#activeAt = now
+  }
+
+  /** Whether a round cannot confirm a time, because only adoption may take the partition there. */
+  #awaitsWriters(time: number): boolean {
+    const writers = this.#writers
+    return (
+      writers?.isAdoptable === true &&
+      time <= writers.latestTime &&
+      this.#timing.writerLimit === 'watermark' &&
+      this.#options.idleWatermarkLagMs === undefined
+    )
+  }
+
   #confirm(time: number): number {
+    if (this.#round.state === 'waiting' && this.#awaitsWriters(this.#round.sample.sourceTime))
+      this.#round = { state: 'level' }
     if (this.#round.state === 'level') this.#sample(time)
     if (this.#round.state === 'waiting') this.#lookUp(this.#round.sample)
     if (this.#round.state !== 'reading' || this.#position < this.#round.endOffset) return time
@@ -133,7 +189,7 @@ export class PartitionClock {
 
   #sample(time: number): void {
     const sourceTime = this.#sourceTime
-    if (sourceTime <= time) return
+    if (sourceTime <= time || this.#awaitsWriters(sourceTime)) return
     const sample = {
       takenAt: this.#options.clock.monotonic(),
       partitionTime: this.#queue.partitionTime,
@@ -144,17 +200,26 @@ export class PartitionClock {
   }
 
   #lookUp(sample: Sample): void {
-    const dueAt = sample.takenAt + Math.max(this.#idleness.timeoutMs, minIntervalMs)
+    const { idleTimeoutMs = defaultIdleTimeoutMs } = this.#options
+    const dueAt = sample.takenAt + Math.max(this.#idleness.timeoutMs, idleTimeoutMs, minIntervalMs)
     const found = this.#idleness.hasReached(dueAt) ? this.#lookupSince(dueAt) : undefined
     if (found === undefined) return
-    const { heldTime = Infinity, slowestSource, writerInputs = [] } = found.lookup
-    let limit = found.lookup.sortingTime ?? Infinity
-    if (this.#timing.feedsDeadline)
-      limit = Math.min(limit, heldTime, slowestSource?.time ?? Infinity)
-    // Unordered writers do not merge their inputs, so one that still advances can be far behind.
-    for (const { time, advancedAt } of this.#isUnordered ? writerInputs : [])
-      if (advancedAt > sample.takenAt) limit = Math.min(limit, time)
-    this.#round = { state: 'reading', sample, endOffset: found.endOffset, limit }
+    const { lookup, endOffset } = found
+    const limit = Math.min(lookup.pendingTime ?? Infinity, this.#writerLimitOf(sample, lookup))
+    this.#round = { state: 'reading', sample, endOffset, limit }
+  }
+
+  #writerLimitOf(sample: Sample, { writers, requestedAt, wallClockTime }: Lookup): number {
+    const { writerLimit } = this.#timing
+    if (writers === undefined || writerLimit === 'none') return Infinity
+    // A record that is newer than all that the writers have seen is from another producer. The
+    // topic is then a source like any other, whose producers must keep within its lag.
+    const hasOtherProducer = writers.isAdoptable && sample.sourceTime > writers.latestTime
+    if (writerLimit === 'delay' || hasOtherProducer) return writers.heldTime
+    // This application's idle lag also applies to a silent stream of a writer that has none.
+    const { idleWatermarkLagMs: lagMs = Infinity } = this.#options
+    if (requestedAt < this.#writersAdvancedAt + lagMs) return writers.time
+    return Math.max(writers.time, Math.min(wallClockTime - lagMs, writers.heldTime))
   }
 
   /**
@@ -171,8 +236,8 @@ export class PartitionClock {
     this.#idleness.needsEndOffsets ||= this.#idleness.hasReached(stepAt)
     const found = this.#lookupSince(idleAt)
     if (found === undefined || this.#position < found.endOffset) return -1
-    const { wallClockTime, heldTime = Infinity, sortingTime = Infinity } = found.lookup
-    return Math.min(wallClockTime - lagMs, heldTime, sortingTime)
+    const { wallClockTime, writers, pendingTime = Infinity } = found.lookup
+    return Math.min(wallClockTime - lagMs, writers?.heldTime ?? Infinity, pendingTime)
   }
 
   #lookupSince(moment: number): { lookup: Lookup; endOffset: bigint } | undefined {

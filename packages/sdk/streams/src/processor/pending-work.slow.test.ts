@@ -4,7 +4,7 @@ import type { KStream, KTable, StreamsBuilder, Windowed } from '../index.ts'
 import { SingleTaskBuilder, TaskHarness } from '../testing/task-harness.ts'
 import { TaskSimulator } from '../testing/task-simulator.ts'
 import type { TaskOffset } from './ports.ts'
-import { heldTimeOf } from './watermarks.ts'
+import { pendingTimeOf } from './watermarks.ts'
 
 type Stream = KStream<string, number>
 type Input = readonly [topic: string, key: string, value: number, timestamp: number]
@@ -166,7 +166,7 @@ describe.each(Object.entries(scenarios))('%s', (_, scenario) => {
         changelog.push(...harness.sent)
         results.push(harness.values().map((value) => JSON.parse(String(value))))
         harness = new TaskHarness(topology, { ...options, changelog, committed })
-      } while (heldTimeOf(committed[0]?.metadata ?? '') === -1)
+      } while (pendingTimeOf(committed[0]?.metadata ?? '') === 0)
       expect(results.flat().sort()).toEqual(expected.toSorted())
       expect(Math.max(...results.map(({ length }) => length))).toBeLessThanOrEqual(50)
     },

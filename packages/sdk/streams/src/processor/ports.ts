@@ -4,7 +4,7 @@
  *
  * An *upstream application* is another Streams application that writes an input topic of this one.
  * The topic can look idle while that application is merely behind, so a `Lookup` of end offsets
- * also carries its progress. See idleness.ts and writer-inputs.ts.
+ * also carries its progress. See idleness.ts and writer-progress.ts.
  */
 import type { Clock, Logger, TimeSlicer } from '@naru/base'
 import type { TopicPartition } from '@naru/client'
@@ -59,12 +59,18 @@ export interface FetchProgress {
   readonly isCaughtUp: boolean
 }
 
-/** A partition that an upstream application reads. */
-export interface WriterInput {
-  /** The event time that the application has processed in it. */
+/** How far the applications that write an input topic have come, in event time. */
+export interface WriterProgress {
+  /** The time of the slowest task of any of them, or -1. Infinite if none has a comparable time. */
   readonly time: number
-  /** When that time was last found to have risen, on the monotonic clock. */
-  readonly advancedAt: number
+  /** Whether `time` covers all of them, so that a reader of all their output has reached it. */
+  readonly isAdoptable: boolean
+  /** Like `time`, but only of those that delay records, and so may have some that are as old. */
+  readonly heldTime: number
+  /** No record that they have written has a higher timestamp. */
+  readonly latestTime: number
+  /** The input that limits `time`, if they have several streams. */
+  readonly slowestTopic?: string | undefined
 }
 
 /** Describes one lookup of end offsets: when it began, and how far upstream applications were. */
@@ -73,13 +79,9 @@ export interface Lookup {
   readonly requestedAt: number
   /** The same moment, in epoch milliseconds. */
   readonly wallClockTime: number
-  /** The event time up to which upstream applications have released the results that they delay. */
-  readonly heldTime?: number
-  /** The earliest timestamp that upstream applications have read, but still buffer for sorting. */
-  readonly sortingTime?: number
-  /** The slowest stream that an upstream application combines with another. */
-  readonly slowestSource?: { readonly topic: string; readonly time: number } | undefined
-  readonly writerInputs?: readonly WriterInput[]
+  readonly writers?: WriterProgress
+  /** The earliest timestamp that upstream applications have read, but have yet to process. */
+  readonly pendingTime?: number
   /** The event time before which an upstream application may have skipped versions of a table. */
   readonly versionsSince?: number
   /** Whether a later lookup is waiting for upstream applications. */
@@ -92,10 +94,15 @@ export interface Lookup {
 export interface EndOffsets extends Lookup {
   /** For the topics of upstream applications, as of when their input has reached the topic. */
   readonly lookups?: ReadonlyMap<string, Lookup>
+  /** For the same topics. What their writers had written by then is below the end offsets. */
+  readonly progress?: ReadonlyMap<string, WriterProgress>
   endOf(topic: string, partition: number): bigint
 }
 
-/** Another application whose output reaches an input topic of this one. */
+/** Returns the applications that write a topic themselves. */
+export type WritersOf = (topic: string) => readonly UpstreamApplication[]
+
+/** Another application that writes an input topic of this one, or of one that is upstream. */
 export interface UpstreamApplication {
   /** The name of its group. */
   readonly applicationId: string
@@ -103,22 +110,20 @@ export interface UpstreamApplication {
   readonly inputTopics: readonly string[]
   /**
    * Whether a backlog of it can put the topic out of order, because the topic has several writers
-   * or one without `ordering`. Windows then stay open until all writers have caught up.
+   * or one without `ordering`. Only the watermarks of the writers then close windows.
    */
   readonly isUnordered?: boolean | undefined
   /**
-   * The input topics whose event time its output has. If that is unordered, windows also wait for
-   * each of their partitions that is still advancing.
+   * Declares that the reader's `timestampExtractor` returns the timestamps that this application
+   * gave its records. Without that, a reader with an extractor cannot adopt its watermark.
+   */
+  readonly sharesTime?: boolean | undefined
+  /**
+   * The input topics whose event time its output has. Default: all.
    *
    * @internal
    */
   readonly streamTopics?: readonly string[] | undefined
-  /**
-   * The option of that application, by which its silent `streamTopics` follow the wall clock.
-   *
-   * @internal
-   */
-  readonly idleWatermarkLagMs?: number | undefined
   /**
    * Whether it computes the versions of a table that is joined by event time. For as long as it had
    * no `ordering`, it has skipped some, so a record of that time joins only the latest or is late.
@@ -279,7 +284,7 @@ export interface TaskOptions extends ProcessingOptions, IdleOptions {
   readonly maxTaskIdleMs?: number | undefined
   /** How far a timestamp may be ahead of `clock`. Default: event time is unrelated to the clock. */
   readonly maxFutureMs?: number | undefined
-  readonly upstream?: ((topic: string) => readonly UpstreamApplication[]) | undefined
+  readonly upstream?: WritersOf | undefined
   /** The highest time that the tasks of all instances have committed in an input topic, or -1. */
   readonly sourceTimes?: { of(topic: string): number } | undefined
   readonly failovers?: FailoverStatus | undefined

@@ -14,6 +14,7 @@ import type { StreamRecord } from '../topology/processor-api.ts'
 import { isOrderedInPlace } from '../topology/reroutes.ts'
 import type { WindowedSerde } from '../windowed.ts'
 import { Origins } from './origins.ts'
+import type { OutputProgress } from './output-progress.ts'
 import type { OutputRecord } from './ports.ts'
 import type { ProgressWriter } from './progress.ts'
 import { SerdeFailure } from './step-runner.ts'
@@ -37,6 +38,7 @@ export function sinkOf(
   node: SinkNode,
   { runner, options }: TaskScope,
   progress: ProgressWriter | undefined,
+  output: OutputProgress | undefined,
 ): (record: StreamRecord) => void {
   const { keySerde, valueSerde, partitioner } = node
   const { windowBytes } = keySerde as Partial<WindowedSerde<unknown>>
@@ -91,6 +93,7 @@ export function sinkOf(
       typeof node.topic === 'string' ? node.topic : checkName('A topic name', node.topic(record))
     const headers = withoutStaleHeaders(record.headers)
     const stamp = stampOf(record)
+    output?.onWrite(record.timestamp)
     try {
       const key =
         record.key === null ? null : keySerde.serialize(record.key, { topic, isKey: true, headers })

@@ -22,12 +22,12 @@ export class SourceInput implements Input {
 
   constructor(queue: InputQueue, idleness: Idleness, options: TaskOptions) {
     const { topic, partition } = queue
-    const timing = options.subtopology.time?.sources.get(topic)
+    const timing = options.subtopology.timedSources.get(topic)
     this.#queue = queue
     this.#idleness = idleness
     this.#idleDetector = new IdleDetector(idleness, topic, (ends) => ends.endOf(topic, partition))
     this.#clock = timing && new PartitionClock(queue, timing, idleness, options)
-    this.#upstream = timing && options.upstream
+    this.#upstream = options.subtopology.time && options.upstream
   }
 
   get topic(): string {
@@ -102,7 +102,10 @@ export class SourceInput implements Input {
     if (this.size > 0) return 'ahead'
     if (this.#idleness.timeoutMs < 0) return 'idle'
     if (!this.#queue.progress?.isCaughtUp) return 'backlog'
-    if (this.#upstream?.(this.topic).length) return this.#idleDetector.stateFor(head, this.position)
+    if (this.#upstream?.(this.topic).length) {
+      if (this.time > head.mergeTime) return 'ahead'
+      return this.#idleDetector.stateFor(head, this.position)
+    }
     return this.#idleDetector.hasTimedOut() ? 'idle' : 'silent'
   }
 

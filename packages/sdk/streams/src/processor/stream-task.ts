@@ -23,12 +23,7 @@ import type {
 import { checkSynchronous, type Step } from './step-runner.ts'
 import { TaskGraph } from './task-graph.ts'
 import { type AsyncStage, TaskScope } from './task-scope.ts'
-import {
-  encodeHeldTime,
-  encodeSortingTime,
-  encodeVersionsSince,
-  versionsSinceOf,
-} from './watermarks.ts'
+import { encodePendingTime, encodeVersionsSince, versionsSinceOf } from './watermarks.ts'
 
 /**
  * Runs one partition of a sub-topology, without I/O. The caller repeats:
@@ -72,6 +67,10 @@ export class StreamTask {
     }
     this.#constantFields = constantFieldsOf(options)
     this.repeatProgress()
+    // Readers wait until every task has published, even one that has no input to process.
+    this.#hasUncommittedWork ||= this.#graph.outputs.some(
+      ({ name }) => !committed.some(({ metadata }) => metadata.includes(name)),
+    )
     scope.runner.onFailure = (step, isSkipped) => this.#onFailure(step, isSkipped)
     const timestamp = Math.max(0, scope.streamTime)
     scope.runner.defer(
@@ -144,6 +143,11 @@ export class StreamTask {
   /** The event time of each input partition. Empty if the task does not follow event time. */
   get inputs(): InputStatus[] {
     return this.#graph.merge.status()
+  }
+
+  /** Whether the source of an input has a later time, which the task is about to take. */
+  get isCatchingUp(): boolean {
+    return this.#graph.merge.isCatchingUp
   }
 
   /** Whether the task cannot tell if an input is idle until `setEndOffsets` is called. */
@@ -238,12 +242,14 @@ export class StreamTask {
     this.#assertFlushed()
     this.#hasUncommittedWork = false
     this.#scope.isCommitRequested = false
-    const sortingTime = Math.min(...this.#scope.sortingTimes.map((timeOf) => timeOf()))
-    const fields =
-      this.#constantFields + encodeHeldTime(this.#graph.heldTime) + encodeSortingTime(sortingTime)
-    return this.#graph.merge.inputs.flatMap((input) => {
+    const sortingTimes = this.#scope.sortingTimes.map((timeOf) => timeOf())
+    const pendingTime = pendingWork.size > 0 ? 0 : Math.min(...sortingTimes)
+    const fields = this.#constantFields + encodePendingTime(pendingTime)
+    for (const output of this.#graph.outputs) output.advance()
+    return this.#graph.merge.inputs.flatMap((input, index) => {
       const { topic, nextOffset: offset } = input
-      const metadata = watermarks.encode(input.partitionTime) + input.metadata + fields
+      const own = watermarks.encode(input.partitionTime) + input.metadata
+      const metadata = own + fields + (index === 0 ? this.#graph.outputFields : '')
       return offset === undefined ? [] : { topic, partition, offset, metadata }
     })
   }

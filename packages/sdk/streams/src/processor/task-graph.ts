@@ -1,10 +1,12 @@
 import type { SinkNode, TopologyNode } from '../topology/graph.ts'
+import type { PlannedOutput } from '../topology/output-plan.ts'
 import type { Processor } from '../topology/processor-api.ts'
 import { TimeGate } from './future-limit.ts'
 import type { Input } from './input.ts'
 import { InputMerge } from './input-merge.ts'
 import { NodeContext, type Receiver } from './node-context.ts'
 import { NodeTime } from './node-time.ts'
+import { OutputProgress } from './output-progress.ts'
 import type { ProgressWriter } from './progress.ts'
 import { sinkOf } from './sink.ts'
 import { checkSynchronous } from './step-runner.ts'
@@ -14,12 +16,14 @@ import { Watermark } from './watermarks.ts'
 /**
  * The nodes of a sub-topology, instantiated for one task. Connects each node to its children and to
  * the input partitions that determine its event time (node-time.ts). A sink of a repartition topic
- * may also get a writer that passes this time on to downstream tasks (progress.ts).
+ * may also get a writer that passes this time on to downstream tasks (progress.ts). Any other sink
+ * publishes it for downstream applications (output-progress.ts).
  */
 export class TaskGraph {
   readonly merge: InputMerge
   readonly processors: Processor[] = []
   readonly progressWriters: ProgressWriter[] = []
+  readonly outputs: readonly OutputProgress[]
   /**
    * Whether a table that is loaded ahead of the streams (a *detached* one) is computed by an
    * operator that depends on event time, such as a window.
@@ -39,6 +43,7 @@ export class TaskGraph {
       return node.kind === 'source' ? { node, forward } : []
     })
     this.merge = new InputMerge(scope, sources)
+    this.outputs = options.subtopology.outputs.map((plan) => this.#outputOf(plan))
     for (const node of nodes) this.#instantiate(node)
     this.hasTimedTable = nodes.some(
       (node) =>
@@ -49,17 +54,20 @@ export class TaskGraph {
     }
   }
 
-  /**
-   * The event time up to which delayed results, such as those of final windows, have been written.
-   * Downstream applications read it as `Lookup.heldTime`. -1 while a job is unfinished.
-   */
-  get heldTime(): number {
-    if (this.#scope.pendingWork.size > 0) return -1
-    const times = this.#scope.options.subtopology.nodes
-      .filter((node) => node.kind === 'sink' && !node.isRepartition)
-      .flatMap(({ name }) => this.#context(name).time ?? [])
-      .filter(({ delayMs, inputs }) => delayMs > 0 && inputs.length > 0)
-    return Math.min(...times.map(({ time }) => time))
+  get outputFields(): string {
+    return this.outputs.map(({ field }) => field).join('')
+  }
+
+  #outputOf(plan: PlannedOutput): OutputProgress {
+    const inputs = this.merge.inputs.filter(({ topic }) => plan.sourceTopics.includes(topic))
+    // In a task that does not merge, nodes have no time, and no operator holds records back.
+    const timesOf = (sink: string) => {
+      const node = this.#context(sink).time
+      return node?.inputs.length ? node.time : inputs.map(({ time }) => time)
+    }
+    return new OutputProgress(plan, this.#scope, inputs, () =>
+      Math.min(...plan.sinks.flatMap(timesOf)),
+    )
   }
 
   #instantiate(node: TopologyNode): void {
@@ -73,7 +81,8 @@ export class TaskGraph {
     if (node.kind === 'source') return
     let receive: Receiver
     if (node.kind === 'sink') {
-      receive = sinkOf(node, this.#scope, this.#progressWriterOf(node, inputs))
+      const output = this.outputs.find(({ plan }) => plan.sinks.includes(node.name))
+      receive = sinkOf(node, this.#scope, this.#progressWriterOf(node, inputs), output)
     } else {
       const processor = node.supplier(context)
       this.processors.push(processor)

@@ -12,8 +12,8 @@
  * For example, a task commits the metadata `naru1 65000 Xb3k_9aQ=60000`. The first field names the
  * format. The highest timestamp read from the partition is 65000, and the operator whose name
  * hashes to `Xb3k_9aQ` has reached 60000. After a restart, that operator still treats the window
- * from 0 to 30000 as closed. Further fields, at the end of this file, are for the applications that
- * read the task's output.
+ * from 0 to 30000 as closed. Further fields, at the end of this file and in output-progress.ts, are
+ * for the applications that read the task's output.
  */
 import { hash } from 'node:crypto'
 import { assert } from '@naru/base'
@@ -121,18 +121,12 @@ export function partitionTimeOf(metadata: string): number {
 }
 
 /**
- * The field with the event time up to which the task has emitted the results that it delays. A
- * downstream application must not let its own time pass it, or those results would be late.
+ * The field with the time of the earliest record that the task has read but not yet processed,
+ * because it is still sorting it. An unfinished job counts as a record of time 0.
  */
-export const encodeHeldTime = (time: number) => (time === Infinity ? '' : ` held=${time}`)
+export const encodePendingTime = (time: number) => (time === Infinity ? '' : ` sorting=${time}`)
 
-export const heldTimeOf = (metadata: string) =>
-  Number(/ held=(-?\d+)/.exec(metadata)?.[1] ?? Infinity)
-
-/** The field with the time of the earliest record that the task has read but is still sorting. */
-export const encodeSortingTime = (time: number) => (time === Infinity ? '' : ` sorting=${time}`)
-
-export const sortingTimeOf = (metadata: string) =>
+export const pendingTimeOf = (metadata: string) =>
   Number(/ sorting=(\d+)/.exec(metadata)?.[1] ?? Infinity)
 
 /**

@@ -69,8 +69,9 @@ export interface StreamsOptions extends ProcessingOptions, IdleOptions, Partial<
   /** `host:port,host:port`. */
   readonly bootstrap: string
   /**
-   * Returns the applications whose output reaches an input topic, directly or through each other.
-   * The topic is not idle while one of them has a backlog, so none may depend on this one.
+   * Returns the applications that write a topic. It is called for the input topics, for those of
+   * the applications that it returns, and so on. This application adopts their watermarks, and a
+   * topic is not idle while one of them has a backlog, so none may depend on this one.
    * The client must be able to describe their groups and topics, and to read their manifests.
    * manifest.ts explains an application's *manifest*.
    */

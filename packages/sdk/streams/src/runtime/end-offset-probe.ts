@@ -1,120 +1,132 @@
 /**
  * Looks up the end offsets of the input topics, by which tasks tell an idle input from one that has
- * unread records (processor/idleness.ts).
+ * unread records (processor/idleness.ts), and polls the applications that write them (upstream.ts).
  *
- * If an *upstream* application writes a topic, the topic's end proves nothing while that
- * application has a backlog of its own. Such a topic gets a separate `Lookup`, which completes in
- * the background once the application has caught up (upstream.ts). A completed lookup means that
- * the application has processed all input that it had when the lookup began. The next `request`
- * returns that lookup together with new end offsets, which therefore include the resulting output.
+ * Invariant: the end offsets that a task receives were looked up after the news of upstream
+ * applications that comes with them. They therefore include the output that the news is about.
  */
 import { sleep } from '@naru/base'
 import { type Client, NaruError } from '@naru/client'
-import type { EndOffsets, Lookup } from '../processor/ports.ts'
+import { kafkaErrors } from '@naru/model'
+import type { EndOffsets } from '../processor/ports.ts'
 import type { StreamsConfig } from './config.ts'
 import type { Deployment } from './deployment.ts'
-import { applicationProbeOf, Upstream } from './upstream.ts'
+import { ignoring } from './failures.ts'
+import { readManifest, repartitionContent } from './manifest.ts'
+import { type ApplicationProbe, Upstream } from './upstream.ts'
 
 const retryDelayMs = 1000
-
-/** An input topic that other applications may write. */
-interface DerivedInput {
-  readonly upstream: Upstream
-  lookup: Lookup
-}
+/** The interval between polls grows by half with each that brings no news. */
+const minPollIntervalMs = 100
+const maxPollIntervalMs = 1000
 
 interface ProbeOptions {
   readonly signal: AbortSignal
-  /** Called when a background lookup has ended, so that the caller checks `hasNews`. */
+  /** Called when `hasNews` has become true. */
   readonly wake: () => void
-  readonly fail: (error: unknown) => void
+}
+
+export function applicationProbeOf(client: Client): ApplicationProbe {
+  return {
+    committed: (id) => client.admin.groups.offsets(id, { requireStable: false }),
+    repartitionTopics: async (id) =>
+      [...(await readManifest(client, id))].flatMap(([topic, { content }]) =>
+        content === repartitionContent ? topic : [],
+      ),
+    async ends(topic) {
+      // The cached metadata may lack new partitions, and with them a backlog.
+      const partitions = (await client.admin.findTopic(topic))?.partitions.map((it) => it.partition)
+      if (partitions === undefined) return new Map()
+      const ends = client.offsets(topic, 'latest', partitions, 'read_uncommitted')
+      return (await ends.catch(ignoring(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION))) ?? new Map()
+    },
+  }
 }
 
 export class EndOffsetProbe {
   isBusy = false
-  /**
-   * Whether the caller should call `request` even if no task needs end offsets, because a
-   * background lookup has ended, or a failed request did not deliver the lookups.
-   */
+  /** Whether the caller should call `request` even if no task needs end offsets. */
   hasNews = false
+  readonly upstream: Upstream
   readonly #client: Client
-  /** The source topics of the tasks that merge by event time. */
-  readonly #topics: readonly string[]
-  /** The subset of `#topics` that are input topics, as opposed to repartition topics. */
-  readonly #inputs = new Map<string, DerivedInput>()
+  /** The input topics whose event time the tasks follow. */
+  readonly #inputTopics: readonly string[]
+  /** The repartition topics of the tasks that merge by event time. */
+  readonly #repartitionTopics: readonly string[]
   readonly #config: StreamsConfig
   readonly #options: ProbeOptions
+  #pollNow = new AbortController()
 
   constructor(client: Client, { plan }: Deployment, config: StreamsConfig, options: ProbeOptions) {
-    const ordered = plan.subtopologies.filter(({ time }) => time !== undefined)
+    const sources = new Map(plan.subtopologies.flatMap(({ timedSources }) => [...timedSources]))
+    this.upstream = new Upstream(applicationProbeOf(client), sources, config)
     this.#client = client
-    this.#topics = ordered.flatMap(({ sourceTopics }) => sourceTopics)
+    this.#inputTopics = [...sources.keys()]
+    this.#repartitionTopics = plan.subtopologies.flatMap((it) =>
+      it.time ? it.repartitionTopics : [],
+    )
     this.#config = config
     this.#options = options
-    for (const topic of this.#topics.filter((name) => plan.inputTopics.includes(name))) {
-      const applications = () => config.upstream?.(topic) ?? []
-      this.#inputs.set(topic, {
-        upstream: new Upstream(applicationProbeOf(client), applications, config),
-        lookup: { requestedAt: -Infinity, wallClockTime: -Infinity },
-      })
+    options.signal.addEventListener('abort', () => this.#pollNow.abort(null))
+  }
+
+  /** Polls the upstream applications until the session ends. */
+  async followUpstream(): Promise<void> {
+    const { signal, wake } = this.#options
+    if (this.#config.upstream === undefined || this.#inputTopics.length === 0) return
+    for (let intervalMs = minPollIntervalMs; !signal.aborted; ) {
+      if (this.#pollNow.signal.aborted) {
+        this.#pollNow = new AbortController()
+        intervalMs = minPollIntervalMs
+      }
+      const hasNews = await this.upstream.poll().catch((error) => this.#backOff(error))
+      if (hasNews) {
+        this.hasNews = true
+        wake()
+      }
+      intervalMs = hasNews ? minPollIntervalMs : Math.min(1.5 * intervalMs, maxPollIntervalMs)
+      await sleep(this.#config.clock, intervalMs, this.#pollNow.signal)
     }
   }
 
   /**
-   * Returns the current end offsets of the input topics, with the latest background lookups.
+   * Returns the current end offsets of the input topics, with the latest news from upstream.
    * Resolves with undefined, after a delay, if the request to the cluster fails.
    *
    * @param isNeeded True if a task needs newer end offsets, and false if the call is only due to
-   * `hasNews`. If true, new lookups start too. The request does not wait for them, because an
-   * upstream application can take a long time to catch up.
+   * `hasNews`. If true, lookups of upstream applications begin too. The request does not wait for
+   * them, because an application can take a long time to catch up.
    */
   async request(isNeeded: boolean): Promise<EndOffsets | undefined> {
     const { clock } = this.#config
-    const [requestedAt, wallClockTime] = [clock.monotonic(), clock.now()]
-    const lookups = new Map<string, Lookup>()
-    for (const [topic, input] of this.#inputs) {
-      if (!this.#config.upstream?.(topic).length) continue
-      if (isNeeded && !input.lookup.isPending) this.#refresh(input).catch(this.#options.fail)
-      lookups.set(topic, input.lookup)
-    }
+    const { upstream } = this
+    const start = { requestedAt: clock.monotonic(), wallClockTime: clock.now() }
+    const { writers: progress, lookups } = upstream
+    const hadNews = this.hasNews
+    const begins = isNeeded && lookups.values().some(({ isPending }) => !isPending)
     this.isBusy = true
     this.hasNews = false
     try {
-      const endOf = await this.#endsOf([...this.#inputs.keys()])
-      return { requestedAt, wallClockTime, endOf, lookups }
+      const endOf = await this.#endsOf([
+        ...this.#inputTopics,
+        ...(begins ? this.#repartitionTopics : []),
+      ])
+      if (!begins) return { ...start, endOf, progress, lookups }
+      // A record below these offsets existed before the lookup began, so the lookup covers it even
+      // if a task fetches it later (`precedes` in idleness.ts).
+      upstream.beginLookups({ ...start, startOf: endOf })
+      this.#pollNow.abort(null)
+      for (const [topic, lookup] of lookups) lookups.set(topic, { ...lookup, isPending: true })
+      return { ...start, endOf, progress, lookups }
     } catch (error) {
       await this.#backOff(error)
-      // The tasks have not received the lookups, so ask for another request. `wake` is not needed,
+      // The tasks have not received the news, so ask for another request. `wake` is not needed,
       // because the caller wakes itself after every request.
-      this.hasNews = lookups.size > 0
+      this.hasNews ||= hadNews
       return undefined
     } finally {
       this.isBusy = false
     }
-  }
-
-  async #refresh(input: DerivedInput): Promise<void> {
-    const { clock } = this.#config
-    const { signal, wake } = this.#options
-    const [requestedAt, wallClockTime] = [clock.monotonic(), clock.now()]
-    const previous = input.lookup
-    input.lookup = { ...previous, isPending: true }
-    try {
-      // The end offsets at the start of the lookup. A record below them existed before the wait, so
-      // this lookup covers it even if a task fetches it later (`precedes` in idleness.ts). Such a
-      // record can be in any source topic, including a repartition topic.
-      const startOf = await this.#endsOf(this.#topics)
-      const progress = await input.upstream.drain(signal)
-      if (signal.aborted) return
-      // The event time since which the upstream applications have written every table update.
-      const { versionsSince } = input.upstream
-      input.lookup = { ...progress, requestedAt, wallClockTime, startOf, versionsSince }
-    } catch (error) {
-      await this.#backOff(error)
-      input.lookup = previous
-    }
-    this.hasNews = true
-    wake()
   }
 
   /** The high watermarks, because the records of an open transaction are a backlog too. */

@@ -7,7 +7,11 @@ import { Session, type SessionOptions } from './session.ts'
 import { StreamsGroup } from './streams-group.ts'
 
 const { resolved } = vi.hoisted(() => ({ resolved: async () => {} }))
-vi.mock('./end-offset-probe.ts')
+vi.mock('./end-offset-probe.ts', () => ({
+  EndOffsetProbe: class {
+    followUpstream = resolved
+  },
+}))
 vi.mock('./position-marks.ts')
 vi.mock('./streams-group.ts')
 vi.mock('./task-set.ts', () => ({

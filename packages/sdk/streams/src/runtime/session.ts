@@ -4,7 +4,7 @@ import { batchApi } from '@naru/client/internal'
 import type { TaskOptions } from '../processor/ports.ts'
 import { CommitSchedule } from './commit-schedule.ts'
 import { checkNoReroutes, type Deployment } from './deployment.ts'
-import { EndOffsetProbe } from './end-offset-probe.ts'
+import { applicationProbeOf, EndOffsetProbe } from './end-offset-probe.ts'
 import type { Failovers } from './failovers.ts'
 import { StaleAssignmentError } from './failures.ts'
 import { LocalState, type RestoreProgress } from './local-state.ts'
@@ -18,7 +18,6 @@ import { type GroupOptions, StreamsGroup } from './streams-group.ts'
 import { StreamsProducer } from './streams-producer.ts'
 import { openConsumer, type TaskConsumer } from './task-consumer.ts'
 import { TaskSet } from './task-set.ts'
-import { applicationProbeOf, Upstream } from './upstream.ts'
 
 /** With small polls, records are freed by V8's cheap young-generation garbage collection. */
 const pollLimits = { maxRecords: 1000, maxBytes: 1 << 20 }
@@ -101,7 +100,6 @@ export class Session {
     this.#probe = new EndOffsetProbe(client, deployment, config, {
       signal: this.#ended.signal,
       wake: this.wake,
-      fail: this.#fail,
     })
     this.tasks = new TaskSet({
       client,
@@ -156,6 +154,7 @@ export class Session {
       await this.tasks.openGlobalStores()
       this.group.run().catch(this.#fail)
       this.#maintenance.run(config, directory, this.#ended.signal).catch(this.#fail)
+      this.#probe.followUpstream().catch(this.#fail)
       this.#followOtherInstances().catch(this.#fail)
       this.#reportSilentSources().catch(this.#fail)
       // The last commit may have to wait for the end of a rebalance.
@@ -248,11 +247,11 @@ export class Session {
     this.wake()
   }
 
-  /** Only the topics of tasks that follow event time can have late rows. */
+  /** Only the topics of tasks that follow event time can have late rows, here or downstream. */
   #followLeaders(): void {
     const { failovers, inputClient } = this.#options
     const { subtopologies, inputTopics } = this.deployment.plan
-    const timed = subtopologies.flatMap(({ time, sourceTopics }) => (time ? sourceTopics : []))
+    const timed = subtopologies.flatMap(({ timedSources }) => [...timedSources.keys()])
     const own = this.#client[batchApi]
     const clients = inputClient === undefined ? [own] : [own, inputClient[batchApi]]
     const topics = inputTopics.filter((topic) => timed.includes(topic))
@@ -318,14 +317,12 @@ export class Session {
     }
   }
 
-  /** Covers all instances, and first waits for the backlog of any application upstream. */
+  /** Covers all instances, and the applications upstream. */
   async #hasBacklog(topics: readonly string[]): Promise<boolean> {
     const { config } = this.#options
-    const { signal } = this.#ended
     const probe = applicationProbeOf(this.#client)
     for (const topic of topics) {
-      await new Upstream(probe, () => config.upstream?.(topic) ?? [], config).drain(signal)
-      if (signal.aborted) return true
+      if (await this.#probe.upstream.hasBacklog(topic)) return true
       const ends = await probe.ends(topic)
       const committed = await probe.committed(config.applicationId)
       this.tasks.sourceTimes.update(committed)

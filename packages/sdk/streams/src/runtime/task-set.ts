@@ -77,6 +77,8 @@ export class TaskSet {
   /** The `completedWork` of each task at its last commit. */
   readonly #committedWork = new WeakMap<StreamTask, number>()
   #gaps: Gap[] = []
+  /** The last end offsets. A task that starts later needs the progress that came with them. */
+  #ends: EndOffsets | undefined
   readonly #options: TaskSetOptions
   readonly #slicer: TimeSlicer
   readonly #alignment = new Alignment()
@@ -95,7 +97,8 @@ export class TaskSet {
 
   /** Whether the tasks that follow event time are divided between this instance and others. */
   get sharesSources(): boolean {
-    const isTimed = ({ subtopology }: TaskSpec) => subtopology.time !== undefined
+    const isTimed = ({ subtopology }: TaskSpec) =>
+      subtopology.time !== undefined || subtopology.timedSources.size > 0
     const own = this.#running().filter(({ spec }) => isTimed(spec)).length
     return own > 0 && own < this.#options.deployment.tasks.filter(isTimed).length
   }
@@ -256,6 +259,8 @@ export class TaskSet {
   }
 
   setEndOffsets(ends: EndOffsets): void {
+    this.#ends = ends
+    this.sourceTimes.adopt(ends)
     for (const { task } of this.#running()) task.setEndOffsets(ends)
   }
 
@@ -439,6 +444,7 @@ export class TaskSet {
       drainedInputs: this.#options.drainedInputs,
     })
     local.phase = { state: 'running', task, marks }
+    if (this.#ends !== undefined) task.setEndOffsets(this.#ends)
     for (const input of inputs) {
       if (!recreatedInputs.has(input.topic) || offsetOf(input.topic) !== undefined) continue
       // The group's offset was deleted with the topic.

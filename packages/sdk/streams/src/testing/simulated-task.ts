@@ -1,8 +1,8 @@
-import type { Lookup, TaskMetrics, TaskOffset, TaskOptions } from '../processor/ports.ts'
+import { silentLogger } from '@naru/base'
+import type { TaskMetrics, TaskOffset, TaskOptions } from '../processor/ports.ts'
 import type { SourceTimes } from '../processor/source-times.ts'
 import { StreamTask } from '../processor/stream-task.ts'
-import { versionsSinceOf } from '../processor/watermarks.ts'
-import { WriterInputs } from '../processor/writer-inputs.ts'
+import { type ApplicationProbe, Upstream } from '../runtime/upstream.ts'
 import { MemoryByteStore } from '../state/byte-store.ts'
 import { StateCache } from '../state/state-cache.ts'
 import { StateStore } from '../state/state-store.ts'
@@ -12,8 +12,7 @@ export interface SimulatedTaskOptions extends Omit<TaskOptions, 'collector' | 'c
   readonly topics: readonly string[]
   readonly cacheBytes: number
   readonly sourceTimes: SourceTimes
-  /** For each input topic that has applications upstream, their tasks. */
-  readonly feeders: ReadonlyMap<string, readonly SimulatedTask[]>
+  readonly probe: ApplicationProbe
 }
 
 /** A task on an instance of its own, with an exactly-once producer and a disk that a kill wipes. */
@@ -29,8 +28,7 @@ export class SimulatedTask {
   #committed: readonly TaskOffset[] = []
   #committedMetrics: Partial<TaskMetrics> = {}
   #transaction = new Transaction()
-  readonly #lookups = new Map<string, Lookup>()
-  readonly #writerInputs = new Map<string, WriterInputs>()
+  #upstream!: Upstream
 
   constructor(topics: SimulatedTopics, options: SimulatedTaskOptions) {
     this.#topics = topics
@@ -45,11 +43,8 @@ export class SimulatedTask {
     return this.options.topics.reduce((sum, topic) => sum + this.task.bufferedRecords(topic), 0)
   }
 
-  /** Whether the task has committed the end of each input. */
-  get isDrained(): boolean {
-    const { topics, partition } = this.options
-    const committed = (topic: string) => this.#committed.find((at) => at.topic === topic)?.offset
-    return topics.every((topic) => (committed(topic) ?? 0n) >= this.#topics.endOf(topic, partition))
+  get hasWriters(): boolean {
+    return this.#upstream.lookups.size > 0
   }
 
   /** Returns whether the position moved. */
@@ -58,38 +53,20 @@ export class SimulatedTask {
     return from !== undefined && this.#fetch(topic, from, maxRecords)
   }
 
+  /** Polls the applications upstream, as `EndOffsetProbe` does. Returns whether there is news. */
+  async poll(): Promise<boolean> {
+    const hasNews = await this.#upstream.poll()
+    if (hasNews) this.#setEndOffsets()
+    return hasNews
+  }
+
   /** Returns whether the task got end offsets, or asks for them. */
   process(maxSteps?: number): boolean {
-    const { task, options } = this
-    const { clock } = options
-    const now = { requestedAt: clock.monotonic(), wallClockTime: clock.now() }
-    let hasNews = task.needsEndOffsets
-    for (const [topic, feeders] of options.feeders) {
-      const lookup = this.#lookups.get(topic) ?? {
-        requestedAt: -Infinity,
-        wallClockTime: -Infinity,
-      }
-      if (!task.needsEndOffsets && !lookup.isPending) continue
-      if (feeders.every(({ isDrained }) => isDrained)) {
-        const versions = feeders
-          .filter((_, index) => options.upstream?.(topic)[index]?.writesVersions)
-          .flatMap((feeder) => feeder.#committed.map(({ metadata }) => versionsSinceOf(metadata)))
-        const startOf = this.#topics.highWatermarks()
-        this.#lookups.set(topic, {
-          ...now,
-          ...this.#writerInputsOf(topic, feeders),
-          versionsSince: Math.max(-1, ...versions),
-          startOf,
-        })
-        hasNews = true
-      } else this.#lookups.set(topic, { ...lookup, isPending: true })
-    }
-    if (hasNews) {
-      const lookups = new Map(this.#lookups)
-      task.setEndOffsets({ ...now, lookups, endOf: this.#topics.highWatermarks() })
-    }
+    const { task } = this
+    const { needsEndOffsets } = task
+    if (needsEndOffsets) this.#setEndOffsets(true)
     task.process(maxSteps)
-    return hasNews || task.needsEndOffsets
+    return needsEndOffsets || task.needsEndOffsets
   }
 
   /** Returns whether there was anything to commit. */
@@ -142,6 +119,8 @@ export class SimulatedTask {
       this.stores.set(definition.name, store)
     }
     this.#committedMetrics = {}
+    const config = { ...this.options, logger: silentLogger }
+    this.#upstream = new Upstream(this.options.probe, subtopology.timedSources, config)
     this.task = new StreamTask({
       ...this.options,
       stores: this.stores,
@@ -153,14 +132,15 @@ export class SimulatedTask {
     }
   }
 
-  #writerInputsOf(topic: string, feeders: readonly SimulatedTask[]) {
-    const { upstream, clock, idleWatermarkLagMs } = this.options
-    const inputs = this.#writerInputs.get(topic) ?? new WriterInputs(idleWatermarkLagMs)
-    this.#writerInputs.set(topic, inputs)
-    const byId = Map.groupBy(feeders, ({ options }) => options.subtopology.applicationId)
-    const commits = new Map([...byId].map(([id, all]) => [id, all.flatMap((it) => it.#committed)]))
+  #setEndOffsets(beginsLookups = false): void {
+    const { clock, sourceTimes } = this.options
+    const upstream = this.#upstream
     const start = { requestedAt: clock.monotonic(), wallClockTime: clock.now() }
-    return inputs.update(upstream?.(topic) ?? [], [commits, commits], start.requestedAt, start)
+    const endOf = this.#topics.highWatermarks()
+    if (beginsLookups) upstream.beginLookups({ ...start, startOf: endOf })
+    const ends = { ...start, endOf, lookups: upstream.lookups, progress: upstream.writers }
+    sourceTimes.adopt(ends)
+    this.task.setEndOffsets(ends)
   }
 
   #fetch(topic: string, from: bigint, maxRecords: number): boolean {

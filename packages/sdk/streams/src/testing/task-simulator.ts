@@ -10,14 +10,15 @@ import type {
   TaskOffset,
   TaskOptions,
   UpstreamApplication,
+  WritersOf,
 } from '../processor/ports.ts'
 import { SourceTimes } from '../processor/source-times.ts'
 import { rerouted } from '../runtime/choose-reroutes.ts'
+import type { ApplicationProbe } from '../runtime/upstream.ts'
 import { MemoryByteStore } from '../state/byte-store.ts'
 import { StateCache } from '../state/state-cache.ts'
 import { StateStore } from '../state/state-store.ts'
 import { StoreView } from '../state/store-view.ts'
-import { closure } from '../topology/graph.ts'
 import { orderedOutputsOf, resolvePartitions, type TopologyPlan } from '../topology/plan.ts'
 import type { StreamRecord } from '../topology/processor-api.ts'
 import type { Topology } from '../topology/topology.ts'
@@ -39,6 +40,12 @@ export interface SimulationOptions
   readonly applicationId?: string
   /** Epoch milliseconds. Default: 0. */
   readonly initialWallClockTime?: number
+  /**
+   * The `upstream` option of an application, by its position among the topologies. The ID of the
+   * first is `applicationId`, and the others have their position appended. Default: derived from
+   * the topologies, on the assumption that timestamp extractors agree with the writers.
+   */
+  readonly upstreamOf?: (index: number) => WritersOf
 }
 
 export interface SimulatedInput {
@@ -203,7 +210,7 @@ export class TaskSimulator implements Disposable {
       const work = tasks.reduce((sum, task) => sum + task.completedWork, 0)
       if (work !== last.work) last = { work, at: this.#now }
       const blocked = this.#tasks.filter(({ bufferedRecords }) => bufferedRecords > 0)
-      const isCatchingUp = tasks.some(({ inputs }) => inputs.some((it) => it.isCatchingUp))
+      const isCatchingUp = this.#tasks.some((it) => this.#needsTime(it) && it.task.isCatchingUp)
       const isSettled = this.#now > last.at + settleMs
       if (blocked.length === 0 && (isSettled || !isCatchingUp)) return
       if (++stalls > maxStalls) {
@@ -215,6 +222,12 @@ export class TaskSimulator implements Disposable {
       if (isSettled && lagMs !== undefined) this.#now += lagMs
       else this.#now += delayMs < Infinity ? delayMs : stallMs
     }
+  }
+
+  /** Whether the time of a task matters to an operator of its own, or to another application. */
+  #needsTime({ options: { subtopology } }: SimulatedTask): boolean {
+    const isRead = (topic: string) => this.#plans.some((plan) => plan.inputTopics.includes(topic))
+    return subtopology.time !== undefined || subtopology.sinkTopics.some(isRead)
   }
 
   /** Moves the wall clock, and then runs. */
@@ -279,7 +292,8 @@ export class TaskSimulator implements Disposable {
       stores: new Map(this.#globals.map((store) => [store.definition.name, store])),
       clock: { now: () => this.#now, monotonic: () => this.#now, setTimer: systemClock.setTimer },
     }
-    for (const declared of this.#plans) {
+    const probe = this.#probe()
+    for (const [index, declared] of this.#plans.entries()) {
       const id = declared.subtopologies[0]?.applicationId
       const offsets = latestOf(
         previous
@@ -298,10 +312,8 @@ export class TaskSimulator implements Disposable {
           throw new TopologyError(`${name} has ${existing} partitions, expected ${partitions}`)
         counts.set(name, partitions)
       }
-      const written = plan.inputTopics.map((topic) => [topic, this.#feedersOf(topic)] as const)
-      const feeders = new Map(written.filter(([, tasks]) => tasks.length > 0))
-      const applications = new Map(feeders.keys().map((topic) => [topic, this.#upstreamOf(topic)]))
-      const upstream = (topic: string) => applications.get(topic) ?? []
+      const writers = this.#writers()
+      const upstream = this.#options.upstreamOf?.(index) ?? ((topic) => writers.get(topic) ?? [])
       const sourceTimes = new SourceTimes(new FutureLimit(shared.clock, shared.maxFutureMs))
       for (const subtopology of plan.subtopologies) {
         const taskCount = taskCounts[subtopology.id] as number
@@ -309,7 +321,7 @@ export class TaskSimulator implements Disposable {
         for (let partition = 0; partition < taskCount; partition++) {
           const topics = subtopology.sourceTopics.filter((name) => partition < this.#countOf(name))
           const cacheBytes = random.pick([1 << 13, 1 << 20])
-          const own = { subtopology, partition, topics, cacheBytes, feeders, upstream, sourceTimes }
+          const own = { subtopology, partition, topics, cacheBytes, probe, upstream, sourceTimes }
           const task = new SimulatedTask(this.#topics, { ...shared, ...own })
           task.load(offsets)
           this.#tasks.push(task)
@@ -320,28 +332,39 @@ export class TaskSimulator implements Disposable {
     this.#isStale = false
   }
 
-  /** The application of each of the feeders of `topic`. */
-  #upstreamOf(topic: string): UpstreamApplication[] {
-    const all = this.#feedersOf(topic).map(({ options }) => options.subtopology)
-    const isUnordered = this.#isUnordered(topic)
-    const streamsOf = (id: string) =>
-      all
-        .filter(({ applicationId }) => applicationId === id)
-        .flatMap(({ nodes, originTopics }) =>
-          nodes
-            .flatMap((it) => (it.kind === 'source' && !it.hasPriority ? it.topics : []))
-            .filter((name) => originTopics.includes(name)),
-        )
-    const writersOf = (name: string) =>
-      all.filter(({ sinkTopics }) => sinkTopics.includes(name)).map((it) => it.applicationId)
-    const timed = closure(writersOf(topic), (id) => streamsOf(id).flatMap(writersOf))
-    return all.map(({ applicationId, originTopics: inputTopics }) => {
-      const own = all.filter((it) => it.applicationId === applicationId)
-      const writesVersions =
-        own.some((it) => it.sinkTopics.includes(topic)) && own.some((it) => it.stores.length > 0)
-      const streamTopics = timed.has(applicationId) ? [...new Set(streamsOf(applicationId))] : []
-      return { applicationId, inputTopics, streamTopics, isUnordered, writesVersions }
-    })
+  #probe(): ApplicationProbe {
+    const tasksOf = (id: string) =>
+      this.#tasks.filter(({ options }) => options.subtopology.applicationId === id)
+    return {
+      committed: async (id) => latestOf(tasksOf(id).flatMap(({ committed }) => committed)),
+      repartitionTopics: async (id) => [
+        ...new Set(tasksOf(id).flatMap(({ options }) => options.subtopology.repartitionTopics)),
+      ],
+      ends: async (topic) => {
+        const length = this.#countOf(topic)
+        return new Map(Array.from({ length }, (_, at) => [at, this.#topics.endOf(topic, at)]))
+      },
+    }
+  }
+
+  /** The writers of each topic, among the applications that have been deployed so far. */
+  #writers(): Map<string, UpstreamApplication[]> {
+    const all = new Set(this.#tasks.map(({ options }) => options.subtopology))
+    const writers = new Map<string, UpstreamApplication[]>()
+    for (const [applicationId, own] of Map.groupBy(all, (it) => it.applicationId)) {
+      const inputTopics = own[0]?.originTopics ?? []
+      const streamTopics = own
+        .flatMap(({ nodes }) => nodes)
+        .flatMap((it) => (it.kind === 'source' && !it.hasPriority ? it.topics : []))
+        .filter((name) => inputTopics.includes(name))
+      const writesVersions = own.some(({ stores }) => stores.length > 0)
+      const writer = { applicationId, inputTopics, streamTopics, writesVersions, sharesTime: true }
+      for (const topic of new Set(own.flatMap(({ sinkTopics }) => sinkTopics))) {
+        const isUnordered = this.#isUnordered(topic)
+        writers.set(topic, [...(writers.get(topic) ?? []), { ...writer, isUnordered }])
+      }
+    }
+    return writers
   }
 
   /** Whether a backlog can put a topic out of order. SQL derives the same from its catalog. */
@@ -362,14 +385,6 @@ export class TaskSimulator implements Disposable {
       .some((input) => input !== topic && this.#isUnordered(input))
   }
 
-  /** The tasks of the applications whose output reaches `topic`. */
-  #feedersOf(topic: string): SimulatedTask[] {
-    const applications = Map.groupBy(this.#tasks, (it) => it.options.subtopology.applicationId)
-    const writes = ({ options }: SimulatedTask) => options.subtopology.sinkTopics.includes(topic)
-    const writers = [...applications.values()].filter((tasks) => tasks.some(writes)).flat()
-    return [...new Set(writers.flatMap((task) => [task, ...task.options.feeders.values()].flat()))]
-  }
-
   /** Gives out turns by speed. Returns whether any of them processed a record. */
   async #runRandomly(): Promise<boolean> {
     const random = this.#random
@@ -380,6 +395,7 @@ export class TaskSimulator implements Disposable {
       const { task, options } = simulated
       const before = task.completedWork
       for (const topic of options.topics) simulated.fetch(topic, random.pick([0, 1, 5, 50]))
+      if (simulated.hasWriters && random.chance(0.5)) await simulated.poll()
       simulated.process(random.pick([1, 5, 50]))
       hasProcessed ||= task.completedWork > before
       // A kill causes progress records, so a run would never end if idle tasks were killed.
@@ -411,6 +427,7 @@ export class TaskSimulator implements Disposable {
     for (const simulated of this.#tasks) {
       for (const topic of simulated.options.topics)
         isActive = simulated.fetch(topic, 20) || isActive
+      if (simulated.hasWriters) isActive = (await simulated.poll()) || isActive
       isActive = simulated.process() || isActive
       isActive = (await simulated.commit()) || isActive
     }

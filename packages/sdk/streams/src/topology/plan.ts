@@ -18,6 +18,7 @@ import {
   topicsOfStore,
 } from './graph.ts'
 import { versionedNodesOf } from './lookup-plan.ts'
+import { type OutputPlan, planOutputs } from './output-plan.ts'
 import { isGatheredTopic, withReroutes } from './reroutes.ts'
 import { planTime, type TimePlan } from './time-plan.ts'
 
@@ -36,7 +37,7 @@ const repartitionConfig = {
 }
 
 /** A connected part of a topology. It runs as one task per input partition. */
-export interface Subtopology {
+export interface Subtopology extends OutputPlan {
   readonly id: number
   readonly applicationId: string
   readonly nodes: readonly TopologyNode[]
@@ -181,14 +182,15 @@ export function planOf(graph: Graph, applicationId: string, watermarks: boolean)
   )
   const nodeGroups = subtopologiesOf(graph)
   const planned = nodeGroups.map((group) => group.map(planNode))
-  const times = watermarks ? planTime(planned, new Set(repartitionTopics.keys())) : []
+  const internalNames = new Set(repartitionTopics.keys())
+  const times = watermarks ? planTime(planned, internalNames) : undefined
+  const outputPlans = planOutputs(planned, internalNames, times)
   const inputTopics = distinct(planned.flat().flatMap(topicsOf)).filter(
     (topic) => !repartitionTopics.has(topic),
   )
   const versionedNodes = versionedNodesOf(planned.flat())
   const subtopologies = nodeGroups.map((group, id) => {
-    const nodes = planned[id] as TopologyNode[]
-    const time = times[id]
+    const [nodes, time] = [planned[id] as TopologyNode[], times?.[id]]
     const sinkTopics = nodes.flatMap((node) =>
       node.kind === 'sink' && typeof node.topic === 'string' ? node.topic : [],
     )
@@ -199,6 +201,7 @@ export function planOf(graph: Graph, applicationId: string, watermarks: boolean)
     const directInputsOf = (store: string) =>
       topicsOfStore(graph, store).filter((topic) => !graph.repartitionTopics.has(topic))
     return {
+      ...(outputPlans[id] as OutputPlan),
       id,
       applicationId,
       nodes,

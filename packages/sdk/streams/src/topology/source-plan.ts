@@ -19,9 +19,20 @@ export interface SourceTiming {
   readonly heldTopics: readonly string[]
   /** With `byWriters`, the application's `upstream` option says whether the topic is ordered. */
   readonly order: 'ordered' | 'unordered' | 'byWriters'
-  /** Whether its time reaches an operator for which a record can be late. */
-  readonly feedsDeadline: boolean
+  /**
+   * Which time of upstream applications a round must not pass: their `watermark`, or only that of
+   * those that `delay` records. A table follows other sources, and an operator that only sorts
+   * passes a silent stream as the merge does, so neither waits for the watermark.
+   */
+  readonly writerLimit: 'watermark' | 'delay' | 'none'
+  /** Whether its event times may differ from the timestamps of its records. */
+  readonly hasExtractor: boolean
+  /** The delay that its sources declare. */
+  readonly delayMs: number
 }
+
+export const onlySorts = (node: TopologyNode) =>
+  node.kind === 'processor' && node.timing.onlySorts === true
 
 const hasDeadline = (node: TopologyNode) =>
   node.kind === 'processor' && node.timing.order === 'events' && !node.timing.onlySorts
@@ -48,6 +59,8 @@ export function planSources(
     // when its own event time gets there.
     const isUnordered = own.some((source) => source.isUnordered || source.delayMs)
     const feedsDeadline = fed.some(([node]) => hasDeadline(node))
+    const isSortedOnly = !feedsDeadline && fed.some(([node]) => onlySorts(node))
+    const tableLimit = feedsDeadline ? 'delay' : 'none'
     const order = isUnordered ? 'unordered' : 'byWriters'
     const combined = fed.flatMap(([node, sources]) => (waitsForSlowest(node) ? sources : []))
     return {
@@ -55,7 +68,9 @@ export function planSources(
       heldTopics: [...new Set(combined.filter((it) => !followed.includes(it)).flatMap(topicsOf))],
       // The order of a table does not matter to a lookup, which waits for its whole backlog.
       order: lookedUp.has(topic) && !feedsDeadline ? 'ordered' : order,
-      feedsDeadline,
+      writerLimit: isTable ? tableLimit : isSortedOnly ? 'none' : 'watermark',
+      hasExtractor: own.some((source) => source.timestampExtractor !== undefined),
+      delayMs: Math.min(...own.map((source) => source.delayMs ?? 0)),
     }
   }
   return new Map(all.flatMap(topicsOf).map((topic) => [topic, timingOf(topic)]))

@@ -95,7 +95,7 @@ const needsOrder = (node: TopologyNode) =>
   seesEveryUpdate(node) || (timingOf(node).order === 'state' && storesOf(node).length > 0)
 
 /** The nodes of all sub-topologies, linked through the repartition topics. */
-class Dataflow {
+export class Dataflow {
   readonly nodes: Nodes
   readonly #byName: ReadonlyMap<string, TopologyNode>
   readonly #sinks: ReadonlyMap<unknown, Nodes>

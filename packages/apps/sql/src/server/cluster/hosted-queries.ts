@@ -5,8 +5,9 @@
 import { addAbortListener } from 'node:events'
 import { isDeepStrictEqual } from 'node:util'
 import { backoffMs, sleep } from '@naru/base'
-import type { KafkaStreams, StreamsState, TaskStatus, UpstreamApplication } from '@naru/streams'
+import type { KafkaStreams, StreamsState, TaskStatus } from '@naru/streams'
 import type { PersistentQuery } from '../../catalog/catalog.ts'
+import type { Upstream } from '../../catalog/upstream.ts'
 import { type CompiledQuery, compilePersistentQuery } from '../../engine/compile-query.ts'
 import { storedProperties } from '../config.ts'
 import { mergeReports, type Report, type Reporter } from '../query-report.ts'
@@ -22,15 +23,6 @@ export interface RunningQuery extends CompiledQuery {
   readonly reporter: Reporter
   readonly summarize: Summarizer
 }
-
-/**
- * For each topic that a query reads, the queries whose results reach it. While one of those has a
- * backlog, the topic must not count as idle, or its pending rows would become late.
- */
-export type Upstream = readonly {
-  readonly topic: string
-  readonly applications: readonly UpstreamApplication[]
-}[]
 
 interface Launch {
   readonly query: PersistentQuery

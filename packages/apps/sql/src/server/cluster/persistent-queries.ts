@@ -1,13 +1,7 @@
 import type { PersistentQuery } from '../../catalog/catalog.ts'
-import {
-  queriesBefore,
-  tableWritersOf,
-  unorderedTopicsOf,
-  upstreamOf,
-} from '../../catalog/lineage.ts'
+import { type Upstream, upstreamOf } from '../../catalog/upstream.ts'
 import type { CommandLog } from './command-log.ts'
 import { DrainExpiry } from './drains.ts'
-import type { Upstream } from './hosted-queries.ts'
 import { QueryRunner, type RunnerDependencies } from './query-runner.ts'
 
 /** Keeps a runner for each query of the catalog. Streams divides the tasks among the servers. */
@@ -37,23 +31,7 @@ export class PersistentQueries implements AsyncDisposable {
   /** The applications that a persistent or a push query waits for, in the current catalog. */
   upstreamOf(query: Pick<PersistentQuery, 'id' | 'sources' | 'versionedTopics'>): Upstream {
     const { catalog, applications } = this.#log
-    const versionWriters = tableWritersOf(catalog, query.versionedTopics)
-    const unordered = unorderedTopicsOf(catalog)
-    return query.sources.map(({ topic, kind }) => {
-      const timed = queriesBefore(catalog, kind === 'STREAM' ? [topic] : [], 'STREAM')
-      const writers = upstreamOf(catalog, query.id, topic).map((other) => ({
-        isUnordered: unordered.has(topic),
-        streamTopics: other.sources.flatMap((it) =>
-          timed.has(other) && it.kind === 'STREAM' ? it.topic : [],
-        ),
-        idleWatermarkLagMs:
-          Number(other.properties['naru.query.idle.watermark.lag.ms']) || undefined,
-        applicationId: applications.get(other.id) as string,
-        inputTopics: other.sources.map((source) => source.topic),
-        writesVersions: versionWriters.has(other),
-      }))
-      return { topic, applications: writers }
-    })
+    return upstreamOf(catalog, query, (id) => applications.get(id) as string)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

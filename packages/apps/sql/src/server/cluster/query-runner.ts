@@ -3,6 +3,7 @@ import { Backoff } from '@naru/async'
 import { isAssertionFailure, sleep } from '@naru/base'
 import { HttpError } from '@naru/service-kit'
 import type { PersistentQuery } from '../../catalog/catalog.ts'
+import type { Upstream } from '../../catalog/upstream.ts'
 import type { SqlContext } from '../config.ts'
 import type { ProcessingLog } from '../processing-log.ts'
 import {
@@ -14,7 +15,7 @@ import {
 import type { QueryThread } from '../threads/query-thread.ts'
 import type { ThreadGroup, ThreadPool } from '../threads/thread-pool.ts'
 import type { Applications } from './applications.ts'
-import type { QueryStatus, Upstream } from './hosted-queries.ts'
+import type { QueryStatus } from './hosted-queries.ts'
 import { pauseStateOf } from './pause-gate.ts'
 
 export interface RunnerDependencies {
@@ -101,7 +102,7 @@ export class QueryRunner {
     this.#thread?.run('setPaused', { applicationId: this.applicationId, pause }).catch(() => {})
   }
 
-  /** Updates the queries that write this query's input. See `Upstream` in hosted-queries.ts. */
+  /** Updates the queries that write this query's input. See `Upstream` in catalog/upstream.ts. */
   setUpstream(upstream: Upstream): void {
     if (JSON.stringify(upstream) === JSON.stringify(this.#upstream)) return
     this.#upstream = upstream
