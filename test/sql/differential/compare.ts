@@ -24,9 +24,6 @@ export interface Outcome extends Case {
   readonly problem: string | undefined
 }
 
-/** A chain does not pass its time on, so what is due in one is checked only on request. */
-const checksChains = process.env['NARU_FUZZ_CHAINS'] === '1'
-
 /** How an event may be reported. No other is outside the declared bounds. */
 const allowedReports: Partial<Record<Anomaly, Report['kind']>> = {
   straggler: 'late',
@@ -92,7 +89,6 @@ async function compareVariants(
   if (outcome.problem !== undefined) return outcome
   const conditions = [...outcome.conditions]
   for (const [variation, statements] of original.query.variants ?? []) {
-    if (hasHeartbeats(variation) && !checksChains) continue
     const query = { ...original.query, statements, hasHeartbeats: hasHeartbeats(variation) }
     const variant = await compare(batch, { ...original, query }, expected)
     if (variant.problem !== undefined)
@@ -151,8 +147,7 @@ export async function compare(
     ({ kind, event }) => !event?.anomaly || allowedReports[event.anomaly] !== kind,
   )
   conditions.push(...result.conditions)
-  const checksDue = result.earlyRows && (checksChains || query.statements.length === 1)
-  const due = checksDue ? await batch.run(query, accepted, dueTimeOf(query, workload)) : []
+  const due = result.earlyRows ? await batch.run(query, accepted, dueTimeOf(query, workload)) : []
   const overdue = missingFrom(result.earlyRows ?? [], due)
   if (due.length > 0) conditions.push('results due before the clock advances')
   const problems = [
