@@ -418,6 +418,21 @@ describe('persistent queries', () => {
     await expect.poll(() => topicsLike(/TALLY/), poll).toEqual([])
   })
 
+  it('do not protect the changelogs from which they delete expired windows', async () => {
+    await using server = await startServer('purging')
+    const hourly = `CREATE TABLE hourly_marks AS
+      SELECT k, COUNT(*) AS n FROM timed_marks WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY k;`
+    await executeSql(server, stream('timed_marks') + hourly)
+    const protectionsOf = async (pattern: RegExp) => {
+      const topics = await topicsLike(pattern)
+      const configs = await Promise.all(topics.map((it) => client.admin.describeTopicConfigs(it)))
+      return configs.map((all) => all.find(({ name }) => name === 'naru.protected')?.value)
+    }
+    // Topics are protected in the order of their names, so the manifest is last.
+    await expect.poll(() => protectionsOf(/HOURLY_MARKS.*-manifest$/), poll).toEqual(['true'])
+    expect(await protectionsOf(/HOURLY_MARKS.*-changelog$/)).toEqual(['false'])
+  })
+
   it('with latest, start at the end as of their statement, and can be paused and replaced', async () => {
     const sums = (where: string) =>
       `CREATE OR REPLACE TABLE sums AS SELECT k, SUM(v) AS total FROM numbers WHERE ${where} GROUP BY k;`

@@ -56,8 +56,11 @@ export class Applications {
   }
 
   /**
-   * Protects the state of a persistent query, whose input may have expired. Repartition topics stay
-   * unprotected, because the query deletes their records once it has processed them. Never rejects.
+   * Protects the state of a persistent query, whose input may have expired. Never rejects.
+   *
+   * Topics with the cleanup policy `delete` stay unprotected: repartition topics, and the
+   * changelogs of windows. They have no retention, so they would grow for good if the query could
+   * not delete the records that it no longer needs.
    */
   async protect(applicationId: string, signal: AbortSignal): Promise<void> {
     const { logger } = this.#context
@@ -66,8 +69,10 @@ export class Applications {
       for (const { name } of await client.admin.listTopics()) {
         if (signal.aborted) return
         const isState = name.endsWith('-changelog') || name.endsWith(manifestSuffix)
-        if (isState && name.startsWith(`${applicationId}-`))
-          await protectTopic({ client, logger }, name)
+        if (!isState || !name.startsWith(`${applicationId}-`)) continue
+        const configs = await client.admin.describeTopicConfigs(name)
+        const policy = configs.find((it) => it.name === 'cleanup.policy')?.value
+        if (policy === 'compact') await protectTopic({ client, logger }, name)
       }
     } catch (err) {
       if (!signal.aborted) logger.warn('query-unprotected', { applicationId, err })
