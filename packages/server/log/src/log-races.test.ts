@@ -1,6 +1,7 @@
 // Deterministic regression tests for races found by the randomized simulation.
 
 import { describe, expect, it } from 'vitest'
+import { recordDamage } from './damage/segment-repair.ts'
 import { describeSegments } from './segment-metadata.ts'
 import { LogEnvironment } from './testing/log-environment.ts'
 import { NewestBatches } from './testing/newest-batches.ts'
@@ -107,6 +108,20 @@ describe('log deletion', () => {
     const metadata = describeSegments(env.log('a-0'))
     env.delete('a-0')
     expect(await env.clock.drive(metadata)).toEqual([])
+  })
+
+  it('does not take the files of a recreated log for damage to the deleted one', async () => {
+    const env = await setup({ 'a-0': 'ack' })
+    await fill(env, 'a-0', 2)
+    const deleted = env.log('a-0')
+    env.delete('a-0')
+    await env.settle()
+    env.create('a-0', 'ack', 0)
+    await env.settle()
+    env.append('a-0')
+    await env.waitForConfirmation()
+    expect(await env.clock.drive(recordDamage(deleted, deleted.segments[0]!))).toEqual([])
+    expect(deleted.damage.foundCount).toBe(0)
   })
 
   it('evicts files that are still opening, whose paths a recreated log reuses', async () => {

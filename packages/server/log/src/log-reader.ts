@@ -79,7 +79,8 @@ export async function readConsistently<T>(
     const oldest = log.segments[0]
     try {
       const result = await read()
-      if (log.truncationCount !== truncationCount) return undefined
+      // The paths of a deleted log may already lead to the files of a new log with its name.
+      if (log.truncationCount !== truncationCount || log.storage.isDetached(log)) return undefined
       if (log.replacementCount === replacementCount) return result
     } catch (error) {
       if (log.truncationCount !== truncationCount || log.storage.isDetached(log)) return undefined
