@@ -168,6 +168,7 @@ const classes: Record<string, Calls> = {
     ({ admin }) => admin.cluster,
     {
       addVoter: [voter, [{ listener: 'CONTROLLER', host: 'h', port: 1 }]],
+      damagedLogs: [1],
       demoteBroker: [1],
       describe: [{ symptoms: true }],
       events: [{ follow: true }],
