@@ -366,8 +366,8 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a read that races with truncation returns no data',
     file: log('log-reader'),
-    from: '      if (log.truncationCount !== truncationCount) return undefined\n      if (log.replacementCount === replacementCount) return result\n',
-    to: '      if (log.replacementCount === replacementCount) return result\n',
+    from: '      if (log.truncationCount !== truncationCount || log.storage.isDetached(log)) return undefined\n      if (log.replacementCount === replacementCount) return result\n',
+    to: '      if (log.storage.isDetached(log)) return undefined\n      if (log.replacementCount === replacementCount) return result\n',
     detectedBy: 'packages/server/log/src/log-truncation.slow.test.ts',
   },
   {
