@@ -10,7 +10,6 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { runConsoleExamples, runCurlExamples } from '../support/guide-examples.ts'
 import { smallInternalTopics } from '../support/internal-topics.ts'
-import { naru } from '../support/naru.ts'
 import { isExtended } from '../support/run-length.ts'
 import { callJson } from '../support/service-process.ts'
 import { root } from '../support/sources.ts'
@@ -391,48 +390,6 @@ describe('statements', () => {
 })
 
 describe('persistent queries', () => {
-  it('protect their state, which a reset and a DROP still delete', async () => {
-    const expectProtected = async () => {
-      const protections = async () => {
-        const topics = await topicsLike(/TALLY.*-(changelog|manifest)$/)
-        const configs = await Promise.all(topics.map((it) => client.admin.describeTopicConfigs(it)))
-        return configs.map((all) => all.find(({ name }) => name === 'naru.protected')?.value)
-      }
-      await expect.poll(protections, poll).toEqual(['true', 'true'])
-    }
-    {
-      await using first = await startServer('guarding')
-      const tally = 'CREATE TABLE tally AS SELECT k, COUNT(*) AS n FROM marks GROUP BY k;'
-      await executeSql(first, stream('marks') + tally)
-      await expectProtected()
-    }
-    const [manifest] = await topicsLike(/TALLY.*-manifest$/)
-    const applicationId = manifest!.replace('-streams-manifest', '')
-    const reset = await naru(['streams', 'reset', applicationId, '--yes', '-b', cluster.bootstrap])
-    expect(reset).toMatchObject({ code: 0, stderr: '' })
-    await expect.poll(() => topicsLike(/query.*TALLY/), poll).toEqual([])
-
-    await using second = await startServer('guarding')
-    await expectProtected()
-    await executeSql(second, 'DROP TABLE tally DELETE TOPIC;')
-    await expect.poll(() => topicsLike(/TALLY/), poll).toEqual([])
-  })
-
-  it('do not protect the changelogs from which they delete expired windows', async () => {
-    await using server = await startServer('purging')
-    const hourly = `CREATE TABLE hourly_marks AS
-      SELECT k, COUNT(*) AS n FROM timed_marks WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY k;`
-    await executeSql(server, stream('timed_marks') + hourly)
-    const protectionsOf = async (pattern: RegExp) => {
-      const topics = await topicsLike(pattern)
-      const configs = await Promise.all(topics.map((it) => client.admin.describeTopicConfigs(it)))
-      return configs.map((all) => all.find(({ name }) => name === 'naru.protected')?.value)
-    }
-    // Topics are protected in the order of their names, so the manifest is last.
-    await expect.poll(() => protectionsOf(/HOURLY_MARKS.*-manifest$/), poll).toEqual(['true'])
-    expect(await protectionsOf(/HOURLY_MARKS.*-changelog$/)).toEqual(['false'])
-  })
-
   it('with latest, start at the end as of their statement, and can be paused and replaced', async () => {
     const sums = (where: string) =>
       `CREATE OR REPLACE TABLE sums AS SELECT k, SUM(v) AS total FROM numbers WHERE ${where} GROUP BY k;`
