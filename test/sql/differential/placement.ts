@@ -29,9 +29,12 @@ export class Placement {
     const random = new SeededRandom(seed ^ 0x5eed)
     const haveEqualCounts = random.chance(0.6)
     for (const source of sources) {
-      // Rows of one key in different partitions have no order but that of their times.
+      // Rows of one key in different partitions have no order but that of their record timestamps,
+      // which are all equal if a column has the time.
       const isSorted =
-        source.order === undefined && !events.some((it) => it.source === source && it.anomaly)
+        source.order === undefined &&
+        source.timeType === undefined &&
+        !events.some((it) => it.source === source && it.anomaly)
       const hashes = ['Java', 'librdkafka', 'Sarama'] as const
       this.#layouts.set(source, {
         partitions: haveEqualCounts ? partitions : 1 + random.below(partitions),

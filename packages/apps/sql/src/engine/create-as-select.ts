@@ -55,7 +55,7 @@ export async function planCreateAsSelect(
   const { sourceTopic, delayMs } = await validate(plan, sink, environment)
   const source = {
     ...sink,
-    timestamp: sink.timestamp ?? outputTimeOf(plan, existing),
+    timestamp: sink.timestamp ?? outputTimeOf(plan, existing, semanticsOf(environment.properties)),
     delayMs: Math.max(delayMs, existing?.delayMs ?? 0) || undefined,
     isCopy: copiesTable(plan) || undefined,
     estimatesDeletions: plan.sources.some(estimatesDeletions) || undefined,

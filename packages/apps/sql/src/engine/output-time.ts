@@ -3,6 +3,7 @@ import type { Source, TimestampColumn } from '../catalog/source.ts'
 import type { QueryPlan } from '../plan/query-planner.ts'
 import { attributeOf, isEventTime, spreadOf } from '../plan/time-attributes.ts'
 import { watermarkLagOf } from '../plan/watermarks.ts'
+import type { Semantics } from '../semantics.ts'
 
 /**
  * How far the rows of the result may be out of order. With a `TIMESTAMP` column, that is known only
@@ -20,15 +21,17 @@ export function outputLagOf(
 }
 
 /**
- * Finds a selected column that equals the timestamp of each record, if the input has a watermark.
- * That becomes the `TIMESTAMP` column of the result, so that it remains the event time when other
- * writers insert rows.
+ * Finds a selected column that equals the timestamp of each record. That becomes the `TIMESTAMP`
+ * column of the result, so that it remains the event time for later queries, also when other
+ * writers insert rows. ksqlDB has no such rule, so its semantics apply it only to an input with a
+ * watermark.
  */
 export function outputTimeOf(
   { root, valueColumns }: QueryPlan,
   existing: Source | undefined,
+  semantics: Semantics,
 ): TimestampColumn | undefined {
-  if (watermarkLagOf(root) === undefined) return undefined
+  if (semantics === 'ksqldb' && watermarkLagOf(root) === undefined) return undefined
   const column = valueColumns.find(({ name, expression: { syntax } }, index) => {
     const isCandidate = existing
       ? name === existing.timestamp?.column
