@@ -70,6 +70,18 @@ const lookUpIn = (table: string) => `SELECT X.A AS C0, X.D AS C1, T.D AS C2
 const batchSums = (condition: string) => `SELECT A AS C0, D AS C1,
   (SELECT SUM(D) FROM S2 WHERE S2.A = S1.A AND S2.TS <= S1.TS AND ${condition}) AS C2 FROM S1`
 
+const withCounts = `WITH COUNTS AS (SELECT A, WINDOW_START AS OPENED, COUNT(*) AS N
+  FROM HOP(TABLE S1, DESCRIPTOR(ROWTIME), INTERVAL '2' SECOND, INTERVAL '10' SECOND)
+  GROUP BY A, WINDOW_START)`
+const withBatchCounts = `WITH COUNTS AS (SELECT A, OPENED, COUNT(*) AS N
+  FROM (SELECT A, TS - TS % 2000 - UNNEST(RANGE(0, 10000, 2000)) AS OPENED FROM S1) GROUP BY ALL)`
+const repeated = (title: string, select: string) =>
+  regression(`a repeated window aggregation ${title}`, {
+    hasSnapshots: false,
+    naru: `${withCounts} ${select}`,
+    batch: `${withBatchCounts} ${select}`,
+  })
+
 const sessions = regression('sessions', {
   hasSnapshots: false,
   naru: `SELECT A AS C0, WINDOWSTART AS C1, COUNT(*) AS C2 FROM S1
@@ -95,6 +107,21 @@ export const lateForSession = {
 }
 
 export const regressions = [
+  repeated(
+    'joins its own maximum',
+    `SELECT C.A AS C0, C.N AS C1, M.MOST AS C2 FROM COUNTS C
+      JOIN (SELECT OPENED, MAX(N) AS MOST FROM COUNTS GROUP BY OPENED) M
+      ON C.OPENED = M.OPENED AND C.N >= M.MOST`,
+  ),
+  repeated(
+    'joins itself',
+    `SELECT L.A AS C0, R.A AS C1, L.N + R.N AS C2 FROM COUNTS L LEFT JOIN COUNTS R
+      ON L.OPENED = R.OPENED AND L.N = R.N AND L.A < R.A`,
+  ),
+  repeated(
+    'yields its rows twice in a union',
+    `SELECT A AS C0, N AS C1, 0 AS C2 FROM COUNTS UNION ALL SELECT A, N, 1 FROM COUNTS WHERE N > 1`,
+  ),
   regression('a union of windows with a stream that has more partitions does not stall', {
     hasSnapshots: false,
     chain: ['CREATE STREAM NARROW WITH (PARTITIONS = 1) AS SELECT * FROM S1;'],

@@ -11,6 +11,7 @@ import type { StatementOf } from '../parser/ast.ts'
 import { parseStatement } from '../parser/parse.ts'
 import { tokenize } from '../parser/tokens.ts'
 import { planQuery, type QueryPlan, resultColumnsOf } from '../plan/query-planner.ts'
+import { repeatedWindowsOf } from '../plan/repeated-windows.ts'
 import { sourceTablePlan } from '../plan/source-table.ts'
 import { allSteps, type ProjectStep, type Step } from '../plan/steps.ts'
 import { hasStreamState } from '../plan/stream-state.ts'
@@ -32,7 +33,10 @@ export function planIfSupported(
   const root = sink
     ? planStored(query, functions, semanticsOf(query.properties)).root
     : sourceTablePlan(sources[0] as Source)
-  return isPrevious && allSteps(root).some(differsFromVersion4) ? undefined : root
+  if (!isPrevious) return root
+  // Version 4 had separate state for each copy of a repeated aggregation.
+  const differs = repeatedWindowsOf(root).size > 0 || allSteps(root).some(differsFromVersion4)
+  return differs ? undefined : root
 }
 
 /**

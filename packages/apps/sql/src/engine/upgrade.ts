@@ -9,6 +9,7 @@ import { SqlError } from '../errors.ts'
 import type { StatementOf } from '../parser/ast.ts'
 import { stateLayout } from '../plan/explain.ts'
 import type { QueryPlan } from '../plan/query-planner.ts'
+import { repeatedWindowsOf } from '../plan/repeated-windows.ts'
 import { allSteps, type ProjectStep } from '../plan/steps.ts'
 import { hasStreamState } from '../plan/stream-state.ts'
 import { semanticsKey, semanticsOf } from '../semantics.ts'
@@ -40,7 +41,7 @@ export async function planUpgrade(
       hint: `First run SET '${semanticsKey}' = '${before}'.`,
     })
   }
-  const keepsLayout = stateLayout(current).join('\n') === stateLayout(root).join('\n')
+  const keepsLayout = layoutOf(current) === layoutOf(root)
   const change = changeOfRows(current, root)
   if (keepsLayout && change === undefined) return undefined
   if (keepsLayout && root.isTable) {
@@ -69,6 +70,14 @@ export async function planUpgrade(
       throw rejection(`It may have rows of a table that have since been deleted from ${topic}`)
   }
   return { topics: [...streams], ...handoverFrom(running, environment) }
+}
+
+/** A repeated aggregation has no state of its own, so two copies can neither part nor unite. */
+function layoutOf(root: ProjectStep): string {
+  const repetitions = [...repeatedWindowsOf(root)].map((pair) =>
+    pair.map(({ input }) => input.name),
+  )
+  return [...stateLayout(root), ...repetitions].join('\n')
 }
 
 /** The statements that replace `running` with a query that starts without state. */

@@ -6,7 +6,14 @@
  */
 import { isSame, type Typed, textOf } from '../analyzer/typed.ts'
 import type { PersistentQuery } from '../catalog/catalog.ts'
-import { type AggregateStep, allSteps, extremeOf, isDistinct, type Step } from '../plan/steps.ts'
+import {
+  type AggregateStep,
+  allSteps,
+  expressionsOf,
+  extremeOf,
+  isDistinct,
+  type Step,
+} from '../plan/steps.ts'
 import { foldOf } from '../topology/aggregate.ts'
 import { numericKinds, type SqlType, sameType } from '../types/sql-type.ts'
 import { widensTo } from '../types/widening.ts'
@@ -74,16 +81,6 @@ export function obstacleToWidening(
 
 function every<T>(a: readonly T[], b: readonly T[], holds: (a: T, b: T) => boolean): boolean {
   return a.length === b.length && a.every((item, index) => holds(item, b[index] as T))
-}
-
-/** The expressions in the properties of a step, without those of its inputs. */
-function expressionsOf(step: Step): Typed[] {
-  const within = (value: unknown): Typed[] => {
-    if (typeof value !== 'object' || value === null || 'isTable' in value) return []
-    if ('syntax' in value && 'operands' in value) return [value as Typed]
-    return Object.values(value).flatMap(within)
-  }
-  return Object.values(step).flatMap(within)
 }
 
 /** Whether `next` yields the number that `old` did, for every row that `old` has seen. */

@@ -306,6 +306,16 @@ export function inputsOf(step: Step): readonly Step[] {
 /** `step` and the steps before it. */
 export const allSteps = (step: Step): Step[] => [step, ...inputsOf(step).flatMap(allSteps)]
 
+/** The expressions in the properties of a step, without those of its inputs. */
+export function expressionsOf(step: Step): Typed[] {
+  const within = (value: unknown): Typed[] => {
+    if (typeof value !== 'object' || value === null || 'isTable' in value) return []
+    if ('syntax' in value && 'operands' in value) return [value as Typed]
+    return Object.values(value).flatMap(within)
+  }
+  return Object.values(step).flatMap(within)
+}
+
 /** Whether the whole state of an aggregation is one value per group, in the store of its name. */
 export const isFold = ({ keepsRows, ttlMs }: AggregateStep) => !keepsRows && ttlMs === undefined
 

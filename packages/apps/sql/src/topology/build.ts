@@ -1,7 +1,13 @@
 /** Translates each step of a plan to operators of the Streams DSL. */
 import { isComputed } from '../catalog/source.ts'
 import { type Key, sourceSerdes } from '../formats/row-serde.ts'
-import { type FilterStep, isFold, type SourceStep, type Step } from '../plan/steps.ts'
+import {
+  type FilterStep,
+  isFold,
+  type SourceStep,
+  type Step,
+  type WindowResultsStep,
+} from '../plan/steps.ts'
 import type { Row } from '../types/value.ts'
 import { buildAggregate } from './aggregate.ts'
 import { buildClockWindows } from './clock-windows.ts'
@@ -48,7 +54,7 @@ export function buildStep(step: Step, context: BuildContext, store?: string): St
     case 'windowResults':
       if (step.usesWallClock)
         return buildClockWindows(step, build(step.input.input) as Stream, context)
-      return buildWindowResults(step, build(step.input) as Table)
+      return buildOnce(context.repeatedWindows.get(step) ?? step, context)
     case 'rekey':
       return buildRekey(step, recordsOf(step.input), context)
     case 'convertKey':
@@ -80,6 +86,14 @@ export function buildStep(step: Step, context: BuildContext, store?: string): St
     case 'aggregate':
       return (isFold(step) ? buildAggregate : buildGroupAggregate)(step, build(step.input), context)
   }
+}
+
+function buildOnce(step: WindowResultsStep, context: BuildContext): Stream {
+  const results =
+    context.windowResults.get(step) ??
+    buildWindowResults(step, buildStep(step.input, context) as Table)
+  context.windowResults.set(step, results)
+  return results
 }
 
 export const toStream = (step: Step, built: Stream | Table) =>

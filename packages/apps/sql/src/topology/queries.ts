@@ -22,6 +22,7 @@ import {
   windowOf,
 } from '../formats/row-serde.ts'
 import type { QueryPlan } from '../plan/query-planner.ts'
+import { repeatedWindowsOf } from '../plan/repeated-windows.ts'
 import { sortedStepsOf, versionedStepsOf } from '../plan/row-order.ts'
 import { isFold, type ProjectStep } from '../plan/steps.ts'
 import { attributeOf } from '../plan/time-attributes.ts'
@@ -95,6 +96,8 @@ function contextOf(root: ProjectStep, runtime: Runtime, isOrdered = false): Buil
     tasks,
     sortedSteps: sortedStepsOf(root, root.isTable && isOrdered),
     versionedSteps: new Set(versionedStepsOf(root)),
+    repeatedWindows: repeatedWindowsOf(root),
+    windowResults: new Map(),
     usedColumns: usedColumnsOf(root),
     warn,
     skip,

@@ -16,7 +16,7 @@ import type { TimerContext } from '@naru/streams/internal'
 import type { EvaluationContext } from '../expressions/compile.ts'
 import { internalSerde } from '../formats/internal.ts'
 import { type Key, rowSerde, withWindow } from '../formats/row-serde.ts'
-import type { KeyLayout, Step } from '../plan/steps.ts'
+import type { KeyLayout, Step, WindowResultsStep } from '../plan/steps.ts'
 import type { Positions } from '../plan/used-columns.ts'
 import { semanticsOf } from '../semantics.ts'
 import type { Row } from '../types/value.ts'
@@ -63,6 +63,10 @@ export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry
   readonly sortedSteps: ReadonlySet<Step>
   /** The steps that compute a table that the query itself joins by event time. */
   readonly versionedSteps: ReadonlySet<Step>
+  /** For each window aggregation that the plan repeats, the first copy. */
+  readonly repeatedWindows: ReadonlyMap<WindowResultsStep, WindowResultsStep>
+  /** The results of the window aggregations that have been built. */
+  readonly windowResults: Map<WindowResultsStep, Stream>
   /** The positions that the plan reads, by the name of the source. */
   readonly usedColumns: ReadonlyMap<string, Positions>
   /** The store that pull queries read. */

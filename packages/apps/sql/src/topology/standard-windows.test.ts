@@ -197,3 +197,31 @@ describe('joins without a bound', () => {
     expect(await sizeOf(query('again'), inputs, 'join-1-right-rows', 'join-1-pairs')).toBe(1)
   })
 })
+
+describe('a window aggregation that occurs twice', () => {
+  const where = (condition: string) =>
+    `SELECT COUNT(*) AS n FROM ${tumble('a')} WHERE ${condition} GROUP BY window_start`
+  const union = (first: string, second: string) => `${where(first)} UNION ALL ${where(second)}`
+  const inputs = [a(1000, 1), a(2000, 2), a(20_000, 2), a(3000, 2)]
+
+  it('is computed once, and so reports a late row once', async () => {
+    expect(await run(union('v > 0', 'v > 0'), inputs)).toEqual(['{N:2}', '{N:2}'])
+    expect(lateCount()).toBe(1)
+  })
+
+  it.each([
+    ['the conditions differ', 'v > 0', 'v > 1', ['{N:1}', '{N:2}']],
+    ['a condition is random', 'v > RANDOM()', 'v > RANDOM()', ['{N:2}', '{N:2}']],
+  ])('is computed twice if %s', async (_, first, second, rows) => {
+    expect((await run(union(first, second), inputs)).sort()).toEqual(rows)
+    expect(lateCount()).toBe(2)
+  })
+
+  it('cannot be replaced with two different ones, because only one has state', async () => {
+    await engine.execute(`CREATE STREAM out AS ${union('v > 0', 'v > 0')};`)
+    const error = await engine.rejection(
+      `CREATE OR REPLACE STREAM out AS ${union('v > 0', 'v > 1')};`,
+    )
+    expect(error.message).toContain('cannot take over the state')
+  })
+})
