@@ -15,11 +15,11 @@ import { likeMatcher } from './like.ts'
 
 export type Evaluator<T = SqlValue> = (row: Row) => T
 
-export interface EvaluationContext extends Pick<BoundCall, 'properties' | 'now' | 'isStored'> {
+export interface EvaluationContext
+  extends Pick<BoundCall, 'properties' | 'now' | 'isStored' | 'cutsResults'> {
   /** Receives what an expression threw. Unless this throws, the result is then NULL. */
   onError(error: unknown, expression: string): void
-  /** See `BoundCall.onCut`. */
-  readonly onCut?: ((reason: string, expression: string) => void) | undefined
+  warn?(message: string): void
 }
 
 /** The current value of a lambda's parameter. Functions cannot recurse, so one cell is enough. */
@@ -48,9 +48,14 @@ export function compileTableCall(node: TypedCall, context: EvaluationContext): E
 }
 
 export function bindCall(node: TypedCall, context: EvaluationContext): BoundCall {
-  const { properties, now, isStored } = context
-  const onCut = context.onCut && ((reason: string) => context.onCut?.(reason, textOf(node)))
-  return { ...callOf(node.operands), returnType: node.type, properties, now, isStored, onCut }
+  const { properties, now, isStored, cutsResults } = context
+  let hasWarned = false
+  const onInexact = (problem: string) => {
+    if (!hasWarned) context.warn?.(`The result of ${textOf(node)} ${problem}`)
+    hasWarned = true
+  }
+  const call = callOf(node.operands)
+  return { ...call, returnType: node.type, properties, now, isStored, cutsResults, onInexact }
 }
 
 function guarded(node: Typed, context: EvaluationContext, cells: readonly Cell[]): Evaluator {

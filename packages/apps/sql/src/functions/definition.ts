@@ -60,8 +60,10 @@ export interface BoundCall extends Call {
   readonly now: () => number
   /** The call is part of a stored query, which must keep running even if it is now invalid. */
   readonly isStored?: boolean | undefined
-  /** Set if an aggregate may cut a result to its limit, rather than fail. Warns of the reason. */
-  readonly onCut?: ((reason: string) => void) | undefined
+  /** Whether an aggregate may cut a result to its limit, rather than fail. */
+  readonly cutsResults?: boolean | undefined
+  /** Warns that the result is not exact, as in `is cut, because ...`. Only the first call counts. */
+  readonly onInexact?: ((problem: string) => void) | undefined
 }
 
 /**

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { type Input, TestEngine } from '../testing/test-engine.ts'
+import { feed, type Input, TestEngine } from '../testing/test-engine.ts'
 
 let engine: TestEngine
 
@@ -104,6 +104,18 @@ describe.each([
     expect(stagesOf()).toEqual(['warning'])
     expect(engine.log[0]?.message).toContain(`is cut, because a group has more than ${limit}`)
   })
+})
+
+it('COUNT_DISTINCT warns once that it has begun to estimate', async () => {
+  const statement = `CREATE TABLE o AS SELECT g, COUNT_DISTINCT(n) AS n
+    FROM (SELECT g, EXPLODE(GENERATE_SERIES(v, v + 1499)) AS n FROM s) GROUP BY g`
+  const from = (v: number): Input => ['s', 'k', { g: 'a', v }]
+  using driver = (await engine.start(statement, [from(0), from(1500)])).driver
+  expect(engine.log).toEqual([])
+  await feed(driver, [from(3000)])
+  expect(engine.log).toMatchObject([
+    { stage: 'warning', message: expect.stringContaining('COUNT_DISTINCT(N) is an estimate') },
+  ])
 })
 
 describe('GROUP BY', () => {

@@ -83,8 +83,6 @@ const resultStore = 'result'
 function contextOf(root: ProjectStep, runtime: Runtime, isOrdered = false): BuildContext {
   const tasks: BuildContext['tasks'] = new Set()
   const { registry, createdAt } = runtime
-  const warn = (message: string) =>
-    runtime.log({ stage: 'warning', message, position: positionIn(tasks) })
   const skip = (message: string) => {
     if (failurePolicyOf(runtime) !== 'skip') throw new RecordError(message)
     runtime.log({ stage: 'process', message, position: positionIn(tasks) })
@@ -99,7 +97,6 @@ function contextOf(root: ProjectStep, runtime: Runtime, isOrdered = false): Buil
     repeatedWindows: repeatedWindowsOf(root),
     windowResults: new Map(),
     usedColumns: usedColumnsOf(root),
-    warn,
     skip,
     onDropped: droppedRecordHandler(runtime, tasks),
     builder: new StreamsBuilder(),

@@ -37,7 +37,7 @@ export interface ProcessingLogEntry {
   readonly count?: number | undefined
 }
 
-export interface Runtime extends Omit<EvaluationContext, 'onError' | 'onCut'> {
+export interface Runtime extends Omit<EvaluationContext, 'onError' | 'warn' | 'cutsResults'> {
   /** `PersistentQuery.createdAt`, or when a push query began. */
   readonly createdAt?: number | undefined
   readonly registry?: SchemaRegistryClient | undefined
@@ -112,20 +112,17 @@ export const positionIn = (tasks: Iterable<TaskContext>) =>
 export function evaluationContext(
   runtime: Runtime,
   tasks: Iterable<TaskContext> = [],
-): EvaluationContext {
+): EvaluationContext & Pick<BuildContext, 'warn'> {
   const yieldsNull = failurePolicyOf(runtime) === 'skip'
   const cutsResults =
     semanticsOf(runtime.properties) === 'ksqldb' ||
     (runtime.isStored && runtime.createdAt === undefined)
-  const onCut = (reason: string, expression: string) => {
-    const message = `The result of ${expression} is cut, because ${reason}`
-    runtime.log({ stage: 'warning', message, position: positionIn(tasks) })
-  }
   return {
     properties: runtime.properties,
     now: runtime.now,
     isStored: runtime.isStored,
-    onCut: cutsResults ? onCut : undefined,
+    cutsResults,
+    warn: (message) => runtime.log({ stage: 'warning', message, position: positionIn(tasks) }),
     onError(error, expression) {
       if (error instanceof RecordError) throw error
       const reason = error instanceof Error ? error.message : String(error)

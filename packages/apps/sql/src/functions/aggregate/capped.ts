@@ -22,14 +22,13 @@ const reserveFactor = 2
 export class Cap {
   readonly limit: number
   readonly #problem: string
-  readonly #onCut: BoundCall['onCut']
-  #hasWarned = false
+  readonly #call: BoundCall
 
   /** @param remedy Tells the user how to get an exact result. */
-  constructor(limit: number, remedy: string, { onCut }: BoundCall) {
+  constructor(limit: number, remedy: string, call: BoundCall) {
     this.limit = limit
     this.#problem = `group has more than ${limit} values. ${remedy}`
-    this.#onCut = onCut
+    this.#call = call
   }
 
   list(items: Row): Row {
@@ -53,9 +52,8 @@ export class Cap {
   /** Whether a result of this size must be cut. Throws if that is not allowed. */
   #cuts(size: number): boolean {
     if (size <= this.limit) return false
-    if (this.#onCut === undefined) throw new EvaluationError(`The ${this.#problem}`)
-    if (!this.#hasWarned) this.#onCut(`a ${this.#problem}`)
-    this.#hasWarned = true
+    if (!this.#call.cutsResults) throw new EvaluationError(`The ${this.#problem}`)
+    this.#call.onInexact?.(`is cut, because a ${this.#problem}`)
     return true
   }
 }

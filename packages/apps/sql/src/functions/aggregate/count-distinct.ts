@@ -6,7 +6,7 @@ import { hash } from 'node:crypto'
 import { fingerprint } from '../../types/compare.ts'
 import { BIGINT, BYTES } from '../../types/sql-type.ts'
 import { aggregate } from '../builders.ts'
-import { type Aggregator, ANY } from '../definition.ts'
+import { type Aggregator, ANY, type BoundCall } from '../definition.ts'
 
 const capacity = 4096
 const hashBytes = 6
@@ -31,7 +31,9 @@ function insert(sketch: Buffer, bytes: Buffer): Buffer {
   return Buffer.concat(parts, Math.min(sizeOf(sketch) + 1, capacity) * hashBytes)
 }
 
-const aggregator: Aggregator<Buffer> = {
+const estimateWarning = `is an estimate, because a group has at least ${capacity} values. COUNT(DISTINCT x) is exact`
+
+const create = ({ onInexact }: BoundCall): Aggregator<Buffer> => ({
   stateType: BYTES,
   initial: () => Buffer.alloc(0),
   add: (sketch, [value = null]) =>
@@ -43,12 +45,13 @@ const aggregator: Aggregator<Buffer> = {
   },
   result(sketch) {
     if (sizeOf(sketch) < capacity) return BigInt(sizeOf(sketch))
+    onInexact?.(estimateWarning)
     return BigInt(Math.round(((capacity - 1) * 256 ** hashBytes) / hashAt(sketch, capacity - 1)))
   },
-}
+})
 
 export const countDistinct = aggregate(
   'COUNT_DISTINCT',
   `The number of distinct values: exact below ${capacity}, then estimated with a standard error of 1.6%. \`COUNT(DISTINCT x)\` is exact.`,
-  { parameters: [ANY], returns: BIGINT, create: () => aggregator },
+  { parameters: [ANY], returns: BIGINT, create },
 )
