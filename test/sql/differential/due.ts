@@ -30,7 +30,10 @@ export function dueTimeOf(query: Query, workload: Workload): number {
  * filter removes. That also covers results whose time the oracle does not know, such as a table's.
  */
 export function heartbeatsOf(query: Query, workload: Workload): Event[] {
-  const accepted = workload.events.filter(({ anomaly }) => anomaly !== 'future clock')
+  // A deleted row can have a wrong clock too.
+  const accepted = workload.events.filter(
+    ({ anomaly }) => anomaly !== 'future clock' && anomaly !== 'deleted',
+  )
   const lastTime = Math.max(0, ...accepted.map(({ time }) => time))
   // The result of a window can be later than its rows by as much as it is delayed afterwards.
   const time = lastTime + 2 * delayOf(query, workload)
