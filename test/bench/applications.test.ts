@@ -42,7 +42,7 @@ it.each([
   ['--rows transactions --p99 100ms', '--p99 must exceed the 105 ms that transactions waits'],
   ['--p99 1s', '--step must be >= 4000 ms'],
   ['--rows quiet --measure rate', 'The row quiet measures only latency'],
-  ['--no-working-tree --against localhost:1', 'No cluster can run the row tls'],
+  ['--no-working-tree --against localhost:1', 'No cluster can run the row bulk-tls'],
 ])('rejects %s', { timeout: timeoutMs }, async (args, message) => {
   expect(await bench(...args.split(' '))).toMatchObject({
     code: 2,
