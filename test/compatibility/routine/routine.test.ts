@@ -4,6 +4,7 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
+import { inspect } from 'node:util'
 import { type Client, connect, NaruError } from '@naru/client'
 import { SeededRandom } from '@naru/fakes'
 import { autoDemotionKey } from '@naru/model'
@@ -33,6 +34,7 @@ const settings = {
   'auto.create.topics.enable': 'false',
   // A broker that a busy machine delays must not be taken for a failed one.
   'broker.session.timeout.ms': '60000',
+  'replica.lag.time.max.ms': '60000',
   'group.consumer.heartbeat.interval.ms': '500',
   'group.consumer.min.heartbeat.interval.ms': '500',
   // Background tasks run often, so that the operations interrupt them.
@@ -170,7 +172,17 @@ it.runIf(await hasPythonClients())(`routine work is no failure (seed ${seed})`, 
   const sent = new Set(printed.sent)
   for (const group of ['classic', 'consumer'] as const) {
     const hasAll = () => sent.isSubsetOf(printed[group]) || undefined
-    await eventually(`the ${group} group has all ${sent.size} records`, hasAll, timeoutMs)
+    await eventually(`the ${group} group has all ${sent.size} records`, hasAll, timeoutMs).catch(
+      async (cause) => {
+        const state = {
+          missing: sent.difference(printed[group]),
+          errors: printed.error,
+          group: await client.admin.groups.describe(group),
+          offsets: await client.admin.groups.offsets(group),
+        }
+        throw new Error(inspect(state, { depth: null }), { cause })
+      },
+    )
   }
 
   const lines = cluster.brokers.flatMap(({ log }) => log.split('\n'))
