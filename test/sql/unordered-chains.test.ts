@@ -29,6 +29,10 @@ const readers = {
   'a join after a repartitioning': `CREATE STREAM result AS ${lookUp('h')}`,
   'a window after a join': `CREATE TABLE result AS SELECT v, COUNT(*) AS n FROM (${lookUp('h')})
     WINDOW TUMBLING (SIZE 5 HOURS) GROUP BY v`,
+  LATEST_BY_OFFSET: `CREATE TABLE result AS
+    SELECT h, EARLIEST_BY_OFFSET(id) AS a, LATEST_BY_OFFSET(id) AS z FROM moved GROUP BY h`,
+  'a list in a window': `CREATE TABLE result AS SELECT g, ARRAY_AGG(id) AS ids FROM moved
+    WINDOW TUMBLING (SIZE 20 HOURS) GROUP BY g`,
   'a TTL': `CREATE TABLE result WITH (STATE_TTL = '5 HOURS') AS ${counts('h')}`,
   'a TTL over windows': `CREATE TABLE result WITH (STATE_TTL = '20 HOURS') AS
     SELECT h, SUM(n) AS n FROM (${hourly}) GROUP BY h`,

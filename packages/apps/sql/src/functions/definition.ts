@@ -145,6 +145,8 @@ export type TableFunction = Definition<'table', TableOverload>
 export type AggregateFunction = Definition<'aggregate', AggregateOverload> & {
   /** Set if rows can be added and states merged in any order, apart from rounding. */
   readonly isCommutative?: true
+  /** Set if the result says in which order the rows have arrived. */
+  readonly dependsOnOrder?: true
 }
 export type FunctionDefinition = ScalarFunction | TableFunction | AggregateFunction
 

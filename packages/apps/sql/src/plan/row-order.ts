@@ -1,14 +1,19 @@
 /**
  * Finds the *ordered steps* of a plan, whose results depend on the order in which rows arrive. A
  * window waits for the watermark and so tolerates disorder. In contrast, order matters to a step
- * that keeps the first row of each key, expires its state, or computes a table whose intermediate
- * values (*versions*) a join looks up by event time. Such a step must sort its input if upstream
- * queries write that out of order. See "Chains of applications" in docs/internals/WATERMARKS.md.
+ * that keeps the first or last row of each key, expires its state, or computes a table whose
+ * intermediate values (*versions*) a join looks up by event time. Such a step must sort its input
+ * if upstream queries write that out of order. See "Chains of applications" in
+ * docs/internals/WATERMARKS.md.
  */
 import { type AggregateStep, allSteps, type RankStep, type Step } from './steps.ts'
 
 const isGrouping = (step: Step): step is AggregateStep | RankStep =>
   step.kind === 'aggregate' || step.kind === 'rank'
+
+/** Whether the step has an aggregate function such as `LATEST_BY_OFFSET`. */
+const foldsInOrder = (step: Step) =>
+  step.kind === 'aggregate' && step.calls.some(({ definition }) => 'dependsOnOrder' in definition)
 
 /** The steps that compute the tables that `root` joins by event time. */
 export const versionedStepsOf = (root: Step) =>
@@ -26,6 +31,7 @@ export function orderedStepsOf(root: Step, writesVersions: boolean): Step[] {
   const feedsExpiry = new Set(expiring.filter(({ input }) => input.isTable).flatMap(allSteps))
   return steps.filter((step) => {
     if (step.input.isTable) return false
+    if (foldsInOrder(step)) return true
     if (step.kind === 'aggregate' && step.window !== undefined) return feedsExpiry.has(step)
     if (step.resultTimeMs !== undefined) return false
     const keepsFirstArrivals = step.kind === 'rank' && !step.isTable && step.graceMs === undefined

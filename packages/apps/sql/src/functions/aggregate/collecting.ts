@@ -211,7 +211,7 @@ const limited = (kind: string) =>
   `up to \`ksql.functions.collect_${kind}.limit\` (default: ${defaultLimit}). ${beyondLimit}`
 const offsetOptions = 'or the n such values. With a last argument of false, NULLs count as values.'
 
-export const collectingAggregates = [
+const inOrderOfArrival = [
   aggregate('COLLECT_LIST', `The values, ${limited('list')}`, collecting('list')),
   aggregate('COLLECT_SET', `The distinct values, ${limited('set')}`, collecting('set')),
   {
@@ -223,12 +223,6 @@ export const collectingAggregates = [
     isReplaceable: true,
   },
   aggregate(
-    'TOPK',
-    'The k greatest values. With further columns before k, structs of `sort_col`, `col0` and so on.',
-    topK(false),
-  ),
-  aggregate('TOPKDISTINCT', 'The k greatest distinct values.', topK(true)),
-  aggregate(
     'EARLIEST_BY_OFFSET',
     `The value that was processed first, ${offsetOptions}`,
     byOffset('earliest'),
@@ -238,6 +232,16 @@ export const collectingAggregates = [
     `The value that was processed last, ${offsetOptions}`,
     byOffset('latest'),
   ),
+].map((definition) => ({ ...definition, dependsOnOrder: true as const }))
+
+export const collectingAggregates = [
+  ...inOrderOfArrival,
+  aggregate(
+    'TOPK',
+    'The k greatest values. With further columns before k, structs of `sort_col`, `col0` and so on.',
+    topK(false),
+  ),
+  aggregate('TOPKDISTINCT', 'The k greatest distinct values.', topK(true)),
   aggregate('HISTOGRAM', `The count of each of up to ${defaultLimit} values. ${beyondLimit}`, {
     parameters: [STRING],
     returns: mapOf(STRING, BIGINT),
