@@ -62,6 +62,21 @@ it('existing rows are counted, and join a table that was loaded afterwards', asy
   await executeSql(server, 'DROP TABLE totals;')
 })
 
+it('a join whose keys have different formats shows a key without a match', async () => {
+  await executeSql(
+    server,
+    `CREATE STREAM visits (page INT) ${json('visits')};
+     CREATE TABLE pages (id INT PRIMARY KEY, title STRING) ${json('pages')};
+     INSERT INTO visits VALUES (1000);`,
+  )
+  // These four characters can also be read as a binary integer.
+  await producer.send({ topic: 'pages', key: '1000', value: '{"title":"Home"}' })
+  await expectNotice(
+    `${earliest} SELECT title FROM visits JOIN pages ON page = id EMIT CHANGES`,
+    /PAGES has no match for the key 1000/,
+  )
+})
+
 it('a query that starts after the existing rows says so', async () => {
   await executeSql(server, `CREATE STREAM old (n INT) ${json('old')}; INSERT INTO old VALUES (1);`)
   await expectNotice('SELECT * FROM old EMIT CHANGES', /reads only new rows.*'earliest'/)

@@ -257,7 +257,7 @@ async function compare({ query, oracle = query, kind, ttl }: Case, round: number
     simulator.stopKills()
     await simulator.advanceWallClockTime(dayMs)
   }
-  expect(engine.log).toEqual([])
+  expect(engine.log.filter(({ stage }) => stage !== 'hint')).toEqual([])
   await database.run(script)
   const expected = await database.runAndReadAll(forDuckDb(oracle))
   const names = expected.columnNames().map((name) => name.toUpperCase())

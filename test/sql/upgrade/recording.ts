@@ -53,8 +53,8 @@ export function simulate(
     sql.emptyCatalog,
   )
   const now = startTime + 60_000
-  // A lookup that precedes the first version of its row logs a warning.
-  const log = (entry: { stage: string }) => entry.stage === 'warning' || fail(entry)
+  // A lookup that precedes the first version of its row logs a warning. A miss logs a hint.
+  const log = (entry: { stage: string }) => ['warning', 'hint'].includes(entry.stage) || fail(entry)
   const runtime = { functions: sql.builtInFunctions, now: () => now, log }
   const topologies = [...catalog.queries.values()].map(
     (query) => sql.compilePersistentQuery(query, runtime).topology,

@@ -7,6 +7,7 @@ import { compile, compileRow } from '../expressions/compile.ts'
 import { type Key, valuesOf } from '../formats/row-serde.ts'
 import { keepsLatestRow } from '../plan/ranking.ts'
 import { allSteps, type JoinStep, localSteps, type Step } from '../plan/steps.ts'
+import { timedSourcesOf } from '../plan/watermarks.ts'
 import { millisPerDay, type Row } from '../types/value.ts'
 import { type BuildContext, type Stream, stateSerdes, type Table } from './runtime.ts'
 
@@ -71,6 +72,7 @@ export function buildJoin(
       name,
       firstVersionBefore: usesFirstVersion ? context.createdAt : undefined,
       onBeforeFirstVersion: (time) => context.warn(beforeFirstVersion(time)),
+      onUnmatched: unmatchedHint(step, context),
     })
   }
   const options = { ...stateSerdes(step), name }
@@ -86,6 +88,19 @@ export function buildJoin(
     foreignKey: keyOf,
     store: resultStore(step),
   })
+}
+
+/** A row without a match is no error. But if the keys differ in their format, no row has one. */
+function unmatchedHint({ right }: JoinStep, context: BuildContext): (key: Key | null) => void {
+  let isReported = false
+  return (key) => {
+    if (isReported || key === null) return
+    isReported = true
+    const tables = timedSourcesOf(right).join(', ')
+    context.hint(
+      `The join leaves out a row, because ${tables} has no match for the key ${valuesOf(key)}. Select from ${tables} to see its keys`,
+    )
+  }
 }
 
 const beforeFirstVersion = (time: number) =>

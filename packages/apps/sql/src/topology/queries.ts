@@ -98,6 +98,7 @@ function contextOf(root: ProjectStep, runtime: Runtime, isOrdered = false): Buil
     windowResults: new Map(),
     usedColumns: usedColumnsOf(root),
     skip,
+    hint: (message) => runtime.log({ stage: 'hint', message, position: positionIn(tasks) }),
     onDropped: droppedRecordHandler(runtime, tasks),
     builder: new StreamsBuilder(),
   }

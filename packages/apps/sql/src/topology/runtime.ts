@@ -74,6 +74,8 @@ export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry
   /** Whether the output may omit the updates of `queriedStore` between two commits. */
   readonly maySkipUpdates?: boolean
   warn(message: string): void
+  /** Gives a reason that the result may be empty. See `Notice.isHint`. */
+  hint(message: string): void
   /** Applies the failure policy to a row that the caller then leaves out. */
   skip(message: string): void
   /** Without a position, the record is the current one. */

@@ -204,6 +204,12 @@ export interface TableJoined<K, V> extends Grouped<K, V> {
    * @internal
    */
   readonly onBeforeFirstVersion?: ((timestamp: number) => void) | undefined
+  /**
+   * Called for each record that an inner join drops, because the table has no row for its key.
+   *
+   * @internal
+   */
+  readonly onUnmatched?: ((key: K) => void) | undefined
 }
 
 /** The options of a join with a global table by a key that is computed from the record. */

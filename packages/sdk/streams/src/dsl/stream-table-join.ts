@@ -25,6 +25,7 @@ interface Lookup<K, L> extends Partial<GlobalJoined<K, L, unknown>> {
   readonly view: TableView
   readonly versionStore?: JoinVersionStore
   readonly onBeforeFirstVersion?: Options<K>['onBeforeFirstVersion']
+  readonly onUnmatched?: Options<K>['onUnmatched']
   readonly timing?: Partial<ProcessorTiming>
   /** Whether the join is right only if both topics are sorted by time. It warns if they are not. */
   readonly reliesOnOrder?: boolean
@@ -74,7 +75,7 @@ function lookUp<K, L, R>(
           hasWarned = true
           logLaterVersion(context, timestamp)
         }
-        if (row === null && type === 'inner') return
+        if (row === null && type === 'inner') return options.onUnmatched?.(key)
         context.emit(derive(record, key, joiner(value, (row?.value ?? null) as R, key)))
       },
     }
@@ -130,13 +131,23 @@ export function joinStreamTable<K, L, R>(
   const isOwnTable = graph.topology.sharesTopic(input.node, table.node)
   const needsVersions = (options.historyRetentionMs ?? options.graceMs) !== undefined
   const isVersioned = needsVersions || (current.asOf !== undefined && !isOwnTable)
-  const { asOf = isVersioned ? 'eventTime' : 'streamTime', onBeforeFirstVersion } = options
+  const {
+    asOf = isVersioned ? 'eventTime' : 'streamTime',
+    onBeforeFirstVersion,
+    onUnmatched,
+  } = options
   const unversioned = ['processingTime', 'streamTime']
   if (current.asOf === undefined)
     checkAsOf(options, asOf, unversioned, 'a windowed or suppressed table')
   else checkAsOf(options, asOf, ['eventTime', ...unversioned], name)
   const join = (view: TableView, lookup?: LookupTiming, own?: Partial<Lookup<K, L>>) =>
-    lookUp(type, input, joiner, { ...own, name, view, timing: { order: 'lookup', lookup } })
+    lookUp(type, input, joiner, {
+      ...own,
+      name,
+      view,
+      onUnmatched,
+      timing: { order: 'lookup', lookup },
+    })
   if (asOf === 'streamTime') return join(current, undefined, { reliesOnOrder: true })
   if (asOf === 'processingTime' || current.asOf === undefined)
     return join(current, { graceMs: undefined, versionedBy: [] })
