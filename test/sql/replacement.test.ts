@@ -6,7 +6,7 @@ import { startCluster } from '@naru/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { smallInternalTopics } from '../support/internal-topics.ts'
 import { ServiceProcess } from '../support/service-process.ts'
-import { executeSql, queryRows } from '../support/sql-client.ts'
+import { executeSql, fromEarliest, queryRows } from '../support/sql-client.ts'
 
 const poll = { timeout: 120_000, interval: 300 }
 const customers = Array.from({ length: 12 }, (_, index) => `c${index}`)
@@ -167,4 +167,38 @@ it('a query continues if its drain cannot finish, or if the server that asked fo
   await pipeline.awaitOutput()
   const countries = (await pipeline.results('country')).flat()
   expectGained(countries, since, (n) => `${customerOf(n)}-country`)
+})
+
+it('no row is late for a window if the lookup before it is replaced during a backlog', {
+  timeout: 300_000,
+}, async () => {
+  const topic = (name: string) =>
+    `WITH (KAFKA_TOPIC = '${name}', PARTITIONS = 4, VALUE_FORMAT = 'JSON')`
+  await executeSql(
+    survivor,
+    `CREATE STREAM backlog (customer STRING, ts TIMESTAMP, WATERMARK FOR ts AS ts) ${topic('backlog')};
+     CREATE TABLE buyers (id STRING PRIMARY KEY, name STRING, country STRING) ${topic('buyers')};
+     INSERT INTO buyers VALUES ${customers.map((id) => `('${id}', 'a', 'b')`)};`,
+  )
+  const [minutes, perMinute] = [30, 600]
+  const start = (Math.floor(Date.now() / 60_000) - minutes - 2) * 60_000
+  const records = Array.from({ length: minutes * perMinute + 1 }, (_, n) => ({
+    topic: 'backlog',
+    partition: n % 4,
+    value: JSON.stringify({ customer: customerOf(n), ts: start + (n * 60_000) / perMinute }),
+  }))
+  await client.producer().sendAll(records)
+  const lookup = (columns: string) => `CREATE OR REPLACE STREAM bought AS
+    SELECT o.ts, ${columns} FROM backlog o JOIN buyers b ON o.customer = b.id;`
+  await executeSql(
+    survivor,
+    `${lookup('name')} CREATE STREAM minutes AS SELECT COUNT(*) AS n
+       FROM TUMBLE(TABLE bought, DESCRIPTOR(ts), INTERVAL '1' MINUTE) GROUP BY window_start;`,
+  )
+  await queryRows(survivor, 'SELECT name FROM bought EMIT CHANGES LIMIT 1', fromEarliest)
+  await executeSql(survivor, lookup('name, country'))
+
+  const counts = async () => (await queryRows(survivor, 'SELECT n FROM minutes')).flat()
+  await expect.poll(counts, poll).toHaveLength(minutes)
+  expect(await counts()).toEqual(Array(minutes).fill(perMinute))
 })

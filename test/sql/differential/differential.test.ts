@@ -43,8 +43,13 @@ it.each(regressions)('$title', async ({ query, workload }) => {
 
 it.each([
   ['the clock releases a lookup in the expiring join of another query', 408, 'JOIN LINK1 FOR'],
+  ['a filter of keys of another partitioner makes no row late', 100293, 'WINDOW HOPPING'],
   ['the clock releases the rows that are sorted for a STATE_TTL', 5570, ', LINK1 AS'],
-  ['the result of a query keeps the TIMESTAMP column of its source', 82, "DESCRIPTOR(TS), INTERVAL"],
+  [
+    'the result of a query keeps the TIMESTAMP column of its source',
+    82,
+    'DESCRIPTOR(TS), INTERVAL',
+  ],
 ])('%s', async (_, seed, construct) => {
   const [outcome] = await Array.fromAsync(compareQueries(seed, 1))
   // A change to the generators can give the seed another query.

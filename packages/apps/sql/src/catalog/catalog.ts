@@ -50,6 +50,11 @@ export interface PersistentQuery {
   readonly sink?: Source | undefined
   /** How it keeps its sink in the order of event time, if it does. See engine/output-order.ts. */
   readonly ordering?: 'repartition' | 'inPlace' | undefined
+  /**
+   * Set if some rows of an ordered sink can overtake others by any distance. That happens when the
+   * query meets the first key of another partitioner, and when it drains. See lineage.ts.
+   */
+  readonly mayOvertake?: true | undefined
   /** The topics of the tables that it joins by event time. */
   readonly versionedTopics?: readonly string[] | undefined
   /** Whether it must write every update, because a query has joined its table. See lineage.ts. */

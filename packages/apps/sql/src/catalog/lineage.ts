@@ -16,6 +16,7 @@ interface Linked {
   readonly sources: readonly Source[]
   readonly sink?: Source | undefined
   readonly ordering?: string | undefined
+  readonly mayOvertake?: true | undefined
   readonly versionedTopics?: readonly string[] | undefined
   readonly writesVersions?: boolean | undefined
 }
@@ -84,17 +85,29 @@ export function withVersionWriters<Q extends Linked>(
 }
 
 /**
- * The topics whose rows may be out of the order of event time: those with several writers or a
- * writer without `ordering`, and those that are computed from such a stream.
+ * The topics whose rows do not prove how far event time has come, so that their readers follow only
+ * the watermarks of the writers. Besides the unordered topics, those are the ones in which a row
+ * `mayOvertake` others: a single such row would close every window that the others belong to.
  */
-export function unorderedTopicsOf({ sources, queries }: Streams): Set<string> {
+export const unprovenTopicsOf = (catalog: Streams) =>
+  unorderedTopicsOf(catalog, ({ ordering, mayOvertake }) => ordering !== undefined && !mayOvertake)
+
+/**
+ * The topics whose rows may be out of the order of event time: those with several writers or a
+ * writer that does not keep the order, and those that are computed from such a stream.
+ */
+function unorderedTopicsOf(
+  { sources, queries }: Streams,
+  keepsOrder = ({ ordering }: Linked) => ordering !== undefined,
+): Set<string> {
   const flagged = sources.values().filter(({ isUnordered }) => isUnordered)
   const topics = new Set(flagged.map(({ topic }) => topic))
   const written = new Set<string>()
   const copies = new Map<string, string[]>()
-  for (const { sources: inputs, sink, ordering } of queries.values()) {
+  for (const query of queries.values()) {
+    const { sources: inputs, sink } = query
     if (sink === undefined) continue
-    if (ordering === undefined || written.has(sink.topic)) topics.add(sink.topic)
+    if (!keepsOrder(query) || written.has(sink.topic)) topics.add(sink.topic)
     written.add(sink.topic)
     for (const { topic } of inputs.filter(({ kind }) => kind === 'STREAM'))
       copies.set(topic, [...(copies.get(topic) ?? []), sink.topic])

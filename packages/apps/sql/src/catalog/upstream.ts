@@ -1,7 +1,7 @@
 /** Tells Streams which queries write the topics that a query depends on. */
 import type { UpstreamApplication } from '@naru/streams'
 import type { Catalog, PersistentQuery } from './catalog.ts'
-import { queriesBefore, tableWritersOf, unorderedTopicsOf, writersOf } from './lineage.ts'
+import { queriesBefore, tableWritersOf, unprovenTopicsOf, writersOf } from './lineage.ts'
 import type { Source } from './source.ts'
 
 /**
@@ -26,7 +26,7 @@ export function upstreamOf(
   applicationIdOf: (queryId: string) => string,
 ): Upstream {
   const versionWriters = tableWritersOf(catalog, query.versionedTopics)
-  const unordered = unorderedTopicsOf(catalog)
+  const unproven = unprovenTopicsOf(catalog)
   const topics = query.sources.flatMap(({ topic }) => {
     const before = [...queriesBefore(catalog, [topic])]
     return before.some(({ id }) => id === query.id)
@@ -39,7 +39,7 @@ export function upstreamOf(
       applicationId: applicationIdOf(writer.id),
       inputTopics: writer.sources.map((source) => source.topic),
       streamTopics: writer.sources.flatMap((it) => (it.kind === 'STREAM' ? it.topic : [])),
-      isUnordered: unordered.has(topic),
+      isUnordered: unproven.has(topic),
       sharesTime: query.sources.every((it) => it.topic !== topic || sharesTime(it, writer)),
       writesVersions: versionWriters.has(writer),
     })),

@@ -14,7 +14,7 @@ import type { StatementOf } from '../parser/ast.ts'
 import { allSteps, isComputedKey } from '../plan/steps.ts'
 import { semanticsOf } from '../semantics.ts'
 import { checkDelay, versionedTopicsOf } from './input-order.ts'
-import { chooseOrdering, keptOrdering } from './output-order.ts'
+import { chooseOrder, keptOrder } from './output-order.ts'
 import { outputLagOf, outputTimeOf } from './output-time.ts'
 import { type AnalyzedQuery, analyze, validate } from './persistent-query.ts'
 import type { Environment, StatementPlan } from './plan.ts'
@@ -76,6 +76,9 @@ export async function planCreateAsSelect(
   const createTopic = replay.topic
   const partitions = (topic ?? createTopic)?.partitions ?? 1
   if (running === undefined) checkDelay(sink, delayMs, catalog, environment.functions)
+  const order = running
+    ? keptOrder(running, clause)
+    : await chooseOrder(plan, sink, partitions, clause, catalog, environment)
   const query: PersistentQuery = {
     id: running?.id ?? rules.newQueryId(`C${sink.kind.charAt(0)}AS_${sink.name}`, catalog),
     statement: statement.text,
@@ -88,9 +91,9 @@ export async function planCreateAsSelect(
     createdAt: upgraded ? upgraded.createdAt : environment.now(),
     startFrom: startFrom ?? upgraded?.startFrom,
     sink,
-    ordering: running
-      ? keptOrdering(running, clause)
-      : await chooseOrdering(plan, sink, partitions, clause, catalog, environment),
+    ordering: order.ordering,
+    // The rows of the replaced query remain in the topic.
+    mayOvertake: order.mayOvertake ?? current?.mayOvertake,
     versionedTopics: versionedTopicsOf(plan.root),
     isDefining: true,
     isPaused: running?.isPaused ?? (upgraded !== undefined && isPausedByUser(upgraded)),

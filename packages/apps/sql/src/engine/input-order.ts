@@ -5,7 +5,7 @@
  * docs/internals/WATERMARKS.md.
  */
 import type { Catalog, PersistentQuery } from '../catalog/catalog.ts'
-import { queriesBefore, tableWritersOf } from '../catalog/lineage.ts'
+import { queriesBefore, tableWritersOf, writersOf } from '../catalog/lineage.ts'
 import type { Source } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
 import type { FunctionRegistry } from '../functions/definition.ts'
@@ -46,14 +46,25 @@ export function checkDelay(
 ): void {
   const sharing = [...catalog.sources.values()].filter(({ topic }) => topic === sink.topic)
   if (delayMs <= Math.max(0, ...sharing.map((source) => source.delayMs ?? 0))) return
-  const readers = readersOf(sink, catalog, (query) =>
-    planOf(query, functions).flatMap(timedTopicsOf),
-  )
+  const readers = timedReadersOf(sink, catalog, functions)
   if (readers.length === 0) return
   const message = `The query can delay rows by ${delayMs} ms of event time, so ${readers.join(', ')} would drop them as late`
   const hint = `Create the queries that read ${sink.name} after those that write it.`
   throw new SqlError('IN_USE', message, { hint })
 }
+
+/** Warns a further writer of `sink`, whose old rows may belong to windows that have closed. */
+export function lateHistoryWarnings(sink: Source, catalog: Catalog, functions: FunctionRegistry) {
+  const readers =
+    writersOf(catalog, sink.topic).length > 0 ? timedReadersOf(sink, catalog, functions) : []
+  if (readers.length === 0) return []
+  return [
+    `Rows that are older than those that ${sink.name} already has can be late for ${readers.join(', ')}. To include them, create the readers of ${sink.name} after all of its writers`,
+  ]
+}
+
+const timedReadersOf = (sink: Source, catalog: Catalog, functions: FunctionRegistry) =>
+  readersOf(sink, catalog, (query) => planOf(query, functions).flatMap(timedTopicsOf))
 
 /** Whether a running query needs the rows of `sink` in order, and was not planned to sort them. */
 export function hasOrderedReaders(sink: Source, catalog: Catalog, functions: FunctionRegistry) {

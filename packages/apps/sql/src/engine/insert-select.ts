@@ -9,9 +9,9 @@ import type { Source } from '../catalog/source.ts'
 import { viewsOf } from '../catalog/views.ts'
 import { SqlError } from '../errors.ts'
 import type { Name, StatementOf } from '../parser/ast.ts'
-import { checkDelay, versionedTopicsOf } from './input-order.ts'
-import { chooseOrdering } from './output-order.ts'
-import { insertedTimeOf } from './output-time.ts'
+import { checkDelay, lateHistoryWarnings, versionedTopicsOf } from './input-order.ts'
+import { chooseOrder } from './output-order.ts'
+import { excessLagOf, insertedTimeOf } from './output-time.ts'
 import { analyze, validate } from './persistent-query.ts'
 import type { Environment, StatementPlan } from './plan.ts'
 import { ignoredRowWarnings, planStart, staleRowWarnings, startProperty } from './query-start.ts'
@@ -66,7 +66,7 @@ export async function planInsertSelect(
   }
   // Records keep their timestamps. Readers of the target take event time from its TIMESTAMP column.
   const sink = { ...target, timestamp: undefined }
-  const { delayMs } = await validate(plan, sink, environment)
+  const delayMs = (await validate(plan, sink, environment)).delayMs + excessLagOf(plan, target)
   const { start, warnings } = planStart(clause, plan, sink, catalog, environment)
   const partitions = (await environment.describeTopic(sink.topic))?.partitions ?? 1
   checkDelay(target, delayMs, catalog, environment.functions)
@@ -81,7 +81,7 @@ export async function planInsertSelect(
     stateVersion: currentStateVersion,
     createdAt: environment.now(),
     sink,
-    ordering: await chooseOrdering(plan, sink, partitions, clause, catalog, environment),
+    ...(await chooseOrder(plan, sink, partitions, clause, catalog, environment)),
     versionedTopics: versionedTopicsOf(plan.root),
     timeColumn: insertedTimeOf(plan, target),
     isDefining: false,
@@ -92,6 +92,7 @@ export async function planInsertSelect(
     warnings: [
       ...(await staleRowWarnings(sink, environment)),
       ...(start ? [] : await ignoredRowWarnings(plan, environment)),
+      ...(start ? [] : lateHistoryWarnings(target, catalog, environment.functions)),
       ...warnings,
     ],
     command: {

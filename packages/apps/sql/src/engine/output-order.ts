@@ -15,25 +15,35 @@ import { hasOrderedReaders } from './input-order.ts'
 import type { Environment } from './plan.ts'
 import type { WithClause } from './with-clause.ts'
 
-type Ordering = PersistentQuery['ordering']
+type Order = Pick<PersistentQuery, 'ordering' | 'mayOvertake'>
 
 /** @param partitions The partition count of the sink's topic. */
-export async function chooseOrdering(
+export async function chooseOrder(
   plan: QueryPlan,
   sink: Source,
   partitions: number,
   clause: WithClause,
   catalog: Catalog,
   environment: Environment,
-): Promise<Ordering> {
+): Promise<Order> {
+  const { root, sources } = plan
   const requested = requestedIn(clause)
   const ordering = await orderingOf(plan, sink, partitions, requested, environment)
-  const steps = allSteps(plan.root)
-  if (requested !== undefined || steps.some(hasState)) return ordering
   // A merge makes rows wait for other partitions. A stateless query gives up the order to avoid
   // that latency, unless a running reader depends on the order.
-  const merges = ordering === 'repartition' || new Set(plan.sources.map((it) => it.topic)).size > 1
-  return merges && !hasOrderedReaders(sink, catalog, environment.functions) ? undefined : ordering
+  const merges = ordering === 'repartition' || new Set(sources.map((it) => it.topic)).size > 1
+  const avoidsMerge = merges && requested === undefined && !allSteps(root).some(hasState)
+  if (avoidsMerge && !hasOrderedReaders(sink, catalog, environment.functions)) return {}
+  const keepsInputKeys = ordering === 'inPlace' && readsInput(root) && keyColumns(sink).length > 0
+  if (!keepsInputKeys || partitions === 1) return { ordering }
+  // A key of another partitioner leaves the partitions of its task, and the query then starts to
+  // merge. Until it meets one, another task can write rows that are hours ahead.
+  for (const { topic, window } of localSources(root).map(({ source }) => source)) {
+    // A windowed key is not partitioned by all of its bytes, so it would always look misplaced.
+    const isMisplaced = window === undefined && (await environment.hasMisplacedKeys?.(topic))
+    if (isMisplaced) return { ordering: 'repartition' }
+  }
+  return { ordering, mayOvertake: true }
 }
 
 export function hasState(step: Step): boolean {
@@ -47,7 +57,7 @@ async function orderingOf(
   partitions: number,
   requested: boolean | undefined,
   environment: Environment,
-): Promise<Ordering> {
+): Promise<Order['ordering']> {
   // Tables are unordered by default, because an ordered one must write every update instead of
   // caching them. EMIT FINAL has no updates, so it does not pay that price.
   const isFinal = allSteps(root).some((step) => step.kind === 'aggregate' && step.emitsFinal)
@@ -67,18 +77,14 @@ async function orderingOf(
     !root.key.isScattered &&
     !root.key.isOpaque &&
     hashesAlike(root.key, { columns, format: sink.keyFormat })
-  if (!staysInPartition) return 'repartition'
-  for (const { topic, window } of localSources(root).map(({ source }) => source)) {
-    // A windowed key is not partitioned by all of its bytes, so it would always look misplaced.
-    if (window === undefined && (await environment.hasMisplacedKeys?.(topic))) return 'repartition'
-  }
-  return 'inPlace'
+  return staysInPartition ? 'inPlace' : 'repartition'
 }
 
 /** A replacement keeps the topology of `running`, whose repartition topic may hold rows. */
-export function keptOrdering(running: PersistentQuery, clause: WithClause): Ordering {
+export function keptOrder(running: PersistentQuery, clause: WithClause): Order {
   const { id, ordering } = running
-  if ((requestedIn(clause) ?? ordering !== undefined) === (ordering !== undefined)) return ordering
+  if ((requestedIn(clause) ?? ordering !== undefined) === (ordering !== undefined))
+    return { ordering }
   const hint = 'Create another stream or table, or drop this one and create it again.'
   throw clause.error('ORDERED', `cannot change while ${id} is running`, hint)
 }

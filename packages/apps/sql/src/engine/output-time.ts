@@ -1,4 +1,5 @@
 /** The event time and the watermark that the readers of a query's result get. */
+import { defaultGraceMs } from '@naru/streams/internal'
 import type { Source, TimestampColumn } from '../catalog/source.ts'
 import type { QueryPlan } from '../plan/query-planner.ts'
 import { attributeOf, isEventTime, spreadOf } from '../plan/time-attributes.ts'
@@ -46,4 +47,13 @@ export function outputTimeOf(
 export function insertedTimeOf({ root, valueColumns }: QueryPlan, { timestamp }: Source) {
   const value = root.columns[valueColumns.findIndex(({ name }) => name === timestamp?.column)]
   return value && isEventTime(root.input, value) ? timestamp?.column : undefined
+}
+
+/**
+ * By how much the rows of a query can be further out of order than the readers of `target` allow
+ * for. Those must wait that much longer, as for a writer that delays its rows.
+ */
+export function excessLagOf({ root }: QueryPlan, target: Source): number {
+  const lagMs = watermarkLagOf(root) ?? 0
+  return Math.max(0, lagMs - (target.watermarkLagMs ?? defaultGraceMs))
 }

@@ -105,6 +105,26 @@ describe('planning', () => {
     expect(message).toMatch(/CTAS_C_\d+ would drop them as late/)
   })
 
+  describe('a further writer of a stream', () => {
+    const window =
+      'CREATE TABLE c AS SELECT n, COUNT(*) FROM a WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY n'
+    const stream = (name: string, lagSeconds: number) =>
+      `CREATE STREAM ${name} (n INT, WATERMARK FOR ROWTIME AS ROWTIME - INTERVAL '${lagSeconds}' SECOND)
+        WITH (KAFKA_TOPIC = '${name}');`
+
+    it('delays its rows by as much as its lag exceeds that of the stream', async () => {
+      await engine.execute(`${stream('a', 5)} ${stream('b', 50)} INSERT INTO a SELECT * FROM b`)
+      expect(engine.catalog.sources.get('A')?.delayMs).toBe(45_000)
+    })
+
+    it('warns that its old rows can be late for a running window', async () => {
+      await engine.execute(`${stream('a', 5)} ${stream('b', 5)} ${window}`)
+      const insert = async () => (await engine.execute('INSERT INTO a SELECT * FROM b'))?.warnings
+      expect(await insert()).toEqual([])
+      expect(await insert()).toEqual([expect.stringMatching(/can be late for CTAS_C_\d+/)])
+    })
+  })
+
   it.each([
     ['STREAM a AS SELECT * FROM orders WHERE amount > 1', 'inPlace'],
     ['STREAM a AS SELECT * FROM orders PARTITION BY NULL', 'inPlace'],

@@ -3,6 +3,9 @@
  * writes those that it has read, which may still be in its repartition topics. Its committed
  * offsets then divide the input exactly between the two queries.
  *
+ * A task that drains cannot wait for the earlier rows of other partitions, which are left to the
+ * successor. Its rows overtake those, so the query's readers must no longer trust their order.
+ *
  * A drain is a command, so that all servers follow it, also after a restart. It has a deadline. If
  * the server that asked for the drain dies before it has logged the successor, any server ends the
  * drain after that deadline, and the query continues. Both outcomes are commands that are valid
@@ -37,7 +40,7 @@ export async function beginDrain(
     const query = catalog.queries.get(queryId)
     if (query === undefined || query.drain !== undefined) return true
     const drain = { until, wasPaused: query.isPaused }
-    const entry = entryOf({ ...query, isPaused: true, drain }, 'Query draining.')
+    const entry = entryOf({ ...query, isPaused: true, mayOvertake: true, drain }, 'Query draining.')
     await admit(entry)
     return (await log.append(catalog, entry)) || undefined
   })
