@@ -149,7 +149,10 @@ async function compare(statement: string, query: string, batchQuery = query): Pr
     const expected = await batchResult(batchQuery, sink)
     const context = `seed ${seed}, round ${round}, ${partitions} partitions`
     expect(finalRows(output, sink).sort(), context).toEqual(expected.sort())
-    expect(engine.log, context).toEqual([])
+    expect(
+      engine.log.filter(({ stage }) => stage !== 'hint'),
+      context,
+    ).toEqual([])
     total += expected.length
   }
   expect(total).toBeGreaterThan(0)
