@@ -62,7 +62,7 @@ export interface BoundCall extends Call {
   readonly isStored?: boolean | undefined
   /** Whether an aggregate may cut a result to its limit, rather than fail. */
   readonly cutsResults?: boolean | undefined
-  /** Warns that the result is not exact, as in `is cut, because ...`. Only the first call counts. */
+  /** Warns once that the result is not exact, as in `is cut, because ...`. */
   readonly onInexact?: ((problem: string) => void) | undefined
 }
 
