@@ -227,7 +227,8 @@ it('the libraries use only the built-ins of the oldest Node, and those that the 
   project.write('tsconfig.json', JSON.stringify(config))
   const errors = await project.run(join(root, 'node_modules/.bin/tsc'), [], { status: 1 })
   // The first two files test whether the function exists, and only the command calls `execve`.
-  const expected = /zlib-codecs\.ts.*zstd|trust\.ts.*'getCACertificates'|v8-flags\.ts.*'execve'/i
+  const expected =
+    /zlib-codecs\.ts.*(zstd|'transfer')|trust\.ts.*'getCACertificates'|v8-flags\.ts.*'execve'/i
   expect(errors.split('\n').filter((line) => /^\S/.test(line) && !expected.test(line))).toEqual([])
 })
 
