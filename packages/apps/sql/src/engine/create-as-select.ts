@@ -53,13 +53,7 @@ export async function planCreateAsSelect(
   rules.checkFormats(sink)
   checkNotRead(sink, plan, clause)
   const { sourceTopic, delayMs } = await validate(plan, sink, environment)
-  const source = {
-    ...sink,
-    timestamp: sink.timestamp ?? outputTimeOf(plan, existing, semanticsOf(environment.properties)),
-    delayMs: Math.max(delayMs, existing?.delayMs ?? 0) || undefined,
-    isCopy: copiesTable(plan) || undefined,
-    estimatesDeletions: plan.sources.some(estimatesDeletions) || undefined,
-  }
+  const source = sourceOf(sink, plan, delayMs, existing, environment)
   if (existing !== undefined) rules.checkReplacement(existing, source)
   const takeover = upgraded && (await planUpgrade(upgraded, statement, plan, environment))
   /** The query that continues, with its id and state. */
@@ -115,6 +109,23 @@ export async function planCreateAsSelect(
     registerSchemas: await schemasToRegister(sink, true, environment),
     reads: plan.sources.map(({ topic }) => topic),
     writes: [sink.topic],
+  }
+}
+
+/** The result of a query as its readers see it. */
+function sourceOf(
+  sink: Source,
+  plan: AnalyzedQuery,
+  delayMs: number,
+  existing: Source | undefined,
+  { properties }: Environment,
+): Source {
+  return {
+    ...sink,
+    timestamp: sink.timestamp ?? outputTimeOf(plan, existing, semanticsOf(properties)),
+    delayMs: Math.max(delayMs, existing?.delayMs ?? 0) || undefined,
+    isCopy: copiesTable(plan) || undefined,
+    estimatesDeletions: plan.sources.some(estimatesDeletions) || undefined,
   }
 }
 
