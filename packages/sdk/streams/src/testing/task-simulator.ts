@@ -207,7 +207,8 @@ export class TaskSimulator implements Disposable {
     for (let stalls = 0; ; ) {
       if ((await this.#runRandomly()) || (await this.#runFairly())) continue
       const tasks = this.#tasks.map(({ task }) => task)
-      const work = tasks.reduce((sum, task) => sum + task.completedWork, 0)
+      // A kill counts as work, because the restarted task begins its idle timeouts again.
+      const work = tasks.reduce((sum, task) => sum + task.completedWork, this.kills.total)
       if (work !== last.work) last = { work, at: this.#now }
       const blocked = this.#tasks.filter(({ bufferedRecords }) => bufferedRecords > 0)
       const isCatchingUp = this.#tasks.some((it) => this.#needsTime(it) && it.task.isCatchingUp)
