@@ -11,6 +11,9 @@ import {
 } from '../../packages/sdk/streams/src/testing/task-simulator.ts'
 import { roundCount, seed } from '../support/run-length.ts'
 
+/** The generated rows have NULL keys, and keys without a match. Nothing else may be logged. */
+const expectedHint = /its key there is NULL|has no match for the key/
+
 type Row = Record<string, unknown>
 
 /** `n` is unique, and grows with time. */
@@ -150,7 +153,7 @@ async function compare(statement: string, query: string, batchQuery = query): Pr
     const context = `seed ${seed}, round ${round}, ${partitions} partitions`
     expect(finalRows(output, sink).sort(), context).toEqual(expected.sort())
     expect(
-      engine.log.filter(({ stage }) => stage !== 'hint'),
+      engine.log.filter(({ stage, message }) => stage !== 'hint' || !expectedHint.test(message)),
       context,
     ).toEqual([])
     total += expected.length

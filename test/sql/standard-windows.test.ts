@@ -11,6 +11,9 @@ import {
 } from '../../packages/sdk/streams/src/testing/task-simulator.ts'
 import { isExtended, roundCount, seed } from '../support/run-length.ts'
 
+/** The generated rows have NULL keys, and keys without a match. Nothing else may be logged. */
+const expectedHint = /its key there is NULL|has no match for the key/
+
 const startTime = 1_700_000_000_000
 const dayMs = 86_400_000
 const rowsPerTopic = isExtended ? 60 : 40
@@ -257,7 +260,9 @@ async function compare({ query, oracle = query, kind, ttl }: Case, round: number
     simulator.stopKills()
     await simulator.advanceWallClockTime(dayMs)
   }
-  expect(engine.log.filter(({ stage }) => stage !== 'hint')).toEqual([])
+  expect(
+    engine.log.filter(({ stage, message }) => stage !== 'hint' || !expectedHint.test(message)),
+  ).toEqual([])
   await database.run(script)
   const expected = await database.runAndReadAll(forDuckDb(oracle))
   const names = expected.columnNames().map((name) => name.toUpperCase())

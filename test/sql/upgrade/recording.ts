@@ -54,7 +54,8 @@ export function simulate(
   )
   const now = startTime + 60_000
   // A lookup that precedes the first version of its row logs a warning. A miss logs a hint.
-  const log = (entry: { stage: string }) => ['warning', 'hint'].includes(entry.stage) || fail(entry)
+  const log = (entry: { stage: string; message: string }) =>
+    entry.stage === 'warning' || entry.message.includes('has no match for the key') || fail(entry)
   const runtime = { functions: sql.builtInFunctions, now: () => now, log }
   const topologies = [...catalog.queries.values()].map(
     (query) => sql.compilePersistentQuery(query, runtime).topology,
