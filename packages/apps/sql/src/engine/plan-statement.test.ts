@@ -105,6 +105,17 @@ describe('planning', () => {
     expect(message).toMatch(/CTAS_C_\d+ would drop them as late/)
   })
 
+  it.each([
+    [true, { ordering: 'repartition', mayOvertake: undefined }],
+    [false, { ordering: 'inPlace', mayOvertake: true }],
+  ])('merges a filter if the sample has keys of another partitioner: %s', async (found, order) => {
+    engine.topics.set('orders', { partitions: 4, replicas: 1 }).set('A', undefined)
+    Object.assign(engine.runtime, { hasMisplacedKeys: async () => found })
+    const { queryId } = (await engine.execute('CREATE STREAM a AS SELECT * FROM orders'))!
+    const { ordering, mayOvertake } = engine.catalog.queries.get(queryId!)!
+    expect({ ordering, mayOvertake }).toEqual(order)
+  })
+
   describe('a further writer of a stream', () => {
     const window =
       'CREATE TABLE c AS SELECT n, COUNT(*) FROM a WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY n'

@@ -1,5 +1,6 @@
 // What test/sql/standard-windows.test.ts cannot see in a final result: time, state and rejections.
 import { beforeEach, describe, expect, it } from 'vitest'
+import { planIfSupported } from '../engine/stored-query.ts'
 import { feed, type Input, TestEngine } from '../testing/test-engine.ts'
 
 let engine: TestEngine
@@ -215,6 +216,15 @@ describe('a window aggregation that occurs twice', () => {
   ])('is computed twice if %s', async (_, first, second, rows) => {
     expect((await run(union(first, second), inputs)).sort()).toEqual(rows)
     expect(lateCount()).toBe(2)
+  })
+
+  it.each([
+    ['v > 0', false],
+    ['v > 1', true],
+  ])('continues from state version 4 only if the copies differ: %s', async (second, continues) => {
+    const plan = await engine.execute(`CREATE STREAM out AS ${union('v > 0', second)};`)
+    const stored = { ...engine.catalog.queries.get(plan!.queryId!)!, stateVersion: 4 }
+    expect(planIfSupported(stored, engine.runtime.functions) !== undefined).toBe(continues)
   })
 
   it('cannot be replaced with two different ones, because only one has state', async () => {
