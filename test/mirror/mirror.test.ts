@@ -4,7 +4,7 @@ import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { type Acl, type Client, connect } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
-import { encodeBatch } from '@naru/records'
+import { compressionTypes, encodeBatch } from '@naru/records'
 import { type Cluster, startCluster } from '@naru/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import {
@@ -21,9 +21,11 @@ import {
   createMirror,
   fastCoordinators,
   joinGroup,
+  logLines,
   recordsIn,
   runMirrorGuides,
   startWorker,
+  storageOf,
   untilCaughtUp,
   untilCommitted,
   untilStatus,
@@ -418,6 +420,21 @@ describe('a prefixed mirror', { timeout: 120_000 }, () => {
       return result.records === sizes.length ? result : undefined
     })
     expect(verified).toMatchObject({ error: null })
+    await discard(topic)
+  })
+
+  it('keeps the codec of each batch, and takes about the space of the source', async () => {
+    const topic = 'codecs'
+    await source.admin.createTopic(topic, { partitions: 1 })
+    for (const compression of [...compressionTypes, ...compressionTypes]) {
+      await using producer = source.producer({ compression })
+      await producer.sendBatch({ topic, partition: 0 }, logLines(compression === 'none' ? 5 : 3000))
+    }
+    await mirror(topic, [topic], 'prefixed')
+    await untilCaughtUp(worker, topic)
+    const [original, copy] = [await storageOf(source, topic), await storageOf(target, 'codecs.codecs')]
+    expect(copy.codecs).toEqual(original.codecs)
+    expect(copy.bytes).toBeLessThan(1.1 * original.bytes)
     await discard(topic)
   })
 

@@ -1,6 +1,8 @@
 /** Drives mirror workers, and reads the logs of their clusters. */
 import type { Client, IsolationLevel } from '@naru/client'
+import { batchApi, readBatches } from '@naru/client/internal'
 import type { MirrorStatus } from '@naru/mirror'
+import { compressionOf, isControl } from '@naru/records'
 import { expect } from 'vitest'
 import { eventually } from './eventually.ts'
 import { runConsoleExamples } from './guide-examples.ts'
@@ -92,6 +94,38 @@ export async function recordsIn(
     return { partition, offset, timestamp, key: String(key), value: String(value), headers }
   })
   return records.sort((a, b) => a.partition - b.partition)
+}
+
+/** Records that compress about tenfold. */
+export function logLines(count: number): { value: string }[] {
+  const agent =
+    'Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Safari/537.36'
+  return Array.from({ length: count }, (_, id) => {
+    const [host, path] = [`web-${id % 20}.example.com`, `/api/v2/orders/${(id * 7919) % 1e6}`]
+    return { value: JSON.stringify({ id, level: 'INFO', host, path, status: 200, agent }) }
+  })
+}
+
+/** The size of partition 0 without its markers, and its runs of records that have one codec. */
+export async function storageOf(client: Client, topic: string) {
+  const [from = 0n, to = 0n] = await Promise.all(
+    (['earliest', 'latest'] as const).map(async (at) => (await client.offsets(topic, at)).get(0)),
+  )
+  const codecs: { codec: string | undefined; records: number }[] = []
+  let bytes = 0
+  for await (const { header } of readBatches(client[batchApi].logs, {
+    topic,
+    partition: 0,
+    from,
+    to,
+  })) {
+    if (isControl(header.attributes)) continue
+    const [codec, last] = [compressionOf(header.attributes), codecs.at(-1)]
+    if (last !== undefined && last.codec === codec) last.records += header.recordCount
+    else codecs.push({ codec, records: header.recordCount })
+    bytes += header.sizeBytes
+  }
+  return { codecs, bytes }
 }
 
 /**

@@ -1,7 +1,6 @@
 /** A *mirror* copies topics from a source cluster to a target. definition.ts explains its modes. */
 import { type Client, connect } from '@naru/client'
 import { logErrors } from '@naru/client/internal'
-import type { CompressionType } from '@naru/records'
 import type { ServiceContext } from '@naru/service-kit'
 import { type Definition, selectsTopic, targetTopicOf } from './definition.ts'
 import { readSourceConfig } from './source-config.ts'
@@ -14,8 +13,6 @@ export interface WorkerContext extends Pick<ServiceContext, 'clock' | 'random' |
   readonly syncIntervalMs: number
   /** The replication factor of the topics that the workers create for themselves. */
   readonly replicationFactor: number
-  /** The codec of the batches that prefixed mirrors write. */
-  readonly compression: CompressionType
   /** The files and directories that a request may name as its `sourceConfig`. */
   readonly allowedPaths: readonly string[]
 }

@@ -4,7 +4,6 @@
  * the records again, to topics whose names start with the name of the mirror.
  */
 import { ConfigError } from '@naru/model'
-import { type CompressionType, compressionTypes } from '@naru/records'
 import {
   clusterSecurity,
   compileParser,
@@ -39,12 +38,6 @@ const keys = {
     documentation:
       'The directories from which `--source-config` may name a file, besides `mirror.source.config`.',
   },
-  'compression.type': {
-    type: 'string',
-    default: 'none',
-    oneOf: compressionTypes,
-    documentation: 'The codec with which prefixed mirrors write.',
-  },
   'session.timeout.ms': {
     type: 'int',
     default: '10s',
@@ -77,10 +70,9 @@ export const mirrorWorker = defineService({
     const replicationFactor = config['storage.replication.factor']
     const store = await Store.open(service, replicationFactor)
     const syncIntervalMs = config['sync.interval.ms']
-    const compression = config['compression.type'] as CompressionType
     const paths = [...config['source.config.allowed.paths'], config['mirror.source.config']]
     const allowedPaths = paths.filter((path) => path !== '')
-    const settings = { syncIntervalMs, compression, replicationFactor, allowedPaths }
+    const settings = { syncIntervalMs, replicationFactor, allowedPaths }
     const context = { target, store, clock, random, logger, ...settings }
     const initial = initialMirror(context, config)
     if (initial !== undefined && !store.mirrors.has(initial.name))

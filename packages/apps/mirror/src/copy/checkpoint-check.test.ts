@@ -146,7 +146,8 @@ describe('a prefixed copy', () => {
     const scenario = { log: 'cc|', copied: 2 }
     const copy = await resume(scenario)
     scenario.log = 'c'
-    const records = () => [[{ offset: 2n, key: null, value: null, headers: [], timestamp: 0n }]]
+    const record = { offset: 2n, key: null, value: null, headers: [], timestamp: 0n }
+    const records = () => [{ records: [record], compression: 'none' as const }]
     const fetched = { topic: 'orders', partition: 0, nextOffset: 3n, leaderEpoch: 0, records }
     await expect(copy.write([{ ...fetched, bytes: Buffer.of() }])).rejects.toEqual(
       new Error('Target partition eu.orders:0 must continue at offset >= 2, got 1'),

@@ -12,7 +12,7 @@ const resolved = async () => {}
 
 async function copyFromOffset5(first: bigint, nextOffset: bigint) {
   const clock = new SimulatedClock()
-  const records = () => [[{ offset: first, key: null, value: null, headers: [] }]]
+  const records = () => [{ records: [{ offset: first, key: null, value: null, headers: [] }] }]
   const fetched = [{ topic: 'orders', partition: 0, bytes: Buffer.of(), records, nextOffset }]
   const polls = [clock.sleep(1000).then(() => ({ fetched, failures: [] })), new Promise(() => {})]
   const consumer = {

@@ -16,13 +16,8 @@ import {
   type TopicConfigEntry,
   type Transaction,
 } from '@naru/client'
-import type { FetchedBatches } from '@naru/client/internal'
-import {
-  type CompressionType,
-  maxDecompressedBytes,
-  type RecordHeader,
-  type StoredRecord,
-} from '@naru/records'
+import type { FetchedBatches, WriteOptions } from '@naru/client/internal'
+import { maxDecompressedBytes, type StoredRecord } from '@naru/records'
 import { deletedError } from '../errors.ts'
 import { offsetOf } from '../logs.ts'
 import { partitionsOf, type WorkerContext } from '../mirror.ts'
@@ -43,6 +38,7 @@ import {
 import { changesToAccept, configValue, hasPolicy } from '../sync/topic-configs.ts'
 import { checkCopy, stableEndOf } from './checkpoint-check.ts'
 import { addRecord, maxRuns, targetEndOf } from './offset-runs.ts'
+import { type Batch, regroup } from './regroup.ts'
 import {
   type CopyStrategy,
   initialOffsetOf,
@@ -52,9 +48,6 @@ import {
 
 /** Until it expires or is fenced, the transaction of a dead worker blocks the state topic. */
 const transactionTimeoutMs = 30_000
-const maxBatchBytes = 128 << 10
-/** Uncompressed, a larger record might exceed the request size limit of the target's brokers. */
-const maxUncompressedBytes = 32 << 20
 
 /** The state of one partition, until its first failure. */
 interface Progress {
@@ -74,27 +67,24 @@ type Write = (transaction: Transaction) => Promise<void>
  */
 class ShardWriter {
   readonly producer: Producer
-  readonly compression: CompressionType
   readonly ready: Promise<void>
   readonly #transactionalId: string
   failure: { readonly error: unknown } | undefined
   #isCommitting = false
   #next: { readonly writes: Write[]; readonly done: Promise<void> } | undefined
 
-  constructor(target: Client, transactionalId: string, compression: CompressionType) {
+  constructor(target: Client, transactionalId: string) {
     const producer = target.producer({
       // Tracing would change the headers, which must stay those of the original.
       tracing: false,
       transactionalId,
       transactionTimeoutMs,
-      compression,
       allowAutoTopicCreation: false,
       // Admits any record. Each partition has only one batch in the buffer at a time.
       bufferMemory: 2 * maxDecompressedBytes,
     })
     this.#transactionalId = transactionalId
     this.producer = producer
-    this.compression = compression
     this.ready = this.#guard(() => producer.initTransactions())
   }
 
@@ -143,11 +133,9 @@ export class TransactionalCopy implements CopyStrategy {
   readonly isolationLevel = 'read_committed'
   readonly #context: WorkerContext
   readonly #writers = new Map<number, ShardWriter>()
-  #compression: CompressionType
 
   constructor(context: WorkerContext) {
     this.#context = context
-    this.#compression = context.compression
   }
 
   async resume(at: MirroredPartition, _: Client, sourceStart: bigint): Promise<PartitionCopy> {
@@ -182,8 +170,7 @@ export class TransactionalCopy implements CopyStrategy {
       leaderEpoch: skippedOffsets > 0n ? -1 : checkpoint.leaderEpoch,
       skippedOffsets,
       isEmpty: copiedEnd === 0n,
-      write: (fetched) =>
-        writer.write((transaction) => this.#copy({ writer, transaction }, progress, fetched)),
+      write: (fetched) => writer.write((transaction) => this.#copy(transaction, progress, fetched)),
     }
   }
 
@@ -204,13 +191,13 @@ export class TransactionalCopy implements CopyStrategy {
     const current = this.#writers.get(shard)
     if (current !== undefined && current.failure === undefined) return current
     const transactionalId = transactionalIdOf(link, partition)
-    const writer = new ShardWriter(this.#context.target, transactionalId, this.#compression)
+    const writer = new ShardWriter(this.#context.target, transactionalId)
     this.#writers.set(shard, writer)
     return writer
   }
 
   async #copy(
-    { writer, transaction }: { writer: ShardWriter; transaction: Transaction },
+    transaction: Transaction,
     progress: Progress,
     fetched: readonly FetchedBatches[],
   ): Promise<void> {
@@ -224,30 +211,27 @@ export class TransactionalCopy implements CopyStrategy {
     let markers = checkpoint.runs.length > 0 ? 1 : 0
     // Half of the limit leaves room for the margin of `makeRoom`.
     const limit = Number(configValue(progress.configs, 'max.message.bytes')) / 2
-    for (const batches of fetched) {
-      // One batch at a time, because decoded records take many times the memory of a fetch.
-      for (const batch of batchesOfRecords(batches.records(), Math.min(limit, maxBatchBytes))) {
-        const { records, bytes } = batch
-        const { offset: first } = records[0] as StoredRecord
-        assert(
-          first >= checkpoint.offset,
-          `${link.topic}-${partition} must be copied from its checkpoint ${checkpoint.offset} on, got offset ${first}`,
-        )
-        if (bytes > maxUncompressedBytes && writer.compression === 'none') {
-          // A producer's codec is fixed. Fail this writer, so that the next one is created with
-          // zstd.
-          this.#compression = 'zstd'
-          throw new Error(`A record of ${bytes} bytes must be compressed`)
-        }
-        await this.#makeRoom(progress, batch)
-        const targetOffset = Number(await transaction.sendBatch(target, records))
-        addBatch(progress, records, { targetOffset, markers })
-        markers = 0
-        await writePages(checkpoint, pageWriter(transaction, key))
-      }
-      checkpoint.offset = Number(batches.nextOffset)
-      checkpoint.leaderEpoch = batches.leaderEpoch
+    // One batch at a time, because decoded records take many times the memory of a fetch.
+    const decoded = fetched.values().flatMap((batches) => batches.records())
+    for (const batch of regroup(decoded, limit)) {
+      const { records, compression } = batch
+      const { offset: first } = records[0] as StoredRecord
+      assert(
+        first >= checkpoint.offset,
+        `${link.topic}-${partition} must be copied from its checkpoint ${checkpoint.offset} on, got offset ${first}`,
+      )
+      await this.#makeRoom(progress, batch)
+      const options: WriteOptions = { acks: 'all', compression }
+      const destination = { ...target, options }
+      const targetOffset = Number(await transaction.sendBatch(destination, records))
+      addBatch(progress, records, { targetOffset, markers })
+      markers = 0
+      checkpoint.offset = Number((records.at(-1) as StoredRecord).offset) + 1
+      await writePages(checkpoint, pageWriter(transaction, key))
     }
+    const { nextOffset, leaderEpoch } = fetched.at(-1) as FetchedBatches
+    checkpoint.offset = Number(nextOffset)
+    checkpoint.leaderEpoch = leaderEpoch
     // The producer writes by name, and a recreated topic must be copied from the start.
     const { topicId } = await this.#context.target.topic(link.targetTopic, { create: false })
     if (topicId !== link.targetTopicId) throw deletedError(link.targetTopic)
@@ -322,37 +306,4 @@ function addBatch(
   const limit = fork === undefined ? maxRuns : Infinity
   let next = targetOffset
   for (const { offset } of records) addRecord(checkpoint.runs, Number(offset), next++, limit)
-}
-
-interface Batch {
-  readonly records: readonly StoredRecord[]
-  /** An upper bound for the encoded records. */
-  readonly bytes: number
-}
-
-/** Regroups records by size, since a compressed source batch may exceed the target's limit. */
-function* batchesOfRecords(
-  chunks: Iterable<readonly StoredRecord[]>,
-  maxBytes: number,
-): Generator<Batch> {
-  let batch: StoredRecord[] = []
-  let batchBytes = 0
-  for (const records of chunks) {
-    for (const record of records) {
-      const bytes = record.headers.reduce((sum, header) => sum + sizeOf(header), sizeOf(record))
-      if (batch.length > 0 && batchBytes + bytes > maxBytes) {
-        yield { records: batch, bytes: batchBytes }
-        batch = []
-        batchBytes = 0
-      }
-      batch.push(record)
-      batchBytes += bytes
-    }
-  }
-  if (batch.length > 0) yield { records: batch, bytes: batchBytes }
-}
-
-/** The estimated size of a record without its headers, or of a header. */
-function sizeOf({ key, value }: StoredRecord | RecordHeader): number {
-  return 32 + (key?.length ?? 0) + (value?.length ?? 0)
 }

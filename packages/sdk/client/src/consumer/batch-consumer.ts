@@ -1,4 +1,4 @@
-import type { StoredRecord } from '@naru/records'
+import type { CompressionType, StoredRecord } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
 import { closedError } from '../errors.ts'
 import type { TopicPartition } from '../partition-views.ts'
@@ -11,6 +11,12 @@ import { Fetcher } from './fetcher.ts'
 import { stopAtGap } from './gap.ts'
 import { type FetchOptions, fetchRules } from './read-options.ts'
 
+/** All or some of the records of one batch, with its codec. */
+export interface DecodedRecords {
+  readonly records: readonly StoredRecord[]
+  readonly compression: CompressionType
+}
+
 /** Record batches of one partition, as the broker stores them. The last one may be partial. */
 export interface FetchedBatches extends TopicPartition {
   readonly bytes: Buffer
@@ -19,7 +25,7 @@ export interface FetchedBatches extends TopicPartition {
   /** The leader epoch of the last complete batch. */
   readonly leaderEpoch: number
   /** Decodes the records that the isolation level exposes, in chunks. */
-  records(): Iterable<readonly StoredRecord[]>
+  records(): Iterable<DecodedRecords>
 }
 
 export interface BatchPoll {
@@ -102,6 +108,6 @@ function deliver({ cursor, bytes, aborted }: CompletedFetch): FetchedBatches {
     bytes,
     nextOffset: cursor.offset,
     leaderEpoch: cursor.leaderEpoch,
-    records: () => decodeChunks({ ...start }, bytes, aborted).map(({ records }) => records),
+    records: () => decodeChunks({ ...start }, bytes, aborted),
   }
 }

@@ -3,6 +3,8 @@ import { kafkaErrors } from '@naru/model'
 import {
   type BatchHeader,
   batchesOf,
+  type CompressionType,
+  compressionOf,
   DecompressionLimitError,
   isControl,
   isCrcValid,
@@ -30,6 +32,11 @@ export interface Chunk<K = Buffer, V = Buffer> {
   readonly leaderEpoch: number
 }
 
+/** Records of one batch, which is stored with the codec `compression`. */
+export interface BatchChunk extends Chunk {
+  readonly compression: CompressionType
+}
+
 export interface DecodeOptions {
   /** Decoding fails with MESSAGE_TOO_LARGE at a batch that decompresses to more. */
   readonly maxBatchBytes?: number | undefined
@@ -52,7 +59,7 @@ export function* decodeChunks(
   bytes: Buffer,
   aborted: readonly AbortedTransaction[],
   options: DecodeOptions = {},
-): Generator<Chunk, undefined> {
+): Generator<BatchChunk, undefined> {
   const transactions = new AbortedTransactions(aborted)
   for (const batch of batchesOf(bytes)) {
     if (position.stopOffset !== undefined && position.offset >= position.stopOffset) return
@@ -86,8 +93,9 @@ export function* decodeMergedChunks(
     const [first, ...rest] = held
     held = []
     heldBytes = 0
-    if (first)
-      yield { ...first, records: first.records.concat(...rest.map(({ records }) => records)) }
+    if (first === undefined) return
+    const records = first.records.concat(...rest.map((chunk) => chunk.records))
+    yield { records, leaderEpoch: first.leaderEpoch }
   }
   try {
     for (const chunk of decodeChunks(ahead, bytes, aborted, options)) {
@@ -167,15 +175,17 @@ function* chunksOf(
   batch: Buffer,
   header: BatchHeader,
   { maxBatchBytes: maxBytes, asSlices }: DecodeOptions,
-): Generator<Chunk> {
+): Generator<BatchChunk> {
   const { offset: fromOffset, stopOffset } = position
   const crossesStopOffset = stopOffset !== undefined && header.lastOffset >= stopOffset
   const limits = { fromOffset, maxRecords: maxDecodedRecords, maxBytes }
   const decode = asSlices ? sliceChunksOf : recordChunksOf
+  // Decoding rejects an unknown codec.
+  const compression = compressionOf(header.attributes) as CompressionType
   try {
     for (const all of decode(batch, header, limits)) {
       const records = crossesStopOffset ? all.filter(({ offset }) => offset < stopOffset) : all
-      if (records.length > 0) yield { records, leaderEpoch: header.leaderEpoch }
+      if (records.length > 0) yield { records, leaderEpoch: header.leaderEpoch, compression }
     }
   } catch (error) {
     if (!(error instanceof DecompressionLimitError)) throw error

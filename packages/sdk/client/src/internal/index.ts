@@ -14,7 +14,12 @@ export { clientSoftware } from '../connection/connection.ts'
 export { formatAddress } from '../connection/diagnosis.ts'
 export type { SaslMechanism } from '../connection/sasl-session.ts'
 export { type Cursor, isReadable } from '../consumer/assignment.ts'
-export type { BatchConsumer, BatchPoll, FetchedBatches } from '../consumer/batch-consumer.ts'
+export type {
+  BatchConsumer,
+  BatchPoll,
+  DecodedRecords,
+  FetchedBatches,
+} from '../consumer/batch-consumer.ts'
 export { readBatches, readPages, type StoredBatch } from '../consumer/range-reader.ts'
 export { type Budgeted, type ReadBudget, unlimitedBudget } from '../consumer/read-budget.ts'
 export { startOf } from '../consumer/start-rule.ts'

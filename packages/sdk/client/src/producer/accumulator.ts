@@ -13,7 +13,7 @@ import { WaitGroup } from './wait-group.ts'
 export interface WriteOptions extends Pick<ProducerSettings, 'acks' | 'compression'> {
   /** How long the leader waits for its replicas. */
   readonly timeoutMs?: number | undefined
-  onWritten(result: WriteResult): void
+  onWritten?(result: WriteResult): void
 }
 
 /** Receives the outcome of a send. */

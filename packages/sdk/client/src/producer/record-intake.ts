@@ -41,7 +41,7 @@ export interface RecordSink<K, V> {
   sendBatch(target: TopicPartition, records: readonly RecordContent<K, V>[]): Promise<bigint>
 }
 
-/** The target of `sendBatch`. `options` is for `@naru/kafkajs`, which sets them per send. */
+/** The target of `sendBatch`. `options` is for `@naru/kafkajs` and mirrors, which vary them. */
 export interface BatchTarget extends TopicPartition {
   readonly options?: WriteOptions
 }

@@ -386,7 +386,7 @@ export class Sender {
       ...this.#context,
       timeoutMs: options.timeoutMs,
       onWritten(result) {
-        for (const { delivery } of sends) delivery.options?.onWritten(result)
+        for (const { delivery } of sends) delivery.options?.onWritten?.(result)
       },
     }
   }

@@ -66,7 +66,7 @@ command.action(async (options) => {
     const route = { ...target, source: source.bootstrap, target: target.bootstrap }
     await using server = await (worker === 'mm2'
       ? startMirrorMaker(route, options)
-      : startWorker(route, worker, options))
+      : startWorker(route, worker))
     const written = () => endOffsetSum(client, worker === 'preserve' ? topic : `source.${topic}`)
     const backlog = { records, warmUpRecords: records / 3, written }
     rows.push({ worker, ...(await measureBacklog(server.pid, backlog, signal)) })
@@ -80,13 +80,12 @@ async function endOffsetSum({ admin }: Client, name: string): Promise<number> {
   return bounds.reduce((sum, { end }) => sum + Number(end), 0)
 }
 
-function startWorker({ source, target }: Route, mode: string, { compression }: Options) {
+function startWorker({ source, target }: Route, mode: string) {
   const settings = [
     'mirror.name=source',
     `mirror.source=${source}`,
     `mirror.topics=${topic}`,
     `mirror.mode=${mode}`,
-    `compression.type=${compression}`,
   ]
   const args = ['mirror', 'start', '--port=0', `--bootstrap=${target}`]
   const overrides = settings.map((setting) => `--set=${setting}`)
