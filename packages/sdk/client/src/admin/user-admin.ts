@@ -50,7 +50,8 @@ export class UserAdmin {
   /** Lists the users that have a SCRAM credential, sorted by name. */
   async list(): Promise<UserView[]> {
     checkArguments('list', arguments)
-    return (await this.#describe(null)).sort((a, b) => (a.name < b.name ? -1 : 1))
+    // Null also means all users, but Apache Kafka 4.4 sends no response when it denies that.
+    return (await this.#describe([])).sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   /** Describes a user's credentials. Resolves with undefined if the user does not exist. */
@@ -131,7 +132,7 @@ export class UserAdmin {
     return mechanisms.toSorted((a, b) => Number(a === own) - Number(b === own))
   }
 
-  async #describe(users: { name: string }[] | null): Promise<UserView[]> {
+  async #describe(users: { name: string }[]): Promise<UserView[]> {
     const api = apis.describeUserScramCredentials
     const response = await this.#cluster.sendToAnyBroker(api, { users })
     const results = response.results.filter(
