@@ -42,6 +42,14 @@ export function hasKafkaError(error: unknown, expected: KafkaError): boolean {
   return NaruError.is(error) && isError(error.kafka, expected)
 }
 
+/** Whether a cluster has denied a request, or does not support it. */
+export function isRefusal(error: unknown): boolean {
+  if (!NaruError.is(error)) return false
+  const name = error.kafka?.name ?? ''
+  const isDenied = name.endsWith('_AUTHORIZATION_FAILED')
+  return isDenied || name === 'UNSUPPORTED_VERSION' || error.code === 'NARU_UNSUPPORTED'
+}
+
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error)
 }

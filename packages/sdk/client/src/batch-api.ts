@@ -46,6 +46,11 @@ export class BatchApi {
     return new BulkGroups(new Dispatcher(this.#cluster, options))
   }
 
+  /** See {@link Cluster.isolated}. A client of the result must not be closed. */
+  isolatedCluster(): Cluster {
+    return this.#cluster.isolated()
+  }
+
   /** Opens a reader with a resumable cursor, which the caller must dispose of. */
   topicReader(options: TopicReaderOptions): Promise<TopicReader> {
     return TopicReader.open(this.#cluster, options)

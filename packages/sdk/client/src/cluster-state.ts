@@ -71,9 +71,11 @@ export class ClusterState {
   }
 
   /** Tries the bootstrap addresses first, because advertised addresses may be unreachable. */
-  onAnyBroker<T>(call: (connection: Connection) => Promise<T>): Promise<T> {
+  onAnyBroker<T>(
+    call: (connection: Connection) => Promise<T>,
+    connections = this.connections,
+  ): Promise<T> {
     const addresses = [...this.#options.bootstrap, ...this.addresses.values()]
-    const { connections } = this
     return this.#selector.hedge(call, { addresses, connections, delayMs: hedgeDelayMs })
   }
 

@@ -58,6 +58,8 @@ interface Scope {
   readonly lookups: Map<string, Promise<TopicView>>
   /** The start of the call to which all retries belong. Otherwise, each is a call of its own. */
   readonly startMs?: number
+  /** Replaces the shared connections for the requests that may be sent to several brokers. */
+  readonly connections?: ClusterState['connections'] | undefined
 }
 
 interface PersistOptions {
@@ -91,7 +93,18 @@ export class Cluster {
       signal: outer.signal === undefined ? signal : AbortSignal.any([outer.signal, signal]),
       resources: new Resources(outer.resources),
       lookups: new Map(),
+      connections: outer.connections,
     })
+  }
+
+  /**
+   * Returns a view whose descriptions and listings use connections of their own, until the cluster
+   * is closed. Apache Kafka serves a connection in order, so a request to which it never responds
+   * would block all later ones.
+   */
+  isolated(): Cluster {
+    const connections = this.#state.dedicatedConnections()
+    return new Cluster(this.#options, this.#state, { ...this.#scope, connections })
   }
 
   /**
@@ -180,7 +193,7 @@ export class Cluster {
   async sendToAnyBroker<Q, R>(api: Api<Q, R>, request: Q): Promise<R> {
     const send = (connection: Connection) => connection.request(api, request)
     return isRepeatable(api.name)
-      ? this.#state.onAnyBroker(send)
+      ? this.#state.onAnyBroker(send, this.#scope.connections)
       : send(await this.#respondingBroker())
   }
 

@@ -39,6 +39,8 @@ export interface ComparisonOptions {
   readonly requireStable?: boolean
   /** Also compares the groups that the mirror does not select. */
   readonly allGroups?: boolean
+  /** Does not read ACLs, users and quotas. */
+  readonly skipsResources?: boolean
 }
 
 const defaultTimeoutMs = 60_000
@@ -56,6 +58,7 @@ export async function compareClusters(
     sourceTimeoutMs = timeoutMs,
     requireStable,
     allGroups = false,
+    skipsResources = false,
   }: ComparisonOptions = {},
 ): Promise<Comparison> {
   const { definition, context } = mirror
@@ -72,7 +75,11 @@ export async function compareClusters(
   const isCompared = (topic: string) => byTopic.has(topic) || selectsTopic(definition, topic)
   const isRead = (groupId: string) => allGroups || selectsGroup(definition, groupId)
   const groups = allGroups || definition.groups.length > 0 ? isRead : undefined
-  const selection = { groups, resources: definition.include ?? [], requireStable }
+  const resources = skipsResources ? [] : (definition.include ?? [])
+  // The optional parts must leave time for the lineage, which is read after them.
+  const optionalOf = (cluster: string, limitMs: number) => {
+    return { resources, clock, signal: deadlineOf(cluster, Math.ceil(limitMs / 2)) }
+  }
 
   const readAtMs = clock.now()
   const sourceSignal = deadlineOf('source', sourceTimeoutMs)
@@ -80,19 +87,25 @@ export async function compareClusters(
   const source =
     client instanceof Error
       ? unreachableCluster(client)
-      : await readCluster(client, { ...selection, topics: isCompared, signal: sourceSignal })
+      : await readCluster(
+          client,
+          { groups, requireStable, topics: isCompared, signal: sourceSignal },
+          optionalOf('source', sourceTimeoutMs),
+        )
   const originals = [...(known(source.topics)?.keys() ?? [])]
   const names = [...originals, ...byTopic.keys(), ...definition.topics]
   const copies = new Set(names.map((topic) => targetTopicOf(definition, topic)))
   const needsLineage =
     definition.mode === 'rollback' ||
     originals.some((topic) => byTopic.get(topic)?.isPromoted !== false)
+  const targetSelection = {
+    groups,
+    requireStable,
+    topics: (topic: string) => copies.has(topic),
+    signal: deadlineOf('target', timeoutMs),
+  }
   const [target, lineage] = await Promise.all([
-    readCluster(context.target, {
-      ...selection,
-      topics: (topic) => copies.has(topic),
-      signal: deadlineOf('target', timeoutMs),
-    }),
+    readCluster(context.target, targetSelection, optionalOf('target', timeoutMs)),
     needsLineage ? settle(readLineage(mirror, source), sourceSignal) : undefined,
   ])
   signal.throwIfAborted()

@@ -1,5 +1,5 @@
 /** Reads the state of one cluster, in a number of round trips that does not depend on its size. */
-import { max } from '@naru/base'
+import { type Clock, max } from '@naru/base'
 import type {
   Client,
   CommittedOffset,
@@ -12,7 +12,8 @@ import type {
 import { type BulkOptions, batchApi } from '@naru/client/internal'
 import { type Acl, type ClientQuota, kafkaErrors } from '@naru/model'
 import type { Resource } from '../definition.ts'
-import { hasKafkaError } from '../errors.ts'
+import { hasKafkaError, isRefusal } from '../errors.ts'
+import { type OptionalPart, optionalReader } from './optional-reads.ts'
 import { known, type Result, required, settle, zip } from './result.ts'
 
 export interface LogBounds {
@@ -65,11 +66,17 @@ export interface ClusterSnapshot {
 export interface Selection {
   readonly topics?: (name: string) => boolean
   readonly groups?: ((groupId: string) => boolean) | undefined
-  readonly resources?: readonly Resource[]
   /** Waits for transactions that are committing group offsets. */
   readonly requireStable?: boolean | undefined
   /** Makes the parts that have not been read yet fail with its reason. */
   readonly signal?: AbortSignal | undefined
+}
+
+/** How to read the optional parts (optional-reads.ts). */
+export interface OptionalSelection {
+  readonly resources: readonly Resource[]
+  readonly clock: Clock
+  readonly signal: AbortSignal
 }
 
 /** Covers a change of leader, but keeps one offline partition from delaying everything else. */
@@ -79,29 +86,62 @@ const retryTimeoutMs = 500
 const skippedProtocolTypes = ['connect', 'mirror']
 
 /** Never rejects: a part that cannot be read holds its error. */
-export async function readCluster(client: Client, selection: Selection): Promise<ClusterSnapshot> {
-  const { signal, resources = [], topics: selectsTopic = () => false } = selection
+export async function readCluster(
+  client: Client,
+  selection: Selection,
+  optional: OptionalSelection,
+): Promise<ClusterSnapshot> {
+  const { signal, topics: selectsTopic = () => false } = selection
   const scoped = signal === undefined ? client : client.withSignal(signal)
-  const { admin } = scoped
-  const read = <T>(resource: Resource, list: () => Promise<T>) =>
-    resources.includes(resource) ? settle(list(), signal) : undefined
-  const listing = settle(admin.listTopics(), signal)
+  const listing = settle(scoped.admin.listTopics(), signal)
   const readSelected = async () => {
     const views = required(await listing).filter(({ name }) => selectsTopic(name))
     return readTopics(scoped, views, { signal, retryTimeoutMs })
   }
   const logs = settle(readSelected())
-  const [views, topics, groups, acls, users, quotas, quotaAddresses] = await Promise.all([
+  const [views, topics, groups, settings] = await Promise.all([
     listing,
     logs,
     readGroups(scoped, selection, logs),
-    read('acls', () => admin.acls.list()),
-    read('acls', async () => (await admin.users.list()).map(({ name }) => name)),
-    read('quotas', () => admin.quotas.list()),
-    read('quotas', () => admin.quotas.listAddresses()),
+    readSettings(client, selection, optional),
   ])
   const topicNames = views instanceof Error ? views : views.map(({ name }) => name)
-  return { topicNames, topics, ...groups, acls, users, quotas, quotaAddresses }
+  return { topicNames, topics, groups, ...settings }
+}
+
+async function readSettings(
+  client: Client,
+  { groups: selectsGroup }: Selection,
+  { resources, clock, signal }: OptionalSelection,
+) {
+  const read = <T>(part: OptionalPart, request: (isolated: Client) => Promise<T>) =>
+    optionalReader(client, clock, part).read(request, signal)
+  const ifSelected = <T>(resource: Resource, get: () => T) =>
+    resources.includes(resource) ? get() : undefined
+  const userNames = async ({ admin }: Client) => (await admin.users.list()).map(({ name }) => name)
+  const [acls, users, quotas, quotaAddresses, groupConfigs = new Map()] = await Promise.all([
+    ifSelected('acls', () => read('ACLs', ({ admin }) => admin.acls.list())),
+    ifSelected('acls', () => read('users', userNames)),
+    ifSelected('quotas', () => read('quotas', ({ admin }) => admin.quotas.list())),
+    ifSelected('quotas', () => read('quotas', ({ admin }) => admin.quotas.listAddresses())),
+    selectsGroup && read('group configs', (isolated) => readGroupConfigs(isolated, selectsGroup)),
+  ])
+  return { acls, users, quotas, quotaAddresses, groupConfigs }
+}
+
+async function readGroupConfigs(client: Client, selectsGroup: (groupId: string) => boolean) {
+  const bulk = client[batchApi].groups({ retryTimeoutMs })
+  const configured = await client.admin.configs.list('group').catch(async (error: unknown) => {
+    // Listing the configured groups requires Kafka 4.1, and a permission on the cluster.
+    if (!isRefusal(error)) throw error
+    return (await bulk.list()).filter(hasOffsets).map(({ groupId }) => groupId)
+  })
+  const groupIds = configured.filter(selectsGroup)
+  return new Map(zip(groupIds, await bulk.configs(groupIds)))
+}
+
+function hasOffsets({ protocolType }: GroupListing): boolean {
+  return !skippedProtocolTypes.includes(protocolType)
 }
 
 /** The snapshot of a cluster to which there is no connection. */
@@ -151,24 +191,16 @@ export async function readGroups(
   client: Client,
   { groups: selectsGroup, requireStable = false, signal }: Selection,
   logs?: Promise<ClusterSnapshot['topics']>,
-): Promise<Pick<ClusterSnapshot, 'groups' | 'groupConfigs'>> {
-  if (selectsGroup === undefined) return { groups: new Map(), groupConfigs: new Map() }
+): Promise<ClusterSnapshot['groups']> {
+  if (selectsGroup === undefined) return new Map()
   const bulk = client[batchApi].groups(requireStable ? { signal } : { signal, retryTimeoutMs })
-  const [all, configured] = await Promise.all([
-    settle(bulk.list(), signal),
-    settle(client.admin.configs.list('group'), signal),
-  ])
-  if (all instanceof Error) return { groups: all, groupConfigs: all }
-  const listed = all.filter(
-    ({ groupId, protocolType }) =>
-      selectsGroup(groupId) && !skippedProtocolTypes.includes(protocolType),
-  )
+  const all = await settle(bulk.list(), signal)
+  if (all instanceof Error) return all
+  const listed = all.filter((group) => selectsGroup(group.groupId) && hasOffsets(group))
   const isQueue = ({ protocolType }: GroupListing) => protocolType === 'share'
   const [queues, consumers] = [listed.filter(isQueue), listed.filter((group) => !isQueue(group))]
-  // Listing the configured groups requires Kafka 4.1, and a permission on the cluster.
-  const configIds = known(configured)?.filter(selectsGroup) ?? listed.map(({ groupId }) => groupId)
   // Members come first, so the offsets of an empty group include the commit of its last member.
-  const [members, configs] = await Promise.all([bulk.members(listed), bulk.configs(configIds)])
+  const members = await bulk.members(listed)
   const topics = queues.length > 0 ? known(await logs) : undefined
   const [committed, starts] = await Promise.all([
     bulk.offsets(consumers, { requireStable }),
@@ -186,7 +218,7 @@ export async function readGroups(
     const offsets = hasKafkaError(result, kafkaErrors.GROUP_ID_NOT_FOUND) ? [] : result
     return [group.groupId, { ...group, isQueue: isQueue(group), members, offsets }]
   })
-  return { groups: new Map(groups), groupConfigs: new Map(zip(configIds, configs)) }
+  return new Map(groups)
 }
 
 /**

@@ -68,7 +68,10 @@ const toleratedDelayMs = 60_000
 export async function statusOf(mirror: Mirror): Promise<MirrorStatus> {
   const { store } = mirror.context
   const timeoutMs = baseTimeoutMs + timeoutPerTopicMs * mirror.links.length
-  const comparison = await compareClusters(mirror, mirror.signal, { timeoutMs })
+  const comparison = await compareClusters(mirror, mirror.signal, {
+    timeoutMs,
+    skipsResources: true,
+  })
   const { id, name, mode, source, groups, topics: patterns, include = [] } = comparison.definition
   const errors = store.syncErrors.get(id)
   const topicErrors = new Map(Object.entries(errors?.topics ?? {}))

@@ -74,6 +74,9 @@ export function groupConfigFindings(
   { source, target }: Pick<Observation, 'source' | 'target'>,
   groups: readonly GroupComparison[],
 ): string[] {
+  const unread = [source, target].map((it) => it.groupConfigs).find((it) => it instanceof Error)
+  if (unread !== undefined && known(source.topics) && groups.length > 0)
+    return [`Group configs are not compared: ${unread.message}`]
   const differing = groups.flatMap(({ groupId }) => {
     const [naru = {}, kafka = {}] = [source, target].map(({ groupConfigs }) =>
       known(known(groupConfigs)?.get(groupId)),

@@ -124,7 +124,7 @@ export function difference(
 }
 
 async function groupsOf(client: Client, selection: Selection) {
-  return required((await readGroups(client, selection)).groups)
+  return required(await readGroups(client, selection))
 }
 
 function offsetsOf(group: GroupSnapshot | undefined): readonly CommittedOffset[] {

@@ -10,7 +10,7 @@ import { known, required, zip } from '../comparison/result.ts'
 import { selectsGroup } from '../definition.ts'
 import type { Mirror } from '../mirror.ts'
 import { syncSettings } from './settings-sync.ts'
-import { listed } from './warnings.ts'
+import { listed, optionalStep } from './warnings.ts'
 
 /** Values by {@link keyOf}. */
 type Configs = Map<string, string>
@@ -22,7 +22,12 @@ const checksumsOf = (configs: Configs) =>
   new Map(Array.from(configs, ([key, value]) => [key, crc32(value)]))
 
 /** Returns warnings about the configs that the target does not get. */
-export async function syncGroupConfigs(mirror: Mirror, comparison: Comparison): Promise<string[]> {
+export function syncGroupConfigs(mirror: Mirror, comparison: Comparison): Promise<string[]> {
+  const inputs = [comparison.source.groupConfigs, comparison.target.groupConfigs]
+  return optionalStep('Group configs are not copied', inputs, () => copyConfigs(mirror, comparison))
+}
+
+async function copyConfigs(mirror: Mirror, comparison: Comparison): Promise<string[]> {
   const { originals, existing, unsupported, failures } = collectConfigs(comparison)
   const groups = required(comparison.target.groups)
   // A group that runs on the target may be another application, which a copy could pause.

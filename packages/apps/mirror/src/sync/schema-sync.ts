@@ -8,6 +8,7 @@ import { schemasTopic } from '../definition.ts'
 import { messageOf } from '../errors.ts'
 import type { Mirror } from '../mirror.ts'
 import { mergeSchemas, SchemaLog } from './schema-merge.ts'
+import { optionalStep } from './warnings.ts'
 
 const isolationLevel = 'read_committed'
 
@@ -15,7 +16,11 @@ const isolationLevel = 'read_committed'
 const lastPasses = new WeakMap<Mirror, { inputs: string; warnings: string[] }>()
 
 /** Returns warnings. */
-export async function syncSchemas(mirror: Mirror): Promise<string[]> {
+export function syncSchemas(mirror: Mirror): Promise<string[]> {
+  return optionalStep('Schemas are not copied', [], () => copySchemas(mirror))
+}
+
+async function copySchemas(mirror: Mirror): Promise<string[]> {
   const source = await mirror.source()
   const topicIdIn = async ({ admin }: Client) =>
     (await admin.listTopics()).find(({ name }) => name === schemasTopic)?.topicId

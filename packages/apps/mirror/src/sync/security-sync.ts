@@ -3,7 +3,6 @@
  * ends the mirroring of a topic, and makes its copy writable.
  */
 import { mapConcurrently } from '@naru/async'
-import { NaruError } from '@naru/client'
 import {
   type Acl,
   aclKey,
@@ -14,36 +13,39 @@ import {
   type QuotaEntity,
 } from '@naru/model'
 import type { Comparison } from '../comparison/comparison.ts'
-import { required } from '../comparison/result.ts'
+import { known, required } from '../comparison/result.ts'
 import type { ClusterSnapshot } from '../comparison/snapshot.ts'
 import { type Definition, selectsGroup, selectsTopic } from '../definition.ts'
-import { hasKafkaError, messageOf } from '../errors.ts'
+import { hasKafkaError } from '../errors.ts'
 import type { Mirror } from '../mirror.ts'
 import type { Settings } from './settings-merge.ts'
 import { inChunks, syncSettings } from './settings-sync.ts'
-import { listed, listedBySubject } from './warnings.ts'
-
-const { CLUSTER_AUTHORIZATION_FAILED, SECURITY_DISABLED, UNSUPPORTED_VERSION } = kafkaErrors
+import { listed, listedBySubject, optionalStep } from './warnings.ts'
 
 const concurrentQuotas = 16
 
 export async function syncAcls(mirror: Mirror, comparison: Comparison): Promise<string[]> {
+  const { source, target } = comparison
+  const acls = [aclsOf(source), aclsOf(source) && aclsOf(target)]
+  const users = [source.users, known(source.users)?.length ? target.users : undefined]
   return [
-    ...(await unlessDenied('ACLs are not copied', () => copyAcls(mirror, comparison))),
-    ...(await unlessDenied('SCRAM users are not checked', async () => missingUsers(comparison))),
+    ...(await optionalStep('ACLs are not copied', acls, () => copyAcls(mirror, comparison))),
+    ...(await optionalStep('SCRAM users are not checked', users, async () => missingUsers(comparison))),
   ]
 }
 
 export function syncQuotas(mirror: Mirror, comparison: Comparison): Promise<string[]> {
-  return unlessDenied('Quotas are not copied', () => copyQuotas(mirror, comparison))
+  const { source, target } = comparison
+  const inputs = [source.quotas, source.quotaAddresses, target.quotas]
+  return optionalStep('Quotas are not copied', inputs, () => copyQuotas(mirror, comparison))
 }
 
 async function copyAcls(mirror: Mirror, { definition, source, target }: Comparison) {
   const { acls } = mirror.context.target.admin
-  const all = aclsOf(source)
+  const all = required(aclsOf(source))
   if (all === undefined) return []
   const originals = all.filter((acl) => isSelected(definition, acl))
-  const existing = aclsOf(target)
+  const existing = required(aclsOf(target))
   if (existing === undefined)
     return originals.length > 0 ? ['ACLs are not copied: the target has no authorizer'] : []
   const byKey = new Map([...all, ...existing].map((acl) => [aclKey(acl), acl]))
@@ -82,8 +84,8 @@ async function copyAcls(mirror: Mirror, { definition, source, target }: Comparis
 }
 
 /** Undefined if the cluster has no authorizer. */
-function aclsOf({ acls }: ClusterSnapshot): readonly Acl[] | undefined {
-  return hasKafkaError(acls, SECURITY_DISABLED) ? undefined : required(acls)
+function aclsOf({ acls }: ClusterSnapshot): ClusterSnapshot['acls'] {
+  return hasKafkaError(acls, kafkaErrors.SECURITY_DISABLED) ? undefined : acls
 }
 
 function formatAcl({ permission, operation, resourceType, resourceName, patternType, host }: Acl) {
@@ -167,17 +169,4 @@ function formatQuota(key: string): string {
   const { entity, name } = parseQuota(key)
   const parts = Object.entries(entity).map(([type, value]) => `${type} ${value ?? '<default>'}`)
   return `${name} of ${parts.join(' and ')}`
-}
-
-/** A worker may deliberately lack the permissions, so a denial does not stop the mirror. */
-async function unlessDenied(consequence: string, work: () => Promise<string[]>): Promise<string[]> {
-  try {
-    return await work()
-  } catch (error) {
-    const isDenied = [CLUSTER_AUTHORIZATION_FAILED, UNSUPPORTED_VERSION].some((expected) =>
-      hasKafkaError(error, expected),
-    )
-    if (!isDenied && !NaruError.is(error, 'NARU_UNSUPPORTED')) throw error
-    return [`${consequence}: ${messageOf(error)}`]
-  }
 }

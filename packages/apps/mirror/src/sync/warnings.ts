@@ -1,7 +1,27 @@
+import { isRefusal, messageOf } from '../errors.ts'
 import { listNames } from '../selection.ts'
 
 /** All warnings of one round of synchronizer.ts are stored in one record. */
 const maxSubjects = 50
+
+/**
+ * Runs a step that a mirror can do without, and returns its warnings. If one of its `inputs` could
+ * not be read, or a cluster refuses a request, the only warning is `consequence` with the reason.
+ */
+export async function optionalStep(
+  consequence: string,
+  inputs: readonly unknown[],
+  step: () => Promise<string[]>,
+): Promise<string[]> {
+  const unread = inputs.find((input) => input instanceof Error)
+  if (unread !== undefined) return [`${consequence}: ${unread.message}`]
+  try {
+    return await step()
+  } catch (error) {
+    if (!isRefusal(error)) throw error
+    return [`${consequence}: ${messageOf(error)}`]
+  }
+}
 
 /** One warning that lists `names`, or none if there are no names. */
 export function listed(subject: string, names: readonly string[]): string[] {
