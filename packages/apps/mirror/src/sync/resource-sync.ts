@@ -6,6 +6,7 @@ import type { Comparison } from '../comparison/comparison.ts'
 import { type Definition, includes, type Resource, resources } from '../definition.ts'
 import type { Mirror } from '../mirror.ts'
 import { syncGroupConfigs } from './group-config-sync.ts'
+import { hiddenResources } from './hidden-resources.ts'
 import { repeatedJobs, standbyOmissions } from './omissions.ts'
 import { syncSchemas } from './schema-sync.ts'
 import { syncAcls, syncQuotas } from './security-sync.ts'
@@ -32,6 +33,7 @@ export async function syncResources(mirror: Mirror, comparison: Comparison): Pro
   const steps = resources.filter((it) => includes(definition, it)).map((it) => syncs[it])
   const isCopying = comparison.topics.some(({ phase }) => phase === 'new' || phase === 'active')
   if (isCopying) steps.push(...standbySteps[definition.mode])
+  if (isCopying || comparison.topics.length === 0) steps.push(hiddenResources)
   const passes = steps.map((step) => step(mirror, comparison))
   await Promise.allSettled(passes)
   return (await Promise.all(passes)).flat()

@@ -1,3 +1,4 @@
+import { kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
 import { listFromAllBrokers } from '../admin/all-brokers.ts'
 import {
@@ -52,8 +53,8 @@ const idOf = ({ groupId }: Group) => groupId
 
 /**
  * Operations on many distinct groups, with one request per coordinator. Where the protocol takes
- * only one group, the requests are sent together. Except for `list`, no method rejects: each
- * resolves with a result for every group, in their order.
+ * only one group, the requests are sent together. Except for `list` and `forbidden`, no method
+ * rejects: each resolves with a result for every group, in their order.
  */
 export class BulkGroups {
   readonly #dispatcher: Dispatcher
@@ -72,6 +73,15 @@ export class BulkGroups {
     })
     // Two brokers may list a group while it moves.
     return [...new Map(all.map((group) => [group.groupId, group])).values()]
+  }
+
+  /** Those of the groups, existing or not, that this client may not describe. */
+  async forbidden(groupIds: readonly string[]): Promise<string[]> {
+    // Any broker authorizes a group before it checks whether it is the coordinator.
+    const request = { groups: groupIds, includeAuthorizedOperations: false }
+    const { groups } = await this.#dispatcher.cluster.sendToAnyBroker(apis.describeGroups, request)
+    const denied = kafkaErrors.GROUP_AUTHORIZATION_FAILED.code
+    return groups.filter(({ errorCode }) => errorCode === denied).map(idOf)
   }
 
   /** A group that no longer has its listed type fails with GROUP_ID_NOT_FOUND. */
