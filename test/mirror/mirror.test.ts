@@ -432,7 +432,10 @@ describe('a prefixed mirror', { timeout: 120_000 }, () => {
     }
     await mirror(topic, [topic], 'prefixed')
     await untilCaughtUp(worker, topic)
-    const [original, copy] = [await storageOf(source, topic), await storageOf(target, 'codecs.codecs')]
+    const [original, copy] = [
+      await storageOf(source, topic),
+      await storageOf(target, 'codecs.codecs'),
+    ]
     expect(copy.codecs).toEqual(original.codecs)
     expect(copy.bytes).toBeLessThan(1.1 * original.bytes)
     await discard(topic)
@@ -702,7 +705,16 @@ it('copies ACLs and quotas in both directions, and names the users that it canno
   expect(await to.admin.quotas.list()).toEqual(await from.admin.quotas.list())
   await from.admin.acls.delete([reads])
   await untilAcls(writes, group, local)
-  expect(await run('promote', 'm', 'orders', '--yes')).toMatchObject({ code: 0 })
+  await from.admin.acls.delete([writes])
+  await untilAcls(group, local)
+  const denial = { ...allow('dave', 'WRITE', 'TOPIC', 'orders'), permission: 'DENY' } as const
+  await from.admin.acls.create([writes, denial])
+  const { stderr } = await run('promote', 'm', 'orders', '--dry-run')
+  expect(stderr).toMatch(/removed these grants of User:alice.*: ALLOW READ on TOPIC orders\n/)
+  expect(stderr).toMatch(/added these denials of User:dave.*: DENY WRITE on TOPIC orders\n/)
+  await from.admin.acls.delete([denial])
+  const promoted = await run('promote', 'm', 'orders', '--yes')
+  expect(promoted).toMatchObject({ code: 0, stderr: expect.not.stringContaining('dave') })
   await from.admin.acls.delete([writes, group])
   await from.admin.acls.create([allow('carol', 'READ', 'TOPIC', '*')])
   await expect

@@ -139,6 +139,16 @@ const syncErrorsShape = Type.Object({
   lateWrites: Type.Optional(Type.Integer()),
 })
 
+/** A change of the target's ACLs that has taken a permission away (sync/revocations.ts). */
+const revocationShape = Type.Object({
+  /** Milliseconds since the epoch. */
+  atMs: Type.Number(),
+  principal: Type.String(),
+  /** True if a denial was added, and false if a grant was removed. */
+  isDenial: Type.Boolean(),
+  description: Type.String(),
+})
+
 /** Milliseconds since the epoch, or null for never. */
 const syncTimeShape = Type.Union([Type.Number(), Type.Null()])
 
@@ -259,6 +269,8 @@ export class Store {
   readonly offsetTimes = new Table('offset-times', offsetTimesShape)
   /** By `MIRROR_ID/RESOURCE/KEY`: the ACLs and quotas that the mirror has written. */
   readonly copiedSettings = copiedSettingTable()
+  /** By `MIRROR_ID/ACL_KEY`. */
+  readonly revocations = new Table('revocation', revocationShape)
   /**
    * Holds `mirrors`, `links`, `promotions` and `truncationPlans`, which change only through
    * `writer`.
@@ -300,6 +312,7 @@ export class Store {
       copiedOffsets,
       store.offsetTimes,
       copiedSettings,
+      store.revocations,
     ])
     const barrier = { key: 'barrier', value: '' }
     store.writer = new FencedWriter(client, store.configs, { barrier, checkLeadership() {} })

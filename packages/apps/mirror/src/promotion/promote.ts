@@ -7,6 +7,7 @@ import { assert } from '@naru/base'
 import { HttpError } from '@naru/service-kit'
 import { messageOf } from '../errors.ts'
 import type { Mirror } from '../mirror.ts'
+import { revocationWarnings } from '../sync/revocations.ts'
 import { checkPromotion } from './check.ts'
 import { setGroupOffsets } from './group-offsets.ts'
 import { makeWritable, recordEnds } from './make-writable.ts'
@@ -49,6 +50,7 @@ async function prepare(mirror: Mirror, request: PromotionRequest, control: Promo
     request.force || plan.obstacles.length === 0 || plan.sourceEnds.size === 0,
     'Only a forced promotion may end the copying despite an obstacle',
   )
+  const revocations = await revocationWarnings(mirror)
   let failures = new Map<string, string>()
   if (!request.dryRun) {
     control.onStep('preparing')
@@ -65,6 +67,6 @@ async function prepare(mirror: Mirror, request: PromotionRequest, control: Promo
   const topics = plan.links.map(({ topic, partitions }) => {
     return { topic, partitions, resets: resets.get(topic) ?? [] }
   })
-  const warnings = [...new Set([...plan.warnings, ...failures.values()])]
+  const warnings = [...new Set([...plan.warnings, ...revocations, ...failures.values()])]
   return { plan, result: { topics, warnings, fingerprint: plan.fingerprint } }
 }

@@ -18,9 +18,10 @@ import type { ClusterSnapshot } from '../comparison/snapshot.ts'
 import { type Definition, selectsGroup, selectsTopic } from '../definition.ts'
 import { hasKafkaError } from '../errors.ts'
 import type { Mirror } from '../mirror.ts'
+import { recordRevocations } from './revocations.ts'
 import type { Settings } from './settings-merge.ts'
 import { inChunks, syncSettings } from './settings-sync.ts'
-import { listed, listedBySubject, optionalStep } from './warnings.ts'
+import { describeAcl, listed, listedBySubject, optionalStep } from './warnings.ts'
 
 const concurrentQuotas = 16
 
@@ -30,7 +31,9 @@ export async function syncAcls(mirror: Mirror, comparison: Comparison): Promise<
   const users = [source.users, known(source.users)?.length ? target.users : undefined]
   return [
     ...(await optionalStep('ACLs are not copied', acls, () => copyAcls(mirror, comparison))),
-    ...(await optionalStep('SCRAM users are not checked', users, async () => missingUsers(comparison))),
+    ...(await optionalStep('SCRAM users are not checked', users, async () =>
+      missingUsers(comparison),
+    )),
   ]
 }
 
@@ -59,6 +62,7 @@ async function copyAcls(mirror: Mirror, { definition, source, target }: Comparis
         [...changes]
           .flatMap(([key, change]) => (change === value ? (byKey.get(key) ?? []) : []))
           .filter((acl) => acl.permission === permission)
+      await recordRevocations(mirror, [...pick('DENY', 1), ...pick('ALLOW', null)])
       // In this order, no intermediate state allows what both the old and the new one deny.
       await inChunks(pick('DENY', 1), (chunk) => acls.create(chunk))
       await inChunks(pick('ALLOW', 1), (chunk) => acls.create(chunk))
@@ -78,7 +82,7 @@ async function copyAcls(mirror: Mirror, { definition, source, target }: Comparis
       const acl = byKey.get(key) as Acl
       const side = value === null ? 'target' : 'source'
       const subject = `ACLs are not copied after a promotion; only the ${side} has these of ${acl.principal}`
-      return [subject, formatAcl(acl)]
+      return [subject, describeAcl(acl)]
     }),
   )
 }
@@ -86,11 +90,6 @@ async function copyAcls(mirror: Mirror, { definition, source, target }: Comparis
 /** Undefined if the cluster has no authorizer. */
 function aclsOf({ acls }: ClusterSnapshot): ClusterSnapshot['acls'] {
   return hasKafkaError(acls, kafkaErrors.SECURITY_DISABLED) ? undefined : acls
-}
-
-function formatAcl({ permission, operation, resourceType, resourceName, patternType, host }: Acl) {
-  const name = patternType === 'PREFIXED' ? `${resourceName}*` : resourceName
-  return `${permission} ${operation} on ${resourceType} ${name}${host === '*' ? '' : ` from ${host}`}`
 }
 
 /** Omits the ACLs of topics and groups that the mirror cannot select. */

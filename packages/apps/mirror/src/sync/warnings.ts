@@ -1,3 +1,4 @@
+import type { Acl } from '@naru/model'
 import { isRefusal, messageOf } from '../errors.ts'
 import { listNames } from '../selection.ts'
 
@@ -42,4 +43,11 @@ export function listedBySubject(
     .sort()
   const rest = warnings.splice(maxSubjects)
   return rest.length === 0 ? warnings : [...warnings, `${rest.length} similar warnings are omitted`]
+}
+
+/** Without the principal, by which warnings are grouped. */
+export function describeAcl(acl: Acl): string {
+  const { permission, operation, resourceType, resourceName, patternType, host } = acl
+  const name = patternType === 'PREFIXED' ? `${resourceName}*` : resourceName
+  return `${permission} ${operation} on ${resourceType} ${name}${host === '*' ? '' : ` from ${host}`}`
 }
