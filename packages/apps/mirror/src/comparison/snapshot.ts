@@ -22,6 +22,11 @@ export interface LogBounds {
   readonly stableEnd: bigint
   /** The high watermark. */
   readonly end: bigint
+  /**
+   * Whether a transaction that begins below `end` was still open after `end` had been read.
+   * `stableEnd` is read first, so it is also below `end` if the log has merely grown.
+   */
+  readonly hasOpenTransaction: boolean
 }
 
 export interface TopicSnapshot {
@@ -150,7 +155,7 @@ export function unreachableCluster(error: Error): ClusterSnapshot {
   return { topicNames: error, topics: error, groups: error, groupConfigs: error, ...settings }
 }
 
-/** The bounds of each partition, in their order. Takes two round trips. */
+/** The bounds of each partition, in their order. Takes two or three round trips. */
 export async function readLogs(
   client: Client,
   partitions: readonly TopicPartition[],
@@ -164,11 +169,16 @@ export async function readLogs(
   const lower = zip(partitions, zip(starts, stableEnds))
   const online = lower.flatMap(([at, [, stableEnd]]) => (stableEnd instanceof Error ? [] : at))
   const ends = new Map(zip(online, await topics.offsets(online, 'end')))
+  const unstable = lower.flatMap(([at, [, stableEnd]]) =>
+    (known(stableEnd) ?? Infinity) < (known(ends.get(at)) ?? 0n) ? at : [],
+  )
+  const later = new Map(zip(unstable, await topics.offsets(unstable, 'stableEnd')))
   return lower.map(([at, [start, stableEnd]]) => {
     if (start instanceof Error) return start
     if (stableEnd instanceof Error) return stableEnd
     const end = ends.get(at) as Result<bigint>
-    return end instanceof Error ? end : { start, stableEnd, end }
+    if (end instanceof Error) return end
+    return { start, stableEnd, end, hasOpenTransaction: (known(later.get(at)) ?? end) < end }
   })
 }
 

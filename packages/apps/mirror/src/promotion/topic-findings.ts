@@ -113,12 +113,15 @@ function partitionObstacle(
   const end = copiedEndOf(tables, topic, partition)
   const copy =
     topic.mirrorState === 'mirroring' ? known(topic.partitions[partition]?.target) : undefined
-  const isOpen = source.stableEnd < source.end
+  const logs = copy === undefined ? [source] : [source, copy]
   const problems = [
     end !== source.end && `ends at offset ${end}, but at ${source.end} on the source`,
-    (isOpen || (copy && copy.stableEnd < copy.end)) && 'has an open transaction',
+    logs.some((log) => log.hasOpenTransaction) && 'has an open transaction',
   ].filter(Boolean)
-  if (problems.length === 0) return undefined
+  if (problems.length === 0) {
+    const isStable = logs.every((log) => log.stableEnd >= log.end)
+    return isStable ? undefined : transient('is still receiving records')
+  }
   if (topic.mirrorState !== 'promoting') return transient(problems.join(', and '))
   return {
     message: `${subject} ${problems.join(', and ')}. An interrupted promotion has ended its copying; complete that with --force, or delete the topic on the target to copy it again`,
