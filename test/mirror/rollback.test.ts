@@ -168,6 +168,28 @@ it('reads a log from its start while its records are being deleted', async () =>
   }
 })
 
+it('keeps the timestamps of topics with LogAppendTime, or refuses to start', async () => {
+  const configs = { 'message.timestamp.type': 'LogAppendTime' }
+  await migrate('stamped', ['stamped'], configs)
+  await naru.admin.createTopic('stamped-new', { partitions: 1, configs })
+  for (const topic of ['stamped', 'stamped-new']) await write(naru, topic, 'd')
+  const refused = await attempt(backward, 'stamped/reverse', { source: cluster.bootstrap })
+  expect(refused.message).toMatch(/new timestamps: stamped\. Set message.timestamp.type=CreateTime/)
+  await kafka.admin.alterTopicConfigs('stamped', { 'message.timestamp.type': 'CreateTime' })
+  await eventually('Kafka has applied the config', async () => {
+    return (await attempt(backward, 'stamped/reverse', { source: cluster.bootstrap }))[0]
+  })
+  await untilStatus(backward, 'stamped', ({ lag, topics }) => lag === 0 && topics.length === 2)
+  const warnings = await rollBack('stamped')
+  for (const topic of ['stamped', 'stamped-new']) {
+    expect(warnings).toContain(`${topic} keeps message.timestamp.type=CreateTime on Kafka`)
+    const timesIn = async (client: Client) =>
+      (await recordsIn(client, topic)).map(({ timestamp }) => timestamp)
+    expect(await timesIn(kafka)).toEqual(await timesIn(naru))
+  }
+  await deleteMirrors('stamped')
+})
+
 it('returns the position of a queue', async () => {
   await migrate('jobs')
   await write(naru, 'jobs', 'de')

@@ -8,7 +8,7 @@ import type { GroupComparison } from '../comparison/group-comparison.ts'
 import { known, type Result } from '../comparison/result.ts'
 import type { Observation, TopicComparison } from '../comparison/topic-comparison.ts'
 import type { ForeignRecords } from '../store.ts'
-import { configChanges, configValue } from '../sync/topic-configs.ts'
+import { configChanges, configValue, hasLogAppendTime } from '../sync/topic-configs.ts'
 import { listed } from '../sync/warnings.ts'
 import { describeForeignRecords, maxForeignRecords } from './foreign-records.ts'
 
@@ -65,7 +65,7 @@ export function configFindings({ topic, source, target }: TopicComparison): stri
     if (value === kept || kept === '') return []
     return `Topic ${topic} keeps ${name}=${kept} on Kafka, but has ${value} on Naru`
   })
-  if (configValue(kafka, 'message.timestamp.type') === 'LogAppendTime')
+  if (hasLogAppendTime(kafka))
     findings.push(`Topic ${topic} uses LogAppendTime, so its records get new timestamps on Kafka`)
   return findings
 }

@@ -6,10 +6,13 @@
  */
 import { mapConcurrently } from '@naru/async'
 import { type Client, formatPartition, type TopicPartition, type TopicView } from '@naru/client'
+import { batchApi } from '@naru/client/internal'
+import { required, zip } from '../comparison/result.ts'
 import type { Definition } from '../definition.ts'
 import { messageOf } from '../errors.ts'
 import { batchesIn, checksumAt, offsetOf, retryAfterDeletion } from '../logs.ts'
 import { linksOf, type Mirror, partitionsOf } from '../mirror.ts'
+import { listNames } from '../selection.ts'
 import {
   type Fork,
   type Link,
@@ -17,6 +20,7 @@ import {
   type PromotedPartition,
   type StoredPromotion,
 } from '../store.ts'
+import { hasLogAppendTime } from '../sync/topic-configs.ts'
 import { countGaps, describeForeignRecords, noForeignRecords, withGap } from './foreign-records.ts'
 import { findFork } from './fork.ts'
 import { createOffsetMapTopic } from './offset-pages.ts'
@@ -70,7 +74,24 @@ export async function planRollback(
     const ids = { topicId: view.topicId, targetTopicId, origins: [clusterId] }
     return { topic, link: { ...original, ...ids, isPromoted: false, forks }, warnings }
   }
-  return mapConcurrently(promotions, concurrency, plan, { stopsOnFailure: true })
+  const starts = await mapConcurrently(promotions, concurrency, plan, { stopsOnFailure: true })
+  await requireCreateTime(
+    kafka,
+    starts.flatMap(({ link }) => link?.topic ?? []),
+  )
+  return starts
+}
+
+/** Kafka would replace the timestamps of the copied records by the time of their copying. */
+async function requireCreateTime(kafka: Client, topics: readonly string[]): Promise<void> {
+  const described = zip(topics, await kafka[batchApi].topics().configs(topics))
+  const restamped = described.flatMap(([topic, configs]) =>
+    hasLogAppendTime(required(configs)) ? topic : [],
+  )
+  if (restamped.length === 0) return
+  throw new Error(
+    `These topics use LogAppendTime on Kafka, which would give the copied records new timestamps: ${listNames(restamped)}. Set message.timestamp.type=CreateTime on Kafka until you have rolled back`,
+  )
 }
 
 /** Stores the mirror and its new links, from which on the workers copy. */

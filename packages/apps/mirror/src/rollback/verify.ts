@@ -10,7 +10,7 @@ import type { MirroredPartition } from '../copy/strategy.ts'
 import { committedIn, isSameRecord, offsetOf } from '../logs.ts'
 import type { Mirror } from '../mirror.ts'
 import { type Checkpoint, checkpointOf, type Fork, forkOf, partitionKey } from '../store.ts'
-import { configValue, hasPolicy } from '../sync/topic-configs.ts'
+import { hasLogAppendTime, hasPolicy } from '../sync/topic-configs.ts'
 import { describeForeignRecords, foreignRecordsOf } from './foreign-records.ts'
 import { pagesBackTo } from './offset-map.ts'
 import { pageReader } from './offset-pages.ts'
@@ -34,7 +34,7 @@ export async function verifyRollback(
   const checkpoint = checkpointOf(context.store, link, partition) as Checkpoint
   const stableEnd = await offsetOf(kafka, at, 'latest', isolationLevel)
   const configs = await kafka.admin.describeTopicConfigs(link.topic)
-  const isRestamped = configValue(configs, 'message.timestamp.type') === 'LogAppendTime'
+  const isRestamped = hasLogAppendTime(configs)
   const compare = async (runs: readonly Run[], range: [number, number]) => {
     await using copies = committedIn(kafka, at, [runs[0]?.[1] ?? 0, Number(stableEnd)])
     let copy: StoredRecord | undefined

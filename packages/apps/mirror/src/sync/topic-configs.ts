@@ -188,6 +188,10 @@ export function hasPolicy(
   return listOf(configValue(configs, 'cleanup.policy')).includes(policy)
 }
 
+export function hasLogAppendTime(configs: readonly TopicConfigEntry[]): boolean {
+  return configValue(configs, 'message.timestamp.type') === 'LogAppendTime'
+}
+
 export function isTiered(configs: readonly TopicConfigEntry[]): boolean {
   return configValue(configs, 'remote.storage.enable') === 'true'
 }

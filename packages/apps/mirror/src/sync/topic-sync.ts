@@ -128,6 +128,8 @@ class TopicSync {
       const changes = configChanges(required(plan.original.configs), [], this.#policy)
       const configs = changes as Record<string, string>
       if (this.#policy.mode === 'preserve') configs[mirrorStateConfig] = 'mirroring'
+      // With LogAppendTime, Kafka would give the copied records new timestamps.
+      if (this.#policy.mode === 'rollback') configs['message.timestamp.type'] = 'CreateTime'
       return [{ ...plan, name: plan.link.targetTopic, partitions: plan.link.partitions, configs }]
     })
     // Store the link before creating the topic. Its `origins` keep a mirror in the opposite
