@@ -177,6 +177,9 @@ it('a restore brings back settings and committed data, and fences the old cluste
     const restored = await restoreTopic(name, `${name}-old`)
     expect(restored.stdout, restored.stderr).toContain(`restored ${name}-old`)
   }
+  const expiring = await run(oldCluster, 'topic', 'restore', 'audit', '--from', url, '--as', 'old')
+  expect(expiring.stderr).toContain('retention would delete restored records of old')
+  expect(await before.admin.findTopic('old')).toBeUndefined()
   await send('orders-old', 'c')
   expect(await read(before, 'orders-old')).toEqual(['0:a', '1:b', '3:c'])
   expect(await read(before, 'prices-old')).toEqual(['2:committed'])
@@ -225,7 +228,8 @@ it('a restore brings back settings and committed data, and fences the old cluste
     'must be empty, but has topic stray',
   )
   await after.admin.deleteTopic('stray')
-  const { code, stdout, stderr } = await restore(newCluster, '--yes')
+  expect((await restore(newCluster, '--yes')).stderr).toContain('delete restored records of audit')
+  const { code, stdout, stderr } = await restore(newCluster, '--yes', '--allow-expired')
   expect(code, stderr).toBe(0)
   expect(stdout).toMatch(/^orders +0 +remote-log +1 +0 +2 /m)
   expect(stdout).toContain('not tiered, and therefore empty: plain')

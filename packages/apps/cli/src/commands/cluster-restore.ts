@@ -18,6 +18,7 @@ import {
 import { withClient } from '@naru/cli-kit/client'
 import { clientCommand, dryRunOption, examples, Option, yesOption } from '@naru/cli-kit/program'
 import { formatPartition, type RestoredPartition, type RestoreReport } from '@naru/client'
+import { allowExpiredOption, expiredRecordsError } from '../storage/expired-records.ts'
 
 const sources = ['disks', 'store'] as const
 
@@ -65,6 +66,7 @@ export const command = clientCommand('restore', view)
       sources,
     ),
   )
+  .addOption(allowExpiredOption())
   .addOption(yesOption())
   .addOption(dryRunOption('print what the store has and what is lost, without taking it over'))
   .addHelpText(
@@ -93,11 +95,16 @@ command.action((options) => {
     }
     if (!yes || hasConflicts) process.stderr.write(formatReport(preview))
     // With conflicts but no `--from`, the broker rejects the request, so no prompt is shown.
-    if (from !== undefined || !hasConflicts)
+    if (from !== undefined || !hasConflicts) {
+      const expiring = topicsWhere(preview, hasExpired)
+      const remedy = 'follow docs/reference/RESTORES.md#warnings'
+      if (expiring.length > 0 && !options.allowExpired)
+        throw expiredRecordsError('restore the cluster', expiring, remedy)
       await confirm(options, plan, {
         expectedInput: 'restore',
         prompt: 'Type "restore" to continue:',
       })
+    }
     const report = await cluster.restore({ from, onProgress })
     const text = () =>
       `${formatReport(report)}${successLine(`restored cluster ${report.previousClusterId}`)}`
@@ -131,7 +138,7 @@ function formatReport(report: RestoreReport): string {
       unlistedSegments(report),
     'outdated or empty, because remote.log.copy.disable was set': topicsWhere(report, isOutdated),
     'expired records, which the next retention check deletes unless you raise the retention':
-      topicsWhere(report, (it) => it.expiredCount > 0n),
+      topicsWhere(report, hasExpired),
     'fewer replicas than before, for lack of hosts': topicsWhere(report, isReduced),
     'remote logs that the metadata does not know, left in the store': unknownRemoteLogIds,
     'backups of topics that the metadata does not know, left in the store': report.unknownBackupIds,
@@ -206,6 +213,10 @@ function unlistedSegments({ partitions }: RestoreReport): string[] {
 
 function isUntiered({ source, isKept }: RestoredPartition): boolean {
   return source === 'none' && !isKept
+}
+
+function hasExpired({ expiredCount }: RestoredPartition): boolean {
+  return expiredCount > 0n
 }
 
 function isOutdated({ isCopyDisabled, isKept }: RestoredPartition): boolean {

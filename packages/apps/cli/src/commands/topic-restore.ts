@@ -19,6 +19,7 @@ import { importTopic } from '@naru/mirror'
 import { isInternalTopic, kafkaErrors } from '@naru/model'
 import { foregroundClock, systemRandom } from '@naru/platform'
 import { formatTime, requireDeletedTopic, topicIdOption } from '../storage/deleted-topics.ts'
+import { allowExpiredOption, expiredRecordsError } from '../storage/expired-records.ts'
 import {
   asStoreFailure,
   openStore,
@@ -54,6 +55,7 @@ export const command = clientCommand('restore', view)
     integer('--replicas', 1, 32_767),
   )
   .option('-c, --config <key=value>', 'overrides a config; may be repeated', keyValue('--config'))
+  .addOption(allowExpiredOption())
   .addOption(storeConfigOption())
   .addOption(dryRunOption())
   .addHelpText(
@@ -88,6 +90,12 @@ command.action(async (name, options) => {
     const ports = { source, scratch, clock: foregroundClock, random: systemRandom }
     const stored = await openStoredTopic(ports, selector, config).catch(rethrow)
     const rows = stored.partitions.map((it, partition) => ({ ...it, topic, partition }))
+    if (rows.some(({ expiredCount }) => expiredCount > 0n)) {
+      const remedy = 'add -c retention.ms=-1 -c retention.bytes=-1'
+      if (!validateOnly && !options.allowExpired)
+        throw expiredRecordsError(operation, [topic], remedy)
+      warn(`some records are past the retention; to keep them, ${remedy}`)
+    }
     warnOfLosses(stored, rows)
     const replicationFactor = options.replicas ?? stored.replicationFactor
     const imported = { ...stored, replicationFactor }
@@ -123,8 +131,4 @@ function warnOfLosses({ configs }: StoredTopic, rows: readonly Row[]): void {
     warn(`the store lacks the last records, or all objects, of ${incomplete.join(', ')}`)
   if (configs['remote.log.copy.disable'] === 'true')
     warn('outdated or empty, because remote.log.copy.disable was set')
-  if (rows.some(({ expiredCount }) => expiredCount > 0n))
-    warn(
-      'some records are past the retention; to keep them, add -c retention.ms=-1 -c retention.bytes=-1',
-    )
 }
