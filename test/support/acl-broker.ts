@@ -64,7 +64,10 @@ export function startAclBroker(
  * Starts Kafka with ACLs. Its controller listener has no authentication, so the anonymous user is a
  * super user too.
  */
-export function startAclKafka(users: readonly string[]): Promise<ApacheKafka> {
+export function startAclKafka(
+  users: readonly string[],
+  overrides: Readonly<Record<string, string | number>> = {},
+): Promise<ApacheKafka> {
   const settings = {
     'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',
     'inter.broker.listener.name': 'PLAINTEXT',
@@ -73,6 +76,7 @@ export function startAclKafka(users: readonly string[]): Promise<ApacheKafka> {
     'listener.name.plaintext.plain.sasl.jaas.config': jaasOf(users),
     'super.users': `User:${superUser};User:ANONYMOUS`,
     ...sharedSettings,
+    ...overrides,
   }
   return ApacheKafka.start(Object.entries(settings).map(([key, value]) => `${key}=${value}`))
 }

@@ -68,7 +68,7 @@ public class Applications {
   private static void produce(String bootstrap, long order) {
     Map<String, Object> config =
         Map.of("bootstrap.servers", bootstrap, "transactional.id", "shop", "compression.type", "lz4");
-    try (var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer())) {
+    try (var producer = new KafkaProducer<>(Login.with(config), new StringSerializer(), new StringSerializer())) {
       producer.initTransactions();
       for (int round = 1; isProducing; round++) {
         var lines = new ArrayList<String>();
@@ -99,7 +99,7 @@ public class Applications {
     Map<String, Object> config = Map.of(
         "bootstrap.servers", bootstrap, "group.id", group, "group.protocol", protocol,
         "isolation.level", "read_committed", "auto.offset.reset", "earliest", "enable.auto.commit", false);
-    try (var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
+    try (var consumer = new KafkaConsumer<>(Login.with(config), new StringDeserializer(), new StringDeserializer())) {
       consumer.subscribe(List.of("orders"));
       while (isConsuming) {
         var records = consumer.poll(Duration.ofMillis(200));
@@ -138,7 +138,7 @@ public class Applications {
         .aggregate(() -> "0 0 0", (digit, order, total) -> add(order, total), Materialized.as("sums"))
         .toStream()
         .to("order-totals");
-    var streams = new KafkaStreams(builder.build(), config);
+    var streams = new KafkaStreams(builder.build(), Login.with(config));
     streams.setUncaughtExceptionHandler(error -> {
       fail(error);
       return StreamThreadExceptionResponse.SHUTDOWN_CLIENT;

@@ -10,7 +10,7 @@ public class ReadTopics {
   public static void main(String[] args) {
     Map<String, Object> config = Map.of(
         "bootstrap.servers", args[0], "isolation.level", "read_committed", "auto.offset.reset", "earliest");
-    try (var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
+    try (var consumer = new KafkaConsumer<>(Login.with(config), new StringDeserializer(), new StringDeserializer())) {
       var partitions = List.of(args).subList(1, args.length).stream()
           .flatMap(topic -> consumer.partitionsFor(topic).stream())
           .map(info -> new TopicPartition(info.topic(), info.partition()))

@@ -5,7 +5,7 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Client, serdes } from '@naru/client'
+import { type Client, type SecurityOptions, serdes } from '@naru/client'
 import { KafkaStreams, StreamsBuilder } from '@naru/streams'
 import { ClientProcess } from '../../faults/clients/client-process.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -18,6 +18,13 @@ export interface Member {
   readonly protocol: 'classic' | 'consumer'
   /** The member stops before the first order with this or a higher number. */
   readonly limit?: number
+}
+
+/** How a user logs in to a cluster. */
+export interface Login {
+  /** The path of its client properties. */
+  readonly file: string
+  readonly options: SecurityOptions
 }
 
 export type KeyValue = readonly [key: string, value: string]
@@ -39,6 +46,8 @@ export class Estate implements AsyncDisposable {
   readonly committed: number[] = []
   /** The writes to `accounts` of the same transactions. A tombstone has the value `null`. */
   readonly accountWrites: KeyValue[] = []
+  /** By the bootstrap servers of each secured cluster. */
+  readonly logins = new Map<string, Login>()
   readonly #processed = new Map<string, number[]>()
   readonly #state: KeyValue[] = []
   readonly #done = new Set<string>()
@@ -49,7 +58,9 @@ export class Estate implements AsyncDisposable {
 
   static async create(): Promise<Estate> {
     const estate = new Estate()
-    const sources = ['Applications', 'ReadTopics'].map((n) => `${import.meta.dirname}/${n}.java`)
+    const sources = ['Applications', 'Login', 'ReadTopics'].map(
+      (n) => `${import.meta.dirname}/${n}.java`,
+    )
     const options = [...quickJdkTool, '-cp', `${libraries}/*`, '-d', estate.#directory]
     await run('javac', [...options, ...sources], { timeoutMs })
     return estate
@@ -74,13 +85,17 @@ export class Estate implements AsyncDisposable {
     )
     const program = ['Applications', bootstrap, this.stateDirectory, String(firstOrder), ...groups]
     const log = join(this.#directory, 'java.log')
-    const command = ['java', ...javaOptions([this.#directory]), ...program] as const
+    const command = ['java', ...this.#javaOptions(bootstrap), ...program] as const
     this.#java = new ClientProcess(command, log, (line) => this.#record(line))
     void this.#java.exited.then(() => {
       if (this.#done.has('stop')) return
       this.#failure ??= new Error(`The Java applications failed:\n${readFileSync(log, 'utf8')}`)
     })
-    this.#streams = revenue(bootstrap, join(this.#directory, 'node-state'))
+    this.#streams = revenue(
+      bootstrap,
+      join(this.#directory, 'node-state'),
+      this.logins.get(bootstrap)?.options ?? {},
+    )
     this.#streams.on('error', (error) => {
       this.#failure ??= error
     })
@@ -125,7 +140,7 @@ export class Estate implements AsyncDisposable {
 
   /** The committed records of each topic, as the Java consumer reads them. */
   async read(bootstrap: string, topics: readonly string[]): Promise<KeyValue[][]> {
-    const args = [...javaOptions([this.#directory]), 'ReadTopics', bootstrap, ...topics]
+    const args = [...this.#javaOptions(bootstrap), 'ReadTopics', bootstrap, ...topics]
     const rows = (await run('java', args, { timeoutMs })).split('\n').map((row) => row.split('\t'))
     return topics.map((topic) =>
       rows.filter(([name]) => name === topic).map(([, key = '', value = '']) => [key, value]),
@@ -149,6 +164,11 @@ export class Estate implements AsyncDisposable {
     rmSync(this.#directory, { recursive: true, force: true })
   }
 
+  #javaOptions(bootstrap: string): string[] {
+    const login = this.logins.get(bootstrap)
+    return [...javaOptions([this.#directory]), ...(login ? [`-Dlogin=${login.file}`] : [])]
+  }
+
   async #call(command: string): Promise<void> {
     this.#java?.send(command)
     await this.until(`the command ${command} is done`, () => this.#done.delete(command))
@@ -169,7 +189,7 @@ export class Estate implements AsyncDisposable {
   }
 }
 
-function revenue(bootstrap: string, stateDir: string): KafkaStreams {
+function revenue(bootstrap: string, stateDir: string, client: SecurityOptions): KafkaStreams {
   const strings = { keySerde: serdes.string, valueSerde: serdes.string }
   const add = (_digit: string, order: string, total: string) => {
     const [, count = 0, sum = 0] = total.split(' ').map(Number)
@@ -182,5 +202,10 @@ function revenue(bootstrap: string, stateDir: string): KafkaStreams {
     .aggregate(() => '0 0 0', add, { store: 'sums', caching: false, ...strings })
     .toStream()
     .to(outputs.revenue, strings)
-  return new KafkaStreams(builder.build(), { applicationId: 'revenue', bootstrap, stateDir })
+  return new KafkaStreams(builder.build(), {
+    applicationId: 'revenue',
+    bootstrap,
+    stateDir,
+    client,
+  })
 }
