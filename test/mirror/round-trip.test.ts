@@ -1,5 +1,5 @@
 // Moves running applications from Apache Kafka to Naru and back, with the commands of the guide.
-// Both clusters are secured, the workers have only the documented permissions, and quotas slow them.
+// Both clusters are secured, and the workers have quotas and only the documented permissions.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Client, connect, securityOptions } from '@naru/client'

@@ -43,7 +43,7 @@ export function hasKafkaError(error: unknown, expected: KafkaError): boolean {
 }
 
 /** Whether a cluster has denied a request, or does not support it. */
-export function isRefusal(error: unknown): boolean {
+export function isDeniedOrUnsupported(error: unknown): boolean {
   if (!NaruError.is(error)) return false
   const name = error.kafka?.name ?? ''
   const isDenied = name.endsWith('_AUTHORIZATION_FAILED')

@@ -78,7 +78,7 @@ export async function compareClusters(
   const resources = skipsResources ? [] : (definition.include ?? [])
   // The optional parts must leave time for the lineage, which is read after them.
   const optionalOf = (cluster: string, limitMs: number) => {
-    return { resources, clock, signal: deadlineOf(cluster, Math.ceil(limitMs / 2)) }
+    return { resources, signal: deadlineOf(cluster, Math.ceil(limitMs / 2)) }
   }
 
   const readAtMs = clock.now()

@@ -1,28 +1,22 @@
 /**
  * Reads the *optional* parts of a cluster, such as its ACLs, without which a mirror still copies
  * and promotes topics. A cluster may deny such a request, or never respond to it. That must cost
- * only the part itself, so each has its own connections and a deadline.
+ * only the part itself, so each has its own connections.
  */
-import type { Clock } from '@naru/base'
+import { NaruError } from '@naru/client'
 import { batchApi, Client } from '@naru/client/internal'
 import { type Result, settle } from './result.ts'
 
-export type OptionalPart = 'ACLs' | 'users' | 'quotas' | 'group configs'
-
-export const optionalTimeoutMs = 15_000
+export type OptionalPart = 'acls' | 'users' | 'quotas' | 'group-configs'
 
 export class OptionalReader {
   readonly #client: Client
-  readonly #clock: Clock
-  readonly #part: OptionalPart
-  /** Set from a read that has missed its deadline until one that meets it. */
+  /** Set if the last read that has ended got no response. */
   #timeout: Error | undefined
   #inFlight = 0
 
-  constructor(client: Client, clock: Clock, part: OptionalPart) {
+  constructor(client: Client) {
     this.#client = client
-    this.#clock = clock
-    this.#part = part
   }
 
   /**
@@ -32,39 +26,30 @@ export class OptionalReader {
   async read<T>(request: (client: Client) => Promise<T>, signal?: AbortSignal): Promise<Result<T>> {
     const timeout = this.#timeout
     if (timeout === undefined) return settle(this.#attempt(request), signal)
-    if (this.#inFlight === 0) void settle(this.#attempt(request))
+    if (this.#inFlight === 0) void this.#attempt(request)
     return timeout
   }
 
-  #attempt<T>(request: (client: Client) => Promise<T>): Promise<Result<T>> {
-    const { promise, resolve } = Promise.withResolvers<Result<T>>()
-    let timeout: Error | undefined
-    const timer = this.#clock.setTimer(optionalTimeoutMs, () => {
-      timeout = new Error(
-        `The request for ${this.#part} got no response in ${optionalTimeoutMs} ms`,
-      )
-      this.#timeout = timeout
-      resolve(timeout)
-    })
+  async #attempt<T>(request: (client: Client) => Promise<T>): Promise<Result<T>> {
     this.#inFlight++
-    void settle(request(this.#client)).then((result) => {
-      timer.cancel()
-      this.#inFlight--
-      if (timeout === undefined) this.#timeout = undefined
-      resolve(result)
-    })
-    return promise
+    const result = await settle(request(this.#client))
+    this.#inFlight--
+    this.#timeout = isTimeout(result) ? result : undefined
+    return result
   }
+}
+
+export function isTimeout(result: unknown): result is NaruError {
+  return NaruError.is(result, 'NARU_TIMEOUT')
 }
 
 const readers = new WeakMap<Client, Map<OptionalPart, OptionalReader>>()
 
 /** `client` must be long-lived, because the reader's connections close only with it. */
-export function optionalReader(client: Client, clock: Clock, part: OptionalPart): OptionalReader {
+export function optionalReader(client: Client, part: OptionalPart): OptionalReader {
   const byPart = readers.get(client) ?? new Map<OptionalPart, OptionalReader>()
   const reader =
-    byPart.get(part) ??
-    new OptionalReader(new Client(client[batchApi].isolatedCluster()), clock, part)
+    byPart.get(part) ?? new OptionalReader(new Client(client[batchApi].isolatedCluster()))
   readers.set(client, byPart.set(part, reader))
   return reader
 }

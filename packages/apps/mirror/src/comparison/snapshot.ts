@@ -1,5 +1,5 @@
 /** Reads the state of one cluster, in a number of round trips that does not depend on its size. */
-import { type Clock, max } from '@naru/base'
+import { max } from '@naru/base'
 import type {
   Client,
   CommittedOffset,
@@ -12,8 +12,8 @@ import type {
 import { type BulkOptions, batchApi } from '@naru/client/internal'
 import { type Acl, type ClientQuota, kafkaErrors } from '@naru/model'
 import type { Resource } from '../definition.ts'
-import { hasKafkaError, isRefusal } from '../errors.ts'
-import { type OptionalPart, optionalReader } from './optional-reads.ts'
+import { hasKafkaError, isDeniedOrUnsupported } from '../errors.ts'
+import { isTimeout, type OptionalPart, optionalReader } from './optional-reads.ts'
 import { known, type Result, required, settle, zip } from './result.ts'
 
 export interface LogBounds {
@@ -80,7 +80,6 @@ export interface Selection {
 /** How to read the optional parts (optional-reads.ts). */
 export interface OptionalSelection {
   readonly resources: readonly Resource[]
-  readonly clock: Clock
   readonly signal: AbortSignal
 }
 
@@ -117,19 +116,19 @@ export async function readCluster(
 async function readSettings(
   client: Client,
   { groups: selectsGroup }: Selection,
-  { resources, clock, signal }: OptionalSelection,
+  { resources, signal }: OptionalSelection,
 ) {
   const read = <T>(part: OptionalPart, request: (isolated: Client) => Promise<T>) =>
-    optionalReader(client, clock, part).read(request, signal)
+    optionalReader(client, part).read(request, signal)
   const ifSelected = <T>(resource: Resource, get: () => T) =>
     resources.includes(resource) ? get() : undefined
   const userNames = async ({ admin }: Client) => (await admin.users.list()).map(({ name }) => name)
   const [acls, users, quotas, quotaAddresses, groupConfigs = new Map()] = await Promise.all([
-    ifSelected('acls', () => read('ACLs', ({ admin }) => admin.acls.list())),
+    ifSelected('acls', () => read('acls', ({ admin }) => admin.acls.list())),
     ifSelected('acls', () => read('users', userNames)),
     ifSelected('quotas', () => read('quotas', ({ admin }) => admin.quotas.list())),
     ifSelected('quotas', () => read('quotas', ({ admin }) => admin.quotas.listAddresses())),
-    selectsGroup && read('group configs', (isolated) => readGroupConfigs(isolated, selectsGroup)),
+    selectsGroup && read('group-configs', (isolated) => readGroupConfigs(isolated, selectsGroup)),
   ])
   return { acls, users, quotas, quotaAddresses, groupConfigs }
 }
@@ -138,11 +137,14 @@ async function readGroupConfigs(client: Client, selectsGroup: (groupId: string) 
   const bulk = client[batchApi].groups({ retryTimeoutMs })
   const configured = await client.admin.configs.list('group').catch(async (error: unknown) => {
     // Listing the configured groups requires Kafka 4.1, and a permission on the cluster.
-    if (!isRefusal(error)) throw error
+    if (!isDeniedOrUnsupported(error)) throw error
     return (await bulk.list()).filter(hasOffsets).map(({ groupId }) => groupId)
   })
   const groupIds = configured.filter(selectsGroup)
-  return new Map(zip(groupIds, await bulk.configs(groupIds)))
+  const configs = await bulk.configs(groupIds)
+  const timeout = configs.find(isTimeout)
+  if (timeout !== undefined) throw timeout
+  return new Map(zip(groupIds, configs))
 }
 
 function hasOffsets({ protocolType }: GroupListing): boolean {

@@ -1,5 +1,5 @@
-import type { Acl } from '@naru/model'
-import { isRefusal, messageOf } from '../errors.ts'
+import { type Acl, kafkaErrors } from '@naru/model'
+import { hasKafkaError, isDeniedOrUnsupported, messageOf } from '../errors.ts'
 import { listNames } from '../selection.ts'
 
 /** All warnings of one round of synchronizer.ts are stored in one record. */
@@ -7,7 +7,7 @@ const maxSubjects = 50
 
 /**
  * Runs a step that a mirror can do without, and returns its warnings. If one of its `inputs` could
- * not be read, or a cluster refuses a request, the only warning is `consequence` with the reason.
+ * not be read, or a cluster rejects a request, the only warning is `consequence` with the reason.
  */
 export async function optionalStep(
   consequence: string,
@@ -15,13 +15,20 @@ export async function optionalStep(
   step: () => Promise<string[]>,
 ): Promise<string[]> {
   const unread = inputs.find((input) => input instanceof Error)
-  if (unread !== undefined) return [`${consequence}: ${unread.message}`]
+  if (unread !== undefined) return [`${consequence}: ${reasonOf(unread)}`]
   try {
     return await step()
   } catch (error) {
-    if (!isRefusal(error)) throw error
-    return [`${consequence}: ${messageOf(error)}`]
+    if (!isDeniedOrUnsupported(error)) throw error
+    return [`${consequence}: ${reasonOf(error)}`]
   }
+}
+
+/** Apache Kafka's message for a denial quotes the whole request, and differs by connection. */
+function reasonOf(error: unknown): string {
+  return hasKafkaError(error, kafkaErrors.CLUSTER_AUTHORIZATION_FAILED)
+    ? 'The worker lacks a permission on the cluster (CLUSTER_AUTHORIZATION_FAILED)'
+    : messageOf(error)
 }
 
 /** One warning that lists `names`, or none if there are no names. */

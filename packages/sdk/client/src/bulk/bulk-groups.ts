@@ -75,7 +75,7 @@ export class BulkGroups {
     return [...new Map(all.map((group) => [group.groupId, group])).values()]
   }
 
-  /** Those of the groups, existing or not, that this client may not describe. */
+  /** The groups among `groupIds`, existing or not, that this client may not describe. */
   async forbidden(groupIds: readonly string[]): Promise<string[]> {
     // Any broker authorizes a group before it checks whether it is the coordinator.
     const request = { groups: groupIds, includeAuthorizedOperations: false }
