@@ -139,4 +139,27 @@ export function descriptionScenarios(createDatabase: () => Promise<TestDatabase>
     const records = await source.read(3)
     expect(records.map((it) => columnsOf(it)['n']?.default)).toEqual([undefined, 5, undefined])
   })
+
+  it.each(['now()', "'2020-01-02 03:04:05'"])(
+    'follows a column that was added with DEFAULT %s, and later gets a time zone',
+    async (expression) => {
+      await using db = await createDatabase()
+      await using target = await createDatabase()
+      await db.sql('CREATE TABLE t (id int PRIMARY KEY)')
+      const source = db.source()
+      await readSnapshot(source)
+      await db.sql(`ALTER TABLE t ADD seen timestamp NOT NULL DEFAULT ${expression}`)
+      await db.sql(insertIds('t', [1]))
+      await source.read(1)
+      await db.sql(`SET TimeZone = 'UTC'; ALTER TABLE t ALTER seen TYPE timestamptz;
+        ${insertIds('t', [2])}`)
+      let created: ConnectRecord | undefined
+      while (created === undefined)
+        created = (await source.next())?.records.find((it) => summarize([it])[0] === 'c2')
+      // Creating a table converts the value of the older rows to the column's default.
+      await target.sink({ 'auto.create': 'true', 'table.name.format': 't' }).put([created])
+      const select = 'SELECT seen FROM t WHERE id = 2'
+      expect(await target.sql(select)).toEqual(await db.sql(select))
+    },
+  )
 }

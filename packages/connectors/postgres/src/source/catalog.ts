@@ -50,8 +50,8 @@ class SeenTables {
   readonly unpublished = new Map<number, readonly string[]>()
   readonly columns = new Map<number, readonly CatalogColumn[]>()
   /**
-   * Each column as it was first seen, by table and column number. A later rewrite of the table
-   * erases the catalog's record of the value that ADD COLUMN gave the existing rows.
+   * Each column as it was first seen, by table, column number and type. A later rewrite of the
+   * table erases the catalog's record of the value that ADD COLUMN gave the existing rows.
    */
   readonly origins = new Map<string, { column: CatalogColumn; isRewritten: boolean }>()
 }
@@ -171,13 +171,13 @@ export class Catalog {
     for (const { name, typeOid, typeModifier } of relation.columns) {
       const type = columnType(config, await this.#typeOf(typeOid), typeModifier)
       const column = facts.find((candidate) => candidate.name === name)
-      const origin = column && this.#originOf(relation.oid, column, current.isRewritten)
+      const origin = column && this.#originOf(relation.oid, column, typeOid, current.isRewritten)
       // Omit a default that may be newer than the change, since converters put it in place of
       // nulls. A key column keeps it: a key has no nulls, and another schema could change its
       // partition.
       const isDefaultKnown =
         type && column?.default && (column.laterXid === null || column.keyPosition !== null)
-      const initial = type && origin && initialValue(type, origin.column, origin.isRewritten)
+      const initial = type && origin && initialValue(type, typeOid, origin)
       columns.push({
         name,
         type: type && rejectingInvalidText(type),
@@ -217,11 +217,16 @@ export class Catalog {
     }
   }
 
-  #originOf(oid: number, column: CatalogColumn, isRewritten: boolean) {
-    const id = `${oid}.${column.number}`
-    const origin = this.#seen.origins.get(id) ?? { column, isRewritten }
-    this.#seen.origins.set(id, origin)
-    return origin
+  /**
+   * Returns the column as it was first seen with `typeOid`, its type in the change. If the catalog
+   * has only shown a later type, returns that.
+   */
+  #originOf(oid: number, column: CatalogColumn, typeOid: number, isRewritten: boolean) {
+    const { origins } = this.#seen
+    const idOf = (type: number) => `${oid}.${column.number}.${type}`
+    const origin = origins.get(idOf(column.typeOid)) ?? { column, isRewritten }
+    origins.set(idOf(column.typeOid), origin)
+    return origins.get(idOf(typeOid)) ?? origin
   }
 
   /** Prefers what the task saw earlier to what a later transaction has changed or dropped. */

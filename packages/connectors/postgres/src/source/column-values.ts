@@ -43,11 +43,13 @@ export function columnDefault(
 /** The value of the rows that are older than a column. Undefined if there can be none. */
 export function initialValue(
   type: ColumnType,
-  column: CatalogColumn,
-  isRewritten: boolean,
+  typeOid: number,
+  { column, isRewritten }: { readonly column: CatalogColumn; readonly isRewritten: boolean },
 ): InitialValue | undefined {
   const { missingValue, default: expression } = column
   if (missingValue !== null) {
+    // The text has the format of the column's type. That of a `timestamp` is no `timestamptz`.
+    if (column.typeOid !== typeOid) return unknownValue
     try {
       const [text = null] = parseArray(missingValue)
       return text === null ? null : type.convert(text)

@@ -7,7 +7,11 @@ const microsPerDay = 86_400e6
 
 export function formatZonedTimestamp(text: string, precision: number): string {
   const match = /^(\d+)(-\d\d-\d\d) ([\d:]+)\.?(\d*)\+00( BC)?$/.exec(text)
-  if (match === null) return text
+  if (match === null) {
+    if (/^-?infinity$/.test(text)) return text
+    // A column's default keeps the text of its former type, such as a time without a zone.
+    throw new Error(`${text} is not a timestamp in UTC`)
+  }
   const [, digits = '', monthAndDay, time, fraction = '', isBc] = match
   const number = isBc ? 1 - Number(digits) : Number(digits)
   const sign = number < 0 ? '-' : number > 9999 ? '+' : ''
