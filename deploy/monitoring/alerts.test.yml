@@ -394,6 +394,19 @@ tests:
         exp_samples:
           - { labels: '{alertname="NaruConnectTableSetAside"}', value: 1 }
 
+  - name: a table that keeps waiting, but not for a short report
+    interval: 1m
+    input_series:
+      - { series: 'naru_connect_tables{state="waiting"}', values: 1+0x9 0 1+0x20 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 28m
+        exp_samples:
+          - { labels: '{alertname="NaruConnectTableWaiting"}', value: 1 }
+
   - name: WAL that stays retained, unlike that of a burst
     interval: 1m
     input_series:

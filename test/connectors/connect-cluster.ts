@@ -12,7 +12,6 @@ export interface TaskStatus extends TableSummary {
   readonly state: string
   readonly worker_id: string | null
   readonly trace?: string
-  readonly tables?: readonly { table: string; state: string; reason?: string }[]
 }
 
 export interface ConnectClusterOptions {

@@ -392,6 +392,13 @@ groups:
         annotations:
           summary: 'Connector {{ $labels.connector }} has set tables aside, and does not copy them'
 
+      - alert: NaruConnectTableWaiting
+        expr: naru_connect_tables{state="waiting"} > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A lock or a transaction holds up tables of connector {{ $labels.connector }}'
+
       - alert: NaruConnectWalRetained
         expr: naru_connect_retained_wal_bytes > 5 * 2^30
         for: 10m

@@ -23,7 +23,7 @@ export function addMetrics({ metrics }: WorkerContext, worker: Worker, logs: Ret
   addLabeledGauge(
     metrics,
     'naru_connect_tables',
-    'Tables of the tasks of this worker that are loading, following or set aside.',
+    'Tables of the tasks of this worker that are loading, following, waiting or set aside.',
     ['connector', 'state'],
     () => worker.countTables(),
   )

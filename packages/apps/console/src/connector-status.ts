@@ -13,6 +13,9 @@ export function overallState({ connector, tasks }: Status): string {
   const states = new Set(tasks.map(({ state }) => state))
   if (states.has('FAILED')) return 'FAILED'
   if (connector.state !== 'RUNNING') return connector.state
-  if (states.size > 1 || tasks.some((task) => task.table_counts?.['SET_ASIDE'])) return 'DEGRADED'
+  const isStalled = tasks.some(
+    ({ table_counts: counts }) => counts?.['SET_ASIDE'] || counts?.['WAITING'],
+  )
+  if (states.size > 1 || isStalled) return 'DEGRADED'
   return [...states][0] ?? 'NO_TASKS'
 }

@@ -25,6 +25,20 @@ export class RetriableError extends ConnectError {
   }
 }
 
+/**
+ * Another session holds a lock that one table needs, and the message names that session. If a sink
+ * passes the error to `setAside`, or throws it from an action of `afterBacklog`, only that table
+ * waits. Anywhere else, the task restarts.
+ *
+ * @example
+ * ```ts
+ * import { BlockedError } from '@naru/connect-api'
+ *
+ * throw new BlockedError('Waiting for a lock of process 7', { hint: 'End its transaction.' })
+ * ```
+ */
+export class BlockedError extends RetriableError {}
+
 /** One record is invalid. `errors.tolerance` decides whether the task fails. */
 export class DataError extends ConnectError {
   override readonly name = 'DataError'

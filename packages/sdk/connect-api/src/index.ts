@@ -27,7 +27,7 @@ export type { TopicPartition } from '@naru/model'
 export type { ConfigKeys, ConfigOf, ConfigProblem, ConnectorKey, RawConfig } from './config.ts'
 export { ignoredKeys } from './config.ts'
 export type { ConnectorBase, TaskContext } from './connector.ts'
-export { ConnectError, DataError, OptionError, RetriableError } from './errors.ts'
+export { BlockedError, ConnectError, DataError, OptionError, RetriableError } from './errors.ts'
 export type { SourceOffset, SourcePosition } from './offsets.ts'
 export type {
   ConverterContext,

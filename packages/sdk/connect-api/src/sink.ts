@@ -92,8 +92,8 @@ export interface SinkTaskContext<Keys> extends TaskContext<Keys> {
   /**
    * Runs `action`, between other calls of the task, once all tasks of the connector have stored
    * every record that the topic has now. Where the context has `setAside`, a `ConnectError` that is
-   * not retriable sets the topic's tables aside until another attempt succeeds. Any other error is
-   * treated like one of `put`.
+   * not retriable sets the topic's tables aside until another attempt succeeds, and a
+   * `BlockedError` makes them wait. Any other error is treated like one of `put`.
    * @param record The position of a record in the current `put`, or one that `open` returns. The
    * worker commits no offset beyond it until the action has succeeded, so a task that takes over
    * receives that record again.

@@ -10,7 +10,7 @@
 import type { ConnectError } from './errors.ts'
 import type { SinkRecord } from './record.ts'
 
-/** Why a table is set aside. */
+/** Why a table waits, or is set aside. */
 export interface TableProblem {
   /** What has happened. */
   readonly reason: string
@@ -25,13 +25,21 @@ export interface TableProblem {
 /**
  * What a task does with one table.
  *
- * - `LOADING`: a snapshot or a reload is in progress, so a copy may lack rows or have stale ones.
+ * - `LOADING`: a snapshot or a reload is in progress, or a sink has yet to catch up after a start
+ *   or a stop. A copy may lack rows or have stale ones.
  * - `FOLLOWING`: the task passes on each change.
- * - `SET_ASIDE`: a problem keeps the table from being copied, while the task's other tables go on.
+ * - `WAITING`: a lock or a transaction of another session holds up the table until it ends.
+ * - `SET_ASIDE`: a problem keeps the table from being copied.
+ *
+ * In the last two states, the task's other tables go on.
  */
-export type TableStatus =
+export type TableStatus = (
   | { readonly state: 'LOADING' | 'FOLLOWING' }
-  | ({ readonly state: 'SET_ASIDE' } & TableProblem)
+  | ({ readonly state: 'WAITING' | 'SET_ASIDE' } & TableProblem)
+) & {
+  /** In a sink, the number of offsets in the table's partitions that the task has yet to store. */
+  readonly lag?: number | undefined
+}
 
 /** A point in the life of a source table. Versions never fall within a partition. */
 export interface TableRevision {
@@ -52,17 +60,24 @@ export interface SourceTableState extends TableRevision {
   readonly topic: string
   /** Whether the source has yet to send some rows of a snapshot or a reload. */
   readonly isLoading: boolean
+  /** Whether it has yet to send the record that shows `version`, such as the end of a reload. */
+  readonly isAnnouncing?: boolean
+  /** The version at which the latest reload began, even if that is no baseline, or 0. */
+  readonly reloaded: number
   readonly isDropped: boolean
   readonly canReload: boolean
   /** Whether the table is empty, and sends a record with its present columns only on request. */
   readonly isUndescribed?: boolean
 }
 
-/** A permanent failure of a sink that concerns only one table. */
+/** A permanent failure of a sink, or a wait for a lock, that concerns only one table. */
 export interface TableFailure {
   /** The qualified name in the source database. */
   readonly table: string
-  /** A `DataError` blames the row of `record`. The hint becomes the remedy. */
+  /**
+   * A `DataError` blames the row of `record`, and a `BlockedError` makes the table wait. The hint
+   * becomes the remedy.
+   */
   readonly error: ConnectError
   readonly record: SinkRecord
   /** The offset of the first record in the partition of `record` that the task has not stored. */

@@ -1,7 +1,13 @@
 import { escapeIndented, escapeLine, exitCodes, printRows, table, type View } from '@naru/cli-kit'
 import { examples } from '@naru/cli-kit/program'
 import type { ListedTable } from '@naru/connect'
-import { countTables, fetchStatus, stateOf, type TaskStatus } from '../connect/connector-view.ts'
+import {
+  countTables,
+  fetchStatus,
+  hasStalledTables,
+  stateOf,
+  type TaskStatus,
+} from '../connect/connector-view.ts'
 import { connectCommand } from '../connect/worker-connection.ts'
 
 const view: View<TaskStatus> = {
@@ -23,22 +29,24 @@ function describeTable(listed: ListedTable): string {
   const details = (['reason', 'key', 'column', 'remedy'] as const).flatMap((name) =>
     listed[name] === undefined ? [] : `  ${name}: ${escapeLine(listed[name])}\n`,
   )
-  return `${escapeLine(`${listed.table}: ${wordsOf(listed.state)}`)}\n${details.join('')}`
+  const lag = listed.lag ? `, lag ${listed.lag}` : ''
+  return `${escapeLine(`${listed.table}: ${wordsOf(listed.state)}${lag}`)}\n${details.join('')}`
 }
 
-/** Counts the tables, and describes those that are not simply following. */
+/** Counts the tables, and describes those that lag, or are not following. */
 function describeTables(tasks: readonly TaskStatus[]): string {
   const tables = tasks.flatMap((task) => task.tables ?? [])
   if (tables.length === 0) return ''
-  const counts = ['FOLLOWING', 'LOADING', 'SET_ASIDE'].map(
+  const counts = ['FOLLOWING', 'LOADING', 'WAITING', 'SET_ASIDE'].map(
     (state) => `${countTables(tasks, state)} ${wordsOf(state)}`,
   )
-  const texts = new Set(tables.filter(({ state }) => state !== 'FOLLOWING').map(describeTable))
+  const notable = tables.filter(({ state, lag }) => state !== 'FOLLOWING' || lag)
+  const texts = new Set(notable.map(describeTable))
   return `\nTables: ${counts.join(', ')}\n${[...texts].join('')}`
 }
 
 export const command = connectCommand('status', view)
-  .description('show tasks and tables; exits with 10 if one has failed or is set aside')
+  .description('show tasks and tables; exits with 10 if one has failed, waits or is set aside')
   .argument('<name>')
   .addHelpText('after', examples('naru connect status orders'))
 
@@ -54,8 +62,7 @@ command.action(async (name, options) => {
   )
   const text = () =>
     `${escapeLine(name)} (${type}): ${stateOf(status)}\n\n${table(view, tasks, format)}${[...traces, ...warnings].join('')}${describeTables(tasks)}`
-  const healthy =
-    tasks.every(({ state }) => state !== 'FAILED') && countTables(tasks, 'SET_ASIDE') === 0
+  const healthy = tasks.every(({ state }) => state !== 'FAILED') && !hasStalledTables(tasks)
   await printRows(view, tasks, { format, text, document: { healthy } })
   if (!healthy) process.exitCode = exitCodes.unhealthy
 })

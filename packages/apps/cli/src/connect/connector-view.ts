@@ -24,13 +24,17 @@ export function countTables(tasks: readonly TaskStatus[], state: string): number
   return tasks.reduce((sum, task) => sum + (task.table_counts?.[state] ?? 0), 0)
 }
 
+export function hasStalledTables(tasks: readonly TaskStatus[]): boolean {
+  return countTables(tasks, 'SET_ASIDE') + countTables(tasks, 'WAITING') > 0
+}
+
 /** As in Kafka, the REST API reports a connector as running whatever its tasks and tables do. */
 export function stateOf({ connector, tasks }: ConnectorStatus): string {
   const states = new Set(tasks.map(({ state }) => state))
   if (states.has('FAILED')) return 'FAILED'
   if (connector.state !== 'RUNNING') return connector.state
   if (states.has('RESTARTING')) return states.size === 1 ? 'RESTARTING' : 'DEGRADED'
-  return countTables(tasks, 'SET_ASIDE') > 0 ? 'DEGRADED' : 'RUNNING'
+  return hasStalledTables(tasks) ? 'DEGRADED' : 'RUNNING'
 }
 
 export const connectorView: View<ConnectorStatus> = {

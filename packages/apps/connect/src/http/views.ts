@@ -24,9 +24,12 @@ export async function viewOf(connectors: Connectors, caller: Caller): Promise<Co
 }
 
 function withoutRecords(task: TaskState): TaskState {
-  const tables = task.tables?.map(({ table, state, reason }) =>
-    reason === undefined ? { table, state } : { table, state, reason: hiddenReason },
-  )
+  const tables = task.tables?.map(({ table, state, reason, lag }) => ({
+    table,
+    state,
+    ...(reason !== undefined && { reason: hiddenReason }),
+    ...(lag !== undefined && { lag }),
+  }))
   return {
     ...task,
     ...(task.trace !== undefined && { trace: hiddenTrace }),

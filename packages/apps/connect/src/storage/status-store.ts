@@ -18,6 +18,7 @@ const tableShape = Type.Object({
   remedy: optionalText,
   key: optionalText,
   column: optionalText,
+  lag: Type.Optional(Type.Number()),
 })
 const statusShape = Type.Object({
   state: Type.String(),

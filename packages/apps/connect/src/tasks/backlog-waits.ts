@@ -8,7 +8,7 @@
  */
 import { backoffMs, type Clock } from '@naru/base'
 import { type Client, formatPartition, type TopicPartition } from '@naru/client'
-import { ConnectError, type PartitionOffset } from '@naru/connect-api'
+import { BlockedError, ConnectError, type PartitionOffset } from '@naru/connect-api'
 import { isTransient, trialBackoff } from './failures.ts'
 
 interface Wait {
@@ -46,15 +46,12 @@ export class BacklogWaits {
     return this.#waits.size === 0
   }
 
-  /** By topic, the error of an action that is tried again. */
-  get failures(): Map<string, ConnectError> {
-    return new Map(
-      this.#waits
-        .values()
-        .flatMap(({ record, failure }) =>
-          failure ? [[record.topic, failure.error] as const] : [],
-        ),
-    )
+  /** The topics that have an action to run, each with the error of a failed attempt, if any. */
+  get pending(): Map<string, ConnectError | undefined> {
+    const topics = new Map<string, ConnectError | undefined>()
+    for (const { record, failure } of this.#waits.values())
+      topics.set(record.topic, failure?.error ?? topics.get(record.topic))
+    return topics
   }
 
   add(record: PartitionOffset, id: string, action: () => Promise<void>): void {
@@ -86,7 +83,7 @@ export class BacklogWaits {
 
   /**
    * Runs the actions that are due. `stored` has the positions of this task.
-   * @param retryClock If given, an action with a permanent error is tried again with a backoff.
+   * @param retryClock If given, an action that is blocked, or fails permanently, is tried again.
    */
   async poll(stored: readonly PartitionOffset[], retryClock?: Clock): Promise<void> {
     const { groups } = this.#client.admin
@@ -130,6 +127,11 @@ async function tryAction(wait: Wait, clock: Clock): Promise<boolean> {
     await wait.action()
     return true
   } catch (error) {
+    if (error instanceof BlockedError) {
+      // The task spaces its own attempts at a lock.
+      wait.failure = { error, trials, dueMs: startMs }
+      return false
+    }
     if (!(error instanceof ConnectError) || isTransient(error)) throw error
     const delayMs = Math.max(backoffMs(trialBackoff, trials), 20 * (clock.monotonic() - startMs))
     wait.failure = { error, trials: trials + 1, dueMs: startMs + delayMs }

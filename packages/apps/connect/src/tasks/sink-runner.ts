@@ -1,7 +1,7 @@
 /**
  * Runs one sink task: consumes its topics, converts the records, passes them to the connector's
  * `put`, and commits only the offsets that the connector has made durable. Three helpers take part:
- * - table-recovery.ts *sets aside* a failing table: it pauses that table's partitions while the
+ * - table-tracker.ts *sets aside* a failing or locked table: it pauses its partitions while the
  *   others continue. That needs `host.origins`, the tables of the cluster's source connectors.
  * - sink-marks.ts adds a *mark* to each committed offset, which names the cluster's *history*. A
  *   restore from a backup starts a new history, in which an offset can refer to another record.
@@ -37,7 +37,7 @@ import { openReporter, type Report } from './reporter.ts'
 import { startPositionOf } from './sink-gaps.ts'
 import { checkPositions, checkStoredOffset, commitMarked, withMarks } from './sink-marks.ts'
 import { SinkSpans } from './sink-spans.ts'
-import { TableRecovery } from './table-recovery.ts'
+import { TableTracker } from './table-tracker.ts'
 import { sessionOptions, sinkGroupOf, type TaskRun } from './task.ts'
 
 type SinkRun = TaskRun<SinkPlan>
@@ -65,7 +65,7 @@ class SinkRunner {
   readonly #errors: ErrorHandler
   readonly #pipeline: RecordPipeline
   readonly #consumer: GroupConsumer
-  readonly #tables: TableRecovery
+  readonly #tables: TableTracker
   readonly #guard: HistoryGuard
   readonly #waits: BacklogWaits
   readonly #tracing: Tracing | undefined
@@ -117,11 +117,11 @@ class SinkRunner {
       },
       onLost: (partitions) => this.#close(partitions),
     })
-    this.#tables = new TableRecovery(run, {
+    this.#tables = new TableTracker(run, {
       consumer: this.#consumer,
       call: (operation) => this.#call(operation),
       discardFetched: (partition) => this.#discardPending([partition]),
-      failedTopics: () => this.#waits.failures,
+      pendingTopics: () => this.#waits.pending,
       consumed: () => [...this.#consumed.values()],
       setConsumed: (position) => this.#consumed.set(formatPartition(position), position),
     })
@@ -230,9 +230,7 @@ class SinkRunner {
     const added = new Set(partitions.map(formatPartition))
     for (const entry of committed)
       if (added.has(formatPartition(entry))) this.#epochs.set(formatPartition(entry), entry)
-    // The consumer may have just committed its start position, which has no mark.
-    const marked = committed.filter(({ metadata }) => metadata !== '')
-    this.#tables.open(partitions, [...marked, ...supplied])
+    this.#tables.open(partitions.flatMap((it) => this.#consumed.get(formatPartition(it)) ?? []))
     const positions = { assigned: partitions, supplied, committed }
     await this.#commitOffsets(await checkPositions(this.#guard, spec.connector, positions))
   }
@@ -294,6 +292,7 @@ class SinkRunner {
       this.#spans = undefined
       for (const run of partitionRuns(this.#tables.accepted(consumed))) {
         this.#consumed.set(formatPartition(run.next), run.next)
+        if (task.preCommit === undefined) this.#tables.onStored([run.next])
         host.onRecords(spec, run.next.topic, run.count)
       }
       if (error === undefined) continue

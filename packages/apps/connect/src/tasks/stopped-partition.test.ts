@@ -54,6 +54,7 @@ const origin = (state: Partial<SourceTableState> = {}): SourceTableState => ({
   topic: 't',
   version: 6,
   baseline: 5,
+  reloaded: 5,
   isLoading: false,
   isDropped: false,
   canReload: true,
@@ -83,6 +84,11 @@ describe('after a failure', () => {
     for (const other of [undefined, origin({ canReload: false }), origin({ isDropped: true })]) {
       expect(partition.decide(other)).toEqual(stay)
     }
+  })
+
+  it('requests a baseline after any later reload, and never skips to one that deletes no rows', () => {
+    const partition = failed({ version: 6, baseline: 5 }, { version: 7, baseline: 5 })
+    expect(partition.decide(origin({ version: 7, reloaded: 6 }))).toEqual(request)
   })
 
   it('resumes at the first record of the latest reload', () => {

@@ -2,8 +2,9 @@
  * Decides how a sink continues a partition that it has stopped, at a record that it cannot store or
  * at a *gap* of deleted records. It may skip records only if a *reload* replaces them, in which the
  * source sends the whole table again. Each record carries its table's rising *version*, and its
- * *baseline*: the version of the last full reload or truncation. A problem is *cured* if a reload
- * would probably not meet it again. See docs/internals/TABLE-STATES.md.
+ * *baseline*: the version of the last truncation, or of the last reload that also deletes rows. A
+ * rejected record is *superseded* once the source has replaced its table's rows, its row or one of
+ * its columns, whatever the reason for the rejection was. See docs/internals/TABLE-STATES.md.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { assert } from '@naru/base'
@@ -36,6 +37,8 @@ export class StoppedPartition {
   readonly failure: TableFailure | undefined
   /** Where the caller continues to read ahead. */
   position: bigint
+  /** The records before this offset were read ahead before retention could delete them. */
+  checkedOffset: bigint
   /** Whether the sink has accepted the latest state of the row at fault. */
   isRowCured = false
   #first: TableRevision | undefined
@@ -50,6 +53,7 @@ export class StoppedPartition {
   constructor(offset: bigint, failure?: TableFailure) {
     this.offset = offset
     this.position = offset
+    this.checkedOffset = offset
     this.failure = failure
   }
 
@@ -88,8 +92,8 @@ export class StoppedPartition {
     const key = record.key.value
     if (key !== null && isDeepStrictEqual(key, failed.key.value)) this.#laterRow = record
     if (record.value.value === null || revision.version === this.#comparedVersion) return
-    // A later version counts as a cure only if a field of the failed record is gone or has another
-    // type. Every reload ends with a new version, so the version alone would cause endless reloads.
+    // A dropped column causes no reload in the source. The version alone is no evidence of that:
+    // every reload ends with a new version, so it would cause endless reloads.
     this.#comparedVersion = revision.version
     const fields = new Set(fieldsOf(record.value.schema))
     this.#hasLostField = fieldsOf(failed.value.schema).some((field) => !fields.has(field))
@@ -119,9 +123,11 @@ export class StoppedPartition {
       return origin.isLoading ? { action: 'await' } : { action: 'skip', offset: this.position }
     }
     const lacksRecords = isGap || this.failure.error instanceof PartialCopyError
-    const isCured = lacksRecords || this.isRowCured || this.#hasLostField
+    // A reload that is no baseline lacks the deletes that the sink would skip, so the sink requests
+    // one that is. If that fails too, it stops at that very version, and requests no other.
+    const isSuperseded = origin.reloaded > this.#version || this.isRowCured || this.#hasLostField
     const isPossible = origin.canReload && origin.version >= this.#version
-    return isCured && isPossible
+    return (lacksRecords || isSuperseded) && isPossible
       ? { action: 'request', version: this.#version }
       : { action: 'stay' }
   }

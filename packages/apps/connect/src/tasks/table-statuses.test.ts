@@ -22,7 +22,7 @@ test('a bounded status counts every table, and lists those that are set aside fi
     key: 'id=1',
   })
   const { tables, table_counts } = statuses.summary
-  expect(table_counts).toEqual({ SET_ASIDE: 1, LOADING: 1, FOLLOWING: 10_000 })
+  expect(table_counts).toEqual({ SET_ASIDE: 1, WAITING: 0, LOADING: 1, FOLLOWING: 10_000 })
   expect(tables?.slice(0, 2)).toMatchObject([
     { table: 'z', reason: '[hidden]', key: 'id=1' },
     { table: 'y' },

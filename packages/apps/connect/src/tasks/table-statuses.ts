@@ -3,11 +3,12 @@ import type { Logger } from '@naru/base'
 import type { TableProblem, TableStatus } from '@naru/connect-api'
 
 /** In the order in which a status lists the tables. */
-export const tableStates = ['SET_ASIDE', 'LOADING', 'FOLLOWING'] as const
+export const tableStates = ['SET_ASIDE', 'WAITING', 'LOADING', 'FOLLOWING'] as const
 
 export interface ListedTable extends Partial<TableProblem> {
   readonly table: string
   readonly state: string
+  readonly lag?: number | undefined
 }
 
 /** The fields that a task adds to its status. Those of the tables are absent if it has none. */
@@ -45,16 +46,22 @@ export class TableStatuses {
   /** Implements `TaskContext.reportTable`. */
   readonly report = (table: string, reported: TableStatus | undefined): void => {
     const previous = this.#statuses.get(table)
-    const status = reported?.state === 'SET_ASIDE' ? this.#bounded(reported) : reported
+    const status = reported && this.#bounded(reported)
     if (isDeepStrictEqual(previous, status)) return
     this.#summary = undefined
     if (status === undefined) this.#statuses.delete(table)
     else this.#statuses.set(table, status)
+    if (isDeepStrictEqual({ ...previous, lag: 0 }, { ...status, lag: 0 })) return
     if (status?.state === 'SET_ASIDE') {
       const { reason, remedy, column } = status
       this.#logger.error('table-set-aside', { table, reason, remedy, column })
     } else if (previous?.state === 'SET_ASIDE') {
       this.#logger.info('table-no-longer-set-aside', { table })
+    }
+    if (status?.state === 'WAITING') {
+      this.#logger.warn('table-waiting', { table, reason: status.reason })
+    } else if (previous?.state === 'WAITING') {
+      this.#logger.info('table-no-longer-waiting', { table })
     }
   }
 
@@ -65,10 +72,14 @@ export class TableStatuses {
     this.#warning = warning
   }
 
-  #bounded({ reason, remedy, key, column }: TableProblem): TableStatus {
+  #bounded(status: TableStatus): TableStatus {
+    const lag = status.lag !== undefined && { lag: status.lag }
+    if (!('reason' in status)) return { state: status.state, ...lag }
+    const { state, reason, remedy, key, column } = status
     const bound = (text: string) => this.#redact(text).slice(0, maxTextLength)
     return {
-      state: 'SET_ASIDE',
+      state,
+      ...lag,
       reason: bound(reason),
       remedy: bound(remedy),
       ...(key !== undefined && { key: bound(key) }),
@@ -85,7 +96,8 @@ export class TableStatuses {
     for (const state of tableStates) {
       const entries = byState.get(state) ?? []
       counts[state] = entries.length
-      for (const [table, status] of entries.sort(([a], [b]) => (a < b ? -1 : 1))) {
+      entries.sort(([a, x], [b, y]) => Number(!x.lag) - Number(!y.lag) || (a < b ? -1 : 1))
+      for (const [table, status] of entries) {
         const listed = { table: table.slice(0, maxTextLength), ...status }
         length += JSON.stringify(listed).length
         if (length > maxListLength) break

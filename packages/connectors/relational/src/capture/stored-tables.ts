@@ -29,6 +29,8 @@ export function tablesIn(
       version: state.version,
       baseline: baselineOf(state),
       isLoading: Boolean(log?.['snapshot']) || state.due?.rows === 'all' || omissions.has(table),
+      isAnnouncing: state.due?.rows === 'one',
+      reloaded: state.reloaded,
       isDropped: state.isDropped === true,
       canReload: canReload(config, state),
       isUndescribed: !log?.['snapshot'] && needsDescription(config, state),

@@ -7,6 +7,7 @@ export interface TaskTable {
   readonly remedy?: string
   readonly key?: string
   readonly column?: string
+  readonly lag?: number
 }
 
 export interface Task {

@@ -8,6 +8,7 @@ const columns: Column<Row>[] = [
   { title: 'Table', variant: 'mono', cell: ({ table }) => table },
   { title: 'Task', cell: ({ task }) => task },
   { title: 'State', cell: ({ state }) => <State value={state} /> },
+  { title: 'Lag', cell: ({ lag }) => lag ?? '' },
 ]
 
 function problemOf({ table, reason, key, column, remedy = '' }: Row): string {
@@ -18,7 +19,7 @@ function problemOf({ table, reason, key, column, remedy = '' }: Row): string {
 export function ConnectorTables({ tasks }: { tasks: readonly Task[] }) {
   const rows = tasks.flatMap(({ id, tables = [] }) => tables.map((it) => ({ ...it, task: id })))
   if (rows.length === 0) return null
-  const problems = new Set(rows.filter(({ state }) => state === 'SET_ASIDE').map(problemOf))
+  const problems = new Set(rows.filter(({ reason }) => reason !== undefined).map(problemOf))
   for (const { warning } of tasks) if (warning) problems.add(warning)
   return (
     <>
