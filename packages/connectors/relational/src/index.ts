@@ -109,6 +109,7 @@ export {
   validatePolling,
   waitsForTransactions,
 } from './polling/polling-config.ts'
+export { type Blocker, type LockMonitoring, LockTimeout, namingBlockers } from './sink/blockers.ts'
 export { type ColumnLimits, integerLimits } from './sink/column-limits.ts'
 export { sourceLockOf } from './sink/copy-checks.ts'
 export { type JdbcUrl, parseJdbcUrl } from './sink/jdbc-url.ts'

@@ -1,8 +1,9 @@
-import { abortable, ConnectError, DataError, defineSink, RetriableError } from '@naru/connect-api'
+import { abortable, ConnectError, DataError, defineSink } from '@naru/connect-api'
 import { stringifyJson } from '@naru/data'
 import {
   type JdbcUrl,
   jdbcSinkClasses,
+  namingBlockers,
   parseJdbcUrl,
   policyOf,
   type SinkConfig,
@@ -31,6 +32,7 @@ import { openCopyDatabase } from './copy-database.ts'
 import { jsonExpression } from './json-expression.ts'
 import { comparand, exactText } from './key-comparison.ts'
 import { limitsOf, maxPrecision, maxScale, redefine, widerType } from './sink-columns.ts'
+import { boundLockWaits, lockMonitoring, withNamedLock } from './sink-locks.ts'
 
 export const mysqlSink = defineSink({
   name: 'MySqlSink',
@@ -53,8 +55,12 @@ export const mysqlSink = defineSink({
       abortable(operation, context.signal).catch((error) => {
         throw explainError(error, 'connection.user and connection.password')
       })
-    const session = await run(Session.open(context, settingsOf(context.config)))
-    const query: Session['query'] = (sql, values) => run(session.query(sql, values))
+    const open = () => Session.open(context, settingsOf(context.config))
+    const session = await run(open())
+    const [own] = await run(session.query('SELECT CONNECTION_ID() AS id'))
+    const monitored = namingBlockers(context, lockMonitoring(own?.['id'], open))
+    const query: Session['query'] = (sql, values) => run(monitored(session.query(sql, values)))
+    await query(boundLockWaits)
     // Invalid values must fail instead of being truncated, and the driver escapes with backslashes.
     await query("SET sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION'")
     // Gap locks would deadlock tasks that delete absent keys and then insert beside them. A binlog
@@ -217,17 +223,7 @@ function databaseOf(query: Session['query']): SinkDatabase {
     select: (sql, parameters = []) => query(sql, [...parameters]),
     ...lookupsOf(query),
     ...clonesOf(query),
-    async exclusively(lock, action) {
-      const name = `'naru.sink.${lock}'`
-      // The result is null if the wait is killed.
-      const [row] = await query(`SELECT GET_LOCK(${name}, 31536000) AS held`)
-      if (Number(row?.['held']) !== 1) throw new RetriableError(`MySQL refused the lock ${name}`)
-      try {
-        return await action()
-      } finally {
-        await query(`DO RELEASE_LOCK(${name})`)
-      }
-    },
+    exclusively: (lock, action) => withNamedLock(query, `'naru.sink.${lock}'`, action),
     async atomically(action) {
       await query('BEGIN')
       const result = await action().catch(async (error) => {

@@ -1,6 +1,7 @@
 import { abortable, ConnectError, defineSink } from '@naru/connect-api'
 import {
   jdbcSinkClasses,
+  namingBlockers,
   parseJdbcUrl,
   policyOf,
   type SinkConfig,
@@ -18,6 +19,7 @@ import { type ConnectionSettings, connect, sslModes } from '../connection.ts'
 import { explainError, isKeyViolation } from '../errors.ts'
 import { openCopyDatabase } from './copy-database.ts'
 import { columnOf, columnsQuery, widerType } from './sink-columns.ts'
+import { boundLockWaits, lockMonitoring, runningQuery } from './sink-locks.ts'
 
 export const postgresSink = defineSink({
   name: 'PostgresSink',
@@ -43,8 +45,13 @@ export const postgresSink = defineSink({
       })
     const { currentSchema, ...settings } = settingsOf(context.config)
     const client = await run(connect(context, settings))
-    const query = (sql: string, values: unknown[] = []) => run(client.query(sql, values))
-    await query("SET TimeZone = 'UTC'")
+    const [{ pid }] = (await run(client.query('SELECT pg_backend_pid() AS pid'))).rows
+    const monitored = namingBlockers(
+      context,
+      lockMonitoring(pid, () => connect(context, settings)),
+    )
+    const query = (sql: string, values: unknown[] = []) => run(monitored(client.query(sql, values)))
+    await query(`SET TimeZone = 'UTC'; ${boundLockWaits}`)
     if (currentSchema) await query("SELECT set_config('search_path', $1, false)", [currentSchema])
     return new TableSink(context, databaseOf(query))
   },
@@ -185,10 +192,10 @@ function databaseOf(
     cascadingKeys: async (table) =>
       (await query(cascadingKeysQuery, [qualified(table)])).rows.map(({ name }) => name),
     exclusively: (lock, action) =>
-      enclose(
-        [`${beginLocking}; SELECT pg_advisory_xact_lock(${lock})`, 'COMMIT', 'ROLLBACK'],
-        action,
-      ),
+      enclose([beginLocking, 'COMMIT', 'ROLLBACK'], async () => {
+        await query(`SELECT pg_advisory_xact_lock(${lock})`)
+        return action()
+      }),
     atomically: (action) => enclose(['SAVEPOINT step', 'RELEASE step', 'ROLLBACK TO step'], action),
     async begin(locks) {
       // Unlike those of rows, these locks write nothing, and do not starve an exclusive request.
@@ -196,6 +203,8 @@ function databaseOf(
       await query(locks.length === 0 ? 'BEGIN' : beginLocking + shares.join(''))
     },
     shareClause: '',
+    isAnyRunning: async (transactions) =>
+      (await query(runningQuery, [transactions])).rowCount !== 0,
     retyping({ name, type, isKey, initial }, values) {
       const column = pg.escapeIdentifier(name)
       return [

@@ -42,7 +42,8 @@ export interface ColumnDefinition {
 
 /**
  * A connection, and the SQL dialect that it speaks. A table or column given as a string is quoted.
- * Methods throw `DataError` if values were rejected, and otherwise a `ConnectError`.
+ * Methods throw `DataError` if values were rejected, `LockTimeout` after waiting for a lock for
+ * about a second, and otherwise a `ConnectError`.
  */
 export interface SinkDatabase {
   /** Returns the number of matched rows. */
@@ -65,6 +66,8 @@ export interface SinkDatabase {
    */
   begin(locks: readonly bigint[]): Promise<void>
   readonly shareClause: string
+  /** Whether one of the transactions that `Blocker`s have named is still open. */
+  isAnyRunning?(transactions: readonly string[]): Promise<boolean>
   /** The clauses of ALTER TABLE that give a column a new type, and cast or discard its values. */
   retyping(column: ColumnDefinition, values: 'cast' | 'discard'): string[]
   /** The SQL that creates an empty `table` like `model`, or with only these `key` columns of it. */

@@ -19,6 +19,7 @@ import {
 } from '@naru/connect-api'
 import { isPermanent } from '../capture/table-revision.ts'
 import { endingLoad } from '../copy/protocol.ts'
+import { LockTimeout } from './blockers.ts'
 import { CopyChanges } from './copy-changes.ts'
 import { requireDistinctName, requireSafeTarget } from './copy-checks.ts'
 import {
@@ -210,9 +211,9 @@ export class TableCopies {
    */
   async transaction(tables: ReadonlySet<string>, action: () => Promise<void>): Promise<void> {
     const names = [...tables].filter((name) => this.#copies.has(name)).sort()
-    // Tasks that take locks in one order cannot deadlock.
-    await this.#database.begin(names.map(lockOf).sort())
     try {
+      // Tasks that take locks in one order cannot deadlock.
+      await this.#database.begin(names.map(lockOf).sort())
       await this.#confirmStates(names, this.#database.shareClause)
       await action()
       // A copy without a state table has no state row to lock, so it is checked after the writes. A
@@ -220,7 +221,7 @@ export class TableCopies {
       await this.#confirmStateless(names)
       await this.#database.execute('COMMIT')
     } catch (error) {
-      const isHandled = error instanceof DataError || error instanceof StaleCopy
+      const isHandled = [DataError, StaleCopy, LockTimeout].some((it) => error instanceof it)
       if (isHandled || isPermanent(error)) await this.#database.execute('ROLLBACK')
       if (!isHandled && isPermanent(error)) {
         for (const name of await this.#droppedAmong(names)) this.#forget(name)

@@ -41,7 +41,10 @@ import {
 type Context = Pick<
   SinkTaskContext<typeof sinkKeys>,
   | 'config'
+  | 'clock'
   | 'logger'
+  | 'signal'
+  | 'reportWarning'
   | 'reportError'
   | 'reportDropped'
   | 'partitionCount'
@@ -81,7 +84,7 @@ export class TableSink implements SinkTask {
     const { keepsCopies, truncates } = policyOf(context.config)
     this.revisionOf = keepsCopies && truncates ? revisionOf : undefined
     this.#context = context
-    this.#isolation = new TableIsolation(context, (records) => this.#write(records))
+    this.#isolation = new TableIsolation(context, database, (records) => this.#write(records))
     this.#database = database
     this.#tables = new SinkTables(database, context)
     this.#copies = new TableCopies(database, this.#tables, context)
@@ -96,7 +99,7 @@ export class TableSink implements SinkTask {
     for (const record of records) await this.#reportingErrors(record, () => this.#parse(record))
     while (this.#backlog.size > 0) {
       try {
-        await this.#writeBacklog()
+        await this.#isolation.untilUnlocked(() => this.#writeBacklog())
         this.#backlog.clear()
       } catch (error) {
         if (!(error instanceof StaleCopy)) throw error
@@ -156,7 +159,7 @@ export class TableSink implements SinkTask {
     const { originalTopic: topic, partition, offset } = record
     const id = `${name} ${sourceNameOf(change.version)} ${load}`
     this.#context.afterBacklog({ topic, partition, offset }, id, () =>
-      this.#copies.complete(name, record, change, load),
+      this.#isolation.runAction(id, () => this.#copies.complete(name, record, change, load)),
     )
   }
 
