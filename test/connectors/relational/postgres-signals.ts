@@ -32,7 +32,8 @@ export function postgresSignals(createDatabase: () => Promise<TestDatabase>): vo
       CREATE TABLE p1 PARTITION OF t FOR VALUES WITH (MODULUS 2, REMAINDER 1);
       ${insertIds('t', range(4))}`)
     const early = await db.session()
-    await early(`BEGIN; ${insertIds('t', [5])}`)
+    // The update writes both partitions. The source would not wait to read one that is untouched.
+    await early(`BEGIN; UPDATE t SET id = id; ${insertIds('t', [5])}`)
     await execute('t')
     while (!logs.some(({ event }) => event === 'incremental-snapshot-started')) await source.next()
     await db.sql(insertIds('t', [6]))

@@ -106,7 +106,7 @@ function gtidWatermarks(session: Session, cursor: Progress): Watermarks {
       // An anonymous transaction is named by its file and position.
       const delivered = /^[\da-f-]{36}:/.test(partial) ? `${gtids()},${partial}` : gtids()
       const missing = await select('GTID_SUBTRACT(?, @@global.gtid_executed)', delivered)
-      return missing === '' ? [] : [missing]
+      return missing === '' ? [] : [`the commit of ${missing}`]
     },
     async watermark() {
       const committing = (await select('@@global.gtid_owned')).replace(/#\d+/g, '')

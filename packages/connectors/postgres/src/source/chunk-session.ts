@@ -9,6 +9,7 @@ import type {
 } from '@naru/relational'
 import pg from 'pg'
 import { streamRows, textQuery } from '../query-stream.ts'
+import { sessionName } from '../session-name.ts'
 import { Catalog } from './catalog.ts'
 import { lsnOf } from './lsn.ts'
 import { updatePublication } from './publication.ts'
@@ -17,11 +18,23 @@ import { type ListedTable, qualifiedName, quoteTable, tableFilter } from './tabl
 import { fromItem, snapshotSource } from './table-snapshot.ts'
 import { readWatermark } from './visibility.ts'
 
-/** A transaction holds the lock on its xid until its changes are visible. */
+/**
+ * A transaction holds the lock on its xid until its changes are visible, and likewise its locks on
+ * the tables that it has written. `writes` is whether those include a table in $1, or a partition
+ * of one. `pg_partition_tree` would itself wait for locks.
+ */
 const runningQuery = `
-  SELECT transactionid::text AS xid FROM pg_locks LEFT JOIN pg_stat_activity USING (pid)
-  WHERE locktype = 'transactionid' AND mode = 'ExclusiveLock' AND granted
-    AND (datname IS NULL OR datname = current_database())`
+  WITH RECURSIVE locks AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted),
+    parts (oid) AS (SELECT unnest($1::oid[])
+      UNION SELECT inhrelid FROM parts JOIN pg_inherits ON inhparent = parts.oid)
+  SELECT transactionid::text AS xid, pid, usename AS user, application_name AS application,
+    virtualtransaction IN (SELECT virtualtransaction FROM locks JOIN parts ON relation = oid
+      WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database())
+        AND mode IN ('RowExclusiveLock', 'AccessExclusiveLock')) AS writes
+  FROM locks LEFT JOIN pg_stat_activity USING (pid)
+  WHERE locktype = 'transactionid' AND mode = 'ExclusiveLock'
+    AND (datname IS NULL OR datname = current_database())
+  ORDER BY pid`
 
 /** Changes whenever DDL changes a table's columns or keys. */
 const versionQuery = `
@@ -79,19 +92,24 @@ export class PostgresChunkSession implements ChunkSession<string> {
     if (this.#awaited?.size === maxTrackedXids) this.#awaited = undefined
   }
 
-  async findInvisible(): Promise<string[]> {
-    const running = new Set<string>(
-      (await this.#client.query(runningQuery)).rows.map((row) => row.xid),
-    )
-    this.#awaited = this.#awaited?.intersection(running) ?? running
-    return [...this.#awaited].map((xid) => `xid ${xid}`)
+  async findInvisible(tables: readonly string[]): Promise<string[]> {
+    const oids = tables.flatMap((name) => this.#listed.get(name)?.oid ?? [])
+    const { rows } = await this.#client.query(runningQuery, [oids])
+    const running = new Set<string>(rows.map((row) => row.xid))
+    const awaited = this.#awaited?.intersection(running) ?? running
+    this.#awaited = awaited
+    // A session has an xid for each of its open subtransactions too.
+    const writers = rows.filter(({ xid, writes }) => writes && awaited.has(xid))
+    return [...new Set(writers.map((row) => `the open transaction of ${sessionName(row)}`))]
   }
 
   async begin(name: string): Promise<ChunkTable<string> | undefined> {
-    const listed = this.#listed.get(name) as ListedTable
+    const listed = this.#listed.get(name)
+    if (listed === undefined) throw new ConnectError(`Table ${name} is no longer captured`)
     try {
+      // The log is not read while this statement waits.
       await this.#client.query(`BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY;
-        SET LOCAL lock_timeout = '1s'; SELECT FROM ${fromItem(listed)} LIMIT 0`)
+        SET LOCAL lock_timeout = '50ms'; SELECT FROM ${fromItem(listed)} LIMIT 0`)
     } catch (error) {
       if ((error as pg.DatabaseError).code === lockNotAvailable) return undefined
       throw error

@@ -35,6 +35,15 @@ interface Omission {
   readonly keys: readonly RowKey[]
 }
 
+/** Another session keeps the source from reading the rows that are due. */
+interface Wait {
+  readonly reason: string
+  readonly sinceMs: number
+  readonly dueMs: number
+  /** Whether the source may try again. */
+  isAwake: boolean
+}
+
 /** Resolves with the present events of some rows, or undefined if they cannot be read now. */
 export type RowReader = (
   table: string,
@@ -45,6 +54,9 @@ export type RowReader = (
 const limits = { tables: 64, keys: 8, keyLength: 256, textLength: 512 }
 const pollIntervalMs = 1000
 const retryIntervalMs = { min: 2000, max: 30_000 }
+/** A busy table always has open transactions, and waiting for those is not worth a report. */
+const reportedWaitMs = 3000
+const waitRemedy = 'None is needed: the source continues to read the table after that.'
 const keyRemedy = 'The table also needs a primary key, without which it cannot be reloaded.'
 const loading: TableStatus = { state: 'LOADING' }
 const following: TableStatus = { state: 'FOLLOWING' }
@@ -63,6 +75,7 @@ export class TableHealth {
   /** The tables whose reload cannot read its next rows. The reload stays due. */
   readonly #unreadable = new Map<string, TableProblem>()
   readonly #retries = new Map<string, { readonly dueMs: number; readonly intervalMs: number }>()
+  readonly #waits = new Map<string, Wait>()
   readonly #pacing = new ReloadPacing()
   #pollDueMs = 0
 
@@ -81,7 +94,9 @@ export class TableHealth {
     for (const table of this.#omissions.keys()) versions.unchecked.add(table)
     // A reload that has omitted a row must not end, because copies would then delete that row.
     versions.mayLoad = (table) =>
-      !this.#owesReload(table) && (!this.#unreadable.has(table) || this.#isRetryDue(table))
+      !this.#owesReload(table) &&
+      this.#waits.get(table)?.isAwake !== false &&
+      (!this.#unreadable.has(table) || this.#isRetryDue(table))
   }
 
   get offset(): SourcePosition {
@@ -122,7 +137,24 @@ export class TableHealth {
     this.#versions.requeue(table)
   }
 
+  /** Lets the reloads of other tables go first, at least until `dueMs`. */
+  onWait(table: string, reason: string, dueMs: number): void {
+    const sinceMs = this.#waits.get(table)?.sinceMs ?? this.#context.clock.monotonic()
+    this.#waits.set(table, { reason, sinceMs, dueMs, isAwake: false })
+  }
+
+  get waitCount(): number {
+    return this.#waits.size
+  }
+
+  /** Allows another attempt at the tables that have waited long enough. */
+  wake(): void {
+    const now = this.#context.clock.monotonic()
+    for (const wait of this.#waits.values()) wait.isAwake = now >= wait.dueMs
+  }
+
   onRead(table: string): void {
+    this.#waits.delete(table)
     if (this.#unreadable.delete(table)) this.#retries.delete(table)
   }
 
@@ -157,12 +189,22 @@ export class TableHealth {
     for (const table of this.#versions.names) {
       if (this.#versions.unlogged.has(table)) continue
       const { isDropped, due } = this.#versions.stateOf(table) as TableState
-      if (due === undefined) this.#unreadable.delete(table)
+      if (due === undefined) for (const each of [this.#unreadable, this.#waits]) each.delete(table)
       const problem = this.#omissions.get(table)?.problem ?? this.#unreadable.get(table)
       const progress = isSnapshot || due?.rows === 'all' ? loading : following
-      const status: TableStatus = problem ? { state: 'SET_ASIDE', ...problem } : progress
+      const status: TableStatus = problem
+        ? { state: 'SET_ASIDE', ...problem }
+        : (this.#waitingStatus(table) ?? progress)
       this.#context.reportTable(table, isDropped ? undefined : status)
     }
+  }
+
+  #waitingStatus(table: string): TableStatus | undefined {
+    const [wait, now] = [this.#waits.get(table), this.#context.clock.monotonic()]
+    if (wait === undefined || now - wait.sinceMs < reportedWaitMs) return undefined
+    // The attempt is overdue if an earlier reload has the turn. The blocker may be gone by now.
+    if (now - wait.dueMs > reportedWaitMs) return undefined
+    return { state: 'WAITING', reason: wait.reason, remedy: waitRemedy }
   }
 
   /** False if the task must fail instead, because no reload could make up for what is omitted. */

@@ -46,9 +46,10 @@ export interface ChunkSession<Raw> {
   observe?(source: EventSource): void
   /**
    * The low watermark. Describes the transactions that the log may have delivered, but that a query
-   * cannot see yet. If there are none, the next chunk is no older than the delivered changes.
+   * cannot see yet. If there are none, the next chunk is no older than the delivered changes. It
+   * may omit the transactions that have written none of `tables`.
    */
-  findInvisible(): Promise<readonly string[]>
+  findInvisible(tables: readonly string[]): Promise<readonly string[]>
   /** Begins a read-only transaction. Undefined if another session holds the table's lock. */
   begin(table: string): Promise<ChunkTable<Raw> | undefined>
   query(sql: string): Promise<Row<Raw>[]>

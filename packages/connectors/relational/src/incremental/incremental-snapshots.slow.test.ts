@@ -230,5 +230,5 @@ it('postpones a reload until the log reaches the removal of the primary key', as
     for (let batch = 0; batch < 100; batch++) yield []
   }
   await Array.fromAsync(new IncrementalSnapshots(context, source, {}, versions).merge(log()))
-  expect(versions.due?.table).toBe('s.t')
+  expect(versions.stateOf('s.t')?.due?.rows).toBe('all')
 })

@@ -6,6 +6,9 @@
  * only when queries see every change that the log has delivered. It is then held until the log has
  * delivered every change that the query saw, and emitted without the rows that changed in that
  * *window*. The *parts* of a table are its partitions in the database, or else the table itself.
+ *
+ * One table is read at a time. A reload that waits for a transaction or a lock keeps its place, but
+ * lets the other reloads and the signals' requests go on between its attempts.
  */
 import {
   abortable,
@@ -55,9 +58,20 @@ interface Held extends Watermark {
   isCurrent(): boolean
 }
 
+/** Why a chunk cannot be read yet. */
+class Postponed {
+  readonly awaited: readonly string[]
+
+  constructor(...awaited: string[]) {
+    this.awaited = awaited.slice(0, 10)
+  }
+}
+
 /** A transaction that has just been logged becomes visible within moments. */
 const visibilityChecks = { count: 5, intervalMs: 10 }
 const retryIntervalMs = 250
+/** The log is not read during an attempt, so the pause after it is this many times as long. */
+const pauseFactor = 5
 const reloadRetryIntervalMs = 1000
 const warningIntervalMs = 30_000
 
@@ -72,8 +86,14 @@ export class IncrementalSnapshots<Raw> {
   readonly #health: TableHealth
   /** Takes precedence over the signals' requests, which can neither pause nor stop it. */
   #reload: Reload | undefined
+  /** The reloads that have begun, by table. */
+  readonly #reloads = new Map<string, Reload>()
+  /** By reload. The key of the signals' current request is undefined. */
+  readonly #runs = new Map<Reload | undefined, Run<Raw>>()
   #session: ChunkSession<Raw> | undefined
-  #run: Run<Raw> | undefined
+  /** When the signals' request may be tried again. */
+  #requestDueMs = 0
+  /** When anything may be read again after a reload has failed. */
   #retryDueMs = 0
   #warningDueMs: number | undefined
 
@@ -103,11 +123,20 @@ export class IncrementalSnapshots<Raw> {
     }
   }
 
+  get #run(): Run<Raw> | undefined {
+    return this.#runs.get(this.#reload)
+  }
+
+  set #run(run: Run<Raw> | undefined) {
+    if (run === undefined) this.#runs.delete(this.#reload)
+    else this.#runs.set(this.#reload, run)
+  }
+
   async *merge(batches: AsyncIterable<ConnectRecord[]>): AsyncGenerator<ConnectRecord[]> {
     const { config, signal } = this.#context
     const hasSignalTable = config['signal.data.collection'] !== ''
     for await (const records of batches) {
-      if (hasSignalTable || this.#run !== undefined) {
+      if (hasSignalTable || this.#runs.size > 0) {
         for (const record of records) this.#observe(record)
       }
       yield records
@@ -126,7 +155,7 @@ export class IncrementalSnapshots<Raw> {
   #observe(record: ConnectRecord): void {
     const event = changeEventOf(record)
     if (event === undefined) return
-    this.#run?.session.observe?.(event.source)
+    this.#session?.observe?.(event.source)
     this.#run?.held?.window.observe(record)
     this.#channels.observe(record)
   }
@@ -134,17 +163,14 @@ export class IncrementalSnapshots<Raw> {
   #apply(id: string, signal: Signal): void {
     this.#queue.apply(id, signal)
     this.#context.logger.info('signal-received', { id, signal })
-    if (signal.type === 'stop-snapshot' || signal.type === 'pause-snapshot') this.#run = undefined
+    if (signal.type === 'stop-snapshot' || signal.type === 'pause-snapshot')
+      this.#runs.delete(undefined)
   }
 
   /** Returns the events to emit, or undefined if there is nothing to do before the next batch. */
   async #step(): Promise<ConnectRecord[] | undefined> {
     const { clock, logger } = this.#context
-    const { due } = this.#versions
-    if (due?.table !== this.#reload?.table || due?.version !== this.#reload?.version) {
-      this.#reload = due && new Reload(this.#context, this.#versions, due)
-      this.#run = undefined
-    }
+    this.#selectReload()
     if (clock.monotonic() < this.#retryDueMs) return undefined
     const reload = this.#reload
     if (reload !== undefined) {
@@ -161,7 +187,8 @@ export class IncrementalSnapshots<Raw> {
       })
     }
     const id = this.#queue.current
-    if (id === undefined) return undefined
+    if (id === undefined || clock.monotonic() < this.#requestDueMs) return undefined
+    const startMs = clock.monotonic()
     this.#run ??= await this.#startRun(id).catch((error) => this.#report(error, { id }))
     const run = this.#run
     const step = run?.steps[0]
@@ -176,7 +203,8 @@ export class IncrementalSnapshots<Raw> {
       const chunk = await this.#read(run.session, step, size).catch((error) =>
         this.#report(error, { id, table: step.table }),
       )
-      if (chunk === 'later') return undefined
+      if (chunk instanceof Postponed) return this.#postponeRequest(chunk, startMs)
+      this.#warningDueMs = undefined
       if (chunk === undefined) {
         this.#queue.advance(advance(run, undefined), undefined)
         return []
@@ -186,16 +214,40 @@ export class IncrementalSnapshots<Raw> {
     return this.#release(run, ({ rest }) => this.#queue.advance(advance(run, rest), rest))
   }
 
+  /**
+   * A run that loses its turn is kept. Starting it again would also await the transactions that
+   * have begun since, so a table that always has an open one would never be read.
+   */
+  #selectReload(): void {
+    // A table that waits must not take the turn, and so discard a chunk, at each of its attempts.
+    if (this.#run?.held === undefined) this.#health.wake()
+    for (const reload of this.#reloads.values()) {
+      if (this.#versions.stateOf(reload.table)?.due?.version === reload.version) continue
+      this.#reloads.delete(reload.table)
+      this.#runs.delete(reload)
+    }
+    const { due } = this.#versions
+    if (due && !this.#reloads.has(due.table))
+      this.#reloads.set(due.table, new Reload(this.#context, this.#versions, due))
+    const [next, run] = [due && this.#reloads.get(due.table), this.#run]
+    // Only the window of the current run follows the log.
+    if (next !== this.#reload && run !== undefined) run.held = undefined
+    this.#reload = next
+  }
+
   async #stepReload(reload: Reload): Promise<ConnectRecord[] | undefined> {
     this.#session ??= await this.#source.open()
+    let startMs = this.#context.clock.monotonic()
     if (this.#run === undefined) {
       const steps = reload.plan(await this.#session.listTables())
       if (steps === undefined) {
         await this.#session.requireAccess?.(reload.table)
         // The catalog no longer lists the table. Wait until the log shows its drop or rename.
-        return void this.#postpone([`the table ${reload.table}`])
+        const postponed = new Postponed(`the log to reach the removal of ${reload.table}`)
+        return this.#postponeReload(reload, postponed, startMs)
       }
       this.#run = { session: this.#session, steps }
+      startMs = this.#context.clock.monotonic()
     }
     const run = this.#run
     const [step] = run.steps
@@ -205,7 +257,7 @@ export class IncrementalSnapshots<Raw> {
     }
     if (run.held === undefined) {
       const chunk = await this.#read(run.session, step, reload.chunkSize)
-      if (chunk === 'later') return undefined
+      if (chunk instanceof Postponed) return this.#postponeReload(reload, chunk, startMs)
       this.#health.onRead(reload.table)
       const isLastChance = run.steps.length === 1 && chunk.rows.length === 0
       const records = isLastChance ? reload.absence(chunk.from) : recordsOf(chunk, reload)
@@ -270,13 +322,14 @@ export class IncrementalSnapshots<Raw> {
     session: ChunkSession<Raw>,
     step: Step,
     size: number,
-  ): Promise<(Chunk<Raw> & Watermark) | 'later'> {
+  ): Promise<(Chunk<Raw> & Watermark) | Postponed> {
     const { clock, signal } = this.#context
-    let invisible = await session.findInvisible()
+    const tables = step.selection?.parts ?? [step.table]
+    let invisible = await session.findInvisible(tables)
     for (let checks = 1; invisible.length > 0; checks++) {
-      if (checks === visibilityChecks.count) return this.#postpone(invisible)
+      if (checks === visibilityChecks.count) return new Postponed(...invisible)
       await sleep(clock, visibilityChecks.intervalMs, signal)
-      invisible = await session.findInvisible()
+      invisible = await session.findInvisible(tables)
     }
     const readRange = async () => {
       const from = await session.begin(step.table)
@@ -293,22 +346,21 @@ export class IncrementalSnapshots<Raw> {
     const chunk = step.selection
       ? await readKeys(step.selection)
       : await readRange().finally(() => session.rollback())
-    if (chunk === undefined) return this.#postpone([`the lock on ${step.table}`])
-    if (chunk === 'later') return chunk
-    this.#warningDueMs = undefined
+    if (chunk === undefined) return new Postponed(`another session's lock on ${step.table}`)
+    if (chunk instanceof Postponed) return chunk
     return { ...chunk, isClosed: await session.watermark() }
   }
 
   /**
-   * Gives the parts of a table their table version. Returns `later` if DDL that the log has not
+   * Gives the parts of a table their table version. Postpones them if DDL that the log has not
    * reached has changed their columns or key, because no version describes such rows yet.
    */
-  async #stamp(parts: readonly ChunkTable<Raw>[]): Promise<'later' | undefined> {
+  async #stamp(parts: readonly ChunkTable<Raw>[]): Promise<Postponed | undefined> {
     for (const { table } of parts) {
       await this.#versions.load(table.name)
       if (this.#versions.stamp(table)) continue
       this.#versions.unchecked.add(table.name)
-      return this.#postpone([`the log to reach the current columns of ${table.name}`])
+      return new Postponed(`the log to reach the current columns of ${table.name}`)
     }
     return undefined
   }
@@ -321,14 +373,22 @@ export class IncrementalSnapshots<Raw> {
     this.#context.logger.error('incremental-snapshot-failed', { ...subject, reason, hint })
   }
 
-  #postpone(awaited: readonly string[]): 'later' {
+  /** Returns no events, so that the next reload follows at once. */
+  #postponeReload({ table }: Reload, { awaited }: Postponed, startMs: number): ConnectRecord[] {
     const now = this.#context.clock.monotonic()
-    this.#retryDueMs = now + retryIntervalMs
+    const pauseMs = pauseFactor * Math.max(1, this.#health.waitCount) * (now - startMs)
+    const reason = `Waiting for ${awaited.join(', ')}`
+    this.#health.onWait(table, reason, now + Math.max(retryIntervalMs, pauseMs))
+    return []
+  }
+
+  #postponeRequest({ awaited }: Postponed, startMs: number): undefined {
+    const now = this.#context.clock.monotonic()
+    this.#requestDueMs = now + Math.max(retryIntervalMs, pauseFactor * (now - startMs))
     this.#warningDueMs ??= now + warningIntervalMs
-    if (now < this.#warningDueMs) return 'later'
+    if (now < this.#warningDueMs) return undefined
     this.#warningDueMs = undefined
-    this.#context.logger.warn('incremental-snapshot-waiting', { awaited: awaited.slice(0, 10) })
-    return 'later'
+    this.#context.logger.warn('incremental-snapshot-waiting', { awaited })
   }
 }
 
