@@ -1,6 +1,7 @@
 /** What the catalog says about a table's columns now. */
 import type pg from 'pg'
 import type { RelationColumn } from './pgoutput.ts'
+import { partitionTreeQuery } from './table-list.ts'
 
 export interface CatalogColumn extends Omit<RelationColumn, 'isKey'> {
   readonly number: number
@@ -40,11 +41,14 @@ export interface CatalogTable {
 /** The age of a frozen row's `xmin` has wrapped around, and can be negative. */
 const isLater = (xmin: string) => `age(${xmin}) BETWEEN 0 AND age($2::text::xid) - 1`
 
-/** A system column's row is as old as the table. */
+/**
+ * A system column's row is as old as the table. A default refers to no column, so `pg_get_expr` can
+ * do without the table, for whose lock it would wait.
+ */
 const query = `
   WITH members AS (
     SELECT * FROM pg_class
-    WHERE oid = ANY (ARRAY(SELECT relid::oid FROM pg_partition_tree($1::oid)) || $1::oid)
+    WHERE oid = ANY (ARRAY(${partitionTreeQuery}))
   ), key AS (
     SELECT (indkey::int2[])[0:indnkeyatts - 1] AS numbers, NOT indimmediate AS deferrable,
       ${isLater('xmin')} AS later,
@@ -54,7 +58,7 @@ const query = `
   ), columns AS (
     SELECT attnum AS number, attname AS name, atttypid::bigint AS "typeOid",
       atttypmod AS "typeModifier", attnotnull AS "isRequired",
-      CASE WHEN attgenerated = '' THEN pg_get_expr(adbin, adrelid) END AS default,
+      CASE WHEN attgenerated = '' THEN pg_get_expr(adbin, 0) END AS default,
       attgenerated <> '' AS "isGenerated", attidentity <> '' AS "isIdentity",
       (SELECT array_position(numbers, attnum) FROM key) AS "keyPosition",
       NOT a.xmin = (SELECT xmin FROM pg_attribute WHERE attrelid = $1 AND attnum = -1)

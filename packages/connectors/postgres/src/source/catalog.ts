@@ -17,6 +17,7 @@ import {
   capturedTables,
   type ListedTable,
   listTables,
+  partitionTreeQuery,
   qualifiedName,
   reportFilters,
   type TableFilter,
@@ -139,7 +140,8 @@ export class Catalog {
 
   /** Whether truncating the tables `oids` empties a partitioned table. */
   async coversPartitions(table: TableName, oids: readonly number[]): Promise<boolean> {
-    const rest = 'SELECT FROM pg_partition_tree($1::oid) WHERE isleaf AND relid::oid <> ALL ($2)'
+    const rest = `SELECT FROM pg_class
+      WHERE oid IN (${partitionTreeQuery}) AND relkind <> 'p' AND oid <> ALL ($2)`
     return (await this.#client.query(rest, [table.oid, oids])).rowCount === 0
   }
 

@@ -39,14 +39,55 @@ export const ancestorsExpression = `
     JOIN pg_namespace an ON an.oid = a.relnamespace
   ) END`
 
-const tablesQuery = `
-  WITH published AS MATERIALIZED (SELECT * FROM pg_publication_tables WHERE pubname = $1)
+/**
+ * The OIDs of the table $1 and of its partitions at all levels. `pg_partition_tree` would wait for
+ * a lock on each.
+ */
+export const partitionTreeQuery = `
+  WITH RECURSIVE tree (oid) AS (SELECT $1::oid UNION ALL
+    SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid
+    JOIN pg_class child ON child.oid = inhrelid AND child.relispartition)
+  SELECT oid FROM tree`
+
+const publishedView = `
+  SELECT c.oid, to_json(t) AS published FROM pg_publication_tables t
+  JOIN pg_namespace n ON nspname = schemaname
+  JOIN pg_class c ON relnamespace = n.oid AND relname = tablename
+  WHERE pubname = $1`
+
+/**
+ * What `pg_publication_tables` shows. Since PostgreSQL 16, that view locks every published table,
+ * so a long migration of one table would stop the changes of all. This locks only a table with a
+ * row filter. A table is `whole` if it is published with its schema or with all tables. Then a
+ * column list and a row filter do not apply.
+ */
+const publishedQuery = `
+  WITH p AS (SELECT *, to_jsonb(p) ->> 'pubgencols' AS generated FROM pg_publication p
+    WHERE pubname = $1
+  ), whole AS (SELECT c.oid FROM pg_class c, p WHERE c.oid >= 16384 AND (puballtables
+    OR relnamespace IN (SELECT pnnspid FROM pg_publication_namespace WHERE pnpubid = p.oid))
+  ), members AS (SELECT r.* FROM pg_publication_rel r JOIN p ON prpubid = p.oid
+    WHERE prrelid NOT IN (SELECT oid FROM whole)
+  ), named AS (SELECT oid FROM whole UNION ALL SELECT prrelid FROM members)
+  SELECT c.oid, json_build_object(
+    'attnames', (SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute
+      WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND coalesce(
+        attnum = ANY (prattrs), attgenerated = '' OR attgenerated::text = p.generated)),
+    'rowfilter', pg_get_expr(prqual, prrelid)) AS published
+  FROM p, pg_class c LEFT JOIN members ON prrelid = c.oid
+  WHERE (relkind = 'r' OR relkind = 'p' AND pubviaroot) AND CASE
+    WHEN relispartition AND EXISTS (SELECT FROM pg_partition_ancestors(c.oid)
+      WHERE relid::oid <> c.oid AND relid::oid IN (SELECT oid FROM named)) THEN NOT pubviaroot
+    ELSE c.oid IN (SELECT oid FROM named) END`
+
+const tablesQuery = (publishedTables: string) => `
+  WITH publication AS MATERIALIZED (${publishedTables})
   SELECT c.oid, nspname AS schema, relname AS name, relkind = 'p' AS "isPartitioned",
-    ${ancestorsExpression} AS ancestors, to_json(published) AS published,
+    ${ancestorsExpression} AS ancestors, published,
     ARRAY(SELECT attname::text FROM pg_attribute
       WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) AS columns
   FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-  LEFT JOIN published ON schemaname = nspname AND tablename = relname
+  LEFT JOIN publication ON publication.oid = c.oid
   WHERE relpersistence = 'p' AND nspname !~ '^(pg_|information_schema$)' AND relkind IN ('r', 'p')
   ORDER BY 2, 3`
 
@@ -57,7 +98,9 @@ export function quoteTable({ schema, name }: TableName): string {
 export const qualifiedName = ({ schema, name }: TableName) => `${schema}.${name}`
 
 export async function listTables(config: SourceConfig, client: pg.Client): Promise<ListedTable[]> {
-  return (await client.query(tablesQuery, [config['publication.name']])).rows
+  const [{ server_version_num: version }] = (await client.query('SHOW server_version_num')).rows
+  const query = tablesQuery(Number(version) < 160_000 ? publishedView : publishedQuery)
+  return (await client.query(query, [config['publication.name']])).rows
 }
 
 export type TableFilter = (
