@@ -9,7 +9,7 @@ const credentials = { user: 'naru', password: 'naru-mysql-secret' }
 
 export const installMySql = () => fromConda('mysql-server=8.4.2')
 
-export async function startMySql() {
+export async function startMySql({ hasPerformanceSchema = false } = {}) {
   const prefix = await installMySql()
   return Server.create('mysql', { unprivileged: true }, async (server) => {
     const connection = { host, port: await server.reservePort(), ...credentials }
@@ -18,7 +18,7 @@ export async function startMySql() {
       `${prefix}/bin/mysqld`,
       '--no-defaults',
       `--datadir=${file('data')}`,
-      '--performance-schema=OFF',
+      `--performance-schema=${hasPerformanceSchema ? 'ON' : 'OFF'}`,
       '--innodb-redo-log-capacity=16M',
       '--innodb-doublewrite=OFF',
       // The page cache survives a killed process.
