@@ -39,5 +39,6 @@ it(`copies and snapshots of generated tables equal their sources (seed ${seed})`
   expect(copies.filter(({ stop }) => stop === undefined).length).toBeGreaterThan(
     copies.length * 0.8,
   )
+  expect(copies.some(({ checks }) => checks > 0)).toBe(true)
   expect(copies.some(({ planted }) => planted > 0)).toBe(true)
 })

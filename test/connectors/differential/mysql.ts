@@ -159,6 +159,7 @@ export const mysqlSource: SqlSource = {
   config: () => ({ 'bigint.unsigned.handling.mode': 'precise' }),
   limitLockWaits: (seconds) =>
     `SET lock_wait_timeout = ${seconds}, innodb_lock_wait_timeout = ${seconds}`,
+  lockForWriting: (table) => `DELETE FROM ${table} WHERE 1 = 0`,
   snapshotConfig: () => ({ 'database.server.id': '999' }),
   render: (column) => `CAST(${column} AS CHAR)`,
   rewrite: (table, columns) =>

@@ -23,6 +23,9 @@ export interface Copy {
   stop?: string | undefined
   readonly failures: string[]
   planted: number
+  /** How often it was read because it was shown as following. */
+  checks: number
+  hasWaited?: boolean
 }
 
 interface Connector {
@@ -40,16 +43,21 @@ type Excuse = (name: string) => boolean
 
 const timeoutMs = 600_000
 const pollIntervalMs = 300
+const worstFirst = ['SET_ASIDE', 'WAITING', 'LOADING', 'FOLLOWING']
 
 export class Pipelines {
   readonly copies: Copy[] = []
   /** The number of markers that each source has been given. */
   markers = 0
+  /** The copies that a long transaction may hold up. Only these may stay waiting. */
+  readonly locked = new Set<Copy>()
   readonly #cluster: ConnectCluster
   readonly #subjects: readonly Subject[]
   readonly #connectors: Connector[] = []
   readonly #ends: TopicEnds
   readonly #setAside = new Set<Copy>()
+  /** By connector, as of the last poll. */
+  readonly #tasks = new Map<string, readonly TaskStatus[]>()
   readonly #moved = new Set<string>()
 
   constructor(
@@ -76,6 +84,7 @@ export class Pipelines {
             connector: name,
             failures: [],
             planted: 0,
+            checks: 0,
           }))
         const config = (ids: readonly string[]) => ({
           ...sinkConfig(settings, url),
@@ -146,7 +155,8 @@ export class Pipelines {
       // A sink commits nothing beyond the record for which it has set a table aside.
       const isSetAside = (topic: string) =>
         copies.some((it) => this.#setAside.has(it) && it.generated.seed === seedIn(topic))
-      return (await this.#ends.unconsumed(`connect-${name}`, pattern)).every(isSetAside)
+      const topics = await this.#ends.unconsumed(`connect-${name}`, pattern)
+      return topics.every((topic) => isSetAside(topic) || this.#isWaiting(name, topic))
     })
   }
 
@@ -160,6 +170,46 @@ export class Pipelines {
       await this.waitForSinks()
     } while (this.#moved.size > 0)
     this.#noteSkippedRecords()
+    return this.#copiesOf(topics)
+  }
+
+  /** Like `settle`, without waiting. */
+  async takeMoved(): Promise<Set<Copy>> {
+    const topics = [...this.#moved, ...(await this.#ends.update())]
+    this.#moved.clear()
+    return this.#copiesOf(topics)
+  }
+
+  /** The worst state that a task of its source or sink shows, for each copy that its sink lists. */
+  async states(): Promise<Map<Copy, string>> {
+    await this.#removeFailedCases()
+    const states = new Map<Copy, string>()
+    for (const { name, copies } of this.#of('sink')) {
+      for (const copy of copies) {
+        const { seed } = copy.generated
+        if (this.#statesOf(name, seed).length === 0) continue
+        const owners = this.#connectors.filter((it) => it.copies.includes(copy))
+        const shown = owners.flatMap((it) => this.#statesOf(it.name, seed))
+        states.set(copy, worstFirst.find((state) => shown.includes(state)) ?? '')
+      }
+    }
+    return states
+  }
+
+  #statesOf(connector: string, seed: number | undefined): string[] {
+    const tables = this.#tasks.get(connector)?.flatMap(({ tables = [] }) => tables) ?? []
+    return tables.flatMap(({ table, state }) => (seedIn(table) === seed ? state : []))
+  }
+
+  /** @param subject A topic or a table. */
+  #isWaiting(connector: string, subject: string): boolean {
+    const seed = seedIn(subject)
+    const { copies } = this.#connectors.find(({ name }) => name === connector) as Connector
+    const isLocked = copies.some((it) => it.generated.seed === seed && this.locked.has(it))
+    return isLocked && this.#statesOf(connector, seed).includes('WAITING')
+  }
+
+  #copiesOf(topics: readonly string[]): Set<Copy> {
     const hasMoved = ({ subject, generated }: Copy) =>
       topics.some((topic) => topic.startsWith(subject.name) && seedIn(topic) === generated.seed)
     return new Set(this.copies.filter(hasMoved))
@@ -198,6 +248,7 @@ export class Pipelines {
       ({ partition, offset }) =>
         offset.due &&
         !isSetAside(partition.table) &&
+        !this.#isWaiting(name, partition.table ?? '') &&
         ids.has(`case${seedIn(partition.table ?? '')}x`),
     )
   }
@@ -216,7 +267,9 @@ export class Pipelines {
     }
     const describe = () => {
       const name = pending[0]?.name ?? ''
-      return `${name}, whose last restart is ${JSON.stringify(this.#restartsOf(name).at(-1))}`
+      const tables = this.#tasks.get(name)?.flatMap(({ tables = [] }) => tables) ?? []
+      const behind = tables.filter(({ state, lag }) => state !== 'FOLLOWING' || lag)
+      return `${name}, with the tables ${JSON.stringify(behind)}, whose last restart is ${JSON.stringify(this.#restartsOf(name).at(-1))}`
     }
     await eventually(describe, check, timeoutMs)
   }
@@ -229,6 +282,7 @@ export class Pipelines {
     for (const connector of this.#connectors) {
       const { name, copies, ids } = connector
       const tasks: TaskStatus[] = body[name]?.status.tasks ?? []
+      this.#tasks.set(name, tasks)
       const traces = tasks.flatMap(({ state, trace = '' }) => (state === 'FAILED' ? trace : []))
       const size = ids.size
       for (const trace of traces) {

@@ -160,6 +160,7 @@ export const postgresSource: SqlSource = {
     'publication.autocreate.mode': settingsOf(seed).publishesAllTables ? 'all_tables' : '',
   }),
   limitLockWaits: (seconds) => `SET lock_timeout = '${seconds}s'`,
+  lockForWriting: (table) => `LOCK ${table} IN ROW EXCLUSIVE MODE`,
   snapshotConfig: (database) => ({ 'slot.name': `${database}_snapshot` }),
   render: (column) => `${column}::text`,
   rewrite: (table, columns) =>

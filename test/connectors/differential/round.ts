@@ -2,6 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { ConnectCluster } from '../connect-cluster.ts'
 import { compareEvents } from './events.ts'
+import { LongTransactions } from './long-transactions.ts'
 import { type Copy, Pipelines, type Run } from './pipelines.ts'
 import { Registry } from './registry.ts'
 import { type Fault, type RoundSettings, settingsOf } from './settings.ts'
@@ -87,11 +88,7 @@ async function copyAndCompare(
   const complete = new Set(running())
   await using watching = new AsyncDisposableStack()
   watching.defer(await watchCopies(pipelines.copies))
-  for (const [index, fault] of settings.faults.entries()) {
-    log(`Phase ${index + 2}: ${fault}`)
-    const half = (which: number) => runPhase(runs, index + 2, ({ seed }) => seed % 2 === which)
-    await faults[options.excluded?.test(fault) ? 'no fault' : fault](round, half)
-  }
+  await runFaults(round, runs, options)
   log('Comparing')
   await compare(round, running, '')
   await watching.disposeAsync()
@@ -110,6 +107,34 @@ async function copyAndCompare(
   for (const { stop, failures } of verified)
     if (stop !== undefined) failures.push(`it stopped during the repair: ${stop}`)
   return { copies: pipelines.copies, markers: pipelines.markers, complete }
+}
+
+/** Long transactions span the phases up to the kills, and others the remaining ones. */
+async function runFaults(round: Round, runs: readonly Run[], { log, excluded }: RoundOptions) {
+  const { pipelines, settings } = round
+  const transactions = excluded?.test('long transaction')
+    ? undefined
+    : new LongTransactions(pipelines, runs, settings)
+  const phases = settings.faults.map((fault, index) => ({ fault, phase: index + 2 }))
+  const afterKill = settings.faults.indexOf('kill') + 1
+  for (const span of [phases.slice(0, afterKill), phases.slice(afterKill)]) {
+    if (span.length === 0) continue
+    await transactions?.begin()
+    const lastPhaseOf = (generated: Case) =>
+      span.findLast(({ phase }) => generated.phases[phase]?.length)?.phase
+    for (const { fault, phase } of span) {
+      log?.(`Phase ${phase}: ${fault}`)
+      const half = async (which: number) => {
+        const isInHalf = ({ seed }: Case) => seed % 2 === which
+        await runPhase(runs, phase, isInHalf)
+        // The reload after a table's last migration then meets an open transaction.
+        await transactions?.lockTables((it) => isInHalf(it) && lastPhaseOf(it) === phase)
+      }
+      await faults[excluded?.test(fault) ? 'no fault' : fault](round, half)
+    }
+    log?.('Ending the long transactions')
+    await transactions?.end()
+  }
 }
 
 /** Reads the copies again and again. The result stops that, and fails those that lost a row. */

@@ -1,6 +1,6 @@
 /** Reads and changes the tables of PostgreSQL or MySQL with its driver. */
 import type { Settings } from '../connect-cluster.ts'
-import type { TestDatabase } from '../relational/test-database.ts'
+import type { Sql, TestDatabase } from '../relational/test-database.ts'
 import type { Edit, Store, StoredTable } from './store.ts'
 import { routeById } from './subject.ts'
 
@@ -23,6 +23,8 @@ export class SqlStore implements Store {
   readonly name: string
   readonly database: TestDatabase
   readonly #dialect: StoreDialect
+  #holder: Sql | undefined
+  #isHolding = false
 
   constructor(name: string, database: TestDatabase, dialect: StoreDialect) {
     this.name = name
@@ -67,6 +69,19 @@ export class SqlStore implements Store {
     const columns = await this.#columnsOf(table)
     for (const edit of edits)
       await this.database.sql(this.#statementOf(table, columns, edit)).catch(() => {})
+  }
+
+  /** Runs a statement in a transaction of another session, which stays open until `release`. */
+  async hold(statement: string): Promise<void> {
+    this.#holder ??= await this.database.session()
+    if (!this.#isHolding) await this.#holder('BEGIN')
+    this.#isHolding = true
+    await this.#holder(statement)
+  }
+
+  async release(): Promise<void> {
+    await this.#holder?.('ROLLBACK')
+    this.#isHolding = false
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -14,7 +14,7 @@ import {
 } from './sql-oracle.ts'
 import { sqlScenario } from './sql-scenario.ts'
 import { scratchPattern } from './sql-scratch.ts'
-import type { SqlStore } from './sql-store.ts'
+import { SqlStore } from './sql-store.ts'
 import { type Dialect, idsOf, SqlTable } from './sql-table.ts'
 import type { Store, StoredTable } from './store.ts'
 import { type Case, type Choices, markerTable, type Sink, type Subject, seedIn } from './subject.ts'
@@ -25,6 +25,8 @@ export interface SqlSource {
   config(seed: number): Settings
   /** The statement after which a longer wait for a lock is an error. */
   limitLockWaits(seconds: number): string
+  /** A statement that locks a table as a write does, and changes no row. */
+  lockForWriting(table: string): string
   snapshotConfig(database: string): Settings
   /** The default of `SqlType.render`. */
   render(column: string): string
@@ -47,6 +49,7 @@ export async function sqlSubject(
   const { name, database } = source
   const { namespace, sourceConfig, connectors } = database.dialect
   await database.sql(`CREATE TABLE ${markerTable} (id integer PRIMARY KEY)`)
+  await database.sql('CREATE TABLE uncaptured (id integer PRIMARY KEY)')
   await database.sql(options.limitLockWaits(maxLockWaitSeconds))
   let markers = 0
   const sinkOf = (store: Store, prefix: string, more?: Settings): Sink => ({
@@ -82,6 +85,10 @@ export async function sqlSubject(
     ]),
     generate: (choices) => sqlCase(options, source, stores, choices),
     mark: async () => void (await database.sql(`INSERT INTO ${markerTable} VALUES (${++markers})`)),
+    beginTransaction: () => source.hold('INSERT INTO uncaptured VALUES (1)'),
+    async endTransactions() {
+      for (const store of [source, ...stores]) if (store instanceof SqlStore) await store.release()
+    },
     rowOf(record) {
       const after = eventOf(record)?.after
       return after
@@ -102,6 +109,39 @@ function columnsOf(envelope: DataSchema | null): unknown {
     const { 'naru.initial.value': _initial, ...others } = parameters
     return [name, type, others]
   })
+}
+
+function lockingOf(
+  options: SqlSource,
+  table: SqlTable,
+  source: SqlStore,
+  storeOf: (sink: string) => Store,
+): Pick<Case, 'lockCopy' | 'lockTable' | 'printCopy'> {
+  const { choices } = table
+  return {
+    async lockCopy(sink) {
+      const store = storeOf(sink)
+      if (!(store instanceof SqlStore) || !choices.uses('long transaction on a copy', 0.5))
+        return false
+      const clause = choices.chance(0.3) ? 'FOR UPDATE' : ''
+      if ((await store.read(choices.id)) === undefined) return false
+      await store.hold(`SELECT 1 FROM ${choices.id} ${clause}`)
+      return true
+    },
+    async lockTable() {
+      if (!choices.uses('long transaction on the table', 0.4)) return false
+      if ((await source.read(table.name)) === undefined) return false
+      await source.hold(options.lockForWriting(table.id))
+      return true
+    },
+    printCopy: (sink) =>
+      storeOf(sink)
+        .read(choices.id)
+        .then((copy) => {
+          const rows = copy?.rows.map((row) => JSON.stringify([...row].sort()))
+          return JSON.stringify([copy?.columns.toSorted(), rows?.sort()])
+        }, String),
+  }
 }
 
 function sqlCase(
@@ -193,6 +233,7 @@ function sqlCase(
         findLoss: (sink) => rows.findLoss(sink),
       }
     },
+    ...(isKeyed && lockingOf(options, table, source, storeOf)),
     countRows: async () => (await source.database.sql(`SELECT n FROM ${table.id}`)).length,
     async compare(sink, { isExactlyOnce }) {
       const store = storeOf(sink)

@@ -47,6 +47,12 @@ export interface Case {
   readonly phases: readonly (readonly (() => Promise<void>)[])[]
   /** Starts to track the rows and values that the next phases leave untouched. */
   watch?(): Promise<Watch>
+  /** May lock a copy or its rows until `endTransactions`. Resolves with whether it did. */
+  lockCopy?(sink: string): Promise<boolean>
+  /** Likewise, may write the table in the transaction of `beginTransaction`, changing no row. */
+  lockTable?(): Promise<boolean>
+  /** A text that is the same for equal contents of a copy. */
+  printCopy?(sink: string): Promise<string>
   countRows(): Promise<number>
   /** Describes how a copy differs from the table. */
   compare(sink: string, delivery: { isExactlyOnce: boolean }): Promise<string | undefined>
@@ -92,6 +98,10 @@ export interface Subject extends AsyncDisposable {
   generate(choices: Choices): Case
   /** Inserts a row into the `markerTable` of every source. */
   mark(): Promise<void>
+  /** Opens a transaction in the source, which writes a table that no connector captures. */
+  beginTransaction?(): Promise<void>
+  /** Rolls back that transaction, and those that have locked copies. */
+  endTransactions?(): Promise<void>
   /** The part of a record that a snapshot and the log must agree on. Undefined for a deletion. */
   rowOf(record: ConnectRecord): unknown
 }

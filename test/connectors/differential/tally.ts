@@ -20,12 +20,14 @@ export class Tally {
   readonly #features = new Map<string, number>()
 
   add(copies: readonly Copy[]): void {
-    for (const { subject, sink, stop, failures, planted } of copies) {
+    for (const { subject, sink, stop, failures, planted, checks, hasWaited } of copies) {
       const outcomes = this.#outcomesOf(subject.name, sink.target)
       const outcome = failures.length > 0 ? 'failed' : stop === undefined ? 'equal' : 'stopped'
       count(outcomes, 'scenarios')
       count(outcomes, outcome)
       count(outcomes, 'planted differences', planted)
+      count(outcomes, 'seen waiting', Number(hasWaited === true))
+      count(outcomes, 'checked as following', checks)
       if (outcome === 'stopped') count(this.#reasons, `"${reasonOf(stop ?? '')}"`)
     }
     for (const { seed, features } of new Set(copies.map(({ generated }) => generated)))
