@@ -15,8 +15,9 @@ let postgres: Awaited<ReturnType<typeof startPostgres>>
 
 beforeAll(async () => {
   postgres = await startPostgres()
-  const { host, port, user, password } = postgres.connection
-  const variables = { PGHOST: host, PGPORT: `${port}`, PGUSER: user, PGPASSWORD: password }
+  const { host, port, password } = postgres.connection
+  // The tutorial creates this user, who is no superuser.
+  const variables = { PGHOST: host, PGPORT: `${port}`, PGUSER: 'app', PGPASSWORD: password }
   for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value)
   vi.stubEnv('PATH', `${await installPostgres()}/bin:${process.env['PATH']}`)
   cluster = await ConnectCluster.start({ settings: longTimeouts, workers: 0 })
@@ -29,12 +30,11 @@ beforeAll(async () => {
 afterAll(() => Promise.all([cluster, postgres].map((it) => it?.[Symbol.asyncDispose]())))
 
 function saveFiles(page: string): void {
-  const { host, port, user } = postgres.connection
+  const { host, port } = postgres.connection
   for (const [, name = '', text = ''] of page.matchAll(/this as\s`(.+)`:\n\n```\w+\n([^`]*)```/g)) {
     const local = withAbsolutePaths(text)
       .replace('"localhost"', `"${host}", "database.port": "${port}"`)
       .replace('//localhost/', `//${host}:${port}/`)
-      .replace('"postgres"', `"${user}"`)
     mkdirSync(dirname(join(cluster.directory, name)), { recursive: true })
     writeFileSync(join(cluster.directory, name), local)
   }
@@ -50,6 +50,7 @@ async function shell(command: string, interruption?: () => Promise<unknown>) {
   const script = withAbsolutePaths(command)
     .replace('npx --no-install naru', naru)
     .replace('localhost:8083', worker.url)
+    .replace(/-U postgres(?=.*CREATE ROLE)/, `-U ${postgres.connection.user}`)
   const child = spawn('sh', ['-c', `exec 2>&1; ${script}`], {
     cwd: directory,
     env: {
@@ -107,7 +108,8 @@ it.each([
 
 it('DATABASE-COPY.md leaves nothing in the source database', async () => {
   const leftovers = `SELECT slot_name FROM pg_replication_slots UNION SELECT pubname FROM pg_publication
-    UNION SELECT evtname FROM pg_event_trigger UNION SELECT nspname FROM pg_namespace WHERE oid > 16383`
+    UNION SELECT evtname FROM pg_event_trigger UNION SELECT nspname FROM pg_namespace WHERE oid > 16383
+    UNION SELECT relname FROM pg_class WHERE relreplident = 'f'`
   expect(await shell(`psql -At shop -c "${leftovers}"`)).toEqual({ exitCode: 0, output: '' })
 })
 

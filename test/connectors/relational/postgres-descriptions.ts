@@ -110,7 +110,8 @@ export function descriptionScenarios(createDatabase: () => Promise<TestDatabase>
     const insert = (id: number) => ['a', 'b', 'c'].map((name) => insertIds(name, [id])).join(';')
     await db.sql(`CREATE TABLE a (id int PRIMARY KEY DEFERRABLE);
       CREATE TABLE b (id int PRIMARY KEY); ALTER TABLE b REPLICA IDENTITY NOTHING;
-      CREATE TABLE c (id int, g int GENERATED ALWAYS AS (1) STORED, PRIMARY KEY (id, g)); ${insert(1)}`)
+      CREATE TABLE c (id int, g int GENERATED ALWAYS AS (1) STORED, PRIMARY KEY (id, g)); ${insert(1)};
+      CREATE PUBLICATION dbz_publication FOR ALL TABLES`)
     const source = db.source()
     const snapshot = await readSnapshot(source)
     await db.sql(insert(2))
@@ -118,10 +119,14 @@ export function descriptionScenarios(createDatabase: () => Promise<TestDatabase>
     expect(summarize(records)).toEqual(['r', 'r1', 'r1', 'c2', 'c2', 'c'])
   })
 
-  it('fails at a delete whose key is outside the replica identity', async () => {
+  it('accepts a key outside the replica identity only with a rule, and fails at a delete', async () => {
     await using db = await createDatabase()
     await db.sql('CREATE TABLE t (id int PRIMARY KEY, n int NOT NULL); INSERT INTO t VALUES (1, 5)')
-    const source = db.source({ 'message.key.columns': 'public.t:n' })
+    const config = { 'message.key.columns': 'public.t:n' }
+    await expect(readSnapshot(db.source(config))).rejects.toThrow(
+      'message.key.columns must be in the replica identity, got public.t.n',
+    )
+    const source = db.source({ ...config, 'replica.identity.autoset.values': 'public.t:DEFAULT' })
     await readSnapshot(source)
     await db.sql('DELETE FROM t')
     await expect(source.read(1)).rejects.toThrow('The log omits the key column public.t.n')

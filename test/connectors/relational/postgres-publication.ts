@@ -61,7 +61,7 @@ export function publicationScenarios(createDatabase: () => Promise<TestDatabase>
     ['ALTER TABLE t DROP id', table],
     ['ALTER TABLE t REPLICA IDENTITY NOTHING', table],
     ['ALTER TABLE t SET UNLOGGED', table],
-    ['ALTER TABLE t REPLICA IDENTITY FULL, ADD g int GENERATED ALWAYS AS (n) STORED', table],
+    ['ALTER TABLE t REPLICA IDENTITY FULL, ADD g int GENERATED ALWAYS AS (n) VIRTUAL', table],
     ['ALTER TABLE part REPLICA IDENTITY NOTHING', partitioned],
     ['DROP DOMAIN d CASCADE', 'CREATE DOMAIN d int; CREATE TABLE t (id d PRIMARY KEY, n int)'],
     [

@@ -15,6 +15,7 @@ import { checkReloads, loadScenarios } from './load-scenarios.ts'
 import { migrationScenarios, postgresMigrations } from './migration-scenarios.ts'
 import { pollingScenarios } from './polling-scenarios.ts'
 import { descriptionScenarios, recordWarnings } from './postgres-descriptions.ts'
+import { identityScenarios } from './postgres-identities.ts'
 import { postgresDialect, postgresPolling } from './postgres-polling.ts'
 import { publicationScenarios } from './postgres-publication.ts'
 import { postgresSignalDialect, postgresSignals } from './postgres-signals.ts'
@@ -24,6 +25,7 @@ import { signalScenarios } from './signal-scenarios.ts'
 import { record, replicaConfig, sinkScenarios, upsert } from './sink-scenarios.ts'
 import { sourceScenarios } from './source-scenarios.ts'
 import {
+  createManagedDatabase,
   createPostgresDatabase,
   eventOf,
   insertIds,
@@ -48,6 +50,8 @@ describe('PostgresSource', () => {
   migrationScenarios(createDatabase, postgresMigrations)
   unseenScenarios(createDatabase)
   describe('with the default publication', () => publicationScenarios(createDatabase))
+  describe('with rules for replica identities', () =>
+    identityScenarios(() => createManagedDatabase(server.connection)))
 
   it.each(['SQL_ASCII', 'WIN1252'])(
     'needs valid text only in the captured columns of a %s database',

@@ -128,6 +128,7 @@ export function sourceScenarios(createDatabase: () => Promise<TestDatabase>): vo
       'table.include.list': '\\w{1,20}\\.T',
       'column.exclude.list': '.*\\.t\\.n',
       'message.key.columns': '.*\\.t:n',
+      ...(db.dialect.namespace === 'public' && { 'replica.identity.autoset.values': '.*:FULL' }),
     })
     const snapshot = await readSnapshot(source)
     await db.sql('INSERT INTO t2 VALUES (9); INSERT INTO t VALUES (2, 6)')

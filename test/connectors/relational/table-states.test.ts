@@ -418,6 +418,7 @@ it('a source sets aside a table with a key of an unsupported type, until the typ
     `CREATE TABLE ${name} (id pg_lsn PRIMARY KEY, n int); INSERT INTO ${name} VALUES ('0/1', 1);`
   await using copy = await startSource('Postgres', tablesWithRow('good') + create('early'), {
     'publication.autocreate.mode': '',
+    'include.unknown.datatypes': 'false',
   })
   const { source } = copy
   await copy.startSink()
@@ -684,7 +685,11 @@ it('verify reports a missing table or column as incomplete', async () => {
     INSERT INTO shapes VALUES (1); INSERT INTO accepted VALUES (1);
     CREATE PUBLICATION dbz_publication FOR TABLE shapes, accepted, empty;
     CREATE TABLE unpublished (id int PRIMARY KEY)`,
-    { 'publication.autocreate.mode': 'disabled', 'column.exclude.list': 'public.accepted.area' },
+    {
+      'publication.autocreate.mode': 'disabled',
+      'column.exclude.list': 'public.accepted.area',
+      'include.unknown.datatypes': 'false',
+    },
   )
   await copy.startSink()
   expect(await copy.verify('public.empty')).toEqual({ code: 0, empty: 'equal: ' })

@@ -118,6 +118,8 @@ function configsOf(
 export async function createPostgresDatabase(
   connection: Connection,
   options = '',
+  // Several scenarios have tables without a key.
+  publicationMode = 'all_tables',
 ): Promise<TestDatabase> {
   const name = `test${++databases}`
   const connect = async (database = name) => {
@@ -130,8 +132,7 @@ export async function createPostgresDatabase(
   const configs = configsOf('postgresql', connection, name, {
     'database.dbname': name,
     'slot.name': name,
-    // Several scenarios have tables without a key.
-    'publication.autocreate.mode': 'all_tables',
+    'publication.autocreate.mode': publicationMode,
   })
   return new TestDatabase(name, {
     connectors: postgresConnectors,
@@ -139,6 +140,16 @@ export async function createPostgresDatabase(
     ...configs,
     connect,
   })
+}
+
+/** Like that of a managed service: the user owns the database, but is no superuser. */
+export async function createManagedDatabase(superuser: Connection): Promise<TestDatabase> {
+  const user = `owner${++databases}`
+  const admin = new pg.Client({ ...superuser, database: 'postgres' })
+  await admin.connect()
+  const create = `CREATE ROLE ${user} LOGIN REPLICATION CREATEDB PASSWORD '${superuser.password}'`
+  await admin.query(create).finally(() => admin.end())
+  return createPostgresDatabase({ ...superuser, user }, '', '')
 }
 
 export async function createMySqlDatabase(

@@ -41,6 +41,7 @@ export {
   reportUnmatchedFilters,
 } from './capture/filters.ts'
 export { type InitialValue, initialValueOf, unknownValue } from './capture/initial-value.ts'
+export { keyOverride } from './capture/key-columns.ts'
 export { LogCursor } from './capture/log-cursor.ts'
 export { adjustName, changeTopic } from './capture/names.ts'
 export { type QueueContext, ReceiveQueue } from './capture/receive-queue.ts'

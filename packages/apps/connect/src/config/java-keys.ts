@@ -92,7 +92,7 @@ const classes: Readonly<Record<string, readonly string[]>> = {
     ...debeziumRelational,
     ...list(`
       flush.lsn.source=true lsn.flush.mode=connector offset.mismatch.strategy=no_validation
-      message.prefix.* money.fraction.digits=2 replica.identity.autoset.values slot.stream.params
+      message.prefix.* money.fraction.digits=2 slot.stream.params
       slot.seek.to.known.offset.on.start=false toasted.value.placeholder truncate.handling.mode=skip
       database.sslfactory database.options database.targetServerType database.channelBinding
       database.gss* database.authenticationPluginClassName database.socketFactory*

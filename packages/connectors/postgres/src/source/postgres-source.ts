@@ -1,6 +1,7 @@
 import { defineSource } from '@naru/connect-api'
 import { captureChanges, isExactlyOnceMode, tablesIn, validateFilters } from '@naru/relational'
 import { explainError } from '../errors.ts'
+import { parseIdentityRules } from './identity-rules.ts'
 import { PostgresDatabase, retainedBytes } from './postgres-database.ts'
 import { sourceKeys } from './source-config.ts'
 import { openTables } from './table-reader.ts'
@@ -11,7 +12,8 @@ export const postgresSource = defineSource({
   keys: sourceKeys,
   maxTasks: 1,
   followsMigrations: true,
-  validate: (config) => validateFilters(config, 'schema'),
+  validate: (config) =>
+    validateFilters(config, 'schema', { 'replica.identity.autoset.values': parseIdentityRules }),
   supportsExactlyOnce: (config) => isExactlyOnceMode(config),
   openTables,
   retainedBytes,

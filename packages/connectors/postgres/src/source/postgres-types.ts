@@ -84,8 +84,9 @@ export function columnType(
   modifier: number,
 ): ColumnType | undefined {
   const known = knownType(config, type, modifier)
-  if (known !== undefined || !config['include.unknown.datatypes']) return known
-  return from(binaryType(config), (text) => Buffer.from(text))
+  const mode = config['include.unknown.datatypes']
+  if (known !== undefined || mode === 'false') return known
+  return mode === '' ? string : from(binaryType(config), (text) => Buffer.from(text))
 }
 
 function knownType(

@@ -3,8 +3,10 @@ import { ConnectError, type TableProblem } from '@naru/connect-api'
 import { takesSnapshots } from '@naru/relational'
 import pg from 'pg'
 import { type PublicationState, planPublication } from './publication-plan.ts'
+import { type PublicationSettings, unloggedKeys, warningOf } from './publication-risks.ts'
 import { activeGuardQuery, installGuard, withoutIdentityQuery } from './replica-identity.ts'
 import type { SourceContext } from './source-config.ts'
+import { readIdentities, setIdentities } from './table-identities.ts'
 import {
   type ListedTable,
   listTables,
@@ -29,12 +31,9 @@ const stateQuery = (name: string) => `
       AND pg_has_role(pubowner, 'USAGE') AND pg_has_role(relowner, 'USAGE')) AS owned
   FROM (SELECT) one LEFT JOIN pg_publication p ON pubname = '${name}'`
 
-interface Publication extends PublicationState {
-  /** The row of `pg_publication`, or null if there is none. */
-  readonly settings: Readonly<Record<string, unknown>> | null
+interface Publication extends PublicationState, PublicationSettings {
   /** The tables that the config and the privileges let the source add and remove. */
   readonly alterable: ReadonlySet<number>
-  readonly isGuarded: boolean
 }
 
 /**
@@ -66,7 +65,8 @@ export async function preparePublication(context: SourceContext, client: pg.Clie
       planPublication(config, tables, found).additions.flat(),
     )
   }
-  const { settings, isMarked, isViaRoot, withoutIdentity } = await readPublication(context, client)
+  const publication = await readPublication(context, client)
+  const { settings, isMarked, isViaRoot } = publication
   if (config['publish.via.partition.root'] && !isViaRoot) {
     throw new ConnectError(`Publication ${name} has publish_via_partition_root = false`, {
       hint: 'Remove publish.via.partition.root, or alter the publication.',
@@ -76,8 +76,12 @@ export async function preparePublication(context: SourceContext, client: pg.Clie
   if (omitted.length > 0) {
     logger.warn('operations-not-published', { publication: name, operations: omitted.join() })
   }
+  const unlogged = unloggedKeys(config, publication, await readIdentities(context, client, tables))
+  if (unlogged !== undefined) throw unlogged
   if (isMarked && mode !== 'disabled') await installGuard(context, client)
-  for (const table of (await updatePublication(context, client, 'starting')).tables) {
+  const update = await updatePublication(context, client, 'starting')
+  const { withoutIdentity } = await readPublication(context, client)
+  for (const table of update.tables) {
     if (table.published && withoutIdentity.has(table.oid))
       logger.warn('publication-blocks-updates', { table: qualifiedName(table), publication: name })
   }
@@ -92,7 +96,10 @@ export interface PublicationUpdate {
   readonly isComplete: boolean
 }
 
-/** Adds and removes tables as far as the source may, in a short transaction for each topic. */
+/**
+ * Sets replica identities, and then adds and removes tables as far as the source may. Each takes a
+ * short transaction of its own.
+ */
 export async function updatePublication(
   context: SourceContext,
   client: pg.Client,
@@ -103,14 +110,15 @@ export async function updatePublication(
   // Read first, so that a table that becomes logged meanwhile is in at least one of the lists.
   const problems = await unloggedTables(config, client)
   const before = await listTables(config, client)
-  const publication = await readPublication(context, client)
-  context.reportWarning?.(riskOf(name, publication))
+  const found = await readPublication(context, client)
+  const identities = await setIdentities(context, client, before, found.withoutIdentity)
+  const publication = identities.hasChanges ? await readPublication(context, client) : found
   const { removals, additions } = planPublication(config, before, publication)
   const changes = [
     ...removals.map((table) => ({ action: 'DROP' as const, group: [table] })),
     ...additions.map((group) => ({ action: 'ADD' as const, group })),
   ].filter(({ group }) => group.every(({ oid }) => publication.alterable.has(oid)))
-  let isComplete = true
+  let { isComplete } = identities
   for (const { action, group } of changes) {
     // Waiting for one lock while holding another could make a migration a deadlock's victim.
     const timeoutMs = lockTimeoutMs[group.length === 1 ? phase : 'running']
@@ -121,6 +129,8 @@ export async function updatePublication(
     }
   }
   const tables = changes.length === 0 ? before : await listTables(config, client)
+  const included = await readIdentities(context, client, tables)
+  context.reportWarning?.(warningOf(config, publication, included, identities.failures))
   const filter = tableFilter(config)
   const planned = new Set(additions.flat().map(({ oid }) => oid))
   const known = new Set(before.map(({ oid }) => oid))
@@ -131,16 +141,6 @@ export async function updatePublication(
     problems.set(target, problemOf(name, table, isPlanned, publication))
   }
   return { tables, problems, isComplete }
-}
-
-/** Undefined unless the publication can make PostgreSQL reject statements of the application. */
-function riskOf(name: string, { settings, isGuarded }: Publication): string | undefined {
-  if (!settings?.['pubupdate'] && !settings?.['pubdelete']) return undefined
-  const reference = 'as described under "The publication" in the PostgreSQL connector reference'
-  if (settings['puballtables'])
-    return `Publication ${name} has all tables, so PostgreSQL rejects the updates and deletes of any table without a key. Replace it, ${reference}.`
-  if (isGuarded) return undefined
-  return `No event trigger guards publication ${name}. If a table loses its key, PostgreSQL rejects its updates and deletes until it is unpublished. Have a superuser install the triggers, ${reference}.`
 }
 
 function problemOf(
@@ -194,7 +194,10 @@ async function createPublication(
   planned: readonly ListedTable[],
 ): Promise<void> {
   const { 'publication.name': name, 'publication.autocreate.mode': mode } = config
-  const options = `publish_via_partition_root = ${config['publish.via.partition.root']}`
+  const [{ server_version_num: version }] = (await client.query('SHOW server_version_num')).rows
+  // Since PostgreSQL 18, REPLICA IDENTITY FULL is valid only if generated columns are published.
+  const generated = Number(version) >= 180_000 ? ', publish_generated_columns = stored' : ''
+  const options = `publish_via_partition_root = ${config['publish.via.partition.root']}${generated}`
   const create = (scope = '') => `CREATE PUBLICATION "${name}"${scope} WITH (${options})`
   const manually = create(planned.length === 0 ? '' : ` FOR ${listOf(planned)}`)
   const hint = `Restart the task after an administrator has run: ${manually}`

@@ -92,6 +92,12 @@ export const sourceKeys = {
     default: 'false',
     documentation: 'Creates the publication so that it publishes partitions as their root.',
   },
+  'replica.identity.autoset.values': {
+    type: 'string',
+    default: '',
+    documentation:
+      'Sets the replica identity of the included tables, as in `public.logs:DEFAULT,.*:FULL`. Each entry has a pattern of qualified tables, and `FULL`, `DEFAULT` or `INDEX NAME`. The first match applies.',
+  },
   'hstore.handling.mode': {
     type: 'string',
     default: 'json',
@@ -108,10 +114,12 @@ export const sourceKeys = {
     documentation: 'Represents intervals as approximate microseconds, or exactly in ISO 8601.',
   },
   'include.unknown.datatypes': {
-    type: 'boolean',
-    default: 'false',
+    type: 'string',
+    default: '',
+    oneOf: ['', 'true', 'false'],
+    isCaseInsensitive: true,
     documentation:
-      'Represents columns of unsupported types as binary text instead of omitting them.',
+      'By default, a column of an unsupported type is a string with its text. As in Debezium, `true` makes that text binary, and `false` omits the column.',
   },
   'unavailable.value.placeholder': {
     type: 'string',

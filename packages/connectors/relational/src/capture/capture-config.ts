@@ -232,6 +232,8 @@ export function isExactlyOnceMode(config: CaptureConfig): boolean {
 export function validateFilters(
   config: CaptureConfig & Readonly<Record<string, unknown>>,
   namespace: string,
+  /** By key, parsers of the database's own lists, which throw if a value is invalid. */
+  parsers: Readonly<Record<string, (value: string) => unknown>> = {},
 ): ConfigProblem[] {
   const problems: ConfigProblem[] = []
   const check = (key: string, parse: (value: string) => unknown) => {
@@ -249,6 +251,7 @@ export function validateFilters(
     }
   }
   check('message.key.columns', parseKeyColumns)
+  for (const [key, parse] of Object.entries(parsers)) check(key, parse)
   const key = 'snapshot.select.statement.overrides'
   for (const table of config[key].filter((name) => !overrideStatement(config, name))) {
     problems.push({ key, message: `${key} lists ${table}, but ${key}.${table} is not set` })

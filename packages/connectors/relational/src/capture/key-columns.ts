@@ -32,7 +32,7 @@ export function selectKey<Column extends NamedColumn>(
       const column = supported.find((candidate) => candidate.name === name)
       if (column !== undefined) return column
       throw new ConnectError(`Key column ${name} of ${table.name} has an unsupported type`, {
-        hint: 'Change the key or its type, or exclude the table. For PostgreSQL, you can set include.unknown.datatypes=true instead.',
+        hint: 'Change the key or its type, or exclude the table. For PostgreSQL, you can remove include.unknown.datatypes=false instead.',
       })
     })
     requireDistinctFields(table.name, key)
@@ -44,11 +44,15 @@ export function selectKey<Column extends NamedColumn>(
   }
 }
 
+/** The patterns of the columns that `message.key.columns` selects for a qualified table, if any. */
+export function keyOverride(config: CaptureConfig, table: string): RegExp[] | undefined {
+  return parseKeyColumns(config['message.key.columns']).find((it) => it.table.test(table))?.columns
+}
+
 function keyNames(config: CaptureConfig, table: Definition): readonly string[] {
-  const overrides = parseKeyColumns(config['message.key.columns'])
-  const override = overrides.find((entry) => entry.table.test(table.name))
+  const override = keyOverride(config, table.name)
   if (override === undefined) return table.primaryKey
-  return override.columns.flatMap((pattern) => {
+  return override.flatMap((pattern) => {
     const names = table.columns.map(({ name }) => name).filter((name) => pattern.test(name))
     if (names.length > 0) return names
     throw new ConnectError(`No column of ${table.name} matches ${pattern.source}`, {
