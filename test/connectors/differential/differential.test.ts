@@ -27,7 +27,7 @@ it(`copies and snapshots of generated tables equal their sources (seed ${seed})`
   await using resources = new AsyncDisposableStack()
   const servers = resources.use(new Servers())
   const starting = Object.keys(targetsBySource).map(async (source) =>
-    resources.use(await servers.createSubject(source)),
+    resources.use(await servers.createSubject(source, seed)),
   )
   await Promise.allSettled(starting)
   const first = seed - (seed % seedsPerRound)

@@ -50,7 +50,7 @@ for (let seed = firstSeed; pairs.some((pair) => missingFor(pair) > 0); ) {
   await using resources = new AsyncDisposableStack()
   const subjects: Subject[] = []
   for (const { source, targets } of pairs.filter((pair) => missingFor(pair) > 0))
-    subjects.push(resources.use(await servers.createSubject(source, targets)))
+    subjects.push(resources.use(await servers.createSubject(source, seed - 1, targets)))
   const copies = await runRound(subjects, seeds, options)
   tally.add(copies)
   for (const copy of copies) {

@@ -79,7 +79,6 @@ const dialect: Dialect = {
       isRandom: true,
     },
   ],
-  capturesGenerated: true,
   omitsUnchanged: false,
   hasTransactionalDdl: false,
   quote: (name) => `\`${name.replaceAll('`', '``')}\``,
@@ -156,7 +155,7 @@ export async function mysqlStore({
 
 export const mysqlSource: SqlSource = {
   dialect,
-  config: () => ({ 'bigint.unsigned.handling.mode': 'precise' }),
+  config: { 'bigint.unsigned.handling.mode': 'precise' },
   limitLockWaits: (seconds) =>
     `SET lock_wait_timeout = ${seconds}, innodb_lock_wait_timeout = ${seconds}`,
   lockForWriting: (table) => `DELETE FROM ${table} WHERE 1 = 0`,

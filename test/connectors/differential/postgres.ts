@@ -1,10 +1,11 @@
 /** PostgreSQL's statements. */
 import pg from 'pg'
-import { createPostgresDatabase } from '../relational/test-database.ts'
+import { guardStatements } from '../../../packages/connectors/postgres/src/source/replica-identity.ts'
+import { createManagedDatabase } from '../relational/test-database.ts'
 import type { startPostgres } from '../servers/postgres.ts'
 import { quoted } from './literals.ts'
 import * as pgTypes from './postgres-types.ts'
-import { settingsOf } from './settings.ts'
+import type { RoundSettings } from './settings.ts'
 import { addColumn } from './sql-migrations.ts'
 import { scratchName } from './sql-scratch.ts'
 import { SqlStore } from './sql-store.ts'
@@ -59,7 +60,6 @@ const dialect: Dialect = {
     { type: timestamptz, default: 'clock_timestamp()', isRandom: true },
     { type: timestamptz, default: 'now()', isRandom: true },
   ],
-  capturesGenerated: false,
   omitsUnchanged: true,
   hasTransactionalDdl: true,
   quote: pg.escapeIdentifier,
@@ -133,10 +133,23 @@ const dialect: Dialect = {
   ],
 }
 
-export async function postgresStore({
-  connection,
-}: Awaited<ReturnType<typeof startPostgres>>): Promise<SqlStore> {
-  const database = await createPostgresDatabase(connection)
+/**
+ * The application and the connectors own the database, and are no superusers.
+ * @param asSource What a superuser prepares, once, for a source.
+ */
+export async function postgresStore(
+  { connection }: Awaited<ReturnType<typeof startPostgres>>,
+  asSource?: RoundSettings,
+): Promise<SqlStore> {
+  const database = await createManagedDatabase(connection)
+  const admin = new pg.Client({ ...connection, database: database.name })
+  await admin.connect()
+  if (asSource?.isGuarded) await admin.query(guardStatements('dbz_publication'))
+  if (asSource?.publishesAllTables) {
+    await admin.query(`CREATE PUBLICATION dbz_publication FOR ALL TABLES
+      WITH (publish_generated_columns = stored)`)
+  }
+  await admin.end()
   database.setUp = "SET TimeZone = 'UTC'"
   await database.sql(pgTypes.definitions)
   return new SqlStore('postgres', database, {
@@ -155,10 +168,11 @@ export async function postgresStore({
 
 export const postgresSource: SqlSource = {
   dialect,
-  config: (seed) => ({
+  config: {
     'interval.handling.mode': 'string',
-    'publication.autocreate.mode': settingsOf(seed).publishesAllTables ? 'all_tables' : '',
-  }),
+    // The tables of half of the seeds.
+    'replica.identity.autoset.values': '.*case\\d*[02468]x.*:FULL',
+  },
   limitLockWaits: (seconds) => `SET lock_timeout = '${seconds}s'`,
   lockForWriting: (table) => `LOCK ${table} IN ROW EXCLUSIVE MODE`,
   snapshotConfig: (database) => ({ 'slot.name': `${database}_snapshot` }),

@@ -14,6 +14,8 @@ export interface RoundSettings {
   readonly hasSmallBatches: boolean
   /** Whether PostgreSQL's publication is FOR ALL TABLES, instead of the default. */
   readonly publishesAllTables: boolean
+  /** Whether a superuser has installed the event triggers that guard the default publication. */
+  readonly isGuarded: boolean
   readonly tasks: number
   readonly outage: 'refused' | '503' | '404'
   /** One for each phase from the third on. */
@@ -30,6 +32,7 @@ export function settingsOf(seed: number): RoundSettings {
     tolerance: round % 4 === 1 || round % 4 === 2 ? 'all' : 'none',
     hasSmallBatches: [1, 4, 6].includes(round % 7),
     publishesAllTables: round % 9 === 8,
+    isGuarded: [1, 3, 5, 6].includes(round % 9),
     tasks: 1 + (round % 3),
     outage: (['404', 'refused', '503'] as const)[Math.floor(round / 2) % 3] ?? '404',
     faults: new Choices(round).shuffled(faults),
@@ -44,6 +47,7 @@ export function featuresOf(settings: RoundSettings): string[] {
     `errors.tolerance=${tolerance}`,
     hasSmallBatches ? 'small batches' : 'large batches',
     settings.publishesAllTables ? 'publication of all tables' : 'default publication',
+    settings.isGuarded ? 'event triggers' : 'no event triggers',
     `tasks.max=${tasks}`,
   ]
 }

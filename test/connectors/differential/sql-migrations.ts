@@ -1,5 +1,5 @@
 /** Generates the statements that change a whole table. */
-import { mayUpdateKeyless, scratchName } from './sql-scratch.ts'
+import { maySurviveWithoutKey, scratchName } from './sql-scratch.ts'
 import { type Column, definitionOf, idsOf, type SqlTable, type Step } from './sql-table.ts'
 import { transaction, write } from './sql-writes.ts'
 
@@ -181,7 +181,7 @@ function keyMigrations(table: SqlTable): Migrations {
         table.key = choices.pick(others)
         const clauses = [dialect.dropKey(table), `ADD ${table.keyDefinition}`]
         if (choices.chance(0.5)) return [[table.alter(clauses.join(', '))]]
-        const writes = mayUpdateKeyless(table) && choices.uses('write without a key', 0.7)
+        const writes = maySurviveWithoutKey(table) && choices.uses('write without a key', 0.7)
         const between = writes ? [`DELETE FROM ${table.id} WHERE n % 4 = 0`] : []
         return clauses.map((clause) => [table.alter(clause)]).toSpliced(1, 0, between)
       },

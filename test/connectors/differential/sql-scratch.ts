@@ -12,6 +12,13 @@ export const scratchName = (table: SqlTable) =>
 export const mayUpdateKeyless = ({ choices, dialect }: SqlTable) =>
   !(dialect.omitsUnchanged && settingsOf(choices.seed).publishesAllTables)
 
+/**
+ * Whether a published table can be updated after it has lost its key. An identity that the source
+ * sets does not count, because the scenario does not wait for it.
+ */
+export const maySurviveWithoutKey = (table: SqlTable) =>
+  mayUpdateKeyless(table) && (table.hasFullIdentity || settingsOf(table.choices.seed).isGuarded)
+
 export function scratchSteps(table: SqlTable): Step[] {
   const name = scratchName(table)
   const definition = table.choices.oneOf({

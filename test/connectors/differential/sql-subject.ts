@@ -17,12 +17,12 @@ import { scratchPattern } from './sql-scratch.ts'
 import { SqlStore } from './sql-store.ts'
 import { type Dialect, idsOf, SqlTable } from './sql-table.ts'
 import type { Store, StoredTable } from './store.ts'
-import { type Case, type Choices, markerTable, type Sink, type Subject, seedIn } from './subject.ts'
+import { type Case, type Choices, markerTable, type Sink, type Subject } from './subject.ts'
 import { UntouchedRows } from './untouched-rows.ts'
 
 export interface SqlSource {
   readonly dialect: Dialect
-  config(seed: number): Settings
+  readonly config: Settings
   /** The statement after which a longer wait for a lock is an error. */
   limitLockWaits(seconds: number): string
   /** A statement that locks a table as a write does, and changes no row. */
@@ -70,7 +70,7 @@ export async function sqlSubject(
         connector: connectors.find(({ type }) => type === 'source') as SourceConnector,
         config: (ids) => ({
           ...sourceConfig,
-          ...options.config(seedIn(ids.join()) ?? 0),
+          ...options.config,
           'topic.prefix': name,
           'table.include.list': `${namespace}\\.((keyed|plain)_(${ids.join('|')}).*|${scratchPattern}|${markerTable})`,
         }),

@@ -57,8 +57,6 @@ export interface Dialect {
   readonly integer: SqlType
   /** Columns whose default the server computes for each existing row. */
   readonly computed: readonly Pick<Column, 'type' | 'default' | 'isRandom'>[]
-  /** Whether change events have generated columns. */
-  readonly capturesGenerated: boolean
   /** Whether the log omits large values that an update leaves unchanged. */
   readonly omitsUnchanged: boolean
   /** Whether transactions may have DDL, and keys may be deferrable. */
@@ -176,9 +174,7 @@ export class SqlTable {
     this.isDeferrable = mayDefer && choices.uses('deferrable key', 0.25)
     const isCopyByHand = isKeyed && choices.uses('existing copy', 0.2)
     this.hasSecondKey = isCopyByHand && !this.isPartitioned && choices.uses('second key', 0.15)
-    // PostgreSQL rejects a full identity that has an unpublished column.
-    const mayGenerate = dialect.capturesGenerated || !this.hasFullIdentity
-    this.#hasGenerated = mayGenerate && choices.uses('generated column', 0.15)
+    this.#hasGenerated = choices.uses('generated column', 0.15)
     this.#hasInexact = choices.uses('inexact values', 0.04)
     this.createCopy = isCopyByHand ? this.#createCopy() : undefined
   }
@@ -191,8 +187,7 @@ export class SqlTable {
 
   /** The columns that the copy must have. */
   get copied(): Column[] {
-    const hasGenerated = this.#hasGenerated && this.dialect.capturesGenerated
-    return [...this.writable, ...(hasGenerated ? [this.#integer('g')] : [])]
+    return [...this.writable, ...(this.#hasGenerated ? [this.#integer('g')] : [])]
   }
 
   get keyName(): string {

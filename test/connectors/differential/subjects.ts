@@ -5,6 +5,7 @@ import { startIceberg } from './iceberg.ts'
 import { mongodbSubject } from './mongodb.ts'
 import { mysqlSource, mysqlStore } from './mysql.ts'
 import { postgresSource, postgresStore } from './postgres.ts'
+import { type RoundSettings, settingsOf } from './settings.ts'
 import { sqlSubject } from './sql-subject.ts'
 import type { Subject } from './subject.ts'
 
@@ -25,10 +26,11 @@ export class Servers implements AsyncDisposable {
   readonly #mongodb = this.#once(startMongoDb)
   readonly #iceberg = this.#once(startIceberg)
 
-  async createSubject(source: string, targets = targetsBySource[source] ?? []): Promise<Subject> {
+  /** @param seed One of the round that the subject is for. */
+  async createSubject(source: string, seed: number, targets = targetsBySource[source] ?? []): Promise<Subject> {
     if (source === 'mongodb') return mongodbSubject(await this.#mongodb())
     const [database, stores] = await Promise.all([
-      this.#createSqlStore(source),
+      this.#createSqlStore(source, settingsOf(seed)),
       Promise.all(
         targets.map(async (name) =>
           name === 'iceberg' ? (await this.#iceberg()).createStore() : this.#createSqlStore(name),
@@ -43,8 +45,8 @@ export class Servers implements AsyncDisposable {
       if (result.status === 'fulfilled') await result.value[Symbol.asyncDispose]()
   }
 
-  async #createSqlStore(name: string) {
-    if (name === 'postgres') return postgresStore(await this.#postgres())
+  async #createSqlStore(name: string, asSource?: RoundSettings) {
+    if (name === 'postgres') return postgresStore(await this.#postgres(), asSource)
     return mysqlStore(await this.#mysql())
   }
 
