@@ -1,4 +1,6 @@
 /** What readers of a SQL copy see during a reload. A driver's commit completes an ended load. */
+import type { SinkConnector } from '@naru/connect-api'
+import { SinkDriver } from '@naru/connect-api/testing'
 import { expect, it } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { ConnectCluster, longTimeouts } from '../connect-cluster.ts'
@@ -13,6 +15,23 @@ function load(id: number, replaced = 0, keyField = 'id', server = 'p') {
 
 const first = range(3).map((id) => ({ id, a: `x${id}` }))
 
+const loadTablesIn = (db: TestDatabase) =>
+  db.sql(`SELECT 1 FROM information_schema.tables
+    WHERE table_schema = '${db.dialect.namespace}' AND table_name LIKE 'naru_load%'`)
+
+/** As in `pair(n,id)`. */
+async function indexesIn(db: TestDatabase): Promise<string[]> {
+  const rows = await db.sql(
+    db.dialect.namespace === 'public'
+      ? `SELECT indexname || replace(substring(indexdef FROM '\\(.*'), ' ', '') AS text
+        FROM pg_indexes WHERE tablename = 'test' AND indexname <> 'test_pkey' ORDER BY 1`
+      : `SELECT CONCAT(INDEX_NAME, '(', GROUP_CONCAT(COLUMN_NAME ORDER BY SEQ_IN_INDEX), ')') AS text
+        FROM information_schema.STATISTICS WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 'test'
+        AND INDEX_NAME <> 'PRIMARY' GROUP BY INDEX_NAME ORDER BY 1`,
+  )
+  return rows.map(({ text }) => String(text))
+}
+
 async function start(db: TestDatabase) {
   const sink = db.sink(evolving)
   await sink.put(first.map((row) => at(1)('c', row)))
@@ -22,9 +41,7 @@ async function start(db: TestDatabase) {
   const expectResult = async (rows: readonly Struct[]) => {
     await sink.commit()
     await expectRows(rows)
-    const left = `SELECT 1 FROM information_schema.tables
-      WHERE table_schema = '${db.dialect.namespace}' AND table_name LIKE 'naru_load%'`
-    expect(await db.sql(left)).toEqual([])
+    expect(await loadTablesIn(db)).toEqual([])
   }
   return { sink, expectRows, expectResult }
 }
@@ -88,6 +105,56 @@ export function loadScenarios(createDatabase: () => Promise<TestDatabase>): void
     await sink.put(first.map(({ id, a }) => load(20).after('c', { id, c: a })))
     const kept = first.map(({ id, a }) => ({ id, c: a, own: id }))
     await expectResult([...kept, { id: 9, c: null, own: 9 }])
+  })
+
+  it.each(['a draft', 'a trigger', 'no rows'])(
+    "a copy with %s keeps the owner's indexes across renames",
+    async (kind) => {
+      await using db = await createDatabase()
+      const sink = db.sink(evolving)
+      await sink.put([at(1)('c', { id: 1, m: 1, gone: 1, z: 1 })])
+      await db.sql(`CREATE INDEX one ON test (m); CREATE UNIQUE INDEX pair ON test (z, m);
+        CREATE INDEX lost ON test (gone)`)
+      if (kind === 'a trigger') await addTrigger(db)
+      if (kind === 'no rows') await db.sql('DELETE FROM test')
+      await sink.put([load(10).during('c', { id: 2, n: 2, z: 2 })])
+      await db.sql('CREATE INDEX late ON test (z)')
+      await sink.put([1, 2].map((id) => load(20).after('c', { id, o: id, z: id })))
+      await sink.commit()
+      expect(await indexesIn(db)).toEqual(['late(z)', 'one(o)', 'pair(z,o)'])
+    },
+  )
+
+  it.each<[string, number, string, Struct]>([
+    ['marks', 10, 'id', { id: 1, a: 'x1' }],
+    ['a draft', 0, 'id', { id: 1, b: 'x1' }],
+    ['a draft with another key', 10, 'k', { k: 1, b: 'x1' }],
+  ])('a load with %s is discarded if its table is dropped, until that returns', async (_, replaced, key, row) => {
+    await using db = await createDatabase()
+    const { sink, expectRows } = await start(db)
+    await sink.put([load(10, replaced, key).during('c', row)])
+    await sink.stop()
+    const connector = db.dialect.connectors.find(({ type }) => type === 'sink') as SinkConnector
+    const successorAt = (version: number) => {
+      const droppedTables = async () => [{ server: 'p', table: 's.t', version, baseline: 0 }]
+      return new SinkDriver(
+        { ...connector, start: (context) => connector.start({ ...context, droppedTables }) },
+        { ...db.dialect.sinkConfig, ...evolving },
+      )
+    }
+    for (const [version, count] of [[9, 1], [10, 0]] as const) {
+      await using successor = successorAt(version)
+      await successor.put([at(1)('c', first[0]!)])
+      await successor.commit()
+      expect(await loadTablesIn(db)).toHaveLength(count)
+    }
+    await expectRows(first)
+    const returned = db.sink(evolving)
+    await returned.put([load(20, 20, key).after('c', row)])
+    await expectRows(first)
+    await returned.commit()
+    await expectRows([row])
+    expect(await loadTablesIn(db)).toEqual([])
   })
 
   it('a reload keeps the foreign keys of its copy', async () => {

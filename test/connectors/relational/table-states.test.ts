@@ -719,3 +719,24 @@ it('verify reports a replaced zero date as incomplete', async () => {
   await copy.source.sql("UPDATE posts SET sent = '1970-01-01'")
   expect(await copy.verify()).toEqual({ code: 0, posts: 'equal: ' })
 })
+
+it('a sink drops the draft of a table that is dropped during its reload', async () => {
+  await using copy = await startSource(
+    'Postgres',
+    'CREATE TABLE t (id int PRIMARY KEY, a int); INSERT INTO t SELECT generate_series(1, 5000)',
+    { 'incremental.snapshot.chunk.size': '1' },
+  )
+  const { source, target } = copy
+  await copy.startSink()
+  await copy.expectEqual('t')
+  const expectDrafts = (count: number) =>
+    until(async () => {
+      const drafts = await target.sql("SELECT FROM pg_tables WHERE tablename LIKE 'naru_load%'")
+      expect(drafts).toHaveLength(count)
+    })
+  await source.sql('ALTER TABLE t RENAME a TO b')
+  await expectDrafts(1)
+  await source.sql('DROP TABLE t')
+  await expectDrafts(0)
+  expect(await target.sql('SELECT a FROM t')).toHaveLength(5000)
+})

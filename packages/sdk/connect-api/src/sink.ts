@@ -77,6 +77,11 @@ export interface SinkTaskContext<Keys> extends TaskContext<Keys> {
     | ((record: SinkRecord, isNeeded: (earlier: SinkRecord) => boolean) => Promise<void>)
     | undefined
   /**
+   * Returns the tables that the cluster's sources have found dropped, each with its last version.
+   * All their records are in the topics. Undefined outside of a cluster of workers.
+   */
+  readonly droppedTables?: (() => Promise<readonly TableRevision[]>) | undefined
+  /**
    * Writes what the target system responded to a record to `reporter.result.topic.name`, and
    * resolves when that is durable. Undefined unless the connector has `reportsResults` and the
    * topic is enabled.

@@ -130,6 +130,7 @@ class SinkRunner {
   async run(interruption: AbortSignal): Promise<void> {
     const { host, plan, client, context } = this.#run
     const { settings } = plan
+    const { origins } = host
     const reporter = await openReporter(client, host.config['bootstrap.servers'], plan.reporter)
     this.#task = await plan.connector.start({
       ...context,
@@ -138,6 +139,7 @@ class SinkRunner {
       reportError: (record, error) => this.#reportError(record, error, reporter.error),
       setAside: host.origins && ((failure) => this.#setAside(failure)),
       checkNewCopy: (record, isNeeded) => this.#tables.checkNewCopy(record, isNeeded),
+      droppedTables: origins && (async () => (await origins.list()).filter((it) => it.isDropped)),
       reportDropped: (record, reason) =>
         this.#errors.drop(describeRecord(positionOf(record)), reason),
       topicId: async (topic) => (await this.#run.client.admin.findTopic(topic))?.topicId,

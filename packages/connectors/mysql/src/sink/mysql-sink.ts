@@ -29,6 +29,7 @@ import {
 import { explainError, isKeyViolation } from '../errors.ts'
 import { clonesOf } from './clones.ts'
 import { openCopyDatabase } from './copy-database.ts'
+import { indexesOf } from './indexes.ts'
 import { jsonExpression } from './json-expression.ts'
 import { comparand, exactText } from './key-comparison.ts'
 import { limitsOf, maxPrecision, maxScale, redefine, widerType } from './sink-columns.ts'
@@ -223,6 +224,7 @@ function databaseOf(query: Session['query']): SinkDatabase {
     select: (sql, parameters = []) => query(sql, [...parameters]),
     ...lookupsOf(query),
     ...clonesOf(query),
+    ...indexesOf(query),
     exclusively: (lock, action) => withNamedLock(query, `'naru.sink.${lock}'`, action),
     async atomically(action) {
       await query('BEGIN')

@@ -133,6 +133,12 @@ const uniqueKeysQuery = `
   ) AS columns
   FROM pg_index JOIN pg_class ON oid = indexrelid WHERE indrelid = to_regclass($1) AND indisunique`
 
+const indexesQuery = `
+  SELECT relname AS name, CASE WHEN indisunique THEN 'UNIQUE' ELSE '' END AS kind,
+    substring(pg_get_indexdef(indexrelid) FROM ' (USING .*)') AS definition
+  FROM pg_index JOIN pg_class ON oid = indexrelid
+  WHERE indrelid = to_regclass($1) AND indisvalid AND NOT indisprimary AND NOT indisexclusion`
+
 /**
  * The table's qualified name, but only if the source connector holds its advisory lock ($2) in this
  * database. The sink uses it to detect that it would write to the source table itself.
@@ -215,6 +221,9 @@ function databaseOf(
       ].map((action) => `ALTER ${column} ${action}`)
     },
     cloning,
+    indexes: async (table) => (await query(indexesQuery, [qualified(table)])).rows,
+    indexing: (table, { name, kind, definition }, present) =>
+      present ? undefined : `CREATE ${kind} INDEX ${pg.escapeIdentifier(name)} ON ${table} ${definition}`,
     keyRemoval: ({ name }) => `DROP CONSTRAINT ${pg.escapeIdentifier(name)}`,
     async widening(table, column, limits) {
       const type = widerType(column, limits)

@@ -9,7 +9,7 @@
  */
 import type { ConnectError, Logger, SinkRecord, SinkTaskContext } from '@naru/connect-api'
 import { requireBaseline } from '../capture/table-revision.ts'
-import { withLoadVersions } from '../copy/protocol.ts'
+import { endingLoad, withLoadVersions } from '../copy/protocol.ts'
 import { type Alteration, alter, combine, isApplied, planAlteration } from './alteration.ts'
 import {
   type CopyState,
@@ -21,6 +21,7 @@ import {
   type Transition,
   transition,
 } from './copy-state.ts'
+import { guessRenames, saveIndexes } from './kept-indexes.ts'
 import { LoadTable } from './load-table.ts'
 import { isSelected, type RowChange, rowChange } from './row-change.ts'
 import type { Policy, SinkConfig } from './sink-config.ts'
@@ -109,13 +110,33 @@ export class CopyChanges {
           : undefined
       if (plan?.rejection === undefined) {
         const state = planState(old, step, plan?.alteration, mayDraft)
-        await this.#store(copy, table, step, this.#holdingReleased(state, step, table, record))
+        const planned = this.#holdingReleased(state, step, table, record)
+        await this.#store(copy, table, step, withRenames(old, planned))
         return undefined
       }
       const awaited = { state: step.state, alteration: plan.alteration }
       if (old !== undefined) await copy.store.write(copy.table, { ...old, awaited })
       return plan.rejection
     })
+  }
+
+  /**
+   * Drops the table of a load whose source table was dropped at `version`. The copy stays as it is.
+   *
+   * The state keeps the load, with its table marked as due to be created. If the source table
+   * returns, its first record has a later load or a truncation, which would have emptied that table
+   * anyway, and the copy then also gets the DDL that this load has deferred.
+   */
+  async discardLoad({ store, table: name }: Pick<Copy, 'store' | 'table'>, source: CopyState, version: number) {
+    const { states } = await readCopy(store, name)
+    const [state, ...others] = states.filter((it) => it.table !== '')
+    // The records of another source table would create the load's table again.
+    if (state?.table !== source.table || others.length > 0 || state.seenIn === undefined) return
+    if (state.version > version || endingLoad(state) !== undefined) return
+    const pending = state.seenIn === 'draft' ? state.deferred : state.pending
+    await store.write(name, { ...state, pending, pendingLoad: 'reset' })
+    await this.#loadOf(await this.#describe(), state).drop()
+    this.#context.logger.info('table-reload-abandoned', { table: this.#name })
   }
 
   /**
@@ -183,19 +204,21 @@ export class CopyChanges {
     if (pending !== undefined) {
       const written = await this.#written(table, state)
       const mayDiscard = policy.truncates && (isDraft || !(await this.#hasRows(table)))
+      const addIndexes = isDraft ? undefined : await this.#saveIndexes(table, state)
       await alter(written, pending, database, { mayDiscard })
+      await addIndexes?.(table.name)
       if (!isDraft) logger.info('table-altered', { table: this.#name, ...summaryOf(pending) })
     }
     if (pendingLoad && !isDraft) {
       const load = this.#loadOf(await this.#describe(), state)
       await (state.seenIn ? load.create('marks') : load.drop())
     }
-    await copy.store.write(copy.table, state)
+    await copy.store.write(copy.table, { ...state, renamed: state.deferred && state.renamed })
   }
 
   async #complete(copy: Copy, stored: StoredState): Promise<void> {
     const { database, logger } = this.#context
-    const { load, seenIn, deferred = unaltered, pendingLoad, ...state } = stored
+    const { load, seenIn, deferred = unaltered, pendingLoad, renamed, ...state } = stored
     const table = await this.#describe()
     const others = othersOf(copy.states, state.topic, state.table)
     const alteration = withoutUsed(
@@ -206,14 +229,20 @@ export class CopyChanges {
     const seen = this.#loadOf(table, stored)
     // If the load's table is gone, an interrupted attempt has already applied and dropped it.
     const isDue = seenIn !== undefined && (await seen.exists())
+    const addIndexes = await this.#saveIndexes(table, { renamed })
     if (seenIn !== 'draft') {
       if (isDue && load?.sweeps) await seen.sweep()
       await alter(table, alteration, database, { mayDiscard: false })
-    } else if (isDue) await seen.publish(alteration, others.length > 0)
+      if (alteration.dropped.length > 0) await addIndexes(table.name)
+    } else if (isDue) await seen.publish(alteration, others.length > 0, addIndexes)
     if (seenIn !== undefined) await seen.drop()
     const hasEarlierRows = load?.sweeps ? undefined : state.hasEarlierRows
     await copy.store.write(copy.table, { ...state, hasEarlierRows })
     logger.info('table-reload-applied', { table: this.#name, ...summaryOf(alteration) })
+  }
+
+  #saveIndexes(table: Table, { renamed }: Pick<StoredState, 'renamed'>) {
+    return saveIndexes(this.#context, table.name, renamed)
   }
 
   /** The table that receives the rows: the draft if there is one, and otherwise the copy. */
@@ -268,6 +297,13 @@ function planState(
   if (clears) return { ...state, ...ddl, pendingLoad: seenIn && 'reset' }
   if (resetsSeen) return { ...state, ...ddl, seenIn: 'marks', pendingLoad: 'reset' }
   return { ...state, ...ddl, seenIn }
+}
+
+/** Notes the renames of a transition, for as long as the copy has yet to get their DDL. */
+function withRenames(old: StoredState | undefined, state: StoredState): StoredState {
+  if (old === undefined || (state.pending ?? state.deferred) === undefined) return state
+  const renamed = [...(old.renamed ?? []), ...guessRenames(old.columns.fields, state.columns.fields)]
+  return renamed.length === 0 ? state : { ...state, renamed }
 }
 
 /** A column that is renamed only in case keeps its name, because both cannot exist at once. */

@@ -95,8 +95,15 @@ export class LoadTable {
     return this.#database.execute(`DELETE FROM ${this.#quotedCopy} WHERE NOT EXISTS (${isSeen})`)
   }
 
-  /** Gives the copy the columns and rows of the draft, which has had the `alteration`. */
-  async publish(alteration: Alteration, isShared: boolean): Promise<void> {
+  /**
+   * Gives the copy the columns and rows of the draft, which has had the `alteration`.
+   * @param addIndexes Gets the table that has the final rows.
+   */
+  async publish(
+    alteration: Alteration,
+    isShared: boolean,
+    addIndexes: (table: Table['name']) => Promise<void>,
+  ): Promise<void> {
     const draft = await this.describe()
     const { retyped, added, key } = alteration
     const sweeps = this.#state.load?.sweeps === true
@@ -108,6 +115,7 @@ export class LoadTable {
     const isIntact = !isShared && this.#copy.columns.every(isKept)
     if (swapping && isIntact && (await swapping.isPossible(this.#copy.name))) {
       if (!isRekeyed) await this.#carryOver(draft, alteration)
+      await addIndexes(draft.name)
       return swapping.swap(this.#quotedCopy, this.#quoted, this.#retired)
     }
     if (swapping && isRekeyed) {
@@ -125,6 +133,7 @@ export class LoadTable {
     await this.#merge(draft, isShared)
     const removal = { dropped: last, retyped: [], added: [] }
     await alter(this.#copy, removal, this.#database, { mayDiscard })
+    await addIndexes(this.#copy.name)
   }
 
   async #merge(draft: Table, isShared: boolean): Promise<void> {

@@ -25,6 +25,15 @@ export interface UniqueKey {
   readonly isPrimary: boolean
 }
 
+/** An index other than the primary key. */
+export interface Index {
+  readonly name: string
+  /** A keyword such as `UNIQUE`, or empty. */
+  readonly kind: string
+  /** Its columns and options, as the database prints them. */
+  readonly definition: string
+}
+
 export interface TableDescription {
   /** None if the table does not exist. */
   readonly columns: readonly SinkColumn[]
@@ -79,6 +88,12 @@ export interface SinkDatabase {
     /** Atomically renames `table` to `retired`, and `clone` to `table`. */
     swap(table: string, clone: string, retired: string): Promise<void>
   }
+  indexes(table: TableName): Promise<Index[]>
+  /**
+   * The statement that gives a table an index, or undefined if `present` will do. That is the
+   * table's index of the same name, if it has one.
+   */
+  indexing(table: string, index: Index, present: Index | undefined): string | undefined
   /** The clause of ALTER TABLE that removes a primary key. */
   keyRemoval(key: UniqueKey): string
   /** The statement that changes only a column's type. Undefined if no type has these limits. */

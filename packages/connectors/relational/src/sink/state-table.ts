@@ -8,6 +8,7 @@ import { ConnectError, RetriableError } from '@naru/connect-api'
 import { withLoadVersions } from '../copy/protocol.ts'
 import type { Alteration } from './alteration.ts'
 import type { CopyState } from './copy-state.ts'
+import type { Rename } from './kept-indexes.ts'
 import { quoteTable, type SinkDatabase, type TableName } from './sink-database.ts'
 import { stateTableName } from './table-name.ts'
 
@@ -20,6 +21,8 @@ export interface StoredState extends CopyState {
   readonly seenIn?: 'marks' | 'draft' | undefined
   /** The DDL that the copy gets at the end of the load. */
   readonly deferred?: Alteration | undefined
+  /** The fields that `pending` and `deferred` presumably rename, in order. */
+  readonly renamed?: readonly Rename[] | undefined
   /**
    * An alteration that the sink has left to the table's owner, and the state that takes effect once
    * it is made. The sink cannot wait for the record that caused it to arrive again: a restart first
@@ -101,6 +104,15 @@ export class StateTable {
     )
     const byTable = Map.groupBy(rows, (row) => row['name'])
     return tables.map((table) => `[${byTable.get(table)?.map((row) => row['state']) ?? ''}]`)
+  }
+
+  /** Returns the states that have a load's table, each with the name of its copy. */
+  async listLoads(): Promise<{ name: string; state: StoredState }[]> {
+    const rows = await this.#database.select(
+      `SELECT table_name AS name, state FROM ${this.#quoted} WHERE state LIKE '%"seenIn":%'`,
+    )
+    const prefix = this.schema === undefined ? '' : `${this.schema}.`
+    return rows.map((row) => ({ name: prefix + row['name'], state: JSON.parse(`${row['state']}`) }))
   }
 
   async write(table: string, state: StoredState): Promise<void> {

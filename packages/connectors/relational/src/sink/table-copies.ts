@@ -35,7 +35,7 @@ import { loadTableName } from './load-table.ts'
 import type { RowChange } from './row-change.ts'
 import { type Policy, policyOf, type SinkConfig, type sinkKeys } from './sink-config.ts'
 import type { SinkDatabase } from './sink-database.ts'
-import type { SinkTables } from './sink-tables.ts'
+import { namesFor, type SinkTables } from './sink-tables.ts'
 import { type Copy, StateTable, type StoredState } from './state-table.ts'
 
 type Context = Pick<SinkTaskContext<typeof sinkKeys>, 'config' | 'logger' | 'checkNewCopy'>
@@ -140,6 +140,28 @@ export class TableCopies {
       await store.write(table, { ...state, pendingLoad: 'complete' })
       return changes.recover(current)
     })
+  }
+
+  /** The copies that have a load's table, in the schemas that the config or a record has named. */
+  async listLoads(): Promise<{ name: string; state: StoredState }[]> {
+    if (!this.#policy.keepsCopies) return []
+    const format = this.#config['table.name.format'].replaceAll(/\$\{.*?\}/g, '*')
+    const named = namesFor(format, this.#config, this.#database).map(({ schema }) => schema)
+    const loads = []
+    for (const schema of new Set([...named, ...this.#stores.keys()])) {
+      const store = this.#stores.get(schema) ?? new StateTable(this.#database, schema)
+      if (!schema?.includes('*') && (await store.isUsable())) loads.push(...(await store.listLoads()))
+    }
+    return loads
+  }
+
+  /** See `CopyChanges.discardLoad`. Every task then finds its cached state stale. */
+  async discardLoad(name: string, source: StoredState, version: number): Promise<void> {
+    const { schema, name: table } = (await this.#tables.describe(name)).name
+    const store = this.#stores.get(schema) ?? new StateTable(this.#database, schema)
+    await this.#database.exclusively(lockOf(name), () =>
+      new CopyChanges(this.#context, name).discardLoad({ store, table }, source, version),
+    )
   }
 
   routeOf(name: string, record: SinkRecord, change: RowChange): Route {

@@ -11,11 +11,13 @@ import {
   type SinkRecord,
   type SinkTask,
   type SinkTaskContext,
+  type TopicPartition,
 } from '@naru/connect-api'
 import { stringifyJson } from '@naru/data'
 import { isAbsent } from '../capture/reread.ts'
 import { revisionOf } from '../capture/table-revision.ts'
 import { sourceNameOf } from '../capture/table-version.ts'
+import { AbandonedLoads } from './abandoned-loads.ts'
 import { type Cell, type RowChange, rowChange, withCounts } from './row-change.ts'
 import { policyOf, type sinkKeys } from './sink-config.ts'
 import type { SinkDatabase } from './sink-database.ts'
@@ -51,6 +53,8 @@ type Context = Pick<
   | 'afterBacklog'
   | 'setAside'
   | 'checkNewCopy'
+  | 'clock'
+  | 'droppedTables'
 >
 
 /** The changes of a batch that are neither written nor reported yet, in order. */
@@ -78,6 +82,7 @@ export class TableSink implements SinkTask {
   readonly #database: SinkDatabase
   readonly #tables: SinkTables
   readonly #copies: TableCopies
+  readonly #abandoned: AbandonedLoads
   readonly #backlog: Backlog = new Map()
 
   constructor(context: Context, database: SinkDatabase) {
@@ -88,10 +93,21 @@ export class TableSink implements SinkTask {
     this.#database = database
     this.#tables = new SinkTables(database, context)
     this.#copies = new TableCopies(database, this.#tables, context)
+    this.#abandoned = new AbandonedLoads(context, this.#copies)
   }
 
-  put(records: readonly SinkRecord[]): Promise<void> {
-    return this.#isolation.put(records)
+  async open(partitions: readonly TopicPartition[]): Promise<[]> {
+    this.#abandoned.open(partitions)
+    return []
+  }
+
+  async put(records: readonly SinkRecord[]): Promise<void> {
+    await this.#isolation.put(records)
+    await this.#abandoned.poll()
+  }
+
+  async close(partitions: readonly TopicPartition[]): Promise<void> {
+    this.#abandoned.close(partitions)
   }
 
   async #write(records: readonly SinkRecord[]): Promise<void> {

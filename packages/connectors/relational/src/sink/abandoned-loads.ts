@@ -1,0 +1,61 @@
+/**
+ * Finds the loads (load-table.ts) whose end will never come, because the source table was dropped
+ * or renamed first. No record announces that, so the worker's knowledge of the sources stands in.
+ */
+import type { SinkTaskContext, TopicPartition } from '@naru/connect-api'
+import { isPermanent } from '../capture/table-revision.ts'
+import type { sinkKeys } from './sink-config.ts'
+import type { TableCopies } from './table-copies.ts'
+
+type Context = Pick<
+  SinkTaskContext<typeof sinkKeys>,
+  'clock' | 'logger' | 'afterBacklog' | 'droppedTables'
+>
+
+const intervalMs = 5000
+/** Holds no commit back. A successor finds the load in the state table. */
+const beyondAllRecords = 2n ** 63n - 1n
+
+export class AbandonedLoads {
+  readonly #context: Context
+  readonly #copies: TableCopies
+  /** The topics whose first partition this task has. One task is enough for each topic. */
+  readonly #topics = new Set<string>()
+  readonly #discarded = new Set<string>()
+  #dueMs = 0
+
+  constructor(context: Context, copies: TableCopies) {
+    this.#context = context
+    this.#copies = copies
+  }
+
+  open(partitions: readonly TopicPartition[]): void {
+    for (const { topic, partition } of partitions) if (partition === 0) this.#topics.add(topic)
+  }
+
+  close(partitions: readonly TopicPartition[]): void {
+    for (const { topic, partition } of partitions) if (partition === 0) this.#topics.delete(topic)
+  }
+
+  async poll(): Promise<void> {
+    const { clock, logger, droppedTables, afterBacklog } = this.#context
+    if (droppedTables === undefined || clock.monotonic() < this.#dueMs) return
+    this.#dueMs = clock.monotonic() + intervalMs
+    const dropped = new Map((await droppedTables()).map((it) => [`${it.server}:${it.table}`, it]))
+    if (dropped.size === 0) return
+    for (const { name, state } of await this.#copies.listLoads()) {
+      const { topic, table } = state
+      const version = dropped.get(table)?.version
+      const id = `${name} ${table} dropped at ${version}`
+      if (version === undefined || !this.#topics.has(topic) || this.#discarded.has(id)) continue
+      // The topic may still have the rest of the load.
+      afterBacklog({ topic, partition: 0, offset: beyondAllRecords }, id, async () => {
+        await this.#copies.discardLoad(name, state, version).catch((err) => {
+          if (!isPermanent(err)) throw err
+          logger.warn('load-table-not-dropped', { table: name, err })
+        })
+        this.#discarded.add(id)
+      })
+    }
+  }
+}
