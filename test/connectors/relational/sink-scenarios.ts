@@ -23,6 +23,16 @@ export function record(id: number, value: Struct | null): SinkInput {
 }
 
 export function sinkScenarios(createDatabase: () => Promise<TestDatabase>): void {
+  it('skips a delete of an upserted row only if delete.enabled is set to false', async () => {
+    await using db = await createDatabase()
+    const config = { 'insert.mode': 'upsert', 'pk.fields': 'id' }
+    const tombstone = { key: { schema: null, value: 1 }, value: { schema: null, value: null } }
+    await expect(db.sink(config).put([tombstone])).rejects.toThrow('delete.enabled is not set')
+    const skipping = db.sink({ ...config, 'delete.enabled': 'false' })
+    await skipping.put([tombstone])
+    expect(skipping.dropped).toHaveLength(1)
+  })
+
   it('creates and extends a table, and applies upserts and deletes in order', async () => {
     await using db = await createDatabase()
     const sink = db.sink({ ...upsert, 'auto.create': 'true', 'auto.evolve': 'true' })

@@ -76,6 +76,11 @@ describe('http sink', () => {
     expect(sink.errors.map(({ record }) => record.offset)).toEqual([1n])
   })
 
+  it('takes a tombstone for an invalid record by default', async () => {
+    await using sink = new SinkDriver(httpSink, { url: 'http://127.0.0.1:1' })
+    await expect(sink.put([record(null, 'k')])).rejects.toThrow('The record is a tombstone')
+  })
+
   it('deletes by key, which cannot escape its path segment', async () => {
     using server = await serve(() => 404)
     const config = { url: `${server.url}/items/\${key}`, 'behavior.on.null.values': 'delete' }

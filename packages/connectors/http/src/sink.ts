@@ -57,7 +57,7 @@ const keys = {
   },
   'behavior.on.null.values': {
     type: 'string',
-    default: 'ignore',
+    default: 'fail',
     oneOf: ['ignore', 'log', 'delete', 'fail'],
     isCaseInsensitive: true,
     documentation:
@@ -123,7 +123,10 @@ async function itemsOf(
       continue
     }
     try {
-      if (isTombstone && onNull === 'fail') throw new DataError('The record is a tombstone')
+      if (isTombstone && onNull === 'fail') {
+        const hint = 'Set behavior.on.null.values to delete or ignore.'
+        throw new DataError('The record is a tombstone', { hint })
+      }
       const url = expandUrl(config.url, { topic: () => record.topic, key: () => keyOf(record) })
       items.push({
         record,

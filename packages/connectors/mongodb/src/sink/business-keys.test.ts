@@ -72,3 +72,13 @@ it.each([
   expect(validate(configOf({}))).toEqual([])
   expect(validate(configOf({ [key]: value })).at(-1)?.key).toBe(key)
 })
+
+it('skips the tombstone of a keyed document only if the config says so', () => {
+  const tombstone = { key: { schema: null, value: { id: 'k' } }, value: { schema: null, value: null } }
+  const apply = (raw: Record<string, string>) => {
+    const config = configOf({ 'document.id.strategy': 'FullKeyStrategy', ...raw })
+    return operationsOf(tombstone as unknown as SinkRecord, config, 5)
+  }
+  expect(() => apply({})).toThrow('delete.on.null.values is not set')
+  expect(apply({ 'delete.on.null.values': 'false' })).toBeUndefined()
+})

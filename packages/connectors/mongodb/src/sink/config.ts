@@ -78,10 +78,12 @@ const topicKeys = {
     'How a document is written. The default replaces it, and `UpdateOneDefaultStrategy` keeps its other fields. With `InsertOneDefaultStrategy`, an existing `_id` is an error, also on redelivery.',
   ),
   'delete.on.null.values': {
-    type: 'boolean',
-    default: 'false',
+    type: 'string',
+    default: '',
+    oneOf: ['', 'true', 'false'],
+    isCaseInsensitive: true,
     documentation:
-      'Whether a tombstone deletes the document. Otherwise it is skipped. Needs one of the key strategies.',
+      'Whether a tombstone deletes the document, which needs one of the key strategies, or is skipped. By default, it is invalid with those strategies, and otherwise skipped.',
   },
   'change.data.capture.handler': {
     type: 'string',
@@ -173,13 +175,13 @@ function validateTopic(config: TopicConfig): ConfigProblem[] {
   const reject = (key: string, reason: string) =>
     problems.push({ key, message: `${key} ${reason}` })
   const deletes = 'delete.on.null.values'
-  if (config[deletes] && !idStrategyOf(config).endsWith('KeyStrategy')) {
+  if (config[deletes] === 'true' && !idStrategyOf(config).endsWith('KeyStrategy')) {
     reject(
       deletes,
       'requires document.id.strategy FullKeyStrategy, PartialKeyStrategy or ProvidedInKeyStrategy',
     )
   }
-  if (config[deletes] && writeModelOf(config).includes('BusinessKey')) {
+  if (config[deletes] === 'true' && writeModelOf(config).includes('BusinessKey')) {
     reject(deletes, `deletes by _id, which ${writeModelOf(config)} does not write`)
   }
   const projection = projectionOf(config)

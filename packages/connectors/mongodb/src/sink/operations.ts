@@ -24,8 +24,14 @@ export function operationsOf(
   config: TopicConfig,
   nowMs: number,
 ): Operation[] | undefined {
+  const isChange = config['change.data.capture.handler'] !== ''
+  const isDelete = record.value.value === null && idStrategyOf(config).endsWith('KeyStrategy')
+  if (isDelete && !isChange && config['delete.on.null.values'] === '') {
+    throw new DataError('The record is a tombstone, and delete.on.null.values is not set', {
+      hint: 'Set it to true to delete such documents, or to false to keep them.',
+    })
+  }
   try {
-    const isChange = config['change.data.capture.handler'] !== ''
     const operations = isChange
       ? changeOperations(record)
       : documentOperations(record, config, nowMs)
@@ -45,7 +51,7 @@ function documentOperations(
   nowMs: number,
 ): Operation[] | undefined {
   if (record.value.value === null) {
-    if (!config['delete.on.null.values']) return undefined
+    if (config['delete.on.null.values'] !== 'true') return undefined
     return [{ deleteOne: { filter: byId(idOf(record, undefined, config)) } }]
   }
   const document = requireDocument(toBson(record.value), 'the value')

@@ -59,8 +59,13 @@ export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | s
     // The schema of a truncate event can be that of a later version.
     return { op, key: [], cells: [], fields: undefined, version, isCaptured }
   }
-  if (op === 'delete' && !config['delete.enabled']) return 'delete.enabled is false'
   const appends = config['insert.mode'] === 'insert' || keyModeOf(config) === 'kafka'
+  if (op === 'delete' && config['delete.enabled'] !== 'true') {
+    if (config['delete.enabled'] === 'false' || appends || isVoid) return 'delete.enabled is false'
+    throw new DataError('The record deletes a row, and delete.enabled is not set', {
+      hint: 'Set delete.enabled to true to delete such rows, or to false to keep them.',
+    })
+  }
   if (appends && isRepeat(record.headers)) return 'it repeats an earlier row'
   const values = op === 'delete' ? [] : fieldsOf(row)
   if (values === undefined) throw new DataError('The record value must be a struct or an object')

@@ -57,9 +57,12 @@ export const sinkKeys = {
     documentation: 'The value fields to omit, each as `FIELD` or `TOPIC:FIELD`.',
   },
   'delete.enabled': {
-    type: 'boolean',
-    default: 'false',
-    documentation: 'Whether tombstones and delete events delete rows. Otherwise they are skipped.',
+    type: 'string',
+    default: '',
+    oneOf: ['', 'true', 'false'],
+    isCaseInsensitive: true,
+    documentation:
+      'Whether tombstones and delete events delete rows, or are skipped. By default, they are invalid if the sink updates rows, and skipped if it only adds them.',
   },
   'truncate.enabled': {
     type: 'string',
@@ -123,7 +126,7 @@ export const sinkKeys = {
 export type SinkConfig = ConfigOf<typeof sinkKeys>
 
 export function keyModeOf(config: SinkConfig): string {
-  const needsKey = config['insert.mode'] !== 'insert' || config['delete.enabled']
+  const needsKey = config['insert.mode'] !== 'insert' || config['delete.enabled'] === 'true'
   return config['pk.mode'] || (needsKey ? 'record_key' : 'none')
 }
 
@@ -136,7 +139,7 @@ export interface Policy extends CopyPolicy {
 }
 
 export function policyOf(config: SinkConfig): Policy {
-  const keepsCopies = config['insert.mode'] === 'upsert' && config['delete.enabled']
+  const keepsCopies = config['insert.mode'] === 'upsert' && config['delete.enabled'] === 'true'
   const isBasic = config['schema.evolution'] === 'basic'
   return {
     keepsCopies,
@@ -165,7 +168,7 @@ export function validateSink(
   if (config['insert.mode'] !== 'insert' && mode === 'none') {
     reject('pk.mode', `insert.mode=${config['insert.mode']} requires a pk.mode other than none`)
   }
-  if (config['delete.enabled'] && mode !== 'record_key') {
+  if (config['delete.enabled'] === 'true' && mode !== 'record_key') {
     reject('delete.enabled', `delete.enabled requires pk.mode=record_key, got ${mode}`)
   }
   if (mode === 'kafka' && fields.length !== 0 && fields.length !== 3) {
