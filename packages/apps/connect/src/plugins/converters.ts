@@ -75,8 +75,8 @@ export const registryKeys = {
     'Whether to write with a schema that has write rules, without running them. Otherwise such a write fails.',
   ),
   'scrub.invalid.names': flag(false, 'Whether to rewrite the names that the format forbids.'),
-  'replace.null.with.default': flag(true, 'Whether a null stands for the default of a field.'),
-  'ignore.default.for.nullables': flag(false, 'The same as `replace.null.with.default=false`.'),
+  'replace.null.with.default': flag(false, 'Whether a null stands for the default of a field.'),
+  'ignore.default.for.nullables': flag(false, 'Overrides `replace.null.with.default=true`.'),
   'key.subject.name.strategy': strategy,
   'value.subject.name.strategy': strategy,
   ...ignoredKeys('Records always refer to a schema.', 'schemas.enable'),
@@ -92,7 +92,7 @@ function registryConverter<const Keys extends ConfigKeys>(
   className: string,
   schemaType: SchemaType,
   keys: Keys,
-  mapping: (config: ConfigOf<Keys>, registersRows: boolean) => data.MappingOptions,
+  mapping: (config: ConfigOf<Keys>, use: { registersValues: boolean; registersRows: boolean }) => data.MappingOptions,
 ): WorkerConverter {
   return {
     name: className.slice(className.lastIndexOf('.') + 1),
@@ -116,9 +116,10 @@ function registryConverter<const Keys extends ConfigKeys>(
         .at(-1)
       const autoRegisterSchemas = config['auto.register.schemas'] && !config['use.latest.version']
       // Another schema would move keys to other partitions, or not be the one that was registered.
-      const registersRows = followMigrations === true && !isKey && autoRegisterSchemas
+      const registersValues = !isKey && autoRegisterSchemas
+      const registersRows = followMigrations === true && registersValues
       return new data.RegistryConverter(registry, {
-        ...mapping(untyped as ConfigOf<Keys>, registersRows),
+        ...mapping(untyped as ConfigOf<Keys>, { registersValues, registersRows }),
         schemaType,
         isKey,
         followMigrations,
@@ -154,7 +155,7 @@ export const converters: readonly WorkerConverter[] = [
     keys: {
       'schemas.enable': flag(true, 'Whether documents are `{"schema", "payload"}` envelopes.'),
       'decimal.format': choice(['base64', 'numeric'], 'How decimals are written.'),
-      'replace.null.with.default': flag(true, 'Whether a null stands for the default of a field.'),
+      'replace.null.with.default': flag(false, 'Whether a null stands for the default of a field.'),
       'schema.content': text(
         '',
         'With `schemas.enable`, the schema of documents that are read, which then have no envelope (KIP-1054).',
@@ -207,7 +208,8 @@ export const converters: readonly WorkerConverter[] = [
       config['delegate.converter.type'] === ''
         ? data.byteArrayConverter
         : binaryDataConverter(
-            data.jsonConverter({ schemasEnable: config['delegate.converter.type.schemas.enable'] }),
+            data.jsonConverter({
+schemasEnable: config['delegate.converter.type.schemas.enable'], replaceNullWithDefault: false }),
           ),
   }),
   define({
@@ -274,13 +276,18 @@ export const converters: readonly WorkerConverter[] = [
     'PROTOBUF',
     {
       'enhanced.protobuf.schema.support': flag(false, 'Whether structs keep their full names.'),
-      'optional.for.nullables': flag(false, 'Whether optional fields use the `optional` keyword.'),
+      'optional.for.nullables': choice(
+          ['', 'true', 'false'],
+          'Whether optional fields use the `optional` keyword. Otherwise a null becomes zero. Default: in the value schemas that the converter registers.',
+        ),
       'wrapper.for.nullables': flag(false, 'Whether optional fields use wrapper messages.'),
       'wrapper.for.raw.primitives': flag(true, 'Whether a wrapper message is read as a scalar.'),
     },
-    (config, registersRows) => {
+    (config, { registersValues, registersRows }) => {
       // Without the keyword, a column's NULL is read as 0 or as an empty string.
-      const keyword = config['optional.for.nullables'] || registersRows ? 'optional' : 'zero'
+      const chosen = config['optional.for.nullables']
+      const isOptional = registersRows || (chosen === '' ? registersValues : chosen === 'true')
+      const keyword = isOptional ? 'optional' : 'zero'
       return {
         enhancedSchemaSupport: config['enhanced.protobuf.schema.support'],
         nullables: config['wrapper.for.nullables'] ? 'wrapper' : keyword,

@@ -98,7 +98,7 @@ function flattenDmsEvent(record: ConnectRecord): ConnectRecord | null {
 }
 
 function copyValue(source: string, target: string): Transform {
-  const copy = perSchema({ 'replace.null.with.default': true }, (schema) => ({
+  const copy = perSchema({ 'replace.null.with.default': false }, (schema) => ({
     schema:
       schema &&
       withFields(schema, (fields) => [

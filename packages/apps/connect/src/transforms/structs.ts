@@ -17,7 +17,7 @@ export type Struct = Record<string, Value>
 export const nullDefaultKey = {
   'replace.null.with.default': {
     type: 'boolean',
-    default: 'true',
+    default: 'false',
     documentation: 'Whether a top-level null field that has a default is read as that default.',
   },
 } as const
