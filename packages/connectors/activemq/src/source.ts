@@ -13,9 +13,12 @@ const keys = {
     documentation: 'Consumes only the messages that match.',
   },
   'jms.subscription.durable': {
-    type: 'boolean',
-    default: 'false',
-    documentation: "Whether the broker keeps a topic's messages while the task is not running.",
+    type: 'string',
+    default: '',
+    oneOf: ['', 'true', 'false'],
+    isCaseInsensitive: true,
+    documentation:
+      "Whether the broker keeps a topic's messages while the task is not running. Required for a topic.",
   },
   'jms.subscription.name': {
     type: 'string',
@@ -44,10 +47,17 @@ export const activeMqSource = defineSource({
   keys,
   validate(config) {
     const key = 'jms.subscription.durable'
-    const isComplete =
-      config['jms.destination.type'] === 'topic' && config['jms.subscription.name'] !== ''
-    const message = `${key} requires jms.destination.type=topic and jms.subscription.name`
-    return [...validateUrl(config), ...(config[key] && !isComplete ? [{ key, message }] : [])]
+    const isTopic = config['jms.destination.type'] === 'topic'
+    const problems = [...validateUrl(config)]
+    if (config[key] === 'true' && !(isTopic && config['jms.subscription.name'] !== '')) {
+      const message = `${key} requires jms.destination.type=topic and jms.subscription.name`
+      problems.push({ key, message })
+    }
+    if (config[key] === '' && isTopic) {
+      const message = `${key} must be set for a topic: to true, or to false to miss the messages that are published while the task is not connected`
+      problems.push({ key, message })
+    }
+    return problems
   },
 
   async *read(context) {
@@ -67,7 +77,7 @@ export const activeMqSource = defineSource({
       const connection = await AmqpConnection.open(context, {
         // rhea reuses the slot of a settled delivery only after it has written the disposition.
         bufferSize: 2 * config['max.pending.messages'] + 1,
-        clientId: config['jms.subscription.durable'] ? `naru-${context.connectorName}` : undefined,
+        clientId: config['jms.subscription.durable'] === 'true' ? `naru-${context.connectorName}` : undefined,
       })
       const received: EventContext[] = []
       connection.amqp.on('message', (event) => received.push(event))
@@ -105,7 +115,7 @@ function receiverOptions(config: ConfigOf<typeof keys>): ReceiverOptions {
     ...(selector === '' ? {} : { filter: rhea.filter.selector(selector) }),
   }
   const manual = { autoaccept: false, credit_window: 0 }
-  if (!config['jms.subscription.durable']) return { ...manual, source }
+  if (config['jms.subscription.durable'] !== 'true') return { ...manual, source }
   return {
     ...manual,
     name: config['jms.subscription.name'],
