@@ -104,6 +104,7 @@ export function testStorageSink(fixture: () => StorageFixture): void {
         ...config,
         'connector.class': connector.aliases![0]!,
         'topics.dir': 'contract',
+        'store.kafka.keys': 'false',
         'format.class': 'json',
         'flush.size': '100000',
         'rotate.schedule.interval.ms': '1000',

@@ -194,9 +194,11 @@ export const storageKeys = {
     documentation: "The directory of written tombstones, inside the topic's.",
   },
   'store.kafka.keys': {
-    type: 'boolean',
-    default: 'false',
-    documentation: 'Whether to write the keys, offsets and timestamps beside each file.',
+    type: 'string',
+    default: '',
+    oneOf: ['', 'true', 'false'],
+    isCaseInsensitive: true,
+    documentation: 'Whether to write the keys, offsets and timestamps beside each file. Required if records have keys.',
   },
   'keys.format.class': {
     type: 'string',
@@ -205,9 +207,11 @@ export const storageKeys = {
     documentation: 'The format of key files.',
   },
   'store.kafka.headers': {
-    type: 'boolean',
-    default: 'false',
-    documentation: 'Whether to write the headers, offsets and timestamps beside each file.',
+    type: 'string',
+    default: '',
+    oneOf: ['', 'true', 'false'],
+    isCaseInsensitive: true,
+    documentation: 'Whether to write the headers, offsets and timestamps beside each file. Required if records have headers.',
   },
   'headers.format.class': {
     type: 'string',
@@ -239,7 +243,7 @@ export function validateStorageConfig(config: StorageConfig): ConfigProblem[] {
     check(key, config[key] === 'none', `be none for ${format} (use ${format}.codec)`)
   }
   if (config['behavior.on.null.values'] === 'write')
-    check('store.kafka.keys', config['store.kafka.keys'], 'be true to write tombstones')
+    check('store.kafka.keys', config['store.kafka.keys'] === 'true', 'be true to write tombstones')
   const partitioner = choiceOf(partitioners, config['partitioner.class'])
   if (partitioner === 'field')
     check('partition.field.name', config['partition.field.name'].length > 0, 'name a field')

@@ -1,4 +1,5 @@
 import type { Clock } from '@naru/base'
+import { ConnectError, type SinkRecord } from '@naru/connect-api'
 import { systemRandom } from '@naru/platform'
 import type { Companion } from './companions.ts'
 import { avroFormat } from './formats/avro.ts'
@@ -29,13 +30,35 @@ export function storageOptions(
     compatibility: config['schema.compatibility'],
     maxBufferedBytes: config['buffer.max.bytes'],
     onTombstone: config['behavior.on.null.values'],
+    prepare: (record) => requireChoice(record, config),
   }
+}
+
+/** Tracing and Naru's own sources add these headers, which are not the application's data. */
+const incidentalHeader = /^(traceparent$|tracestate$|__naru\.)/
+
+/**
+ * Refuses to omit a key or a header unless the config says so. Storing them is not the default,
+ * because query engines would take the additional files for data. The error is no `DataError`,
+ * since `errors.tolerance` would then skip the whole record.
+ */
+function requireChoice(record: SinkRecord, config: StorageConfig): SinkRecord {
+  const losesKey = config['store.kafka.keys'] === '' && record.key.value !== null
+  const losesHeader =
+    config['store.kafka.headers'] === '' &&
+    record.headers?.some(({ key }) => !incidentalHeader.test(key))
+  if (!losesKey && !losesHeader) return record
+  const part = losesKey ? 'keys' : 'headers'
+  throw new ConnectError(
+    `The records of ${record.originalTopic} have ${part}, and store.kafka.${part} is not set`,
+    { hint: `Set it to true to write the ${part} beside each file, or to false to omit them.` },
+  )
 }
 
 function companionsOf(config: StorageConfig): Companion[] {
   const companions: Companion[] = []
   for (const name of ['keys', 'headers'] as const) {
-    if (config[`store.kafka.${name}`])
+    if (config[`store.kafka.${name}`] === 'true')
       companions.push({ name, format: formatOf(config[`${name}.format.class`], config) })
   }
   if (companions.length > 0) companions.push({ name: 'offsets', format: jsonFormat('gzip') })
@@ -44,7 +67,7 @@ function companionsOf(config: StorageConfig): Companion[] {
 
 function formatOf(className: string, config: StorageConfig): FileFormat {
   const compression = config['file.compression.type']
-  const keepsBoundaries = config['store.kafka.keys'] || config['store.kafka.headers']
+  const keepsBoundaries = [config['store.kafka.keys'], config['store.kafka.headers']].includes('true')
   const raw = (extension: string, separator: string) =>
     rawFormat({ extension, separator, compression, keepsBoundaries })
   switch (choiceOf(formats, className)) {

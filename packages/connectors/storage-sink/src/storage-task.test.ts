@@ -32,6 +32,16 @@ it("names the key if it does not suit the keys' format", async () => {
   expect(errors()).toEqual(['The key cannot be written: Avro needs a schema'])
 })
 
+it.each([
+  ['keys', { key: { schema: null, value: 'k' } }],
+  ['headers', { headers: [{ key: 'h', schema: null, value: 'v' }] }],
+])('omits %s only if the config says so, whatever errors.tolerance is', async (part, more) => {
+  await expect(setUp({}).sink.put([record(1, more)])).rejects.toThrow(`${part} is not set`)
+  const { sink, store } = setUp({ [`store.kafka.${part}`]: 'false', 'flush.size': '1' })
+  await sink.put([record(1, more)])
+  expect(Object.values(store.visible)).toEqual(['1\n'])
+})
+
 it('checks its offset with the history in which it has committed it', async () => {
   const connector = new MemoryStore().connector()
   const checked: unknown[] = []

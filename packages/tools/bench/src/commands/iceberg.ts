@@ -88,6 +88,7 @@ function parquetSink(name: string, options: Options, client: Client): Sink {
       'aws.secret.access.key': secret,
       'topics.dir': name,
       'format.class': 'parquet',
+      'store.kafka.keys': 'false',
       'parquet.codec': options.codec,
       'flush.size': String(recordsPerFile),
     },
