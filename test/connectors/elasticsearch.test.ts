@@ -65,6 +65,20 @@ describe.each([
     expect(await documents('users')).toEqual({ a: { n: 2 } })
   })
 
+  it('stops when a topic has grown, also in a later task, unless offsets are no versions', async () => {
+    await request('PUT', 'grown', { mappings: { _meta: { owner: 'search' } } })
+    await using sink = sinkOf()
+    await sink.put([1, 2].map((n) => record('grown', 'a', { n })))
+    const moved = { ...record('grown', 'a', { n: 3 }), partition: 1 }
+    await expect(sink.put([moved])).rejects.toThrow(/1 partitions, but .* 2 partitions/)
+    await using successor = sinkOf()
+    await expect(successor.put([moved])).rejects.toThrow('2 partitions')
+    await using upserting = sinkOf({ 'write.method': 'upsert' })
+    await upserting.put([moved])
+    expect(await documents('grown')).toEqual({ a: { n: 3 } })
+    expect((await request('GET', 'grown/_mapping')).grown.mappings._meta.owner).toBe('search')
+  })
+
   it('merges upserts in order, and sends lingering records before a commit', async () => {
     await using sink = sinkOf({ 'write.method': 'upsert', 'linger.ms': '3600000' })
     await sink.put([{ x: 1, y: 1 }, { y: 2 }].map((value) => record('merged', 'a', value)))

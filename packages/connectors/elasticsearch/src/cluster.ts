@@ -62,6 +62,23 @@ export class Cluster implements AsyncDisposable {
     await this.#request(subject, { method: 'PUT', path: `${path}/_mapping`, body: mapping })
   }
 
+  /** Returns the `_meta` of an index's mapping, or undefined if the index does not exist. */
+  async readMeta(index: string): Promise<Record<string, unknown> | undefined> {
+    const request = { method: 'GET', path: `/${encodeURIComponent(index)}/_mapping` }
+    const body = await this.#request(`Reading the index ${index}`, request, [403, 404])
+    if (body.status === 404) return undefined
+    // An alias can stand for several indices.
+    const indices = body.status === 403 ? [] : Object.values<{ mappings: { _meta?: object } }>(body)
+    return Object.assign({}, ...indices.map(({ mappings }) => mappings._meta))
+  }
+
+  /** Replaces that `_meta`. Returns false if the user may not. */
+  async writeMeta(index: string, _meta: object): Promise<boolean> {
+    const path = `/${encodeURIComponent(index)}/_mapping`
+    const request = { method: 'PUT', path, body: { _meta } }
+    return (await this.#request(`Preparing the index ${index}`, request, [403])).status !== 403
+  }
+
   /** Returns the result of each operation. */
   async bulk(text: string): Promise<ItemResult[]> {
     const querystring = { filter_path: 'items.*.status,items.*.error' }

@@ -12,6 +12,7 @@ import { Cluster, describe } from './cluster.ts'
 import type { keys } from './keys.ts'
 import { mappingOf } from './mapping.ts'
 import { type Operation, operationOf } from './operations.ts'
+import { TopicGuard } from './topic-guard.ts'
 
 /** Transforms can derive any number of index names from the data. */
 const maxKnownIndices = 10_000
@@ -20,6 +21,7 @@ export class IndexingTask implements SinkTask {
   readonly #context: SinkTaskContext<typeof keys>
   readonly #cluster: Cluster
   readonly #writer: BulkWriter
+  readonly #guard: TopicGuard
   readonly #knownIndices = new Set<string>()
   #buffer: Operation[] = []
   #bufferedBytes = 0
@@ -29,6 +31,7 @@ export class IndexingTask implements SinkTask {
     this.#context = context
     this.#cluster = context.resources.use(cluster)
     this.#writer = new BulkWriter((text) => this.#cluster.bulk(text), context)
+    this.#guard = new TopicGuard(context, this.#cluster)
   }
 
   static async start(context: SinkTaskContext<typeof keys>): Promise<IndexingTask> {
@@ -83,6 +86,10 @@ export class IndexingTask implements SinkTask {
       // A tombstone has no schema to map its index by.
       if (operation.record.value.value !== null && !this.#knownIndices.has(operation.index))
         await this.#prepareIndex(operation)
+    }
+    if (this.#context.config['external.version.header'] === '') {
+      const versioned = this.#buffer.filter(({ isVersioned }) => isVersioned)
+      await this.#writer.retrying(() => this.#guard.check(versioned))
     }
     for (const { operation, error } of await this.#writer.write(this.#buffer)) {
       if (error.type === versionConflict) {
