@@ -392,3 +392,20 @@ it('has every connector of the built-in packages in the catalog, with its aliase
     )
   }
 })
+
+it("refuses a change of offsets that those in the sink's target would override", async () => {
+  const path = '/connectors/keeper'
+  await cluster.client.admin.createTopic('keeper')
+  await cluster.put('keeper', { ...bufferSink('keeper'), from: '1' })
+  await call(`PUT ${path}/stop`)
+  const moveTo = (kafka_offset: number) =>
+    call(`PATCH ${path}/offsets`, {
+      offsets: [{ partition: { kafka_topic: 'keeper', kafka_partition: 0 }, offset: { kafka_offset } }],
+    })
+  const refusal = { status: 409, text: expect.stringContaining('keeper-0 is at 1') }
+  expect(await moveTo(0)).toMatchObject(refusal)
+  expect((await moveTo(1)).status).toBe(200)
+  expect(await call(`DELETE ${path}/offsets`)).toMatchObject(refusal)
+  await call(`PATCH ${path}/config`, { from: '0' })
+  expect((await call(`DELETE ${path}/offsets`)).status).toBe(200)
+})

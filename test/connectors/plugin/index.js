@@ -62,6 +62,7 @@ const buffer = defineSink({
     file: { type: 'string', documentation },
     from: { type: 'int', default: '0', documentation },
   },
+  storesOffsets: true,
   async start({ config, resolvePath, reportError }) {
     const buffered = []
     const flushed = new Map()

@@ -26,6 +26,7 @@ export const hdfsSink = defineSink({
     ...ignoredKeys('The commit log is beside the files.', 'logs.dir'),
     ...storageKeys,
   },
+  storesOffsets: true,
   validate(config) {
     const urls = config['hdfs.url']
     const problems = validateStorageConfig(config)

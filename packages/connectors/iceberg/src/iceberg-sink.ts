@@ -10,6 +10,7 @@ export const icebergSink = defineSink({
     'io.tabular.iceberg.connect.IcebergSinkConnector',
   ],
   keys: icebergKeys,
+  storesOffsets: true,
   validate: validateConfig,
   requiresAllRecords: keepsCopies,
   async start(context) {

@@ -68,6 +68,7 @@ export const aivenS3Sink = defineSink({
   name: 'AivenS3Sink',
   aliases: ['io.aiven.kafka.connect.s3.AivenKafkaConnectS3SinkConnector'],
   keys,
+  storesOffsets: true,
   validate(config) {
     const problems = validateS3Config(config)
     const check = (key: keyof Config, isValid: boolean, expectation: string) => {

@@ -28,6 +28,7 @@ export const s3Sink = defineSink({
       documentation: 'Has no effect, as in current versions of the Java connector.',
     },
   },
+  storesOffsets: true,
   validate: (config) => [...validateS3Config(config), ...validateStorageConfig(config)],
   start: (context) =>
     startS3Task(context, storageOptions(context.config, context.clock, { namesLastOffset: false })),

@@ -123,6 +123,12 @@ export interface SinkConnector<Keys extends ConfigKeys = ConfigKeys> extends Con
    */
   readonly reportsResults?: boolean
   /**
+   * Whether `open` returns offsets that the task keeps in its target system. Before the worker alters
+   * or resets the connector's offsets, it then opens the partitions in a task that gets no records,
+   * and refuses a change that those offsets would override. Default: false.
+   */
+  readonly storesOffsets?: boolean
+  /**
    * Whether the target stays wrong if a record is missed, as the copy of a table does. If unread
    * records were deleted, the worker then requests a reload, or else stops the table or the task,
    * unless `consumer.override.auto.offset.reset` is set.

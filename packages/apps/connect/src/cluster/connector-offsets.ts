@@ -6,8 +6,10 @@ import { isError, kafkaErrors } from '@naru/model'
 import { HttpError } from '@naru/service-kit'
 import type { WorkerContext } from '../config/worker-keys.ts'
 import type { StoredConnector } from '../storage/config-state.ts'
+import { traceOf } from '../tasks/failures.ts'
 import { sinkGroupOf } from '../tasks/task.ts'
 import type { Connectors } from './connectors.ts'
+import { readStoredOffsets } from './stored-offsets.ts'
 import type { WorkerDependencies } from './worker.ts'
 import { fenceProducers } from './zombie-fencing.ts'
 
@@ -58,8 +60,34 @@ export class OffsetAdmin {
     const offsets =
       changes ??
       (await this.list(name, signal)).map(({ partition }) => ({ partition, offset: null }))
-    if (isSource) await (await this.#sourceOffsets(connector, signal)).write(offsets)
-    else await this.#alterGroup(sinkGroupOf(connector.config), offsets)
+    if (isSource) return (await this.#sourceOffsets(connector, signal)).write(offsets)
+    await this.#requireEffect(connector, offsets, signal)
+    await this.#alterGroup(sinkGroupOf(connector.config), offsets)
+  }
+
+  /** Refuses a change that the offsets in a sink's target system would override. */
+  async #requireEffect(
+    stored: StoredConnector,
+    changes: readonly SourceOffset[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { plan } = await this.#dependencies.planner.validate(stored.config)
+    if (plan?.type !== 'sink' || !plan.connector.storesOffsets) return
+    const wanted = new Map(changes.map(parseSinkOffset).map((it) => [formatPartition(it), it]))
+    const partitions = [...wanted.values()].map(({ topic, partition }) => ({ topic, partition }))
+    const subject = `Connector ${stored.name} keeps its offsets in its target system`
+    const kept = await readStoredOffsets(this.#context, { stored, plan }, partitions, signal).catch(
+      (error) => {
+        signal.throwIfAborted()
+        throw new HttpError(409, `${subject}, and cannot read them: ${traceOf(error, plan.redact)}`)
+      },
+    )
+    const overriding = kept.find((it) => it.offset !== wanted.get(formatPartition(it))?.offset)
+    if (overriding === undefined) return
+    throw new HttpError(
+      409,
+      `${subject}, where ${formatPartition(overriding)} is at ${overriding.offset}, so this change would have no effect. Remove them there first, as "Guarantee" in the connector's reference describes`,
+    )
   }
 
   #requireStopped(name: string): true {
