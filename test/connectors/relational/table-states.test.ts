@@ -740,3 +740,42 @@ it('a sink drops the draft of a table that is dropped during its reload', async 
   await expectDrafts(0)
   expect(await target.sql('SELECT a FROM t')).toHaveLength(5000)
 })
+
+it.each(['Postgres', 'MySql'] as const)(
+  'a %s source loads the tables that are added to its filters, or return to them',
+  async (kind) => {
+    const only = (tables: string) => ({ 'table.include.list': `.*\\.(${tables})` })
+    await using copy = await startSource(
+      kind,
+      tablesWithRow('kept', 'added', 'back'),
+      only('kept|back'),
+    )
+    const { source } = copy
+    const filter = (tables: string) =>
+      cluster.call(`PATCH /connectors/${source.name}/config`, only(tables))
+    await copy.startSink()
+    await copy.expectEqual('back')
+    await filter('kept|added')
+    await copy.expectEqual('added')
+    await source.sql('DELETE FROM back; INSERT INTO back VALUES (7); INSERT INTO kept VALUES (2)')
+    await copy.expectEqual('kept')
+    await filter('kept|added|back')
+    await copy.expectEqual('back')
+    expect(await countRereads(copy.topicOf('kept'))).toBe(0)
+  },
+)
+
+it("a copy loses the rows that were deleted before a reset of its source's offsets", async () => {
+  await using copy = await startSource('Postgres', ['t', 'expired'].map(fiftyRowsIn).join(';'))
+  const { source } = copy
+  const path = `/connectors/${source.name}`
+  await copy.startSink()
+  expect(await copy.verify()).toMatchObject({ code: 0 })
+  await cluster.call(`PUT ${path}/stop`)
+  expect((await cluster.call(`DELETE ${path}/offsets`)).status).toBe(200)
+  const topic = copy.topicOf('expired')
+  await cluster.client.admin.deleteRecords(topic, await cluster.client.offsets(topic, 'latest'))
+  await source.sql('DELETE FROM t WHERE id > 40; DELETE FROM expired WHERE id > 30')
+  await cluster.call(`PUT ${path}/resume`)
+  for (const table of ['t', 'expired']) await copy.expectEqual(table)
+})

@@ -14,8 +14,7 @@ export const privilegeErrors = [1044, 1142, 1143, 1227]
 
 export const lostBinlogHint =
   'The changes since the stored offset cannot be read. To take a new snapshot, set ' +
-  'snapshot.mode=when_needed. If you instead stop the connector and reset its offsets, copies ' +
-  'keep the rows that were deleted meanwhile, until naru connect verify --repair. Consider raising ' +
+  'snapshot.mode=when_needed, or stop the connector and reset its offsets. Consider raising ' +
   'binlog_expire_logs_seconds.'
 
 export function undecodable(cause: Error): ConnectError {

@@ -8,8 +8,7 @@ const dataStates = /^(21|22|23|44|54000|P0001)/
 
 export const lostSlotHint =
   'The changes since the stored offset cannot be read. To take a new snapshot, set ' +
-  'snapshot.mode=when_needed. If you instead stop the connector and reset its offsets, copies ' +
-  'keep the rows that were deleted meanwhile, until naru connect verify --repair.'
+  'snapshot.mode=when_needed, or stop the connector and reset its offsets.'
 
 /** Whether an explained error is that of a foreign key, a unique key or an exclusion. */
 export function isKeyViolation({ cause }: Error): boolean {

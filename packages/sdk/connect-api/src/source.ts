@@ -71,6 +71,13 @@ export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
     servers?: readonly string[],
   ): Promise<readonly TopicRecord[]>
   /**
+   * Returns the last few records of each partition of a topic, without their keys and values, and
+   * with the text of their headers. A source that has lost its offsets can tell from them what it
+   * has written. None if all have expired, and undefined if the topic has never had a record or
+   * the connector may not read it.
+   */
+  lastRecords?(topic: string): Promise<readonly ConnectRecord[] | undefined>
+  /**
    * For a connector with `openTables`: returns the repair that is requested now, if any. It
    * outlasts restarts, and ends some time after the offsets show that it is complete.
    */

@@ -11,7 +11,7 @@ import { RecordPipeline } from './record-pipeline.ts'
 import { SourceMarks } from './source-marks.ts'
 import { SourceWriter } from './source-writer.ts'
 import { type TaskRun, transactionalIdOf } from './task.ts'
-import { topicReader } from './topic-reader.ts'
+import { readLastRecords, topicReader } from './topic-reader.ts'
 import { createTopicIfAbsent, PartitionCheck } from './topics.ts'
 import { encodeWritable, isCompactedTopic, type TruncationContext } from './truncations.ts'
 import { settlesWithin } from './waiting.ts'
@@ -146,6 +146,7 @@ class SourceRunner {
       reportError: (error) => this.#errors.tolerate(error, stage, 'the input'),
       reportProgress: (timestampMs) => this.#run.host.onProgress?.(this.#run.spec, timestampMs),
       readTopic: topicReader(this.#run, signal),
+      lastRecords: (topic) => readLastRecords(this.#run, topic, signal),
       resendRequest: () => host.resendRequest?.(spec),
       reloadRequests: () => host.origins?.requestsFor(spec.connector) ?? new Map(),
       findRejected:

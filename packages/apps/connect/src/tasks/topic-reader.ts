@@ -1,4 +1,7 @@
-import { ConnectError, type TopicRecord } from '@naru/connect-api'
+import { max } from '@naru/base'
+import { NaruError } from '@naru/client'
+import { ConnectError, type ConnectRecord, type TopicRecord } from '@naru/connect-api'
+import { nullData } from '@naru/data'
 import type { TaskRun } from './task.ts'
 import { namesOwnCluster } from './topics.ts'
 
@@ -42,5 +45,40 @@ export function topicReader({ client, host, logger }: TaskRun, signal: AbortSign
       if (records.push({ partition, offset, key, value }) === maxRecords) break
     }
     return records
+  }
+}
+
+/** Transaction markers may follow the last record. */
+const lookbackOffsets = 8n
+
+/** Implements `SourceTaskContext.lastRecords`. */
+export async function readLastRecords(
+  { client }: TaskRun,
+  topic: string,
+  signal: AbortSignal,
+): Promise<ConnectRecord[] | undefined> {
+  try {
+    if ((await client.admin.findTopic(topic)) === undefined) return undefined
+    const isolationLevel = 'read_uncommitted'
+    const ends = await client.offsets(topic, 'latest', undefined, isolationLevel)
+    if (ends.values().every((end) => end === 0n)) return undefined
+    const from = await client.offsets(topic, 'earliest')
+    for (const [partition, start] of from)
+      from.set(partition, max(start, (ends.get(partition) ?? 0n) - lookbackOffsets))
+    const records: ConnectRecord[] = []
+    const options = { from, untilEnd: true, isolationLevel, signal, tracing: false } as const
+    for await (const record of client.consume(topic, options)) {
+      const headers = record.headers.map(({ key, value }) => ({
+        key,
+        schema: null,
+        value: value && String(value),
+      }))
+      records.push({ topic, key: nullData, value: nullData, headers })
+    }
+    signal.throwIfAborted()
+    return records
+  } catch (error) {
+    if (NaruError.is(error) && error.kafka?.name === 'TOPIC_AUTHORIZATION_FAILED') return undefined
+    throw error
   }
 }

@@ -12,7 +12,12 @@ import { type TableVersion, tableVersionOf } from './table-version.ts'
 const log = [1, 2, 'truncate', 3] as const
 
 /** Runs a task without transactions, which crashes when it has stored `writes` offsets. */
-async function run(stored: Map<string, SourcePosition>, writes: number, serverMs = 0) {
+async function run(
+  stored: Map<string, SourcePosition>,
+  writes: number,
+  serverMs = 0,
+  topic?: readonly ConnectRecord[],
+) {
   const context = {
     config: parseConfig(captureKeys, { 'topic.prefix': 'p', 'snapshot.mode': 'no_data' }).config,
     clock: { now: () => 0, monotonic: () => 0 },
@@ -22,6 +27,7 @@ async function run(stored: Map<string, SourcePosition>, writes: number, serverMs
     exactlyOnce: false,
     requestCommit: () => (isCommitRequested = true),
     offset: async (partition: SourcePosition) => stored.get(JSON.stringify(partition)),
+    lastRecords: async () => topic,
   } as unknown as CaptureContext
   let isCommitRequested = false
   const table = new CapturedTable(context, {
@@ -91,5 +97,13 @@ it("versions rise across a reset of the offsets, although the worker's clock is 
   const [first] = await run(new Map(), Infinity, 2000)
   expect(tableVersionOf(first?.headers)?.version).toBeGreaterThan(
     tableVersionOf(last?.headers)?.version as number,
+  )
+})
+
+it('versions rise above those in the topic after a reset, although both clocks were set back', async () => {
+  const topic = await run(new Map(), Infinity, 2000)
+  const [first] = await run(new Map(), Infinity, 1000, topic)
+  expect(tableVersionOf(first?.headers)?.version).toBeGreaterThan(
+    tableVersionOf(topic.at(-1)?.headers)?.version as number,
   )
 })

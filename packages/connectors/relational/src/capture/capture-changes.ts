@@ -15,6 +15,7 @@ import type {
 import { abortable } from '@naru/connect-api'
 import type { ChunkSession } from '../incremental/chunk-session.ts'
 import { IncrementalSnapshots } from '../incremental/incremental-snapshots.ts'
+import { AddedTables } from './added-tables.ts'
 import { type CaptureContext, takesSnapshots } from './capture-config.ts'
 import { heartbeat } from './envelope.ts'
 import { LogCursor } from './log-cursor.ts'
@@ -102,7 +103,7 @@ function partitionOf({ config }: CaptureContext): SourcePosition {
 function offsetsOf(
   context: CaptureContext,
   offset: SourcePosition,
-  versions?: TableVersions,
+  versions?: Pick<TableVersions, 'takeOffsets'>,
 ): SourceOffset[] {
   return [{ partition: partitionOf(context), offset }, ...(versions?.takeOffsets() ?? [])]
 }
@@ -127,13 +128,13 @@ async function* prepare<Raw>(
     offset = undefined
   }
   const isSnapshotDue = offset === undefined || isInterrupted || mode === 'always'
+  const added = await AddedTables.open(context)
   if (!takesSnapshots(config) || !isSnapshotDue) {
     offset ??= await abortable(source.initialPosition(), signal)
-    for (const name of await abortable(source.listTables(), signal)) {
-      await versions.load(name)
-      if (versions.stateOf(name) === undefined) versions.update(name, {})
-    }
+    const mayLoad = takesSnapshots(config) && mode !== 'initial_only'
+    await added.load(versions, await abortable(source.listTables(), signal), mayLoad)
     if (!takesSnapshots(config) || versions.needsCommit) yield* commit(context, offset, versions)
+    if (added.hasNewFilters) yield* commit(context, offset, added)
     return offset
   }
 
@@ -149,6 +150,7 @@ async function* prepare<Raw>(
   offset ??= snapshot.position
   const unfinished = { ...offset, snapshot: isAfterGap ? 'after_gap' : true }
   yield* commit(context, unfinished, versions)
+  if (added.hasNewFilters) yield* commit(context, unfinished, added)
   logger.info('snapshot-started', { tables: snapshot.tables.length })
   if (snapshot.schemaChanges?.length) yield { records: snapshot.schemaChanges }
   health.report({ isSnapshot: true })
@@ -202,8 +204,9 @@ async function versionSnapshot<Raw>(
   for (const [name, parts] of Map.groupBy(tables, ({ table }) => table.name)) {
     await versions.load(name)
     const isComplete = overrideOf(config, name) === undefined
-    // The deletes within a gap are lost, so sinks must remove the rows that the snapshot lacks.
-    const replaces = isAfterGap && isComplete
+    // The deletes within a gap, or before a reset of the offsets, are lost. Sinks must therefore
+    // remove the rows that the snapshot lacks.
+    const replaces = (isAfterGap || versions.hasLostState(name)) && isComplete
     for (const { table, facts } of parts) {
       const known = startsLog ? undefined : versions.factsOf(name)
       const rows = replaces ? ({ rows: 'snapshot' } as const) : {}
@@ -221,7 +224,7 @@ async function versionSnapshot<Raw>(
 async function* commit(
   context: CaptureContext,
   offset: SourcePosition,
-  versions?: TableVersions,
+  versions?: Pick<TableVersions, 'takeOffsets'>,
   records: ConnectRecord[] = [],
 ): AsyncGenerator<SourceBatch> {
   const committed = Promise.withResolvers<void>()

@@ -18,7 +18,9 @@ import {
 } from '@naru/connect-api'
 import { type CaptureConfig, type CaptureContext, takesSnapshots } from './capture-config.ts'
 import type { CapturedTable } from './captured-table.ts'
+import { changeTopic } from './names.ts'
 import { overrideOf } from './select-overrides.ts'
+import { revisionOf } from './table-revision.ts'
 import {
   afterLoad,
   compareShapes,
@@ -29,7 +31,7 @@ import {
 } from './table-state.ts'
 import { tableVersionHeader } from './table-version.ts'
 
-type Context = Pick<CaptureContext, 'config' | 'clock' | 'logger' | 'offset'>
+type Context = Pick<CaptureContext, 'config' | 'clock' | 'logger' | 'offset' | 'lastRecords'>
 type Table = Pick<CapturedTable<unknown>, 'name' | 'shape' | 'header' | 'stamp' | 'onInvalidRow'>
 
 /** A change, and what the database's own reader wants to remember about the table, as JSON. */
@@ -52,6 +54,8 @@ export class TableVersions {
   readonly #lagMs: number
   /** Undefined for a table that has no stored state. */
   readonly #entries = new Map<string, Entry | undefined>()
+  /** For a table that has had records and lost its state, the last version in its topic, or 0. */
+  readonly #lostVersions = new Map<string, number>()
   readonly #unstored = new Set<string>()
   readonly #due = new Set<string>()
   /** The tables whose shape the reader must compare with the catalog, and then remove here. */
@@ -98,8 +102,27 @@ export class TableVersions {
   async load(name: string): Promise<void> {
     if (this.#entries.has(name)) return
     const offset = await this.#context.offset(this.#partitionOf(name))
-    if (offset === undefined) this.#entries.set(name, undefined)
-    else this.#put(parseState(name, offset), parseJson(offset['facts']))
+    if (offset !== undefined) return this.#put(parseState(name, offset), parseJson(offset['facts']))
+    const { config, lastRecords } = this.#context
+    const records = await lastRecords?.(changeTopic(config, name))
+    const own = records
+      ?.map(revisionOf)
+      .flatMap((it) =>
+        it?.server === config['topic.prefix'] && it.table === name ? it.version : [],
+      )
+    // If all records have expired, assume that they were this table's.
+    if (own && (own.length > 0 || records?.length === 0)) {
+      this.#lostVersions.set(
+        name,
+        own.reduce((a, b) => Math.max(a, b), 0),
+      )
+    }
+    if (!this.#entries.has(name)) this.#entries.set(name, undefined)
+  }
+
+  /** Whether the table has had records but has no state, as after a reset of the offsets. */
+  hasLostState(name: string): boolean {
+    return this.#lostVersions.has(name) && this.stateOf(name) === undefined
   }
 
   stateOf(name: string): TableState | undefined {
@@ -125,7 +148,7 @@ export class TableVersions {
     const { clock, config } = this.#context
     const previous = this.stateOf(name)
     const state = nextState(name, previous, change, {
-      nowMs: clock.now() + this.#lagMs,
+      nowMs: Math.max(clock.now() + this.#lagMs, (this.#lostVersions.get(name) ?? -1) + 1),
       mayClear: !config['skipped.operations'].includes('t'),
       mayReload: mayReload(config, name),
     })

@@ -127,7 +127,11 @@ export class CopyChanges {
    * returns, its first record has a later load or a truncation, which would have emptied that table
    * anyway, and the copy then also gets the DDL that this load has deferred.
    */
-  async discardLoad({ store, table: name }: Pick<Copy, 'store' | 'table'>, source: CopyState, version: number) {
+  async discardLoad(
+    { store, table: name }: Pick<Copy, 'store' | 'table'>,
+    source: CopyState,
+    version: number,
+  ) {
     const { states } = await readCopy(store, name)
     const [state, ...others] = states.filter((it) => it.table !== '')
     // The records of another source table would create the load's table again.
@@ -302,7 +306,10 @@ function planState(
 /** Notes the renames of a transition, for as long as the copy has yet to get their DDL. */
 function withRenames(old: StoredState | undefined, state: StoredState): StoredState {
   if (old === undefined || (state.pending ?? state.deferred) === undefined) return state
-  const renamed = [...(old.renamed ?? []), ...guessRenames(old.columns.fields, state.columns.fields)]
+  const renamed = [
+    ...(old.renamed ?? []),
+    ...guessRenames(old.columns.fields, state.columns.fields),
+  ]
   return renamed.length === 0 ? state : { ...state, renamed }
 }
 

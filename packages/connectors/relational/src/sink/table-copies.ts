@@ -150,7 +150,8 @@ export class TableCopies {
     const loads = []
     for (const schema of new Set([...named, ...this.#stores.keys()])) {
       const store = this.#stores.get(schema) ?? new StateTable(this.#database, schema)
-      if (!schema?.includes('*') && (await store.isUsable())) loads.push(...(await store.listLoads()))
+      if (!schema?.includes('*') && (await store.isUsable()))
+        loads.push(...(await store.listLoads()))
     }
     return loads
   }
