@@ -84,7 +84,7 @@ const cases: [string, RawConfig, SchemaAndValue][] = [
 const classOf = (name: string) => `org.apache.kafka.connect.transforms.${name}$Value`
 /** Unlike Kafka's, our transformations keep a null unless they are configured to replace it. */
 const kafkaDefaultsOf = (name: string) =>
-  ['HoistField', 'Flatten', 'SetSchemaMetadata'].includes(name) ? {} : { 'replace.null.with.default': 'true' }
+  ['HoistField', 'Flatten'].includes(name) ? {} : { 'replace.null.with.default': 'true' }
 const converter = jsonConverter()
 let fromKafka: string[]
 

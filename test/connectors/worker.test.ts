@@ -400,7 +400,9 @@ it("refuses a change of offsets that those in the sink's target would override",
   await call(`PUT ${path}/stop`)
   const moveTo = (kafka_offset: number) =>
     call(`PATCH ${path}/offsets`, {
-      offsets: [{ partition: { kafka_topic: 'keeper', kafka_partition: 0 }, offset: { kafka_offset } }],
+      offsets: [
+        { partition: { kafka_topic: 'keeper', kafka_partition: 0 }, offset: { kafka_offset } },
+      ],
     })
   const refusal = { status: 409, text: expect.stringContaining('keeper-0 is at 1') }
   expect(await moveTo(0)).toMatchObject(refusal)

@@ -27,7 +27,11 @@ export class Servers implements AsyncDisposable {
   readonly #iceberg = this.#once(startIceberg)
 
   /** @param seed One of the round that the subject is for. */
-  async createSubject(source: string, seed: number, targets = targetsBySource[source] ?? []): Promise<Subject> {
+  async createSubject(
+    source: string,
+    seed: number,
+    targets = targetsBySource[source] ?? [],
+  ): Promise<Subject> {
     if (source === 'mongodb') return mongodbSubject(await this.#mongodb())
     const [database, stores] = await Promise.all([
       this.#createSqlStore(source, settingsOf(seed)),

@@ -129,33 +129,39 @@ export function loadScenarios(createDatabase: () => Promise<TestDatabase>): void
     ['marks', 10, 'id', { id: 1, a: 'x1' }],
     ['a draft', 0, 'id', { id: 1, b: 'x1' }],
     ['a draft with another key', 10, 'k', { k: 1, b: 'x1' }],
-  ])('a load with %s is discarded if its table is dropped, until that returns', async (_, replaced, key, row) => {
-    await using db = await createDatabase()
-    const { sink, expectRows } = await start(db)
-    await sink.put([load(10, replaced, key).during('c', row)])
-    await sink.stop()
-    const connector = db.dialect.connectors.find(({ type }) => type === 'sink') as SinkConnector
-    const successorAt = (version: number) => {
-      const droppedTables = async () => [{ server: 'p', table: 's.t', version, baseline: 0 }]
-      return new SinkDriver(
-        { ...connector, start: (context) => connector.start({ ...context, droppedTables }) },
-        { ...db.dialect.sinkConfig, ...evolving },
-      )
-    }
-    for (const [version, count] of [[9, 1], [10, 0]] as const) {
-      await using successor = successorAt(version)
-      await successor.put([at(1)('c', first[0]!)])
-      await successor.commit()
-      expect(await loadTablesIn(db)).toHaveLength(count)
-    }
-    await expectRows(first)
-    const returned = db.sink(evolving)
-    await returned.put([load(20, 20, key).after('c', row)])
-    await expectRows(first)
-    await returned.commit()
-    await expectRows([row])
-    expect(await loadTablesIn(db)).toEqual([])
-  })
+  ])(
+    'a load with %s is discarded if its table is dropped, until that returns',
+    async (_, replaced, key, row) => {
+      await using db = await createDatabase()
+      const { sink, expectRows } = await start(db)
+      await sink.put([load(10, replaced, key).during('c', row)])
+      await sink.stop()
+      const connector = db.dialect.connectors.find(({ type }) => type === 'sink') as SinkConnector
+      const successorAt = (version: number) => {
+        const droppedTables = async () => [{ server: 'p', table: 's.t', version, baseline: 0 }]
+        return new SinkDriver(
+          { ...connector, start: (context) => connector.start({ ...context, droppedTables }) },
+          { ...db.dialect.sinkConfig, ...evolving },
+        )
+      }
+      for (const [version, count] of [
+        [9, 1],
+        [10, 0],
+      ] as const) {
+        await using successor = successorAt(version)
+        await successor.put([at(1)('c', first[0]!)])
+        await successor.commit()
+        expect(await loadTablesIn(db)).toHaveLength(count)
+      }
+      await expectRows(first)
+      const returned = db.sink(evolving)
+      await returned.put([load(20, 20, key).after('c', row)])
+      await expectRows(first)
+      await returned.commit()
+      await expectRows([row])
+      expect(await loadTablesIn(db)).toEqual([])
+    },
+  )
 
   it('a reload keeps the foreign keys of its copy', async () => {
     await using db = await createDatabase()

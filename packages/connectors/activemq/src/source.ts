@@ -77,7 +77,10 @@ export const activeMqSource = defineSource({
       const connection = await AmqpConnection.open(context, {
         // rhea reuses the slot of a settled delivery only after it has written the disposition.
         bufferSize: 2 * config['max.pending.messages'] + 1,
-        clientId: config['jms.subscription.durable'] === 'true' ? `naru-${context.connectorName}` : undefined,
+        clientId:
+          config['jms.subscription.durable'] === 'true'
+            ? `naru-${context.connectorName}`
+            : undefined,
       })
       const received: EventContext[] = []
       connection.amqp.on('message', (event) => received.push(event))

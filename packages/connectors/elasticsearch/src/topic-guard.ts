@@ -35,7 +35,8 @@ export class TopicGuard {
       if (id === undefined || count === 0) continue
       const current = `id ${id} and ${count} partitions`
       for (const index of new Set(group.map((it) => it.index))) {
-        const known = this.#checked.get(`${index} ${topic}`) ?? (await this.#claim(index, topic, current))
+        const known =
+          this.#checked.get(`${index} ${topic}`) ?? (await this.#claim(index, topic, current))
         if (known === current) continue
         throw new ConnectError(
           `The versions in index ${index} are offsets of topic ${topic} with ${known}, but that topic now has ${current}`,
@@ -53,7 +54,10 @@ export class TopicGuard {
     // A tombstone is about to create the index.
     if (meta === undefined) return current
     const key = `naru.topic.${topic}`
-    if (meta[key] === undefined && !(await this.#cluster.writeMeta(index, { ...meta, [key]: current })))
+    if (
+      meta[key] === undefined &&
+      !(await this.#cluster.writeMeta(index, { ...meta, [key]: current }))
+    )
       this.#context.logger.warn('index-meta-denied', { index, topic })
     const known = String(meta[key] ?? current)
     if (this.#checked.size >= maxChecked) this.#checked.clear()

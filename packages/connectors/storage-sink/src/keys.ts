@@ -198,7 +198,8 @@ export const storageKeys = {
     default: '',
     oneOf: ['', 'true', 'false'],
     isCaseInsensitive: true,
-    documentation: 'Whether to write the keys, offsets and timestamps beside each file. Required if records have keys.',
+    documentation:
+      'Whether to write the keys, offsets and timestamps beside each file. Required if records have keys.',
   },
   'keys.format.class': {
     type: 'string',
@@ -211,7 +212,8 @@ export const storageKeys = {
     default: '',
     oneOf: ['', 'true', 'false'],
     isCaseInsensitive: true,
-    documentation: 'Whether to write the headers, offsets and timestamps beside each file. Required if records have headers.',
+    documentation:
+      'Whether to write the headers, offsets and timestamps beside each file. Required if records have headers.',
   },
   'headers.format.class': {
     type: 'string',

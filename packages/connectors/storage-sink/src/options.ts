@@ -67,7 +67,9 @@ function companionsOf(config: StorageConfig): Companion[] {
 
 function formatOf(className: string, config: StorageConfig): FileFormat {
   const compression = config['file.compression.type']
-  const keepsBoundaries = [config['store.kafka.keys'], config['store.kafka.headers']].includes('true')
+  const keepsBoundaries = [config['store.kafka.keys'], config['store.kafka.headers']].includes(
+    'true',
+  )
   const raw = (extension: string, separator: string) =>
     rawFormat({ extension, separator, compression, keepsBoundaries })
   switch (choiceOf(formats, className)) {

@@ -92,7 +92,10 @@ function registryConverter<const Keys extends ConfigKeys>(
   className: string,
   schemaType: SchemaType,
   keys: Keys,
-  mapping: (config: ConfigOf<Keys>, use: { registersValues: boolean; registersRows: boolean }) => data.MappingOptions,
+  mapping: (
+    config: ConfigOf<Keys>,
+    use: { registersValues: boolean; registersRows: boolean },
+  ) => data.MappingOptions,
 ): WorkerConverter {
   return {
     name: className.slice(className.lastIndexOf('.') + 1),
@@ -209,7 +212,9 @@ export const converters: readonly WorkerConverter[] = [
         ? data.byteArrayConverter
         : binaryDataConverter(
             data.jsonConverter({
-schemasEnable: config['delegate.converter.type.schemas.enable'], replaceNullWithDefault: false }),
+              schemasEnable: config['delegate.converter.type.schemas.enable'],
+              replaceNullWithDefault: false,
+            }),
           ),
   }),
   define({
@@ -277,9 +282,9 @@ schemasEnable: config['delegate.converter.type.schemas.enable'], replaceNullWith
     {
       'enhanced.protobuf.schema.support': flag(false, 'Whether structs keep their full names.'),
       'optional.for.nullables': choice(
-          ['', 'true', 'false'],
-          'Whether optional fields use the `optional` keyword. Otherwise a null becomes zero. Default: in the value schemas that the converter registers.',
-        ),
+        ['', 'true', 'false'],
+        'Whether optional fields use the `optional` keyword. Otherwise a null becomes zero. Default: in the value schemas that the converter registers.',
+      ),
       'wrapper.for.nullables': flag(false, 'Whether optional fields use wrapper messages.'),
       'wrapper.for.raw.primitives': flag(true, 'Whether a wrapper message is read as a scalar.'),
     },

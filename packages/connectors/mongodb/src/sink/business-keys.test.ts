@@ -74,7 +74,10 @@ it.each([
 })
 
 it('skips the tombstone of a keyed document only if the config says so', () => {
-  const tombstone = { key: { schema: null, value: { id: 'k' } }, value: { schema: null, value: null } }
+  const tombstone = {
+    key: { schema: null, value: { id: 'k' } },
+    value: { schema: null, value: null },
+  }
   const apply = (raw: Record<string, string>) => {
     const config = configOf({ 'document.id.strategy': 'FullKeyStrategy', ...raw })
     return operationsOf(tombstone as unknown as SinkRecord, config, 5)

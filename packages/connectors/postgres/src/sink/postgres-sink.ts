@@ -223,7 +223,9 @@ function databaseOf(
     cloning,
     indexes: async (table) => (await query(indexesQuery, [qualified(table)])).rows,
     indexing: (table, { name, kind, definition }, present) =>
-      present ? undefined : `CREATE ${kind} INDEX ${pg.escapeIdentifier(name)} ON ${table} ${definition}`,
+      present
+        ? undefined
+        : `CREATE ${kind} INDEX ${pg.escapeIdentifier(name)} ON ${table} ${definition}`,
     keyRemoval: ({ name }) => `DROP CONSTRAINT ${pg.escapeIdentifier(name)}`,
     async widening(table, column, limits) {
       const type = widerType(column, limits)

@@ -77,7 +77,8 @@ export async function setIdentities(
     if (wanted === undefined) return []
     if (!isDeepStrictEqual(identity, wanted)) return { ...current, wanted }
     // FULL has become invalid, because the table has gained a column that cannot be published.
-    const isBroken = wanted.kind === 'FULL' && !table.isPartitioned && withoutIdentity.has(table.oid)
+    const isBroken =
+      wanted.kind === 'FULL' && !table.isPartitioned && withoutIdentity.has(table.oid)
     return isBroken && hasPrimaryKey ? { ...current, wanted: { kind: 'DEFAULT' } as const } : []
   })
   const oids = changes.map(({ table }) => table.oid)
@@ -137,7 +138,8 @@ async function alter(
     await client.query(`BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = ${lockTimeoutMs};
       ALTER TABLE ONLY ${quoteTable(table)} REPLICA IDENTITY ${identity};
       EXPLAIN DELETE FROM ONLY ${quoteTable(table)}`)
-    const [{ isSame, isUnusable }] = (await client.query(check, [table.oid, quoteTable(table)])).rows
+    const [{ isSame, isUnusable }] = (await client.query(check, [table.oid, quoteTable(table)]))
+      .rows
     await client.query(isSame && !isUnusable ? 'COMMIT' : 'ROLLBACK')
     if (!isSame) return locked
     if (isUnusable) return 'it lacks that key, or has a generated column that is not published'
