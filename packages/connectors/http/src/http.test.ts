@@ -54,6 +54,7 @@ describe('http sink', () => {
       'batch.max.size': '2',
       'auth.type': 'BEARER',
       'bearer.token': 't',
+      'behavior.on.null.values': 'ignore',
     }
     await using sink = new SinkDriver(httpSink, { ...fast, ...config })
     await sink.put([record({ id: 1 }), record(null), record('a'), record(2n ** 60n)])
@@ -120,7 +121,8 @@ describe('http sink', () => {
 
   it('reports the response to each record, and accounts for the dropped ones', async () => {
     using server = await serve((_, body) => (body === 'bad' ? 400 : { echo: body }))
-    await using sink = new SinkDriver(httpSink, { url: server.url, 'behavior.on.error': 'log' })
+    const config = { 'behavior.on.error': 'log', 'behavior.on.null.values': 'ignore' }
+    await using sink = new SinkDriver(httpSink, { url: server.url, ...config })
     await sink.put([record('a'), record(null), record('bad')])
     expect(sink.results).toMatchObject([{ record: { offset: 0n }, response: '{"echo":"a"}' }])
     expect(sink.dropped.map(({ reason }) => reason)).toEqual(['null value', 'invalid record'])

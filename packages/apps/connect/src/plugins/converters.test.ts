@@ -32,6 +32,25 @@ it('JsonConverter keeps schemaless numbers and member names exact', async () => 
   expect(`${converter.serialize('t', { schema: null, value })}`).toBe('["NaN","-Infinity",1.5]')
 })
 
+it.each<[string, RawConfig, number | null]>([
+  ['JsonConverter', {}, null],
+  ['JsonConverter', { 'replace.null.with.default': 'true' }, 7],
+  ['AvroConverter', {}, null],
+  ['AvroConverter', { 'replace.null.with.default': 'true' }, 7],
+  ['ProtobufConverter', {}, null],
+  ['ProtobufConverter', { 'optional.for.nullables': 'false' }, 0],
+])('%s with %j turns a null that has a default into %s', async (className, options, n) => {
+  const schemas: string[] = []
+  const registry = className === 'JsonConverter' ? {} : { 'schema.registry.url': 'http://registry' }
+  const converter = await converterOf(className, { ...registry, ...options }, async (_, init) =>
+    init?.body ? Response.json({ id: schemas.push(String(init.body)) }) : new Response(schemas[0]),
+  )
+  const fields = [{ name: 'n', schema: { type: 'int32', optional: true, default: 7 } } as const]
+  const data = { schema: { type: 'struct', name: 'Row', fields }, value: { n: null } } as const
+  const bytes = await converter.serialize('t', data)
+  expect((await converter.deserialize('t', bytes)).value).toEqual({ n })
+})
+
 it('JsonConverter reads plain documents with schema.content', async () => {
   const content = '{"type":"struct","fields":[{"field":"id","type":"int64"}]}'
   const converter = await converterOf('JsonConverter', { 'schema.content': content })
