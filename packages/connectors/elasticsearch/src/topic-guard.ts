@@ -48,7 +48,7 @@ export class TopicGuard {
     }
   }
 
-  /** Returns what the index has stored about the topic, after storing `current` if it has nothing. */
+  /** Returns what the index knows of the topic. Stores `current` if it knows nothing. */
   async #claim(index: string, topic: string, current: string): Promise<string> {
     const meta = await this.#cluster.readMeta(index)
     // A tombstone is about to create the index.

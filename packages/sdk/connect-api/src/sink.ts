@@ -123,9 +123,9 @@ export interface SinkConnector<Keys extends ConfigKeys = ConfigKeys> extends Con
    */
   readonly reportsResults?: boolean
   /**
-   * Whether `open` returns offsets that the task keeps in its target system. Before the worker alters
-   * or resets the connector's offsets, it then opens the partitions in a task that gets no records,
-   * and refuses a change that those offsets would override. Default: false.
+   * Whether `open` returns offsets that the task keeps in its target system. Before the worker
+   * alters or resets the connector's offsets, it then opens the partitions in a task that gets no
+   * records, and refuses a change that those offsets would override. Default: false.
    */
   readonly storesOffsets?: boolean
   /**

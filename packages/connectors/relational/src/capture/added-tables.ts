@@ -1,6 +1,6 @@
 /**
  * Loads the tables that a change of the config has added to the filters. The log has only their
- * later changes. The filters are therefore stored, as the offset of a source partition of their own.
+ * later changes. The filters are therefore stored, as the offset of a separate source partition.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { SourceOffset, SourcePosition } from '@naru/connect-api'

@@ -25,7 +25,7 @@ import { type SnapshotTable, snapshotEvents } from './snapshot-events.ts'
 import { interruptibleTables, type LockMonitor } from './snapshot-locks.ts'
 import { TableHealth } from './table-health.ts'
 import { isPermanent } from './table-revision.ts'
-import { TableVersions } from './table-versions.ts'
+import { allowsReload, TableVersions } from './table-versions.ts'
 import { TransactionMetadata } from './transaction-metadata.ts'
 
 /** The tables as of `position`: they contain every transaction before it. */
@@ -206,7 +206,8 @@ async function versionSnapshot<Raw>(
     const isComplete = overrideOf(config, name) === undefined
     // The deletes within a gap, or before a reset of the offsets, are lost. Sinks must therefore
     // remove the rows that the snapshot lacks.
-    const replaces = (isAfterGap || versions.hasLostState(name)) && isComplete
+    const isAfterReset = versions.hasLostState(name) && allowsReload(config, name)
+    const replaces = (isAfterGap || isAfterReset) && isComplete
     for (const { table, facts } of parts) {
       const known = startsLog ? undefined : versions.factsOf(name)
       const rows = replaces ? ({ rows: 'snapshot' } as const) : {}

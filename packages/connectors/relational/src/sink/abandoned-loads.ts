@@ -4,12 +4,12 @@
  */
 import type { SinkTaskContext, TopicPartition } from '@naru/connect-api'
 import { isPermanent } from '../capture/table-revision.ts'
-import type { sinkKeys } from './sink-config.ts'
+import { policyOf, type sinkKeys } from './sink-config.ts'
 import type { TableCopies } from './table-copies.ts'
 
 type Context = Pick<
   SinkTaskContext<typeof sinkKeys>,
-  'clock' | 'logger' | 'afterBacklog' | 'droppedTables'
+  'config' | 'clock' | 'logger' | 'afterBacklog' | 'droppedTables' | 'partitionCount'
 >
 
 const intervalMs = 5000
@@ -22,11 +22,12 @@ export class AbandonedLoads {
   /** The topics whose first partition this task has. One task is enough for each topic. */
   readonly #topics = new Set<string>()
   readonly #discarded = new Set<string>()
-  #dueMs = 0
+  #dueMs: number
 
   constructor(context: Context, copies: TableCopies) {
     this.#context = context
     this.#copies = copies
+    this.#dueMs = policyOf(context.config).keepsCopies ? 0 : Number.POSITIVE_INFINITY
   }
 
   open(partitions: readonly TopicPartition[]): void {
@@ -38,7 +39,7 @@ export class AbandonedLoads {
   }
 
   async poll(): Promise<void> {
-    const { clock, logger, droppedTables, afterBacklog } = this.#context
+    const { clock, logger, droppedTables, afterBacklog, partitionCount } = this.#context
     if (droppedTables === undefined || clock.monotonic() < this.#dueMs) return
     this.#dueMs = clock.monotonic() + intervalMs
     const dropped = new Map((await droppedTables()).map((it) => [`${it.server}:${it.table}`, it]))
@@ -47,15 +48,18 @@ export class AbandonedLoads {
       const { topic, table } = state
       const version = dropped.get(table)?.version
       const id = `${name} ${table} dropped at ${version}`
-      if (version === undefined || !this.#topics.has(topic) || this.#discarded.has(id)) continue
-      // The topic may still have the rest of the load.
-      afterBacklog({ topic, partition: 0, offset: beyondAllRecords }, id, async () => {
+      if (version === undefined || this.#discarded.has(id)) continue
+      const discard = async () => {
         await this.#copies.discardLoad(name, state, version).catch((err) => {
           if (!isPermanent(err)) throw err
           logger.warn('load-table-not-dropped', { table: name, err })
         })
         this.#discarded.add(id)
-      })
+      }
+      // The topic may still have the rest of the load, unless it was deleted.
+      const position = { topic, partition: 0, offset: beyondAllRecords }
+      if (this.#topics.has(topic)) afterBacklog(position, id, discard)
+      else if ((await partitionCount(topic)) === 0) await discard()
     }
   }
 }

@@ -30,7 +30,7 @@ export interface Index {
   readonly name: string
   /** A keyword such as `UNIQUE`, or empty. */
   readonly kind: string
-  /** Its columns and options, as the database prints them. */
+  /** The columns and options, as the database prints them. */
   readonly definition: string
 }
 

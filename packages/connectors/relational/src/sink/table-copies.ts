@@ -144,7 +144,6 @@ export class TableCopies {
 
   /** The copies that have a load's table, in the schemas that the config or a record has named. */
   async listLoads(): Promise<{ name: string; state: StoredState }[]> {
-    if (!this.#policy.keepsCopies) return []
     const format = this.#config['table.name.format'].replaceAll(/\$\{.*?\}/g, '*')
     const named = namesFor(format, this.#config, this.#database).map(({ schema }) => schema)
     const loads = []
