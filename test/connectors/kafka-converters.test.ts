@@ -82,9 +82,6 @@ const cases: [string, RawConfig, SchemaAndValue][] = [
 ]
 
 const classOf = (name: string) => `org.apache.kafka.connect.transforms.${name}$Value`
-/** Unlike Kafka's, our transformations keep a null unless they are configured to replace it. */
-const kafkaDefaultsOf = (name: string) =>
-  ['HoistField', 'Flatten'].includes(name) ? {} : { 'replace.null.with.default': 'true' }
 const converter = jsonConverter()
 let fromKafka: string[]
 
@@ -107,7 +104,7 @@ beforeAll(async () => {
 it.each(cases.map(([name, config, data], index) => ({ name, config, data, index })))(
   '$name $config writes what Kafka writes',
   ({ name, config, data, index }) => {
-    const options = Object.entries({ type: classOf(name), ...kafkaDefaultsOf(name), ...config })
+    const options = Object.entries({ type: classOf(name), ...config })
     const keys = Object.fromEntries(options.map(([key, value]) => [`transforms.t.${key}`, value]))
     const [step] = buildTransforms({ transforms: 't', ...keys }, 'sink').steps
     const value = converter.deserialize('t', converter.serialize('t', data))

@@ -223,7 +223,10 @@ it('writes a count to a SQL column that is an integer', () => {
 
 it("ProtobufConverter keeps the nulls of a table's rows, also in an existing subject", async () => {
   const { keys, create } = workerConverters.find(({ name }) => name === 'ProtobufConverter')!
-  const { config } = parseConfig(keys, { 'schema.registry.url': 'http://registry' })
+  const { config } = parseConfig(keys, {
+    'schema.registry.url': 'http://registry',
+    'optional.for.nullables': 'false',
+  })
   const { fetch } = new FakeRegistry()
   const converter = (followMigrations: boolean) =>
     create(config, { part: 'value', fetch, followMigrations } as never)

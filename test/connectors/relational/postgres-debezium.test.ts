@@ -137,7 +137,7 @@ it('emits the same keys, values and schemas as Debezium', { timeout: 400_000 }, 
   await using debezium = await startDebezium(cluster.bootstrap, configs.map(debeziumConfig(db)))
   const runs = configs.map((config) => ({
     name: config['topic.prefix'],
-    source: db.source(config),
+    source: db.source({ 'include.unknown.datatypes': 'false', ...config }),
     ours: [] as Comparable[],
     theirs: [] as Comparable[],
   }))
