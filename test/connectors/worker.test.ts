@@ -404,10 +404,10 @@ it("refuses a change of offsets that those in the sink's target would override",
         { partition: { kafka_topic: 'keeper', kafka_partition: 0 }, offset: { kafka_offset } },
       ],
     })
-  const refusal = { status: 409, text: expect.stringContaining('keeper-0 is at 1') }
-  expect(await moveTo(0)).toMatchObject(refusal)
+  const rejection = { status: 409, text: expect.stringContaining('keeper:0 is at 1') }
+  expect(await moveTo(0)).toMatchObject(rejection)
   expect((await moveTo(1)).status).toBe(200)
-  expect(await call(`DELETE ${path}/offsets`)).toMatchObject(refusal)
+  expect(await call(`DELETE ${path}/offsets`)).toMatchObject(rejection)
   await call(`PATCH ${path}/config`, { from: '0' })
   expect((await call(`DELETE ${path}/offsets`)).status).toBe(200)
 })

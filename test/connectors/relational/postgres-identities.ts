@@ -85,7 +85,7 @@ export function identityScenarios(createDatabase: () => Promise<TestDatabase>): 
     expect(task.status.warning).toContain('Events lack the generated columns public.t.g')
   })
 
-  it('queues nobody behind a long transaction, and sets the identity after it', async () => {
+  it('queues no session behind a long transaction, and sets the identity after it', async () => {
     await using db = await createDatabase()
     await db.sql(table)
     const [report, observer] = [await db.session(), await db.session()]

@@ -2,17 +2,29 @@ import { abortable } from '@naru/async'
 import { silentLogger } from '@naru/base'
 import type { ConfigKeys, TaskContext } from '@naru/connect-api'
 import { confine } from '../config/allowed-paths.ts'
-import type { Environment, Planned } from './pipeline.ts'
+import type { ConnectorPlan } from '../config/planner.ts'
+import type { WorkerContext } from '../config/worker-keys.ts'
+import type { StoredConnector } from '../storage/config-state.ts'
+
+interface Environment {
+  readonly context: WorkerContext
+  readonly signal: AbortSignal
+}
+
+interface Planned {
+  readonly stored: StoredConnector
+  readonly plan: ConnectorPlan
+}
 
 /** A connector's connections beside its tasks. They open on demand, also after a disposal. */
 export class Connections<Tables> implements AsyncDisposable {
-  readonly #environment: Pick<Environment, 'context' | 'signal'>
+  readonly #environment: Environment
   readonly #connector: Planned
   readonly #connect: (context: TaskContext<ConfigKeys>) => Promise<Tables>
   #open: { tables: Promise<Tables>; resources: AsyncDisposableStack } | undefined
 
   constructor(
-    environment: Pick<Environment, 'context' | 'signal'>,
+    environment: Environment,
     connector: Planned,
     connect: (context: TaskContext<ConfigKeys>) => Promise<Tables>,
   ) {
