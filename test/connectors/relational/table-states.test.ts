@@ -757,7 +757,9 @@ it.each(['Postgres', 'MySql'] as const)(
     await copy.expectEqual('back')
     await filter('kept|added')
     await copy.expectEqual('added')
-    await source.sql('DELETE FROM back; INSERT INTO back (id) VALUES (7); INSERT INTO kept (id) VALUES (2)')
+    await source.sql(
+      'DELETE FROM back; INSERT INTO back (id) VALUES (7); INSERT INTO kept (id) VALUES (2)',
+    )
     await copy.expectEqual('kept')
     await filter('kept|added|back')
     await copy.expectEqual('back')

@@ -68,7 +68,8 @@ export class Cluster implements AsyncDisposable {
     const body = await this.#request(`Reading the index ${index}`, request, [403, 404])
     if (body.status === 404) return undefined
     // An alias can stand for several indices.
-    const indices = body.status === 403 ? [] : Object.values<{ mappings?: { _meta?: object } }>(body)
+    const indices =
+      body.status === 403 ? [] : Object.values<{ mappings?: { _meta?: object } }>(body)
     return Object.assign({}, ...indices.map(({ mappings }) => mappings?._meta))
   }
 
