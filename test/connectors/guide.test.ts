@@ -71,7 +71,8 @@ async function shell(command: string, interruption?: () => Promise<unknown>) {
   await interruption?.().finally(() => child.kill('SIGINT'))
   const [exitCode] = await closed
   // Progress lines appear only in a slow run.
-  return { exitCode, output: output.replace(/^\d+ records?, \d+\/s\n/gm, '') }
+  const progress = /^(\d+ records?, \d+\/s|\S+: waiting for the connectors to catch up)\n/gm
+  return { exitCode, output: output.replace(progress, '') }
 }
 
 // The reference pages use the file and the topic that CONNECT.md creates.

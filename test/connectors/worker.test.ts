@@ -263,6 +263,7 @@ describe('sink tasks', () => {
       topics: 'calls',
       url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
       'behavior.on.error': 'log',
+      'behavior.on.null.values': 'ignore',
       'reporter.bootstrap.servers': cluster.brokers.bootstrap,
       'reporter.error.topic.value.format': 'string',
     }
