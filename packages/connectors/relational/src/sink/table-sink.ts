@@ -53,7 +53,6 @@ type Context = Pick<
   | 'afterBacklog'
   | 'setAside'
   | 'checkNewCopy'
-  | 'clock'
   | 'droppedTables'
 >
 
