@@ -1,4 +1,3 @@
-import { silentLogger } from '@naru/base'
 import type { Producer, ProducerRecord } from '@naru/client'
 import { brokerError, HistoryGuard } from '@naru/client/internal'
 import { RestorableLogs } from '@naru/fakes'
@@ -157,12 +156,14 @@ describe('a sink', () => {
     expect(await checkPositions(guard, 'lake', positions)).toMatchObject(supplied)
   })
 
-  it('commits without marks if the brokers reject their size', async () => {
+  it('fails instead of committing without marks if the brokers reject their size', async () => {
     const error = brokerError(kafkaErrors.OFFSET_METADATA_TOO_LARGE, 'commit offsets')
     const commit = vi.fn(async () => {}).mockRejectedValueOnce(error)
     const offset = { topic: 'orders', partition: 0, offset: 1n, metadata: ' marks=' }
-    await commitMarked({ commit }, [offset], silentLogger)
-    expect(commit).toHaveBeenLastCalledWith([{ ...offset, metadata: '' }])
+    await expect(commitMarked({ commit }, [offset])).rejects.toThrow(
+      'offset.metadata.max.bytes on the brokers must be >= 7',
+    )
+    expect(commit).toHaveBeenCalledOnce()
   })
 
   it('stops at a position that would skip new records', async () => {

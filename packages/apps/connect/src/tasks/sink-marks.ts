@@ -5,7 +5,6 @@
  * each committed offset therefore has a *mark*, which names the history of that offset and is
  * checked when the partition is assigned. See docs/internals/RESTORED-POSITIONS.md.
  */
-import type { Logger } from '@naru/base'
 import { type CommittedOffset, formatPartition, type GroupConsumer, NaruError } from '@naru/client'
 import { type HistoryGuard, type Mark, marksField, marksIn } from '@naru/client/internal'
 import {
@@ -36,19 +35,19 @@ export async function withMarks(
   })
 }
 
-/** Commits offsets with their marks, or without if the brokers accept too little metadata. */
+/** @throws ConnectError if the brokers accept too little metadata for the marks. */
 export async function commitMarked(
   consumer: Pick<GroupConsumer, 'commit'>,
   marked: readonly MarkedOffset[],
-  logger: Logger,
 ): Promise<void> {
   try {
     await consumer.commit(marked)
-  } catch (err) {
-    if (!NaruError.is(err) || err.kafka?.name !== 'OFFSET_METADATA_TOO_LARGE') throw err
-    logger.warn('sink-offsets-unmarked', { err })
-    await consumer.commit(
-      marked.map((offset) => ({ ...offset, metadata: offset.metadata.replace(/^ marks=\S*/, '') })),
+  } catch (cause) {
+    if (!NaruError.is(cause) || cause.kafka?.name !== 'OFFSET_METADATA_TOO_LARGE') throw cause
+    const length = marked.reduce((longest, { metadata }) => Math.max(longest, metadata.length), 0)
+    throw new ConnectError(
+      `offset.metadata.max.bytes on the brokers must be >= ${length} to store the sink's position`,
+      { cause, hint: 'Raise it, and restart the task.' },
     )
   }
 }

@@ -378,7 +378,7 @@ class SinkRunner {
     const marked = await withMarks(this.#guard, this.#waits.hold(offsets))
     if (isDeepStrictEqual(marked, this.#lastCommit)) return
     this.#lastCommit = marked
-    await commitMarked(this.#consumer, marked.map(this.#withEpoch), logger).catch((err) => {
+    await commitMarked(this.#consumer, marked.map(this.#withEpoch)).catch((err) => {
       this.#lastCommit = undefined
       // After a transient failure, the next commit or the partition's next owner stores the
       // offsets.
