@@ -1,7 +1,8 @@
 /** What readers of a SQL copy see during a reload. A driver's commit completes an ended load. */
 import type { SinkConnector } from '@naru/connect-api'
 import { SinkDriver } from '@naru/connect-api/testing'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
+import { Session } from '../../../packages/connectors/mysql/src/connection.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ConnectCluster, longTimeouts } from '../connect-cluster.ts'
 import { at, evolving, stopped } from './copy-scenarios.ts'
@@ -16,7 +17,7 @@ function load(id: number, replaced = 0, keyField = 'id', server = 'p') {
 const first = range(3).map((id) => ({ id, a: `x${id}` }))
 
 const loadTablesIn = (db: TestDatabase) =>
-  db.sql(`SELECT 1 FROM information_schema.tables
+  db.sql(`SELECT table_name AS name FROM information_schema.tables
     WHERE table_schema = '${db.dialect.namespace}' AND table_name LIKE 'naru_load%'`)
 
 /** As in `pair(n,id)`. */
@@ -125,6 +126,29 @@ export function loadScenarios(createDatabase: () => Promise<TestDatabase>): void
     },
   )
 
+  it.for(['a trigger', 'no rows'])(
+    'a copy with %s keeps its indexes if a lock timeout follows the loss of their column',
+    async (kind, { skip }) => {
+      await using db = await createDatabase()
+      skip(db.dialect.namespace === 'public', 'PostgreSQL takes both steps in one transaction')
+      const sink = db.sink(evolving)
+      await sink.put([at(1)('c', { id: 1, m: 1, z: 1 })])
+      await db.sql('CREATE INDEX one ON test (m); CREATE INDEX pair ON test (z, m)')
+      await (kind === 'a trigger' ? addTrigger(db) : db.sql('DELETE FROM test'))
+      const { query } = Session.prototype
+      const timeouts = [Object.assign(new Error('Lock wait timeout exceeded'), { errno: 1205 })]
+      using spy = vi.spyOn(Session.prototype, 'query')
+      spy.mockImplementation(function (this: Session, sql, values) {
+        const timeout = / ADD +KEY /.test(sql) ? timeouts.pop() : undefined
+        return timeout ? Promise.reject(timeout) : query.call(this, sql, values)
+      })
+      await sink.put([load(10).after('c', { id: 1, n: 1, z: 1 })])
+      await sink.commit()
+      expect(timeouts).toEqual([])
+      expect(await indexesIn(db)).toEqual(['one(n)', 'pair(z,n)'])
+    },
+  )
+
   it.each<[string, number, string, Struct]>([
     ['marks', 10, 'id', { id: 1, a: 'x1' }],
     ['a draft', 0, 'id', { id: 1, b: 'x1' }],
@@ -162,6 +186,28 @@ export function loadScenarios(createDatabase: () => Promise<TestDatabase>): void
       expect(await loadTablesIn(db)).toEqual([])
     },
   )
+
+  it('a lock on an abandoned load delays its removal, and does not fail the task', async () => {
+    await using db = await createDatabase()
+    const { sink } = await start(db)
+    await sink.put([load(10, 10).during('c', first[0]!)])
+    await sink.stop()
+    const blocker = await db.session()
+    const [table] = await loadTablesIn(db)
+    await blocker(`BEGIN; SELECT * FROM ${table?.['name']}`)
+    const connector = db.dialect.connectors.find(({ type }) => type === 'sink') as SinkConnector
+    const context = {
+      droppedTables: async () => [{ server: 'p', table: 's.t', version: 10, baseline: 0 }],
+      reportWarning: () => void blocker('COMMIT'),
+    }
+    await using successor = new SinkDriver(
+      { ...connector, start: (base) => connector.start({ ...base, ...context }) },
+      { ...db.dialect.sinkConfig, ...evolving },
+    )
+    await successor.put([at(1)('c', first[0]!)])
+    await successor.commit()
+    expect(await loadTablesIn(db)).toEqual([])
+  })
 
   it('a reload keeps the foreign keys of its copy', async () => {
     await using db = await createDatabase()

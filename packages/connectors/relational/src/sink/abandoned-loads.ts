@@ -2,10 +2,12 @@
  * Finds the loads (load-table.ts) whose end will never come, because the source table was dropped
  * or renamed first. No record announces that, so the worker's knowledge of the sources stands in.
  */
-import type { SinkTaskContext, TopicPartition } from '@naru/connect-api'
+import type { SinkTaskContext, TableRevision, TopicPartition } from '@naru/connect-api'
 import { isPermanent } from '../capture/table-revision.ts'
+import { LockTimeout } from './blockers.ts'
 import { policyOf, type sinkKeys } from './sink-config.ts'
 import type { TableCopies } from './table-copies.ts'
+import type { TableIsolation } from './table-isolation.ts'
 
 type Context = Pick<
   SinkTaskContext<typeof sinkKeys>,
@@ -19,14 +21,16 @@ const beyondAllRecords = 2n ** 63n - 1n
 export class AbandonedLoads {
   readonly #context: Context
   readonly #copies: TableCopies
+  readonly #isolation: TableIsolation
   /** The topics whose first partition this task has. One task is enough for each topic. */
   readonly #topics = new Set<string>()
   readonly #discarded = new Set<string>()
   #dueMs: number
 
-  constructor(context: Context, copies: TableCopies) {
+  constructor(context: Context, copies: TableCopies, isolation: TableIsolation) {
     this.#context = context
     this.#copies = copies
+    this.#isolation = isolation
     this.#dueMs = policyOf(context.config).keepsCopies ? 0 : Number.POSITIVE_INFINITY
   }
 
@@ -39,10 +43,20 @@ export class AbandonedLoads {
   }
 
   async poll(): Promise<void> {
-    const { clock, logger, droppedTables, afterBacklog, partitionCount } = this.#context
+    const { clock, droppedTables } = this.#context
     if (droppedTables === undefined || clock.monotonic() < this.#dueMs) return
     this.#dueMs = clock.monotonic() + intervalMs
-    const dropped = new Map((await droppedTables()).map((it) => [`${it.server}:${it.table}`, it]))
+    try {
+      await this.#discardLoads(await droppedTables())
+    } catch (error) {
+      // A later poll tries again.
+      if (!(error instanceof LockTimeout)) throw error
+    }
+  }
+
+  async #discardLoads(tables: readonly TableRevision[]): Promise<void> {
+    const { logger, afterBacklog, partitionCount } = this.#context
+    const dropped = new Map(tables.map((it) => [`${it.server}:${it.table}`, it]))
     if (dropped.size === 0) return
     for (const { name, state } of await this.#copies.listLoads()) {
       const { topic, table } = state
@@ -50,7 +64,8 @@ export class AbandonedLoads {
       const id = `${name} ${table} dropped at ${version}`
       if (version === undefined || this.#discarded.has(id)) continue
       const discard = async () => {
-        await this.#copies.discardLoad(name, state, version).catch((err) => {
+        const drop = () => this.#copies.discardLoad(name, state, version)
+        await this.#isolation.runAction(id, drop).catch((err) => {
           if (!isPermanent(err)) throw err
           logger.warn('load-table-not-dropped', { table: name, err })
         })

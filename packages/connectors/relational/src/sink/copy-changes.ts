@@ -21,7 +21,7 @@ import {
   type Transition,
   transition,
 } from './copy-state.ts'
-import { guessRenames, saveIndexes } from './kept-indexes.ts'
+import { guessRenames, restoreIndexes } from './kept-indexes.ts'
 import { LoadTable } from './load-table.ts'
 import { isSelected, type RowChange, rowChange } from './row-change.ts'
 import type { Policy, SinkConfig } from './sink-config.ts'
@@ -200,15 +200,16 @@ export class CopyChanges {
     await this.#runPending(copy, state)
   }
 
-  async #runPending(copy: Copy, { pending, pendingLoad, ...state }: StoredState): Promise<void> {
+  async #runPending(copy: Copy, stored: StoredState): Promise<void> {
     const { database, policy, logger } = this.#context
+    const { pending, pendingLoad, indexes, ...state } = stored
     const table = await this.#describe()
     const isDraft = state.seenIn === 'draft'
     if (pendingLoad && isDraft) await this.#loadOf(table, state).create('draft')
     if (pending !== undefined) {
       const written = await this.#written(table, state)
       const mayDiscard = policy.truncates && (isDraft || !(await this.#hasRows(table)))
-      const addIndexes = isDraft ? undefined : await this.#saveIndexes(table, state)
+      const addIndexes = isDraft ? undefined : await this.#saveIndexes(copy, table, stored, pending)
       await alter(written, pending, database, { mayDiscard })
       await addIndexes?.(table.name)
       if (!isDraft) logger.info('table-altered', { table: this.#name, ...summaryOf(pending) })
@@ -222,7 +223,7 @@ export class CopyChanges {
 
   async #complete(copy: Copy, stored: StoredState): Promise<void> {
     const { database, logger } = this.#context
-    const { load, seenIn, deferred = unaltered, pendingLoad, renamed, ...state } = stored
+    const { load, seenIn, deferred = unaltered, pendingLoad, renamed, indexes, ...state } = stored
     const table = await this.#describe()
     const others = othersOf(copy.states, state.topic, state.table)
     const alteration = withoutUsed(
@@ -233,7 +234,7 @@ export class CopyChanges {
     const seen = this.#loadOf(table, stored)
     // If the load's table is gone, an interrupted attempt has already applied and dropped it.
     const isDue = seenIn !== undefined && (await seen.exists())
-    const addIndexes = await this.#saveIndexes(table, { renamed })
+    const addIndexes = await this.#saveIndexes(copy, table, stored, alteration)
     if (seenIn !== 'draft') {
       if (isDue && load?.sweeps) await seen.sweep()
       await alter(table, alteration, database, { mayDiscard: false })
@@ -245,8 +246,19 @@ export class CopyChanges {
     logger.info('table-reload-applied', { table: this.#name, ...summaryOf(alteration) })
   }
 
-  #saveIndexes(table: Table, { renamed }: Pick<StoredState, 'renamed'>) {
-    return saveIndexes(this.#context, table.name, renamed)
+  /**
+   * Returns a function that restores the copy's indexes after `alteration`. MySQL commits the loss
+   * of an index with that of its column, and a crash or a lock timeout can follow at once. The
+   * indexes are therefore stored for the next attempt.
+   */
+  async #saveIndexes(copy: Copy, table: Table, state: StoredState, { dropped }: Alteration) {
+    const earlier = state.indexes ?? []
+    const present = await this.#context.database.indexes(table.name)
+    const added = present.filter(({ name }) => !earlier.some((it) => it.name === name))
+    const indexes = [...earlier, ...added]
+    if (dropped.length > 0 && added.length > 0)
+      await copy.store.write(copy.table, { ...state, indexes })
+    return (name: Table['name']) => restoreIndexes(this.#context, name, indexes, state.renamed)
   }
 
   /** The table that receives the rows: the draft if there is one, and otherwise the copy. */

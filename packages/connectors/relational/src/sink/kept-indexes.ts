@@ -64,30 +64,27 @@ export function renameColumns(
 }
 
 /**
- * Reads the indexes of a copy. Returns a function that gives them to the altered copy, or to the
- * table that is about to replace it. An index that cannot be created, as one of a dropped column,
- * is only logged.
+ * Gives the former indexes of a copy to the altered copy, or to the table that is about to replace
+ * it. An index that cannot be created, as one of a dropped column, is only logged.
  */
-export async function saveIndexes(
+export async function restoreIndexes(
   { database, logger }: { readonly database: SinkDatabase; readonly logger: Logger },
-  copy: TableName,
+  name: TableName,
+  saved: readonly Index[],
   renames: readonly Rename[] = [],
-): Promise<(table: TableName) => Promise<void>> {
-  const saved = await database.indexes(copy)
-  return async (name) => {
-    if (saved.length === 0) return
-    const [table, present] = [await database.describe(name), await database.indexes(name)]
-    const quote = (field: string) => database.quote(findColumn(table, field)?.name ?? field)
-    for (const old of saved) {
-      const index: Index = { ...old, definition: renameColumns(old.definition, renames, quote) }
-      const remnant = present.find((it) => it.name === index.name)
-      const statement = database.indexing(quoteTable(database, name), index, remnant)
-      try {
-        if (statement !== undefined) await database.atomically(() => database.execute(statement))
-      } catch (error) {
-        if (!(error instanceof ConnectError) || error instanceof RetriableError) throw error
-        logger.warn('index-not-kept', { table: copy.name, ...old, reason: error.message })
-      }
+): Promise<void> {
+  if (saved.length === 0) return
+  const [table, present] = [await database.describe(name), await database.indexes(name)]
+  const quote = (field: string) => database.quote(findColumn(table, field)?.name ?? field)
+  for (const old of saved) {
+    const index: Index = { ...old, definition: renameColumns(old.definition, renames, quote) }
+    const remnant = present.find((it) => it.name === index.name)
+    const statement = database.indexing(quoteTable(database, name), index, remnant)
+    try {
+      if (statement !== undefined) await database.atomically(() => database.execute(statement))
+    } catch (error) {
+      if (!(error instanceof ConnectError) || error instanceof RetriableError) throw error
+      logger.warn('index-not-kept', { table: name.name, ...old, reason: error.message })
     }
   }
 }

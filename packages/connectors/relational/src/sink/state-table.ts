@@ -9,7 +9,7 @@ import { withLoadVersions } from '../copy/protocol.ts'
 import type { Alteration } from './alteration.ts'
 import type { CopyState } from './copy-state.ts'
 import type { Rename } from './kept-indexes.ts'
-import { quoteTable, type SinkDatabase, type TableName } from './sink-database.ts'
+import { type Index, quoteTable, type SinkDatabase, type TableName } from './sink-database.ts'
 import { stateTableName } from './table-name.ts'
 
 export interface StoredState extends CopyState {
@@ -23,6 +23,8 @@ export interface StoredState extends CopyState {
   readonly deferred?: Alteration | undefined
   /** The fields that `pending` and `deferred` presumably rename, in order. */
   readonly renamed?: readonly Rename[] | undefined
+  /** The indexes that the copy had before that DDL, while it may lack some. */
+  readonly indexes?: readonly Index[] | undefined
   /**
    * An alteration that the sink has left to the table's owner, and the state that takes effect once
    * it is made. The sink cannot wait for the record that caused it to arrive again: a restart first

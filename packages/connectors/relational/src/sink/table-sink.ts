@@ -92,7 +92,7 @@ export class TableSink implements SinkTask {
     this.#database = database
     this.#tables = new SinkTables(database, context)
     this.#copies = new TableCopies(database, this.#tables, context)
-    this.#abandoned = new AbandonedLoads(context, this.#copies)
+    this.#abandoned = new AbandonedLoads(context, this.#copies, this.#isolation)
   }
 
   async open(partitions: readonly TopicPartition[]): Promise<[]> {
