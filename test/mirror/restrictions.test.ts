@@ -1,4 +1,4 @@
-// A source that denies optional requests, or never responds to one.
+// A source that denies optional requests or never responds to one, and a target with a low quota.
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import net from 'node:net'
@@ -16,7 +16,13 @@ import {
   superUser,
 } from '../support/acl-broker.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
-import { createMirror, fastCoordinators, startWorker, untilCaughtUp } from '../support/mirrors.ts'
+import {
+  createMirror,
+  fastCoordinators,
+  recordsIn,
+  startWorker,
+  untilCaughtUp,
+} from '../support/mirrors.ts'
 import { reservePort } from '../support/reserved-ports.ts'
 import { callJson, type ServiceProcess } from '../support/service-process.ts'
 
@@ -115,3 +121,21 @@ it('warns of the schemas that it may not read, and of a topic that a denial hide
     expect.stringMatching(/^The worker may lack DESCRIBE on source topics .*: payroll$/),
   ])
 }, 180_000)
+
+it('completes a prefixed copy although a quota makes its first transaction expire', async () => {
+  const config = { ...fastCoordinators, 'quota.window.num': 2 }
+  await using throttled = await startCluster({ config })
+  await using client = await connect(throttled.bootstrap)
+  await using own = await startWorker(throttled.bootstrap)
+  await target.admin.createTopic('bulk', { partitions: 1 })
+  const values = Array.from({ length: 900 }, (_, id) => String(id).padEnd(1000))
+  await target.producer().sendAll(values.map((value) => ({ topic: 'bulk', value })))
+  // One fetch has all records, which take 45 s to write.
+  await client.admin.quotas.alter({ user: null }, { producer_byte_rate: 20_000 })
+  const source = cluster.bootstrap
+  await createMirror(own, { name: 'slow', source, topics: ['bulk'], mode: 'prefixed' })
+  const copied = async () => (await recordsIn(client, 'slow.bulk')).map(({ value }) => value)
+  await expect.poll(copied, { timeout: 240_000, interval: 1000 }).toEqual(values)
+  const written = await recordsIn(client, 'slow.bulk', 'read_uncommitted')
+  expect(written.length).toBeGreaterThan(values.length)
+}, 360_000)

@@ -8,7 +8,7 @@
  * partitions of a *shard* (shards.ts) share one transactional producer. store.ts defines links and
  * promotions.
  */
-import { assert, isAssertionFailure, max, min } from '@naru/base'
+import { assert, type Clock, isAssertionFailure, max, min } from '@naru/base'
 import {
   type Client,
   formatPartition,
@@ -47,7 +47,9 @@ import {
 } from './strategy.ts'
 
 /** Until it expires or is fenced, the transaction of a dead worker blocks the state topic. */
-const transactionTimeoutMs = 30_000
+const minTimeoutMs = 30_000
+/** The default of `transaction.max.timeout.ms`. */
+const maxTimeoutMs = 900_000
 
 /** The state of one partition, until its first failure. */
 interface Progress {
@@ -69,23 +71,35 @@ class ShardWriter {
   readonly producer: Producer
   readonly ready: Promise<void>
   readonly #transactionalId: string
+  readonly #clock: Clock
+  #lastDurationMs = 0
   failure: { readonly error: unknown } | undefined
   #isCommitting = false
   #next: { readonly writes: Write[]; readonly done: Promise<void> } | undefined
 
-  constructor(target: Client, transactionalId: string) {
+  constructor({ target, clock }: WorkerContext, transactionalId: string, previous?: ShardWriter) {
     const producer = target.producer({
       // Tracing would change the headers, which must stay those of the original.
       tracing: false,
       transactionalId,
-      transactionTimeoutMs,
+      transactionTimeoutMs: previous?.nextTimeoutMs ?? minTimeoutMs,
       allowAutoTopicCreation: false,
       // Admits any record. Each partition has only one batch in the buffer at a time.
       bufferMemory: 2 * maxDecompressedBytes,
     })
     this.#transactionalId = transactionalId
+    this.#clock = clock
     this.producer = producer
     this.ready = this.#guard(() => producer.initTransactions())
+  }
+
+  /**
+   * The transaction timeout for the writer that replaces this one. Under a quota of 100 KB/s, a
+   * fetch of 4 MB takes 40 s to write. With a fixed timeout of 30 s, every attempt would expire,
+   * and the target would fill up with aborted records.
+   */
+  get nextTimeoutMs(): number {
+    return Math.min(Math.max(Math.ceil(2 * this.#lastDurationMs), minTimeoutMs), maxTimeoutMs)
   }
 
   /** The writes of one tick share a transaction. */
@@ -104,9 +118,14 @@ class ShardWriter {
       // The second transaction would build on checkpoints that the first may yet abort.
       assert(!this.#isCommitting, `${this.#transactionalId} must have one transaction at a time`)
       this.#isCommitting = true
-      await this.producer.transaction((transaction) =>
-        Promise.all(writes.map((write) => write(transaction).catch(this.#onWriteFailed))),
-      )
+      const startMs = this.#clock.monotonic()
+      try {
+        await this.producer.transaction((transaction) =>
+          Promise.all(writes.map((write) => write(transaction).catch(this.#onWriteFailed))),
+        )
+      } finally {
+        this.#lastDurationMs = this.#clock.monotonic() - startMs
+      }
       this.#isCommitting = false
     })
   }
@@ -191,7 +210,7 @@ export class TransactionalCopy implements CopyStrategy {
     const current = this.#writers.get(shard)
     if (current !== undefined && current.failure === undefined) return current
     const transactionalId = transactionalIdOf(link, partition)
-    const writer = new ShardWriter(this.#context.target, transactionalId)
+    const writer = new ShardWriter(this.#context, transactionalId, current)
     this.#writers.set(shard, writer)
     return writer
   }
@@ -264,7 +283,10 @@ export async function fenceCopies(target: Client, links: readonly Link[]): Promi
   const ids = links.flatMap((link) => partitionsOf(link).map((p) => transactionalIdOf(link, p)))
   await Promise.all(
     Array.from(new Set(ids), async (transactionalId) => {
-      await using producer = target.producer({ transactionalId, transactionTimeoutMs })
+      await using producer = target.producer({
+        transactionalId,
+        transactionTimeoutMs: minTimeoutMs,
+      })
       await producer.initTransactions()
     }),
   )
