@@ -327,6 +327,26 @@ describe("MongoDB source with Debezium's events", () => {
     expect((await source.read(2)).map(eventOf)).toMatchObject([{ op: 'r' }, { op: 'r' }])
   })
 
+  it('copies a collection that is added to the filters, and only once', async () => {
+    for (const name of ['items', 'later'])
+      await collectionIn('added', name).insertMany(documents({ _id: 1 }))
+    await using first = sourceOf('added')
+    await first.read(1)
+    await first.commit()
+    await first.stop()
+    await using source = sourceOf('added', { 'collection.include.list': 'added\\..*' })
+    for (const partition of [{ server_id: 'p' }, { filters: 'p' }])
+      source.setOffset(partition, first.offset(partition) ?? null)
+    const read = async (count: number) =>
+      (await source.read(count)).map((it) => `${eventOf(it)?.['op']} ${it.topic}`)
+    await collectionIn('added').insertMany(documents({ _id: 2 }))
+    expect(await read(2)).toEqual(['r p.added.later', 'c p.added.items'])
+    await source.commit()
+    await source.stop()
+    await collectionIn('added', 'later').insertMany(documents({ _id: 2 }))
+    expect(await read(1)).toEqual(['c p.added.later'])
+  })
+
   it('has partial updates that the sink applies, and rejects an ambiguous path', async () => {
     const items = collectionIn('partial')
     await items.insertMany(

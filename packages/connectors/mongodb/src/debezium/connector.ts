@@ -1,4 +1,4 @@
-import { defineSource } from '@naru/connect-api'
+import { defineSource, type SourceOffset } from '@naru/connect-api'
 import { heartbeat } from '@naru/relational'
 import { fromOffset, toOffset } from '../capture/position.ts'
 import { recordsOf } from '../capture/records.ts'
@@ -24,7 +24,11 @@ export const mongoCdcSource = defineSource({
     try {
       const stored = fromOffset(await context.offset(partition))
       const client = await connect(context, uriOf(config), clientOptionsOf(config))
-      for await (const { events, position, phase } of readEvents(context, client, stored)) {
+      for await (const { events, position, phase, filters } of readEvents(
+        context,
+        client,
+        stored,
+      )) {
         const last = phase === 'last' ? events.at(-1) : undefined
         const records = recordsOf(context, events, (event) =>
           envelopes.recordsOf(
@@ -36,7 +40,10 @@ export const mongoCdcSource = defineSource({
           records.push(heartbeat(config, clock.now()))
           nextHeartbeatMs = clock.monotonic() + heartbeatMs
         }
-        yield { records, offsets: position && [{ partition, offset: toOffset(position) }] }
+        const offsets: SourceOffset[] | undefined = position && [
+          { partition, offset: toOffset(position) },
+        ]
+        yield { records, offsets: filters ? offsets?.concat(filters) : offsets }
       }
     } catch (error) {
       if (!signal.aborted) throw toConnectError(error)

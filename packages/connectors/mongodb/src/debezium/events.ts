@@ -1,11 +1,13 @@
 /** Runs the copy and the change stream as `snapshot.mode` demands. */
-import type { SourceTaskContext } from '@naru/connect-api'
+import { isDeepStrictEqual } from 'node:util'
+import type { SourceOffset, SourceTaskContext } from '@naru/connect-api'
 import type { Document, MongoClient } from 'mongodb'
 import { parsePipeline } from '../bson/pipeline.ts'
 import {
   type Capture,
   type EventBatch,
   type Namespace,
+  nameOf,
   nextClusterTime,
   tryListCollections,
 } from '../capture/capture.ts'
@@ -13,13 +15,15 @@ import { followChanges } from '../capture/change-stream.ts'
 import { copyExisting } from '../capture/copy.ts'
 import type { CopyPosition, Position } from '../capture/position.ts'
 import { historyLost } from '../client.ts'
-import { type CdcConfig, type keys, scopeOf } from './config.ts'
+import { type CdcConfig, filterKeys, type keys, scopeOf } from './config.ts'
 import { operations } from './envelope.ts'
 import { CollectionFilter } from './filters.ts'
 
 interface PhasedBatch extends EventBatch {
   /** `last` is the batch that ends a copy. */
   readonly phase: 'copy' | 'last' | 'stream'
+  /** The new filters, which are stored once the collections that they add have been copied. */
+  readonly filters?: SourceOffset | undefined
 }
 
 const modesWithoutCopy = ['no_data', 'schema_only', 'never']
@@ -35,13 +39,26 @@ export async function* readEvents(
   const capture = await captureOf(client, config, filter)
   const collections = await tryListCollections(capture)
   if (collections !== undefined) filter.reportUnmatched(logger, collections)
-  const copy = (from: CopyPosition) =>
-    readCopy({ ...capture, fetchSize: config['snapshot.fetch.size'] }, filter, from)
+  const copy = (from: CopyPosition, selects = (_: Namespace) => true) => {
+    const isCopied = (ns: Namespace) => filter.isCopied(ns) && selects(ns)
+    return readCopy({ ...capture, fetchSize: config['snapshot.fetch.size'] }, isCopied, from)
+  }
   const newCopy = async () => ({ time: await nextClusterTime(client), copy: { namespace: '' } })
 
+  const change = await filterChangeOf(context)
+  // The stored position stays, so that the deletes since then are replayed.
   if (mode === 'always' && stored !== undefined && !('copy' in stored)) {
-    // The stored position stays, so that the deletes since then are replayed.
     for await (const batch of copy(await newCopy())) yield { ...batch, position: stored }
+  } else if (change !== undefined && stored !== undefined && !modesWithoutCopy.includes(mode)) {
+    // An unfinished copy has yet to reach the collections after its own.
+    const isPassed = (ns: Namespace) => !('copy' in stored) || nameOf(ns) < stored.copy.namespace
+    const isAdded = (ns: Namespace) => !change.previous.includes(ns) && isPassed(ns)
+    for await (const batch of copy(await newCopy(), isAdded)) yield { ...batch, position: stored }
+  }
+  const filters = change?.filters
+  if (filters !== undefined && stored !== undefined) {
+    context.requestCommit()
+    yield { events: [], position: stored, phase: 'stream', filters }
   }
   for (let start = stored; ; start = undefined) {
     if (start === undefined) {
@@ -49,7 +66,7 @@ export async function* readEvents(
       start = modesWithoutCopy.includes(mode) ? { time: fresh.time } : fresh
       // Until this is durable, a restart would choose a later start and miss what lies between.
       context.requestCommit()
-      yield { events: [], position: start, phase: 'stream' }
+      yield { events: [], position: start, phase: 'stream', filters }
     }
     if ('copy' in start) yield* copy(start)
     if (mode === 'initial_only') return
@@ -64,13 +81,28 @@ export async function* readEvents(
   }
 }
 
+/**
+ * The stream has only the later changes of a collection that is added to the filters. To notice
+ * that, the source stores them as the offset of a separate partition. Without that offset, no
+ * collection was excluded, or it is unknown which. Undefined if the filters are the stored ones.
+ */
+async function filterChangeOf({ config, offset }: SourceTaskContext<typeof keys>) {
+  const partition = { filters: config['topic.prefix'] }
+  const stored = await offset(partition)
+  const before = Object.fromEntries(filterKeys.map((key) => [key, String(stored?.[key] ?? '')]))
+  const current = Object.fromEntries(filterKeys.map((key) => [key, config[key]]))
+  if (isDeepStrictEqual(before, current)) return undefined
+  const previous = new CollectionFilter({ ...config, ...before })
+  return { previous, filters: { partition, offset: current } }
+}
+
 /** Holds each batch back until the next shows whether it has the last document. */
 async function* readCopy(
   capture: Capture,
-  filter: CollectionFilter,
+  isCopied: (ns: Namespace) => boolean,
   from: CopyPosition,
 ): AsyncGenerator<PhasedBatch> {
-  const plan = { stagesOf: (ns: Namespace) => (filter.isCopied(ns) ? [] : undefined), pipeline: [] }
+  const plan = { stagesOf: (ns: Namespace) => (isCopied(ns) ? [] : undefined), pipeline: [] }
   let held: EventBatch | undefined
   for await (const batch of copyExisting(capture, plan, from)) {
     if (batch.events.length === 0)
