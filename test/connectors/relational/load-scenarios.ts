@@ -209,6 +209,21 @@ export function loadScenarios(createDatabase: () => Promise<TestDatabase>): void
     expect(await loadTablesIn(db)).toEqual([])
   })
 
+  it("names the remedy if a second unique key is in the way of a draft's rows", async ({
+    skip,
+  }) => {
+    await using db = await createDatabase()
+    skip(db.dialect.namespace !== 'public', 'MySQL renames the draft instead of merging it')
+    const { sink } = await start(db)
+    await db.sql('ALTER TABLE test ADD u int UNIQUE')
+    await sink.put([1, 2].map((id) => at(2)('c', { id, a: 'x', u: id })))
+    await sink.put([1, 2].map((id) => load(10).after('c', { id, b: 'x', u: 3 - id })))
+    await expect(sink.commit()).rejects.toMatchObject({
+      message: expect.stringContaining('Cannot copy'),
+      hint: expect.stringContaining("Drop the copy's other unique keys"),
+    })
+  })
+
   it('a reload keeps the foreign keys of its copy', async () => {
     await using db = await createDatabase()
     const { sink, expectResult } = await start(db)

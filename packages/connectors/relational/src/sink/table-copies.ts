@@ -202,6 +202,7 @@ export class TableCopies {
       }
     } catch (cause) {
       if (!(cause instanceof DataError)) throw cause
+      if (this.#database.isKeyViolation(cause)) throw keyViolation(name, cause)
       const { message, hint = '' } = cause
       throw new ConnectError(`Cannot bring ${name} up to date: ${message}`, { cause, hint })
     }
@@ -312,6 +313,14 @@ export class TableCopies {
       checkNewCopy: this.#checkNewCopy,
     }
   }
+}
+
+/** The source database has accepted the rows, so a constraint of the copy is at fault. */
+export function keyViolation(table: string, cause: DataError): ConnectError {
+  return new ConnectError(`Cannot copy ${table}: ${cause.message}`, {
+    cause,
+    hint: "Events are ordered only by the primary key. Drop the copy's other unique keys and its foreign keys, and restart the task.",
+  })
 }
 
 /** Adds advice to repair the copy: a restart alone would recreate a dropped column empty. */

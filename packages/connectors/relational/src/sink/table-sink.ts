@@ -23,7 +23,7 @@ import { policyOf, type sinkKeys } from './sink-config.ts'
 import type { SinkDatabase } from './sink-database.ts'
 import { SinkTables, type Target } from './sink-tables.ts'
 import type { SqlValue } from './sql-values.ts'
-import { StaleCopy, TableCopies } from './table-copies.ts'
+import { keyViolation, StaleCopy, TableCopies } from './table-copies.ts'
 import { TableIsolation } from './table-isolation.ts'
 import { tableNameOf } from './table-name.ts'
 import {
@@ -192,17 +192,11 @@ export class TableSink implements SinkTask {
     }
   }
 
-  /**
-   * Rethrows an error, but turns a key violation in a copy into one that `errors.tolerance` cannot
-   * skip. The source database has accepted the row, so the copy's constraint is at fault.
-   */
+  /** Rethrows an error, but keeps `errors.tolerance` from skipping a key violation in a copy. */
   #reject({ version }: Write, cause: unknown): never {
     const isViolation = cause instanceof DataError && this.#database.isKeyViolation(cause)
     if (!isViolation || !version || !policyOf(this.#context.config).keepsCopies) throw cause
-    throw new ConnectError(`Cannot copy ${version.table}: ${cause.message}`, {
-      cause,
-      hint: "Events are ordered only by the primary key. Drop the copy's other unique keys and its foreign keys, and restart the task.",
-    })
+    throw keyViolation(version.table, cause)
   }
 
   async #prepare(record: SinkRecord, name: string, parsed: RowChange, { echoes, writes }: Batch) {
