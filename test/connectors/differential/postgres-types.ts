@@ -26,7 +26,10 @@ export const type = (
 
 /** A type that events carry as text, which the server parses again before it is compared. */
 const textual = (sql: string, ...values: string[]) =>
-  type(sql, texts(...values), { render: (column) => `${column}::${sql}::text` })
+  type(sql, texts(...values), {
+    passesForText: true,
+    render: (column) => `${column}::${sql}::text`,
+  })
 
 /** Compression does not bring these below the size at which a value leaves its row. */
 const series = (aggregate: string, count: number) =>

@@ -20,6 +20,7 @@ export function migration(table: SqlTable): Step[] {
     ...tableMigrations(table),
     ...dialect.migrations(table),
   })()
+  table.predictKeptTypes()
   const mayNest = dialect.hasTransactionalDdl && !/^(BEGIN|VACUUM)/m.test(steps.flat().join('\n'))
   if (!mayNest || !choices.uses('DDL in a transaction', 0.25)) return steps
   return [['BEGIN', ...steps.flat(), ...(choices.chance(0.5) ? write(table) : []), 'COMMIT']]

@@ -27,6 +27,8 @@ export interface SqlType {
   readonly wider?: SqlType
   /** The column's type in a copy that is created by hand, if events cannot restore `sql`. */
   readonly copySql?: string
+  /** Whether events do not tell it from text. */
+  readonly passesForText?: boolean
   /** An expression for the text of a column, in the table and by default in a copy like it. */
   readonly render?: (column: string) => string
   readonly renderCopy?: (column: string) => string
@@ -121,6 +123,8 @@ export class SqlTable {
   /** The number of tables that have had this name. */
   generation = 0
   predictedRejection: string | undefined
+  /** By column, the types of `createCopy` that pass for text. */
+  readonly #keptTypes: ReadonlyMap<string, SqlType>
   readonly #types: Readonly<Record<string, SqlType>>
   readonly #hasGenerated: boolean
   readonly #hasInexact: boolean
@@ -177,6 +181,20 @@ export class SqlTable {
     this.#hasGenerated = choices.uses('generated column', 0.15)
     this.#hasInexact = choices.uses('inexact values', 0.04)
     this.createCopy = isCopyByHand ? this.#createCopy() : undefined
+    const kept = isCopyByHand ? this.columns.filter(({ type }) => type.passesForText) : []
+    this.#keptTypes = new Map(kept.map(({ name, type }) => [name, type]))
+  }
+
+  /**
+   * A copy that was created by hand keeps a type such as `inet`, as the reference says. Call this
+   * after a migration, which may have given that column's name to values of another type.
+   */
+  predictKeptTypes(): void {
+    for (const { name, type } of this.columns) {
+      const kept = this.#keptTypes.get(name)
+      if (kept !== undefined && kept !== type)
+        this.predictedRejection ??= `a value of ${type.sql} in the copy's column of ${kept.sql}`
+    }
   }
 
   /** The columns that statements can write. */
