@@ -781,3 +781,16 @@ it("a copy loses the rows that were deleted before a reset of its source's offse
   await cluster.call(`PUT ${path}/resume`)
   for (const table of ['t', 'expired']) await copy.expectEqual(table)
 })
+
+it.each([
+  ['shifts its keys', 'UPDATE t SET id = id + 1'],
+  ['removes duplicates', "INSERT INTO t TABLE t; DELETE FROM t WHERE ctid > '(0,50)'"],
+])('a copy follows a migration that drops a key, %s and adds that key again', async (_, writes) => {
+  const config = { 'replica.identity.autoset.values': '.*:FULL' }
+  await using copy = await startSource('Postgres', fiftyRowsIn('t'), config)
+  await copy.startSink()
+  await copy.expectEqual('t')
+  await copy.source.sql(`ALTER TABLE t DROP CONSTRAINT t_pkey; ${writes};
+    ALTER TABLE t ADD PRIMARY KEY (id); INSERT INTO t VALUES (99)`)
+  await copy.expectEqual('t')
+})

@@ -29,6 +29,7 @@ import type { SourceContext } from './source-config.ts'
 import {
   attachedParts,
   compareFacts,
+  hasLostKey,
   movedParts,
   readDigest,
   readFacts,
@@ -144,6 +145,19 @@ export class CatalogWatcher {
         ? facts
         : { ...facts, parts: [...facts.parts, { oid: part }] },
     )
+  }
+
+  /**
+   * Notices a change that may have been made while its table had no primary key. With REPLICA
+   * IDENTITY FULL, the log does not say so. If a migration drops the key, runs `SET id = id + 1` and
+   * adds the same key again, the events use a key that was not unique meanwhile: each deletes the
+   * row that the previous one has written. The table must then count as replaced.
+   */
+  async checkKey({ identity }: Relation, { name }: Description): Promise<void> {
+    const table = qualifiedName(name)
+    const facts = this.#log.versions.factsOf<TableFacts>(table)
+    if (identity !== 'f' || facts?.oid !== name.oid) return
+    if (await hasLostKey(this.#client, facts)) this.#amend(table, (it) => ({ ...it, oid: 0 }))
   }
 
   onTruncate(name: string, xid: number): void {

@@ -207,6 +207,7 @@ export class ChangeReader {
     const { relation, description, part } = logged
     if (description !== undefined) {
       this.#log.versions.adopt(description.table, await this.#watcher.firstFacts(description))
+      await this.#watcher.checkKey(relation, description)
     }
     this.#watcher.onChange(relation, description, part)
     logged.isAdopted = true

@@ -44,6 +44,8 @@ export interface TableFacts {
   /** Includes the dropped ones. */
   readonly columnCount: number
   readonly key?: string
+  /** The OID of the primary key's constraint, which outlasts REINDEX. */
+  readonly keyOid?: number
   readonly parts: readonly PartFacts[]
   /** The columns that may have been rewritten between the first event and these facts. */
   readonly doubtful?: readonly string[]
@@ -78,6 +80,9 @@ export const concernsTable = `prrelid = ANY (ARRAY(
     SELECT inhrelid FROM below JOIN pg_inherits ON inhparent = below.oid WHERE c.relkind = 'p')
   SELECT oid FROM below UNION SELECT relid::oid FROM pg_partition_ancestors(c.oid)))`
 
+const keyOidQuery = (table: string) =>
+  `SELECT oid::bigint FROM pg_constraint WHERE conrelid = ${table} AND contype = 'p'`
+
 /**
  * A column's `revision` is the OID of its default if it has one, because ALTER TYPE replaces the
  * default and VACUUM FULL does not. The column's own `xmin` would not do then: VACUUM FULL changes
@@ -106,6 +111,7 @@ const factsQuery = `
     'columnCount', relnatts,
     'key', (SELECT indkey::text FROM pg_index WHERE indrelid = c.oid
       AND (indisreplident OR indisprimary) ORDER BY indisreplident DESC LIMIT 1),
+    'keyOid', (${keyOidQuery('c.oid')}),
     'parts', (WITH RECURSIVE tree (oid, link) AS (SELECT c.oid, NULL::text
         UNION ALL SELECT inhrelid, concat_ws(' ', link, i.xmin) FROM tree
         JOIN pg_inherits i ON inhparent = tree.oid WHERE c.relkind = 'p')
@@ -123,6 +129,13 @@ const factsQuery = `
 
 export async function readDigest(client: pg.Client): Promise<string> {
   return (await client.query(digestQuery)).rows[0].digest
+}
+
+/** Whether the table no longer has the primary key that it had at the time of `facts`. */
+export async function hasLostKey(client: pg.Client, facts: TableFacts): Promise<boolean> {
+  if (facts.keyOid === undefined) return false
+  const [row] = (await client.query(keyOidQuery('$1'), [facts.oid])).rows
+  return Number(row?.oid) !== facts.keyOid
 }
 
 /** By OID. A dropped table has none. */
