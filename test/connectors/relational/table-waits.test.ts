@@ -252,3 +252,19 @@ it('a reload for any reason supersedes a rejected record, and the deletes after 
   await source.sql('ALTER TABLE orders ALTER n TYPE int USING n / 10')
   await copy.expectEqual('orders')
 })
+
+it('a new source names the transaction that delays its replication slot', async () => {
+  await using other = await create('Postgres')
+  await using source = await create('Postgres')
+  await source.sql('CREATE TABLE orders (id int PRIMARY KEY)')
+  const writer = await other.session()
+  const id = (await writer('SELECT pg_backend_pid() AS id'))[0]?.['id']
+  await writer('BEGIN; CREATE TABLE unrelated ()')
+  const config = { 'connector.class': 'PostgresSource', 'topic.prefix': source.name }
+  await cluster.put(source.name, { ...source.dialect.sourceConfig, ...config })
+  const waiting = { state: 'WAITING', reason: expect.stringContaining(`process ${id} (user`) }
+  await expectTables(source.name, { orders: waiting })
+  await writer('COMMIT')
+  await expectTables(source.name, { orders: { state: 'FOLLOWING' } })
+  await cluster.call(`DELETE /connectors/${source.name}`)
+})

@@ -18,6 +18,7 @@ import {
 } from '@naru/relational'
 import { type Client, connect, disconnect } from '../connection.ts'
 import { lostSlotHint } from '../errors.ts'
+import { sessionName } from '../session-name.ts'
 import { Catalog } from './catalog.ts'
 import { ChangeReader } from './change-log.ts'
 import { PostgresChunkSession } from './chunk-session.ts'
@@ -50,6 +51,12 @@ const endOfLog = `CASE WHEN pg_is_in_recovery()
   THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END`
 
 const slotReleaseTimeoutMs = 10_000
+/** A busy server always has open transactions, and waiting for those is not worth a report. */
+const reportedWaitMs = 3000
+
+const blockersQuery = `
+  SELECT pid, usename AS user, application_name AS application
+  FROM unnest(pg_blocking_pids($1)) pid LEFT JOIN pg_stat_activity USING (pid)`
 
 interface Slot {
   readonly isActive: boolean
@@ -115,8 +122,10 @@ export class PostgresDatabase implements ChangeSource<string> {
   async initialPosition(): Promise<SourcePosition> {
     const slot = await this.#usableSlot()
     if (slot !== undefined) return { lsn: slot.confirmed }
-    const create = "SELECT lsn FROM pg_create_logical_replication_slot($1, 'pgoutput')"
-    return { lsn: parseLsn((await this.#client.query(create, [this.#slotName])).rows[0].lsn) }
+    const session = await openSession(this.#context, { replication: 'database' })
+    const created = await this.#createSlot(session, false, 'NOEXPORT_SNAPSHOT')
+    disconnect(session)
+    return { lsn: parseLsn(created.consistent_point) }
   }
 
   /** Only a new slot exports a snapshot, so a temporary one stands in if the slot exists. */
@@ -125,11 +134,7 @@ export class PostgresDatabase implements ChangeSource<string> {
       this.#context.config['snapshot.mode'] === 'initial_only' ||
       (await this.#usableSlot()) !== undefined
     const exporter = await openSession(this.#context, { replication: 'database' })
-    const [{ pid }] = (await exporter.query('SELECT pg_backend_pid() AS pid')).rows
-    const slot = isTemporary ? `naru_snapshot_${pid} TEMPORARY` : `"${this.#slotName}"`
-    const [created] = (
-      await exporter.query(`CREATE_REPLICATION_SLOT ${slot} LOGICAL pgoutput EXPORT_SNAPSHOT`)
-    ).rows
+    const created = await this.#createSlot(exporter, isTemporary, 'EXPORT_SNAPSHOT')
     const reader = await openSession(this.#context)
     await reader.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
     await reader.query(`SET TRANSACTION SNAPSHOT ${reader.escapeLiteral(created.snapshot_name)}`)
@@ -172,6 +177,32 @@ export class PostgresDatabase implements ChangeSource<string> {
 
   execute(statement: string): Promise<unknown> {
     return this.#client.query(statement)
+  }
+
+  /**
+   * The server first waits for every open transaction that has written, in any of its databases.
+   * All tables are reported as waiting meanwhile.
+   */
+  async #createSlot(session: Client, isTemporary: boolean, option: string) {
+    const { clock, reportTable } = this.#context
+    const [{ pid }] = (await session.query('SELECT pg_backend_pid() AS pid')).rows
+    const slot = isTemporary ? `naru_snapshot_${pid} TEMPORARY` : `"${this.#slotName}"`
+    const ended = new AbortController()
+    const creation = session.query(`CREATE_REPLICATION_SLOT ${slot} LOGICAL pgoutput ${option}`)
+    const end = () => ended.abort()
+    creation.then(end, end)
+    let tables: string[] | undefined
+    await sleep(clock, reportedWaitMs, ended.signal)
+    for (; !ended.signal.aborted; await sleep(clock, reportedWaitMs, ended.signal)) {
+      const [blocker] = (await this.#client.query(blockersQuery, [pid])).rows
+      if (blocker === undefined) continue
+      const reason = `Waiting for the open transaction of ${sessionName(blocker)}`
+      const remedy = 'None is needed: the source creates its replication slot after that.'
+      tables ??= await this.listTables()
+      for (const table of tables) reportTable(table, { state: 'WAITING', reason, remedy })
+    }
+    for (const table of tables ?? []) reportTable(table, undefined)
+    return (await creation).rows[0]
   }
 
   async #monitorLocks(reader: Client): Promise<LockMonitor> {
