@@ -720,26 +720,36 @@ it('verify reports a replaced zero date as incomplete', async () => {
   expect(await copy.verify()).toEqual({ code: 0, posts: 'equal: ' })
 })
 
-it('a sink drops the draft of a table that is dropped during its reload', async () => {
-  await using copy = await startSource(
-    'Postgres',
-    'CREATE TABLE t (id int PRIMARY KEY, a int); INSERT INTO t SELECT generate_series(1, 5000)',
-    { 'incremental.snapshot.chunk.size': '1' },
-  )
-  const { source, target } = copy
-  await copy.startSink()
-  await copy.expectEqual('t')
-  const expectDrafts = (count: number) =>
-    until(async () => {
-      const drafts = await target.sql("SELECT FROM pg_tables WHERE tablename LIKE 'naru_load%'")
-      expect(drafts).toHaveLength(count)
-    })
-  await source.sql('ALTER TABLE t RENAME a TO b')
-  await expectDrafts(1)
-  await source.sql('DROP TABLE t')
-  await expectDrafts(0)
-  expect(await target.sql('SELECT a FROM t')).toHaveLength(5000)
-})
+it.each(['dropped', 'dropped while its source is stopped', 'excluded'])(
+  'a sink drops the draft of a table that is %s during its reload',
+  async (kind) => {
+    await using copy = await startSource(
+      'Postgres',
+      'CREATE TABLE t (id int PRIMARY KEY, a int); INSERT INTO t SELECT generate_series(1, 5000)',
+      { 'incremental.snapshot.chunk.size': '1' },
+    )
+    const { source, target } = copy
+    await copy.startSink()
+    await copy.expectEqual('t')
+    const expectDrafts = (count: number) =>
+      until(async () => {
+        const drafts = await target.sql("SELECT FROM pg_tables WHERE tablename LIKE 'naru_load%'")
+        expect(drafts).toHaveLength(count)
+      })
+    await source.sql('ALTER TABLE t RENAME a TO b')
+    await expectDrafts(1)
+    const path = `/connectors/${source.name}`
+    if (kind !== 'dropped') await cluster.call(`PUT ${path}/stop`)
+    if (kind !== 'dropped')
+      await until(async () => expect(await cluster.tasks(source.name)).toEqual([]))
+    if (kind === 'excluded')
+      await cluster.call(`PATCH ${path}/config`, { 'table.exclude.list': '.*' })
+    else await source.sql('DROP TABLE t')
+    await cluster.call(`PUT ${path}/resume`)
+    await expectDrafts(0)
+    expect(await target.sql('SELECT a FROM t')).toHaveLength(5000)
+  },
+)
 
 it.each(['Postgres', 'MySql'] as const)(
   'a %s source loads the tables that are added to its filters, or return to them',

@@ -43,6 +43,8 @@ export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
   readonly exactlyOnce: boolean
   /** The last committed offset of a source partition, or undefined if it has none. */
   offset(partition: SourcePosition): Promise<SourcePosition | undefined>
+  /** The last committed offsets of all source partitions of the connector. */
+  offsets?(): Promise<readonly SourceOffset[]>
   /** Commits after the next batch, for a source that limits its unacknowledged messages. */
   requestCommit(): void
   /**

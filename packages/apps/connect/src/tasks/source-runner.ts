@@ -135,11 +135,8 @@ class SourceRunner {
       ...context,
       signal,
       exactlyOnce: plan.exactlyOnce,
-      offset: async (partition) => {
-        this.#caughtUp ??= this.#offsets.catchUp(signal)
-        await this.#caughtUp
-        return this.#offsets.get(partition)
-      },
+      offset: async (partition) => (await this.#currentOffsets(signal)).get(partition),
+      offsets: async () => (await this.#currentOffsets(signal)).list(),
       requestCommit: () => {
         this.#isCommitRequested = true
       },
@@ -154,6 +151,12 @@ class SourceRunner {
       reportDropped: (subject, reason) => this.#errors.drop(subject, reason),
     })
     return batches[Symbol.asyncIterator]()
+  }
+
+  async #currentOffsets(signal: AbortSignal) {
+    this.#caughtUp ??= this.#offsets.catchUp(signal)
+    await this.#caughtUp
+    return this.#offsets
   }
 
   /** Resolves when the source is exhausted. Rejects on a failure, and when the task must stop. */

@@ -25,7 +25,7 @@ import { type SnapshotTable, snapshotEvents } from './snapshot-events.ts'
 import { interruptibleTables, type LockMonitor } from './snapshot-locks.ts'
 import { TableHealth } from './table-health.ts'
 import { isPermanent } from './table-revision.ts'
-import { allowsReload, TableVersions } from './table-versions.ts'
+import { allowsReload, parseState, TableVersions } from './table-versions.ts'
 import { TransactionMetadata } from './transaction-metadata.ts'
 
 /** The tables as of `position`: they contain every transaction before it. */
@@ -132,7 +132,9 @@ async function* prepare<Raw>(
   if (!takesSnapshots(config) || !isSnapshotDue) {
     offset ??= await abortable(source.initialPosition(), signal)
     const mayLoad = takesSnapshots(config) && mode !== 'initial_only'
-    await added.load(versions, await abortable(source.listTables(), signal), mayLoad)
+    const names = await abortable(source.listTables(), signal)
+    await added.load(versions, names, mayLoad)
+    await endAbandonedLoads(context, versions, new Set(names))
     if (!takesSnapshots(config) || versions.needsCommit) yield* commit(context, offset, versions)
     if (added.hasNewFilters) yield* commit(context, offset, added)
     return offset
@@ -173,6 +175,24 @@ async function* prepare<Raw>(
   health.report()
   logger.info('snapshot-completed')
   return offset
+}
+
+/**
+ * Marks the tables as dropped that were dropped or excluded during their reload, while the task did
+ * not run. Sinks can then discard what they have of that reload. A table that returns is reloaded.
+ */
+async function endAbandonedLoads(
+  { config, offsets }: CaptureContext,
+  versions: TableVersions,
+  captured: ReadonlySet<string>,
+): Promise<void> {
+  for (const { partition, offset } of (await offsets?.()) ?? []) {
+    const { server, table } = partition
+    if (server !== config['topic.prefix'] || typeof table !== 'string' || !offset) continue
+    if (captured.has(table) || parseState(table, offset).due?.rows !== 'all') continue
+    await versions.load(table)
+    versions.update(table, { rows: 'dropped', facts: null })
+  }
 }
 
 /** Returns a table whose rows end at an error, unless `onFailure` throws. */
