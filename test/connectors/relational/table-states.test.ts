@@ -796,11 +796,24 @@ it.each([
   ['shifts its keys', 'UPDATE t SET id = id + 1'],
   ['removes duplicates', "INSERT INTO t TABLE t; DELETE FROM t WHERE ctid > '(0,50)'"],
 ])('a copy follows a migration that drops a key, %s and adds that key again', async (_, writes) => {
-  const config = { 'replica.identity.autoset.values': '.*:FULL' }
+  const config = { 'replica.identity.autoset.values': '.*:FULL', 'publication.autocreate.mode': '' }
   await using copy = await startSource('Postgres', fiftyRowsIn('t'), config)
   await copy.startSink()
   await copy.expectEqual('t')
   await copy.source.sql(`ALTER TABLE t DROP CONSTRAINT t_pkey; ${writes};
     ALTER TABLE t ADD PRIMARY KEY (id); INSERT INTO t VALUES (99)`)
   await copy.expectEqual('t')
+})
+
+it('a source sets aside a new table without a key, unless it has all of its rows', async () => {
+  const config = { 'replica.identity.autoset.values': '.*:FULL', 'publication.autocreate.mode': '' }
+  await using copy = await startSource('Postgres', fiftyRowsIn('t'), config)
+  const { source } = copy
+  await copy.startSink()
+  await copy.expectEqual('t')
+  await source.sql('CREATE TABLE empty (id int); CREATE TABLE filled AS TABLE t')
+  await expectSetAside(source.name, 'filled')
+  await source.sql('ALTER TABLE filled ADD PRIMARY KEY (id)')
+  await copy.expectEqual('filled')
+  await expectSetAside(source.name)
 })

@@ -18,7 +18,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { assert } from '@naru/base'
-import type { TableProblem } from '@naru/connect-api'
+import { ConnectError, type TableProblem } from '@naru/connect-api'
 import { type LogState, type TableChange, type TableShape, takesSnapshots } from '@naru/relational'
 import type pg from 'pg'
 import { Catalog, type Description } from './catalog.ts'
@@ -230,8 +230,21 @@ export class CatalogWatcher {
       }
       const change = await this.#compare(name, reading)
       versions.update(name, { ...change, shape: shapes.get(name), facts: reading.facts })
+      if (change.rows === 'added') await this.#reportUnreadRows(name, reading.facts)
       this.#names.set(reading.facts.oid, name)
       this.#arrived.delete(name)
+    }
+  }
+
+  /** A table with a full identity is published even without a key, which a reload would need. */
+  async #reportUnreadRows(name: string, { parts }: TableFacts): Promise<void> {
+    const { versions } = this.#log
+    if (versions.stateOf(name)?.shape?.isReadable !== false) return
+    for (const { oid } of parts) {
+      if (await this.#isEmpty(oid)) continue
+      const message = `Table ${name} may have rows from before it was published, and the source did not read them again`
+      const hint = 'Exclude the table if you do not need those rows.'
+      return void versions.onMissingRows(name, new ConnectError(message, { hint }))
     }
   }
 
