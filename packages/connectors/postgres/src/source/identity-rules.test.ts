@@ -14,6 +14,9 @@ it.each([
   expect(wantedIdentity(rules, name, ancestors)).toEqual(identity)
 })
 
-it.each(['FULL', ':FULL', 't:ALL', 't:INDEX', 't:NOTHING', '(:FULL'])('rejects %s', (value) => {
-  expect(() => parseIdentityRules(value)).toThrow()
-})
+it.each(['FULL', ':FULL', 't:ALL', 't:INDEX', 't:NOTHING', '(:FULL', 'a:FULL;b:DEFAULT'])(
+  'rejects %s',
+  (value) => {
+    expect(() => parseIdentityRules(value)).toThrow()
+  },
+)

@@ -20,6 +20,8 @@ export function parseIdentityRules(value: string): IdentityRule[] {
   return splitPatterns(value).map((entry) => {
     const [, table = '', kind, index] =
       /^(.+?)\s*:\s*(?:(DEFAULT|FULL|NOTHING)|INDEX\s+(\S+))$/i.exec(entry) ?? []
+    if (/:\s*(DEFAULT|FULL|INDEX\s+\S+)[;\s]/i.test(table))
+      throw new Error(`entries must be separated by commas, got ${entry}`)
     if (index !== undefined) return { table: anchored(table), identity: { kind: 'INDEX', index } }
     const name = kind?.toUpperCase()
     if (name === 'DEFAULT' || name === 'FULL')

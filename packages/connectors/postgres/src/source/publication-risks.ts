@@ -44,7 +44,11 @@ function rejectionRisk(
   if (settings['puballtables'])
     return `Publication ${name} has all tables, so PostgreSQL rejects the updates and deletes of any table without a key. Replace it, ${reference}.`
   if (isGuarded || tables.every(({ identity }) => identity.kind === 'FULL')) return undefined
-  return `No event trigger guards publication ${name}. If a table loses its key, PostgreSQL rejects its updates and deletes until it is unpublished. Set replica.identity.autoset.values=.*:FULL, or have a superuser install the triggers, ${reference}.`
+  const isChosen = tables.every(({ wanted }) => wanted !== undefined)
+  const remedy = isChosen
+    ? 'Give every table REPLICA IDENTITY FULL'
+    : 'Set replica.identity.autoset.values=.*:FULL'
+  return `No event trigger guards publication ${name}. If a table loses its key, PostgreSQL rejects its updates and deletes until it is unpublished. ${remedy}, or have a superuser install the triggers, ${reference}.`
 }
 
 /**

@@ -2,6 +2,7 @@
 import { ConnectError, type TableProblem } from '@naru/connect-api'
 import { takesSnapshots } from '@naru/relational'
 import pg from 'pg'
+import { parseIdentityRules } from './identity-rules.ts'
 import { type PublicationState, planPublication } from './publication-plan.ts'
 import { type PublicationSettings, unloggedKeys, warningOf } from './publication-risks.ts'
 import { activeGuardQuery, installGuard, withoutIdentityQuery } from './replica-identity.ts'
@@ -75,6 +76,12 @@ export async function preparePublication(context: SourceContext, client: pg.Clie
   const omitted = ['insert', 'update', 'delete'].filter((action) => !settings?.[`pub${action}`])
   if (omitted.length > 0) {
     logger.warn('operations-not-published', { publication: name, operations: omitted.join() })
+  }
+  const names = tables.flatMap((it) => [it, ...it.ancestors]).map(qualifiedName)
+  const key = 'replica.identity.autoset.values'
+  for (const { table } of parseIdentityRules(config[key])) {
+    if (!names.some((it) => table.test(it)))
+      logger.warn('filter-unmatched', { key, pattern: table.source })
   }
   const unlogged = unloggedKeys(config, publication, await readIdentities(context, client, tables))
   if (unlogged !== undefined) throw unlogged

@@ -61,7 +61,7 @@ export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | s
   }
   const appends = config['insert.mode'] === 'insert' || keyModeOf(config) === 'kafka'
   if (op === 'delete' && config['delete.enabled'] !== 'true') {
-    if (config['delete.enabled'] === 'false' || appends || isVoid) return 'delete.enabled is false'
+    if (config['delete.enabled'] === 'false' || appends || isVoid) return 'deletes are not enabled'
     throw new DataError('The record deletes a row, and delete.enabled is not set', {
       hint: 'Set delete.enabled to true to delete such rows, or to false to keep them.',
     })
