@@ -4,7 +4,8 @@
  * Events cannot tell a renamed column from a dropped and an added one, so the sink drops the old
  * column, and its indexes go with it. The sink therefore reads the indexes before such a change,
  * and creates the lost ones again afterwards. It guesses the renames from the order of the fields.
- * Values never depend on that guess: a wrong one only gives a new column an index.
+ * Values never depend on that guess: a wrong one gives a new column an index. If that is unique, it
+ * can reject rows, and the table is then set aside until the user drops it.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { ConnectError, type Logger, RetriableError } from '@naru/connect-api'
