@@ -149,9 +149,9 @@ export class CatalogWatcher {
 
   /**
    * Notices a change that may have been made while its table had no primary key. With REPLICA
-   * IDENTITY FULL, the log does not say so. If a migration drops the key, runs `SET id = id + 1` and
-   * adds the same key again, the events use a key that was not unique meanwhile: each deletes the
-   * row that the previous one has written. The table must then count as replaced.
+   * IDENTITY FULL, the log does not say so. If a migration drops the key, runs `SET id = id + 1`
+   * and adds the same key again, the events use a key that was not unique meanwhile: each deletes
+   * the row that the previous one has written. The table must then count as replaced.
    */
   async checkKey({ identity }: Relation, { name }: Description): Promise<void> {
     const table = qualifiedName(name)
