@@ -3,10 +3,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { connect } from '@naru/client'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { type Client, connect } from '@naru/client'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { useAdminTools } from '../support/admin-tools.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { snapshotTree, writeFileWithParents } from '../support/file-tree.ts'
+import { type GroupMember, kafkajs } from '../support/group-member.ts'
 import { hasJavaTools, javaTool } from '../support/java-tools.ts'
 import { type NaruOptions, naru, startNaru } from '../support/naru.ts'
 import { reservePort, reservePorts } from '../support/reserved-ports.ts'
@@ -122,6 +124,110 @@ describe('with a broker', () => {
       javaTool(name, args),
     ])
     expect(comparable(actual.stdout)).toBe(comparable(expected))
+  })
+})
+
+describe('kafka-consumer-groups', () => {
+  const adminTool = useAdminTools()
+  let broker: BrokerProcess
+  let client: Client
+  let member: GroupMember
+  const call = (line: string) =>
+    tool(`kafka-consumer-groups --bootstrap-server ${broker.bootstrap} ${line}`)
+  const offsetsOf = async (groupId: string) =>
+    (await client.admin.groups.offsets(groupId)).map(({ offset }) => Number(offset))
+  const commit = (groupId: string) =>
+    client.admin.groups.resetOffsets(groupId, { to: 4n, topics: [{ topic: 'events' }] })
+
+  beforeAll(async () => {
+    broker = await BrokerProcess.start([
+      'naru.startup.topics=events:2:1,other:1:1',
+      'group.initial.rebalance.delay.ms=0',
+    ])
+    client = await connect(broker.bootstrap)
+    const producer = client.producer()
+    // Offset N of each partition has the time of minute N of the previous hour.
+    for (let minute = 0; minute < 10; minute++) {
+      for (const partition of [0, 1]) {
+        const timestamp = BigInt(hourMs + minute * 60_000)
+        await producer.send({ topic: 'events', partition, value: 'v', timestamp })
+      }
+    }
+    await commit('live')
+    member = await kafkajs.join({ bootstrap: broker.bootstrap, group: 'live', topic: 'events' })
+    await vi.waitFor(async () => expect(await offsetsOf('live')).toEqual([10, 10]), 60_000)
+  })
+  afterAll(async () => {
+    await member.leave()
+    await client[Symbol.asyncDispose]()
+    await broker[Symbol.asyncDispose]()
+  })
+
+  const hourMs = Math.floor(Date.now() / 3_600_000 - 1) * 3_600_000
+  const minuteSeven = new Date(hourMs + 7 * 60_000).toISOString()
+  const reset = '--reset-offsets --group a-group-with-a-long-name'
+
+  it
+    .runIf(hasJavaTools())
+    .each([
+      '--describe --group live',
+      '--describe --all-groups',
+      '--describe --all-groups --members',
+      '--describe --all-groups --state',
+      `${reset} --all-topics --to-earliest --execute`,
+      `${reset} --topic events:1 --topic other --to-latest --execute`,
+      `${reset} --topic events --to-offset 99 --execute`,
+      `${reset} --topic events --to-offset 2 --dry-run`,
+      `${reset} --topic events --to-offset 2`,
+      `${reset} --topic events --topic other --to-current --execute`,
+      `${reset} --all-topics --shift-by -3 --execute`,
+      `${reset} --all-topics --to-datetime MINUTE_SEVEN --execute`,
+      `${reset} --all-topics --by-duration PT3H --execute`,
+      '--reset-offsets --all-groups --all-topics --to-latest --execute',
+      '--delete-offsets --group a-group-with-a-long-name --topic events:0',
+      '--delete --group a-group-with-a-long-name',
+    ])("%s has the output and the effect of Kafka's tool", async (template) => {
+    const line = template.replace('MINUTE_SEVEN', minuteSeven)
+    const groupId = 'a-group-with-a-long-name'
+    const observe = async (action: () => Promise<string>) => {
+      await commit(groupId)
+      // Kafka's tool prints rows in the order of a hash table.
+      const lines = (await action()).split('\n').map((text) => text.trimEnd())
+      const offsets = await offsetsOf(groupId)
+      await client.admin.groups.delete(groupId).catch(() => {})
+      return { lines: lines.filter(Boolean).sort(), offsets }
+    }
+    const args = ['--bootstrap-server', broker.bootstrap, ...line.split(' ')]
+    const expected = await observe(() => adminTool('consumer-groups', args))
+    expect(await observe(async () => (await call(line)).stdout)).toEqual(expected)
+  })
+
+  it('succeeds in deleting a group and then its offsets, as repair scripts do', async () => {
+    await commit('forwarder')
+    expect((await call('--group forwarder --delete')).code).toBe(0)
+    expect((await call('--group forwarder --topic events --delete-offsets')).code).toBe(0)
+    expect(await offsetsOf('forwarder')).toEqual([])
+  })
+
+  it.each([
+    ['--group live --all-topics --reset-offsets --to-earliest --execute', 'state is Stable'],
+    ['--group live --delete', 'active members'],
+    ['--group live --topic events --delete-offsets', 'GROUP_SUBSCRIBED_TO_TOPIC'],
+    ['--group none --describe', 'does not exist'],
+    ['--group idle --topic none --reset-offsets --to-latest', 'topic none does not exist'],
+    ['--group idle --all-topics --reset-offsets --to-latest --dry-run --execute', 'at most one'],
+    ['--group idle --all-topics --reset-offsets --from-file f', 'Unsupported option --from-file'],
+    ['--group idle --topic events --delete', '--topic cannot be used with --delete'],
+  ])('%s fails', async (line, reason) => {
+    const { code, stdout, stderr } = await call(line)
+    expect([code, stdout + stderr]).toEqual([1, expect.stringContaining(reason)])
+    expect(await offsetsOf('live')).toEqual([10, 10])
+  })
+
+  it('leaves a queue alone', async () => {
+    await client.admin.queues.seek('jobs', { to: 'earliest', topics: [{ topic: 'events' }] })
+    expect((await call('--group jobs --delete')).stdout).toContain('got a share group')
+    expect((await client.admin.groups.describe('jobs')).type).toBe('share')
   })
 })
 

@@ -16,7 +16,7 @@ export interface Target {
   /** A file of client properties. */
   readonly configFile: string | undefined
   /** Replaces `default.api.timeout.ms`. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
 }
 
 export function targetOf(args: {

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { readProperties } from '@naru/cli-kit'
 import { type LoadedConfig, readConfig } from '../broker/read-config.ts'
 
-/** deploy/Dockerfile writes the defaults of the development image here. */
+/** deploy/dev/install writes the defaults of the development image here. */
 const defaultsFile = '/etc/naru/defaults.properties'
 
 /** A broker formats its own directories, so `kafka-storage format` leaves its arguments here. */

@@ -61,16 +61,21 @@ export class ToolArguments<Name extends string> {
     return text === undefined ? undefined : parseInteger(`--${name}`, text)
   }
 
+  /** Returns the one of `names` that is given, or `fallback` if none is. */
+  oneOf<Choice extends Name>(names: readonly Choice[], fallback?: Choice): Choice {
+    const [choice = fallback, ...others] = names.filter((name) => this.has(name))
+    if (choice !== undefined && others.length === 0) return choice
+    const count = fallback === undefined ? 'exactly' : 'at most'
+    throw new Error(`Expected ${count} one of ${formatOptions(names)}`)
+  }
+
   /**
    * Returns the one action that is given. `actions` lists the options that only some actions take,
    * which are rejected with the others.
    */
   action<Action extends Name>(actions: Readonly<Record<Action, readonly Name[]>>): Action {
     const names = Object.keys(actions) as Action[]
-    const [action, ...others] = names.filter((name) => this.has(name))
-    if (action === undefined || others.length > 0) {
-      throw new Error(`Expected exactly one of ${formatOptions(names)}`)
-    }
+    const action = this.oneOf(names)
     const misplaced = names
       .flatMap((name) => actions[name])
       .find((name) => this.has(name) && !actions[action].includes(name))
