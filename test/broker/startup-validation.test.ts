@@ -128,6 +128,12 @@ it.each<[string, () => void, string, string]>([
     'Apache Kafka',
   ],
   [
+    'Redpanda',
+    () => writeFileWithParents(pathOf('c/redpanda/controller/0_0/0-1-v1.log')),
+    'UNSUPPORTED_DIRECTORY',
+    'Redpanda (found redpanda/controller)',
+  ],
+  [
     'a symlink',
     () => fs.symlinkSync('b', pathOf('c')),
     'OVERLAPPING_DIRECTORIES',

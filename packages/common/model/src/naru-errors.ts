@@ -151,7 +151,7 @@ const table = {
   ],
   UNSUPPORTED_DIRECTORY: [
     'NARU-DIR-006',
-    'The directory was written by Apache Kafka, or by a version that is too old or too new',
+    'The directory was written by Apache Kafka or Redpanda, or by a version that is too old or too new',
     'Upgrade old data as the message describes, or use an empty directory or the program that wrote it',
   ],
   OVERLAPPING_DIRECTORIES: [

@@ -4,6 +4,7 @@ import {
   type BrokerConfig,
   environmentSettings,
   planShards,
+  rejectUnusedVolumes,
   resolveHostConfig,
 } from '@naru/broker/shards'
 import {
@@ -90,6 +91,11 @@ export function resolveShards({ config, source }: LoadedConfig): Promise<LoadedC
   const resolveShard = ({ overrides }: { overrides: readonly Setting[] }) =>
     resolveSource({ ...source, settings: [...source.settings, ...overrides] })
   return withFailures(() => Promise.all(planShards(config).map(resolveShard)))
+}
+
+/** Not part of `readConfig`, because an offline command may name any directory. */
+export function checkVolumes({ config }: LoadedConfig): Promise<void> {
+  return withFailures(async () => rejectUnusedVolumes(config))
 }
 
 async function withFailures<T>(load: () => Promise<T>): Promise<T> {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { parseProperties } from '@naru/model'
 import { expect, it, onTestFinished } from 'vitest'
 import { resolveHostConfig } from './host-config.ts'
-import { selectLogDir } from './host-defaults.ts'
+import { rejectUnusedVolumes, selectLogDir } from './host-defaults.ts'
 
 it('selects existing data, then a mounted volume, then the last candidate', () => {
   const root = mkdtempSync(`${tmpdir()}/naru-volumes-`)
@@ -23,6 +23,28 @@ it('takes a mount at /tmp for no volume', () => {
   const candidates = ['/tmp/naru-no-such-logs', '/naru-no-such-data']
   expect(selectLogDir(candidates, ['/tmp'])).toBe(candidates[1])
   expect(selectLogDir(candidates, ['/tmp', '/tmp/naru-no-such-logs'])).toBe(candidates[0])
+})
+
+it("selects Kafka's data below the top of a volume, so that the startup rejects it", () => {
+  const root = mkdtempSync(`${tmpdir()}/naru-volumes-`)
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  mkdirSync(`${root}/kafka-logs-0f3a`)
+  writeFileSync(`${root}/kafka-logs-0f3a/recovery-point-offset-checkpoint`, '')
+  expect(selectLogDir([root, '/naru-no-such-data'], [root])).toBe(`${root}/kafka-logs-0f3a`)
+})
+
+it('rejects a volume at a candidate unless a directory of the broker is on it', async () => {
+  const check = async (text: string, ...mounts: string[]) => {
+    const settings = parseProperties(`naru.log.dir.candidates=/a/data,/b,/data\n${text}`, 'test')
+    rejectUnusedVolumes(await resolveHostConfig(settings), ['/', '/data', ...mounts])
+  }
+  await check('log.dirs=/elsewhere', '/a/secrets')
+  await check('log.dirs=/a/logs', '/a')
+  await check('log.dirs=/a/data/1', '/a', '/a/data')
+  await check('log.dirs=/a/data\nmetadata.log.dir=/b', '/a', '/b')
+  await expect(check('log.dirs=/data', '/a')).rejects.toThrow('on the volume at /a, got /data')
+  await expect(check('log.dirs=/a/logs', '/a', '/a/data')).rejects.toThrow('volume at /a/data')
+  await expect(check('log.dirs=/a/data', '/a', '/b')).rejects.toThrow('volume at /b')
 })
 
 it('prefers log.dir to the candidates, unless one of them holds data', async () => {

@@ -1,8 +1,9 @@
 /** Configuration defaults that depend on the machine or container. */
 import { lookup, lookupService } from 'node:dns/promises'
-import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, globSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { ConfigError } from '@naru/model'
+import type { BrokerConfig } from '../config/config.ts'
 
 /** The fully qualified name, like Java's `getCanonicalHostName()`; `hostname` if there is none. */
 export async function canonicalHostname(hostname: string): Promise<string> {
@@ -40,22 +41,65 @@ export function missingLogDirs(root: string): ConfigError {
 const scratchMounts = ['/', '/tmp']
 
 /**
+ * Finds Kafka's data below the top of a volume. The images of wurstmeister and Debezium keep it in
+ * a directory that is named after the container or the node.
+ */
+const nestedKafkaData = '{*,*/*}/recovery-point-offset-checkpoint'
+
+/**
  * Resolves `naru.log.dir.candidates`. Existing data wins over an empty volume, so that mounting a
- * volume never hides records.
+ * volume never hides records. That includes Kafka's data, which the startup then rejects.
  */
 export function selectLogDir(
   candidates: readonly string[],
   mountPoints: readonly string[] = readMountPoints(),
 ): string {
-  const isMounted = (path: string) =>
-    mountPoints.some(
-      (point) => !scratchMounts.includes(point) && `${path}/`.startsWith(`${point}/`),
-    )
-  return (
-    candidates.findLast((path) => existsSync(`${path}/meta.properties`)) ??
-    candidates.find(isMounted) ??
-    (candidates.at(-1) as string)
-  )
+  const used = candidates.findLast((path) => existsSync(`${path}/meta.properties`))
+  if (used !== undefined) return used
+  for (const path of candidates) {
+    const volume = volumeOf(path, mountPoints)
+    if (volume === undefined) continue
+    // The last candidate is Naru's own, where no other broker is expected.
+    const [file] = path === candidates.at(-1) ? [] : globSync(nestedKafkaData, { cwd: volume })
+    return file === undefined ? path : join(volume, dirname(file))
+  }
+  return candidates.at(-1) as string
+}
+
+/**
+ * Rejects a volume at another broker's data path that would receive no data. Whoever mounts it
+ * expects the records to outlive the container. The last candidate is exempt, because the images
+ * always have a volume there.
+ *
+ * @throws ConfigError
+ */
+export function rejectUnusedVolumes(
+  config: Pick<BrokerConfig, 'get' | 'logDirs' | 'metadataDir'>,
+  mountPoints: readonly string[] = readMountPoints(),
+): void {
+  const { logDirs, metadataDir } = config
+  for (const path of config.get('naru.log.dir.candidates').slice(0, -1)) {
+    const volume = volumeOf(path, mountPoints)
+    if (volume === undefined) continue
+    if ([...logDirs, metadataDir].some((directory) => isWithin(directory, volume))) continue
+    throw new ConfigError('NARU-CFG-003', {
+      message: `log.dirs must include a directory on the volume at ${volume}, got ${logDirs}`,
+      where: 'broker configuration',
+      hint: `To use the volume, set log.dirs=${path} and move any data of ${logDirs[0]} there. Otherwise, remove the volume`,
+    })
+  }
+}
+
+/** The innermost mount point that contains `path`, if that is a volume. */
+function volumeOf(path: string, mountPoints: readonly string[]): string | undefined {
+  return mountPoints
+    .filter((point) => !scratchMounts.includes(point) && isWithin(path, point))
+    .sort()
+    .at(-1)
+}
+
+function isWithin(path: string, directory: string): boolean {
+  return `${path}/`.startsWith(`${directory}/`)
 }
 
 function readMountPoints(): string[] {

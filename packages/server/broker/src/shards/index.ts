@@ -3,6 +3,7 @@ export type { BrokerConfig } from '../config/config.ts'
 export { environmentSettings } from '../config/environment.ts'
 export { addressesOf } from '../listeners/listen-addresses.ts'
 export { resolveHostConfig } from '../node/host-config.ts'
+export { rejectUnusedVolumes } from '../node/host-defaults.ts'
 export {
   nodeIdOf,
   planShards,

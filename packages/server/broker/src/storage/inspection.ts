@@ -24,8 +24,8 @@ interface Contents {
   readonly hasMetadataLog?: boolean
   /** Set if one of the files has a format that this version cannot read. */
   readonly unsupportedFormat?: 'earlier' | 'newer' | undefined
-  /** An entry that only Apache Kafka creates. */
-  readonly kafkaFile?: string | undefined
+  /** Another broker that has used the directory, and an entry that only that broker creates. */
+  readonly foreign?: { readonly broker: string; readonly entry: string } | undefined
 }
 
 export interface InspectedDirectory extends Contents {
@@ -45,6 +45,9 @@ const kafkaFiles = [
   'log-start-offset-checkpoint',
   'cleaner-offset-checkpoint',
 ]
+
+/** Redpanda's internal logs, which it creates at its first start. */
+const redpandaLogs = ['controller', 'kvstore']
 
 /** One entry per log directory, plus one for the metadata directory unless it is among them. */
 export async function inspectDirectories(
@@ -96,6 +99,16 @@ async function readContents(
   const kafkaLock =
     (await fileSystem.stat(`${path}/.lock`))?.isDirectory === false ? '.lock' : undefined
   const kafkaMeta = meta?.version === 0 ? metaPropertiesName : undefined
+  const kafkaFile = kafkaFiles.find((name) => names.includes(name)) ?? kafkaLock ?? kafkaMeta
+  const hasRedpanda =
+    names.includes('redpanda') && (await fileSystem.stat(`${path}/redpanda`))?.isDirectory
+  const redpandaLog = (hasRedpanda ? await list(`${path}/redpanda`) : []).find((name) =>
+    redpandaLogs.includes(name),
+  )
+  let foreign: Contents['foreign']
+  if (kafkaFile !== undefined) foreign = { broker: 'Apache Kafka', entry: kafkaFile }
+  else if (redpandaLog !== undefined)
+    foreign = { broker: 'Redpanda', entry: `redpanda/${redpandaLog}` }
   const isNewer = Math.max(meta?.version ?? 0, manifest?.version ?? 0) > formatVersion
   return {
     path,
@@ -107,6 +120,6 @@ async function readContents(
       (name) => !metadataSubdirectories.includes(name),
     ),
     unsupportedFormat: isNewer ? 'newer' : checkpoint && unsupportedCheckpointFormat(checkpoint),
-    kafkaFile: kafkaFiles.find((name) => names.includes(name)) ?? kafkaLock ?? kafkaMeta,
+    foreign,
   }
 }

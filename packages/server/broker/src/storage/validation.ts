@@ -90,11 +90,11 @@ export function validateDirectories(directories: Directories, expected: Expectat
 }
 
 function validateFormat(directory: InspectedDirectory): void {
-  const { path, kafkaFile, unsupportedFormat, hasLogs, hasMetadataLog } = directory
-  if (kafkaFile !== undefined && !hasLogs && !hasMetadataLog) {
+  const { path, foreign, unsupportedFormat, hasLogs, hasMetadataLog } = directory
+  if (foreign !== undefined && !hasLogs && !hasMetadataLog) {
     throw new DirectoryValidationError(
       'UNSUPPORTED_DIRECTORY',
-      `${path} is a data directory of Apache Kafka (found ${kafkaFile})`,
+      `${path} is a data directory of ${foreign.broker} (found ${foreign.entry})`,
       'Use an empty directory, which needs no formatting, and copy topics over the network',
     )
   }
