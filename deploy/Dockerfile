@@ -2,56 +2,72 @@
 #   docker run --rm naru topic list --bootstrap broker-1:9092,broker-2:9092,broker-3:9092
 # The target `dev` replaces Kafka's images in compose files and Testcontainers:
 #   docker build -f deploy/Dockerfile --target dev -t naru-dev .
-FROM node:24-bookworm-slim AS manifests
+
+# The compilers run on the machine's own architecture, whatever that of the image. Only BuildKit
+# sets BUILDPLATFORM and TARGETARCH.
+FROM --platform=${BUILDPLATFORM:-linux} node:24-bookworm-slim AS manifests
 WORKDIR /source
 COPY package.json package-lock.json ./
 COPY packages packages
 RUN find packages -type f ! -name package.json -delete
 
-# This stage stays cached when only source files change.
-FROM node:24-bookworm-slim AS dependencies
+# This stage stays cached when only source files change. /source gets the build tools, and /target
+# the packages that go into the images, with the native code for their architecture.
+FROM --platform=${BUILDPLATFORM:-linux} node:24-bookworm-slim AS dependencies
 WORKDIR /source
 COPY --from=manifests /source ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
+COPY --from=manifests /source /target
+ARG TARGETARCH
+RUN cd /target && echo "${TARGETARCH:-$(dpkg --print-architecture)}" | sed s/amd64/x64/ > cpu \
+ && npm ci --omit=dev --cpu="$(cat cpu)" --ignore-scripts --no-audit --no-fund
 
 FROM dependencies AS build
-COPY . .
-RUN node dev/image.ts /opt/naru > /libraries
+COPY package.json tsconfig.json ./
+COPY dev dev
+COPY proto proto
+COPY packages packages
+COPY deploy/*.* deploy/
+RUN node dev/image.ts /target "$(cat /target/cpu)" /images
+
+# The programs that health checks and start scripts use. Node's symbols only serve debuggers.
+FROM node:24-bookworm-slim AS dev-system
+RUN apt-get update && apt-get install -y --no-install-recommends \
+      binutils curl net-tools netcat-openbsd procps \
+ && strip /usr/local/bin/node
+COPY deploy/copy-system /usr/local/bin/
+COPY --from=build /images/dev /opt/naru
+RUN copy-system /system /etc/passwd /etc/group /etc/os-release $(find /lib/terminfo -type f) \
+      /usr/bin/awk /usr/bin/getent /usr/bin/nc /usr/bin/which \
+      $(dpkg --listfiles bash coreutils curl diffutils findutils grep gzip hostname net-tools \
+          procps sed tar | grep -E '^(/usr)?/s?bin/')
 
 # Has no ENTRYPOINT and no HEALTHCHECK, because it also serves as an init container, and runs as
 # root, because Docker creates the directory of a bind mount for root.
-FROM node:24-bookworm-slim AS dev
-RUN apt-get update && apt-get install -y --no-install-recommends \
-      curl net-tools netcat-openbsd procps \
- && rm -rf /var/lib/apt/lists/*
-COPY --from=build /opt/naru /opt/naru
+FROM scratch AS dev
+COPY --from=dev-system /system /
+COPY --from=build /images/dev /opt/naru
 COPY deploy/dev /opt/naru/deploy/dev
 ENV NODE_COMPILE_CACHE=/var/cache/naru
-# Running a broker and a tool warms the compile cache. With `--network host`, the default ports could
-# belong to a running cluster.
-RUN /opt/naru/deploy/dev/install \
- && { kafka-server-start --override log.dirs=/tmp/data --override listeners=PLAINTEXT://localhost:1092 \
-        --override controller.quorum.voters=1@localhost:1292 & } \
- && kafka-topics --bootstrap-server localhost:1092 --list && kill $! && wait $! && rm -r /tmp/data
+RUN ["/opt/naru/deploy/dev/install"]
 WORKDIR /home/appuser
 VOLUME /data
 EXPOSE 9092
-ENTRYPOINT []
 CMD ["/etc/kafka/docker/run"]
 
-FROM build AS system
-WORKDIR /opt/naru
 # The final image has only Node and the shared libraries it needs: no shell, no package manager.
-RUN mkdir -p /system/tmp node_modules/.cache \
- && xargs --arg-file=/libraries cp --parents --dereference --target-directory=/system \
-          /etc/nsswitch.conf /usr/bin/env /usr/local/bin/node \
+FROM node:24-bookworm-slim AS system
+COPY deploy/copy-system /usr/local/bin/
+COPY --from=build /images/default /opt/naru
+WORKDIR /opt/naru
+RUN copy-system /system /usr/bin/env \
  && ln -s /opt/naru/node_modules/@naru/cli/bin/naru.js /usr/local/bin/naru \
  && cp --parents --no-dereference /usr/local/bin/naru /system \
- && chmod 1777 /system/tmp && chown 10001:0 node_modules/.cache \
- && cd /system && install -d -o 10001 -g 0 -m 770 data var/lib/kafka/data bitnami/kafka/data \
-      tmp/kraft-combined-logs tmp/kafka-logs
-# A new volume gets the owner of its mount point. These are for docker-compose.secure.yml.
-RUN mkdir /system/secrets && cd /system/secrets \
+ && install -d -o 10001 -g 0 node_modules/.cache
+# A new volume gets the owner of its mount point. The secrets are for docker-compose.secure.yml.
+RUN cd /system && install -d -o 10001 -g 0 -m 770 \
+      $(sed -n 's/^naru.log.dir.candidates=/,/; T; s|,/| |gp' /opt/naru/deploy/server.properties) \
+ && mkdir secrets && cd secrets \
  && install -d -o 10001 -g 0 -m 700 console registry rest connect mirror sql prometheus
 # Warm the compile cache with a broker and the registry. It is per user, so use the runtime user.
 # The registry loads its code and exits, because it rejects the setting. With

@@ -1,14 +1,19 @@
-// Usage: node dev/image.ts DIRECTORY
-// Writes the application directory of the container image, and prints the system libraries that it
-// needs. deploy/Dockerfile runs it.
+// Usage: node dev/image.ts INSTALLATION CPU DIRECTORY
+// Writes the application directories of the container images to DIRECTORY/default and
+// DIRECTORY/dev. Third-party packages come from INSTALLATION, where `npm ci --cpu CPU` has run.
+// deploy/Dockerfile runs it.
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { buildPackages } from './release/build.ts'
-import { assembleImage, systemLibraries } from './release/image.ts'
+import { assembleDevImage, assembleImage } from './release/image.ts'
 
-const [target] = process.argv.slice(2)
-if (target === undefined) throw new Error('Usage: node dev/image.ts DIRECTORY')
+const [directory, cpu, target] = process.argv.slice(2)
+if (directory === undefined || cpu === undefined || target === undefined) {
+  throw new Error('Usage: node dev/image.ts INSTALLATION CPU DIRECTORY')
+}
 using staging = mkdtempDisposableSync(join(tmpdir(), 'naru-image-'))
-assembleImage(await buildPackages(staging.path), resolve(target))
-console.log(systemLibraries(target).join('\n'))
+const packages = await buildPackages(staging.path)
+const installation = { directory: resolve(directory), cpu }
+assembleImage(packages, resolve(target, 'default'), installation)
+assembleDevImage(packages, resolve(target, 'dev'), installation)

@@ -1,9 +1,11 @@
-/** Assembles the application directory of the container image. */
-import { spawnSync } from 'node:child_process'
+/** Assembles the application directories of the container images. */
 import * as fs from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
+import { brokerVariables, throughputFlags } from '../../packages/common/runtime/src/v8-flags.ts'
 import type { BuiltPackage } from './build.ts'
-import { isOwn, root } from './workspaces.ts'
+import { directoryOf } from './linker.ts'
+import { cli, closureOf } from './tarballs.ts'
+import { isOwn, root, type Workspace } from './workspaces.ts'
 
 interface Manifest {
   readonly name: string
@@ -15,25 +17,42 @@ interface Manifest {
   readonly peerDependenciesMeta?: Record<string, { readonly optional?: boolean }>
 }
 
-/** Matches `linux-x64` and `darwin-x64+arm64`. */
-const platform = new RegExp(`^${process.platform}-(.+\\+)?${process.arch}\\b`)
+/** Where the third-party packages of an image come from. */
+export interface Installation {
+  /** A directory in which `npm ci` has run with the checkout's manifests. */
+  readonly directory: string
+  /** The architecture for which npm has chosen native code, named as in `process.arch`. */
+  readonly cpu: string
+}
+
+const checkout: Installation = { directory: root, cpu: process.arch }
+
+/** The workspaces that the development image lacks. deploy/dev/naru rejects their commands. */
+const omittedFromDev = ['console', 'demo', 'mirror', 'rest-proxy', 'sql'].map(
+  (name) => `@naru/${name}`,
+)
 
 /**
  * Writes the packages, their dependencies and the files of deploy/ to `target`. The dependencies
- * are copied from the checkout, so they have the versions of package-lock.json. Where npm has
+ * are copied from `installation`, so they have the versions of package-lock.json. Where npm has
  * installed one version twice, the second copy becomes a link.
  */
-export function assembleImage(packages: readonly BuiltPackage[], target: string): void {
+export function assembleImage(
+  packages: readonly BuiltPackage[],
+  target: string,
+  installation = checkout,
+): void {
+  const { cpu } = installation
   for (const { name, directory } of packages) {
-    copyPackage(directory, join(target, 'node_modules', name))
+    copyPackage(directory, join(target, 'node_modules', name), cpu)
   }
   const copies = new Map<string, string>()
-  for (const directory of dependenciesOf(packages)) {
+  for (const directory of dependenciesOf(packages, installation.directory)) {
     const { name, version } = manifestIn(directory)
-    const destination = join(target, relative(root, directory))
+    const destination = join(target, relative(installation.directory, directory))
     const copy = copies.get(`${name}@${version}`)
     if (copy === undefined) {
-      copyPackage(directory, destination)
+      copyPackage(directory, destination, cpu)
       copies.set(`${name}@${version}`, destination)
     } else {
       fs.mkdirSync(dirname(destination), { recursive: true })
@@ -48,25 +67,44 @@ export function assembleImage(packages: readonly BuiltPackage[], target: string)
 }
 
 /**
- * The shared libraries that Node and the addons in `target` load from the system. Linux only. An
- * addon may also link to a library of its own package, like DuckDB's; `target` has it already.
+ * Like `assembleImage`, for the development image: the broker, the schema registry and the client
+ * commands. The command does not depend on connectors or optional packages, so these drop out too.
  */
-export function systemLibraries(target: string): string[] {
-  const application = fs.realpathSync(target)
-  const addons = fs.globSync(join(application, 'node_modules/**/*.node'))
-  const { error, stdout } = spawnSync('ldd', [process.execPath, ...addons], { encoding: 'utf8' })
-  if (error !== undefined) throw error
-  const libraries = new Set(stdout.match(/\/\S+(?= \(0x)/g))
-  return [...libraries].filter((path) => !path.startsWith(`${application}/`))
+export function assembleDevImage(
+  packages: readonly BuiltPackage[],
+  target: string,
+  installation = checkout,
+): void {
+  const workspaces = packages.flatMap(({ members }) => members)
+  const needed = closureOf(
+    cli,
+    workspaces.filter(({ name }) => !omittedFromDev.includes(name)),
+  )
+  const isKept = ({ name }: Workspace) => needed.has(name) && !omittedFromDev.includes(name)
+  const tarballs = packages.filter(({ members }) => members.some(isKept))
+  const reduced = tarballs.map((built) => ({ ...built, members: built.members.filter(isKept) }))
+  assembleImage(reduced, target, installation)
+  for (const tarball of tarballs) {
+    for (const workspace of tarball.members.filter((member) => !isKept(member))) {
+      const directory = directoryOf({ workspace, tarball })
+      fs.rmSync(join(target, 'node_modules', tarball.name, directory), { recursive: true })
+    }
+  }
+  // deploy/dev/kafka-tool sources this file.
+  const exports = Object.entries(brokerVariables).map(
+    ([name, value]) => `export ${name}="\${${name}-${value}}"\n`,
+  )
+  const flags = `flags='${throughputFlags.join(' ')}'\n`
+  fs.writeFileSync(join(target, 'broker-flags'), [flags, ...exports].join(''))
 }
 
-/** The directories of the third-party packages that `packages` need at run time. */
-function dependenciesOf(packages: readonly BuiltPackage[]): Set<string> {
+/** The directories of the third-party packages in `base` that `packages` need at run time. */
+function dependenciesOf(packages: readonly BuiltPackage[], base: string): Set<string> {
   const directories = new Set<string>()
   for (const { path, dependencies } of packages.flatMap(({ members }) => members)) {
     for (const name of Object.keys(dependencies).filter((entry) => !isOwn(entry))) {
-      const directory = locate(name, join(root, path))
-      if (directory !== join(root, 'node_modules', name)) {
+      const directory = locate(name, join(base, path), base)
+      if (directory !== join(base, 'node_modules', name)) {
         throw new Error(`${name} of ${path} must be in the root node_modules, got ${directory}`)
       }
       directories.add(directory)
@@ -75,7 +113,7 @@ function dependenciesOf(packages: readonly BuiltPackage[]): Set<string> {
   for (const directory of directories) {
     for (const name of runtimeDependencies(manifestIn(directory))) {
       // An optional dependency for another platform is not installed.
-      const found = locate(name, directory)
+      const found = locate(name, directory, base)
       if (found !== undefined && runsOnGlibc(manifestIn(found))) directories.add(found)
     }
   }
@@ -95,17 +133,19 @@ function runtimeDependencies(manifest: Manifest): string[] {
 /** Some versions of npm install the native code for both C libraries, which doubles DuckDB. */
 const runsOnGlibc = ({ libc }: Manifest) => libc?.includes('glibc') ?? true
 
-/** Finds a package as Node does, but only within the checkout. */
-function locate(name: string, from: string): string | undefined {
+/** Finds a package as Node does, but only within `base`. */
+function locate(name: string, from: string, base: string): string | undefined {
   const directory = join(from, 'node_modules', name)
   if (fs.existsSync(join(directory, 'package.json'))) return directory
-  return from === root ? undefined : locate(name, dirname(from))
+  return from === base ? undefined : locate(name, dirname(from), base)
 }
 
 const omittedDirectories = ['node_modules', 'test', 'docs', 'examples', 'benchmark', 'benchmarks']
 
 /** Omits nested packages, tests, declarations, source maps, manuals and foreign native code. */
-function copyPackage(source: string, destination: string): void {
+function copyPackage(source: string, destination: string, cpu: string): void {
+  // Matches `linux-x64` and `darwin-x64+arm64`.
+  const platform = new RegExp(`^${process.platform}-(.+\\+)?${cpu}\\b`)
   // Some packages have their license only in the README.
   const hasLicenseFile = fs.readdirSync(source).some((name) => /^licen[cs]e/i.test(name))
   const isNeeded = (path: string) =>

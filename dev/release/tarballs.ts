@@ -74,7 +74,7 @@ export const isConnector = (name: string): boolean => name.startsWith('@naru/con
 const nameOf = ({ name }: Workspace) => name
 
 /** The workspace, the workspaces that it depends on transitively, and their direct dependencies. */
-function closureOf(start: string, workspaces: readonly Workspace[]): Set<string> {
+export function closureOf(start: string, workspaces: readonly Workspace[]): Set<string> {
   const names = new Set([start])
   for (const name of names) {
     const dependencies = workspaces.find((workspace) => workspace.name === name)?.dependencies

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { entryPoints } from '../../dev/entry-points.ts'
 import { apiReports } from '../../dev/release/api-report.ts'
 import { type BuiltPackage, buildPackages, packAll } from '../../dev/release/build.ts'
-import { assembleImage, systemLibraries } from '../../dev/release/image.ts'
+import { assembleDevImage, assembleImage } from '../../dev/release/image.ts'
 import { supportedLibs } from '../../dev/release/lowering.ts'
 import { planTarballs } from '../../dev/release/tarballs.ts'
 import { publicSubpaths, readWorkspaces, root, unscoped } from '../../dev/release/workspaces.ts'
@@ -415,17 +415,8 @@ describe('the application directory of the image', () => {
   })
 
   it.runIf(process.platform === 'linux')('fits into 300 MB with Node and its libraries', () => {
-    const files = entries().filter((entry) => entry.isFile())
-    const libraries = systemLibraries(image.path)
-    expect(libraries.map((path) => basename(path))).toContain('libc.so.6')
-    expect(files.filter(({ name }) => libraries.some((path) => basename(path) === name))).toEqual(
-      [],
-    )
-    const paths = files.map(({ parentPath, name }) => join(parentPath, name))
-    const bytes = [process.execPath, ...libraries, ...paths].map((path) => fs.statSync(path).size)
-    // The build adds a compile cache.
-    const cacheBytes = 10e6
-    expect(bytes.reduce((sum, size) => sum + size, cacheBytes)).toBeLessThan(300e6)
+    // The build adds a compile cache of 10 MB, and 7 MB of shared libraries.
+    expect(sizeOf(image) + fs.statSync(process.execPath).size + 17e6).toBeLessThan(300e6)
   })
 
   it('loads every module, and starts a broker', async () => {
@@ -434,3 +425,31 @@ describe('the application directory of the image', () => {
     await image.run('node', ['--input-type=module', '-e', script])
   })
 })
+
+describe('the application directory of the development image', () => {
+  const image = new Project(join(directory, 'dev-image'))
+
+  beforeAll(() => assembleDevImage(packages, image.path))
+
+  it('fits into 50 MB, without connectors, the console, SQL and optional packages', () => {
+    const omitted = '{connector-*,console,sql,sql-batch,s3-store,@duckdb,@aws-sdk,pg}'
+    expect(image.files(`node_modules/{.,@naru,@naru/cli}/${omitted}`)).toEqual([])
+    expect(sizeOf(image)).toBeLessThan(50e6)
+  })
+
+  it('loads every command that deploy/dev/naru does not reject', async () => {
+    const commands = image
+      .files('node_modules/@naru/cli/src/commands/*.js')
+      .filter((file) => !/^(connect-|dev\.|mirror-|sql-|topic-restore)/.test(basename(file)))
+    expect(commands.length).toBeGreaterThan(0)
+    image.write('all.js', commands.map((file) => `import './${file}'\n`).join(''))
+    await image.run('node', ['all.js'])
+  })
+})
+
+function sizeOf({ path }: Project): number {
+  return fs
+    .readdirSync(path, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .reduce((sum, { parentPath, name }) => sum + fs.statSync(join(parentPath, name)).size, 0)
+}
