@@ -1,4 +1,4 @@
-// Usage: npm run release -- VERSION [--no-image]
+// Usage: npm run release -- VERSION [--no-image] [--arch amd64|arm64]...
 // Sets the version in the checkout, and builds everything that a release needs in dist/. It does
 // not commit, tag or publish. See docs/internals/RELEASING.md.
 import { execFileSync, spawnSync } from 'node:child_process'
@@ -15,6 +15,8 @@ import { root } from './release/workspaces.ts'
 
 const dist = join(root, 'dist')
 const baseline = 'proto/released.binpb'
+/** The architectures of the images, with Docker's names. */
+const allArchitectures = ['amd64', 'arm64']
 
 const read = (path: string) => fs.readFileSync(join(root, path), 'utf8')
 
@@ -69,6 +71,43 @@ function buildImageContext(version: string): string {
   return archive(`image/naru-context-${version}.tar.gz`, ['--null', '-T', '-'], files)
 }
 
+function validateBuilder(architectures: readonly string[]): void {
+  const { status, stdout } = spawnSync('docker', ['buildx', 'inspect', '--bootstrap'], {
+    encoding: 'utf8',
+  })
+  if (status !== 0) {
+    throw new Error('Building the images needs a Docker engine and buildx. Or pass --no-image')
+  }
+  for (const architecture of architectures) {
+    if (!allArchitectures.includes(architecture)) {
+      throw new Error(`--arch must be ${allArchitectures.join(' or ')}, got ${architecture}`)
+    }
+    if (!stdout.includes(`linux/${architecture}`)) {
+      const remedy = 'Install QEMU with binfmt_misc, or select another architecture with --arch'
+      throw new Error(`Docker cannot run linux/${architecture} programs here. ${remedy}`)
+    }
+  }
+}
+
+/**
+ * Returns the tags. Each architecture has its own, because not every engine can store an image for
+ * several. The images for this machine also get the plain version.
+ */
+function buildImages(version: string, architectures: readonly string[], context: Buffer): string[] {
+  const own = process.arch === 'x64' ? 'amd64' : process.arch
+  const targets = { naru: [], 'naru-dev': ['--target', 'dev'] }
+  return architectures.flatMap((architecture) =>
+    Object.entries(targets).flatMap(([name, target]) => {
+      const tag = `${name}:${version}`
+      const tags = [`${tag}-${architecture}`, ...(architecture === own ? [tag] : [])]
+      const build = ['buildx', 'build', '--load', '--platform', `linux/${architecture}`]
+      const options = ['-f', 'deploy/Dockerfile', ...target, ...tags.flatMap((it) => ['-t', it])]
+      run('docker', [...build, ...options, '-'], context)
+      return tags
+    }),
+  )
+}
+
 function writeChecksums(): void {
   const lines = fs
     .globSync('**/*.{tgz,gz,whl}', { cwd: dist })
@@ -82,17 +121,18 @@ function writeChecksums(): void {
 
 async function release(): Promise<void> {
   const { values, positionals } = parseArgs({
-    options: { image: { type: 'boolean', default: true } },
+    options: {
+      image: { type: 'boolean', default: true },
+      arch: { type: 'string', multiple: true, default: allArchitectures },
+    },
     allowNegative: true,
     allowPositionals: true,
   })
   const [version, ...others] = positionals
   if (version === undefined || others.length > 0) {
-    throw new Error('Usage: npm run release -- VERSION [--no-image]')
+    throw new Error('Usage: npm run release -- VERSION [--no-image] [--arch amd64|arm64]...')
   }
-  if (values.image && spawnSync('docker', ['info']).status !== 0) {
-    throw new Error('Building the image needs a Docker engine. Start one, or pass --no-image')
-  }
+  if (values.image) validateBuilder(values.arch)
   if (spawnSync('python3', ['-c', 'import ensurepip']).status !== 0) {
     throw new Error('Building the Python library needs python3 with its venv module')
   }
@@ -105,14 +145,10 @@ async function release(): Promise<void> {
   run('npm', ['run', 'docs:build'])
   archive(`site/naru-site-${version}.tar.gz`, ['-C', 'site/dist', '.'])
   const context = fs.readFileSync(buildImageContext(version))
-  if (values.image) {
-    const build = ['build', '-f', 'deploy/Dockerfile']
-    run('docker', [...build, '-t', `naru:${version}`, '-'], context)
-    run('docker', [...build, '--target', 'dev', '-t', `naru-dev:${version}`, '-'], context)
-  }
+  const tags = values.image ? buildImages(version, values.arch, context) : []
   // Written last, so that an incomplete release has none.
   writeChecksums()
-  const images = values.image ? `, and the images naru:${version} and naru-dev:${version}` : ''
+  const images = values.image ? `, and the images ${tags.join(', ')}` : ''
   console.log(`Built ${version} in ${dist}${images}`)
 }
 

@@ -43,3 +43,22 @@ jobs:
         with:
           name: soak-logs
           path: /tmp/naru-soak-*/**/*.log
+
+  # Builds a release with its images for both architectures, and publishes nothing.
+  release:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: docker/setup-qemu-action@v3
+        with:
+          platforms: arm64
+      - run: npm run release -- 999.0.0
+      - name: Each image runs
+        run: |
+          for arch in amd64 arm64; do
+            docker run --rm --platform "linux/$arch" "naru:999.0.0-$arch" version
+            docker run --rm --platform "linux/$arch" "naru-dev:999.0.0-$arch" naru version
+          done
