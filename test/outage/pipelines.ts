@@ -1,24 +1,18 @@
-/** Starts every service in this process, and passes numbered records through each. */
+/** Starts every service, and passes numbered records through each. */
 import { appendFile, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Clock, Logger } from '@naru/base'
 import type { Client } from '@naru/client'
 import { connectWorker } from '@naru/connect'
 import { webConsole } from '@naru/console'
 import { type MirrorStatus, mirrorWorker } from '@naru/mirror'
 import { schemaRegistry } from '@naru/registry'
 import { restProxy } from '@naru/rest-proxy'
-import {
-  type ServiceConfig,
-  type ServiceDefinition,
-  type ServiceKeys,
-  startService,
-} from '@naru/service-kit'
+import type { ServiceConfig, ServiceDefinition, ServiceKeys } from '@naru/service-kit'
 import { sqlServer } from '@naru/sql'
-import { KafkaStreams, StreamsBuilder } from '@naru/streams'
+import type * as Streams from '@naru/streams'
 import { expect } from 'vitest'
 import { recordsIn } from '../support/mirrors.ts'
 import { embedded, RestClient } from '../support/rest-client.ts'
@@ -29,6 +23,8 @@ export interface Pipeline {
   readonly name: string
   /** Whether each id must arrive exactly once and in order, rather than at least once. */
   readonly isExact: boolean
+  /** Whether its reader holds a session that ends with the service's process. */
+  readonly hasSession?: boolean
   /** Called again with the same id after a failure. */
   write(id: number): Promise<unknown>
   /** The ids that have arrived. */
@@ -45,13 +41,26 @@ export interface TestedCluster {
   readonly client: Client
 }
 
+/** Decides where the services and applications run, and in which version. */
+export interface Host {
+  /** Returns the service's URL. */
+  startService<Keys extends ServiceKeys>(
+    definition: ServiceDefinition<Keys>,
+    settings: Partial<ServiceConfig<NoInfer<Keys>>>,
+  ): Promise<string>
+  /** Returns a getter of the running instance. */
+  startStreams(
+    define: (library: typeof Streams) => Streams.Topology,
+    options: Streams.StreamsOptions,
+  ): Promise<() => Streams.KafkaStreams>
+}
+
 export interface Environment extends TestedCluster {
   /** The source of the mirrors. */
   readonly source: TestedCluster
   readonly directory: string
-  readonly clock: Clock
   readonly resources: AsyncDisposableStack
-  loggerOf(name: string): Logger
+  readonly host: Host
 }
 
 export async function startPipelines(environment: Environment): Promise<Pipeline[]> {
@@ -106,10 +115,17 @@ async function proxy(environment: Environment): Promise<Pipeline[]> {
       read: produced.read,
       checkHealth: () => checkReady(api),
     },
-    { name: 'REST consumer', isExact: false, write: consumed.write, read: () => polled },
+    {
+      name: 'REST consumer',
+      isExact: false,
+      hasSession: true,
+      write: consumed.write,
+      read: () => polled,
+    },
     {
       name: 'REST event stream',
       isExact: true,
+      hasSession: true,
       write: streamed.write,
       read: () => events.filter(Array.isArray).flatMap((data) => data.map(({ value }) => value)),
       async checkDuringOutage() {
@@ -256,31 +272,31 @@ async function consoleServer(environment: Environment): Promise<Pipeline[]> {
 }
 
 async function streams(environment: Environment): Promise<Pipeline[]> {
-  const { bootstrap, clock, directory, resources } = environment
+  const { bootstrap, directory, host } = environment
   const create = async (processingGuarantee: 'at_least_once' | 'exactly_once') => {
     const { name, write } = await topic(environment, `streams-${processingGuarantee}`)
-    const builder = new StreamsBuilder()
-    builder
-      .stream<string, number>(name)
-      .groupBy((_, id) => String(id), { name: 'by-id' })
-      .count({ store: 'counts' })
-    const instance = new KafkaStreams(builder.build(), {
+    const define = ({ StreamsBuilder }: typeof Streams) => {
+      const builder = new StreamsBuilder()
+      builder
+        .stream<string, number>(name)
+        .groupBy((_, id) => String(id), { name: 'by-id' })
+        .count({ store: 'counts' })
+      return builder.build()
+    }
+    const instance = await host.startStreams(define, {
       applicationId: name,
       bootstrap,
       processingGuarantee,
       stateDir: join(directory, 'streams'),
-      clock,
-      logger: environment.loggerOf(name),
     })
-    await resources.use(instance).start()
     const counts = () =>
-      Array.fromAsync(instance.store('counts').range(), ({ key, value }) => [key, value])
+      Array.fromAsync(instance().store('counts').range(), ({ key, value }) => [key, value])
     return {
       name,
       isExact: processingGuarantee === 'exactly_once',
       write,
       read: async () => repeated(await counts()),
-      checkHealth: () => expect(instance.state).toBe('running'),
+      checkHealth: () => expect(instance().state).toBe('running'),
     }
   }
   return Promise.all([create('at_least_once'), create('exactly_once')])
@@ -288,14 +304,11 @@ async function streams(environment: Environment): Promise<Pipeline[]> {
 
 /** Starts a service with its default timeouts. */
 async function start<Keys extends ServiceKeys>(
-  { bootstrap, clock, resources, loggerOf }: Environment,
+  { host }: Environment,
   definition: ServiceDefinition<Keys>,
   settings: Partial<ServiceConfig<NoInfer<Keys>>>,
 ): Promise<RestClient> {
-  const config = { ...settings, 'bootstrap.servers': bootstrap }
-  const logger = loggerOf(definition.name)
-  const service = await startService(definition, { config, clock, logger })
-  return new RestClient(resources.use(service).url)
+  return new RestClient(await host.startService(definition, settings))
 }
 
 /** Returns the body of the response. Rejects unless the request succeeds. */

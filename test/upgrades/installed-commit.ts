@@ -13,8 +13,12 @@ export const level15Commit = '3ba5e85d3'
 export const hasGitHistory =
   spawnSync('git', ['-C', root, 'cat-file', '-e', baselineCommit]).status === 0
 
-/** Returns the commit's `naru start`. Installs it in the cache of `npm run bench -- compare`. */
+/** Returns the commit's `naru`. Installs it in the cache of `npm run bench -- compare`. */
+export async function executableOf(commit: string): Promise<string> {
+  return (await installCommit(resolveCommit(commit, 'The version'), commitCache())).executable
+}
+
+/** Returns the commit's `naru start`. */
 export async function entryPointOf(commit: string): Promise<readonly string[]> {
-  const { executable } = await installCommit(resolveCommit(commit, 'The version'), commitCache())
-  return [executable, 'start']
+  return [await executableOf(commit), 'start']
 }
