@@ -67,7 +67,8 @@ async function write(
   // Fences the registry only if there is something to write.
   if (update().records.length === 0) return
   const barrier = { key: noopKey(null), value: null }
-  await new FencedWriter(client, topic, { barrier, checkLeadership() {} }).write(update)
+  await using writer = new FencedWriter(client, topic, { barrier, checkLeadership() {} })
+  await writer.write(update)
 }
 
 function changesOf(originals: SchemaLog, copies: SchemaLog, from: bigint): StoreRecord[] {

@@ -21,7 +21,7 @@ export type Update<T> = () => { readonly records: readonly StoreRecord[]; readon
  * another instance takes over later, this one's next commit fails, so an update that was derived
  * from stale state never commits.
  */
-export class FencedWriter {
+export class FencedWriter implements AsyncDisposable {
   readonly #client: Client
   readonly #topic: CompactedTopic
   readonly #options: FencedWriterOptions
@@ -67,6 +67,14 @@ export class FencedWriter {
       this.#queue.run(() => attempt().catch(retry)),
       signal,
     )
+  }
+
+  /**
+   * Closes the producer, which has a connection of its own, after the pending writes. A writer that
+   * lives as long as its client need not be disposed of.
+   */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#queue.run(async () => this.#discardProducer())
   }
 
   async #takeOver(): Promise<Producer> {
