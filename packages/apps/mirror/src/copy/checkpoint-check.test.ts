@@ -77,7 +77,8 @@ function resume(scenario: Scenario, { partition = 0, sourceStart = 0n } = {}) {
     state: { awaitTransactions: async () => scenario.meanwhile?.(scenario) },
     checkpoints: { get, record: () => ({}) },
   }
-  const context = { target: targetOf(scenario), store } as unknown as WorkerContext
+  const clock = { monotonic: () => 0 }
+  const context = { target: targetOf(scenario), store, clock } as unknown as WorkerContext
   return new TransactionalCopy(context).resume(
     { link: { ...link, startOffsets: [2] }, partition },
     context.target,
