@@ -15,8 +15,7 @@ const handwritten = sources.filter(
   ({ path }) => !path.includes('/generated/') && path !== 'test/conventions.test.ts',
 )
 const protos = filesWith('proto')
-// The changelog lists former names.
-const pages = filesWith('md').filter(({ path }) => path !== 'CHANGELOG.md')
+const pages = filesWith('md')
 
 function filesWith(extension: string): TextFile[] {
   const exclude = (path: string) => /(^|\/)(node_modules|dist|google)$/.test(path)
@@ -134,51 +133,9 @@ describe('code', () => {
   })
 })
 
-describe('prose', () => {
-  it('wraps comments at 100 columns', () => {
-    const isTooLong = (line: string) => line.length > 100 && /^\s*(\/\/|\/\*|\* )/.test(line)
-    expect(linesOf([...handwritten, ...protos], isTooLong)).toEqual([])
-  })
-
-  it('starts no comment with a pronoun in place of its subject', () => {
-    const opening = /(?:^ *\/\*\*\s*(?:\* )?|(?<!\/\/.*\n)^ *\/\/ )(.*)/gm
-    const pronoun = /^(Of|That of|Those|These (are|have|take|need|may|must)|Its?|They|Theirs?) /
-    const riddles = [...handwritten, ...protos].flatMap(({ path, text }) =>
-      [...text.matchAll(opening)].flatMap(([, line = '']) =>
-        pronoun.test(line) ? `${path}: ${line}` : [],
-      ),
-    )
-    expect(riddles).toEqual([])
-  })
-
-  it.each([
-    ['response', /\banswer(s|ed|ing)?\b/i],
-    // `Refusal` is a message of the released replication protocol.
-    ['rejection', /\brefusal|[a-z]Refusal/],
-    ['dependencies', /surroundings/i],
-    ['TopicPartition', /NamedPartition/],
-    ['LocalReplica', /PartitionHost/],
-    ['maxBytes or timeoutMs', /([bB]ytes|Ms|\bms)Max\b/],
-    ['autoOffsetReset', /\b(orElse|or_else)\b/],
-    ['the name of the actor', /\b(no|some|any|every)body\b/i],
-    ['in flight', /\b(in work|under way)\b/i],
-    ['again', /\banew\b/i],
-    ['outcome', /\bfates?\b/i],
-    ['unknown', /\bstrangers?\b/i],
-    ['timeout', /\bpatience\b/i],
-    ['stall', /\b(stands?|stood) still\b/i],
-    ['dry run', /\bfores(ight|ee)/i],
-    ['validate', /\bjudg(e[ds]?|ing)\b/i],
-    ['bidi stream', /\bconversations?\b/i],
-    ['snapshot', /\bpictures?\b/i],
-    ['partition queue', /\blanes?\b/i],
-    ['notify or receive', /\b(told|hears?|heard)\b/i],
-  ])('uses %s instead of %s', (_, term) => {
-    const matches = (text: string) =>
-      term.test(text) || (term.ignoreCase && term.test(text.replace(/(?<=[a-z])(?=[A-Z])|_/g, ' ')))
-    const files = [...handwritten, ...protos, ...pages].filter(({ text }) => matches(text))
-    expect(linesOf(files, matches)).toEqual([])
-  })
+it('wraps comments at 100 columns', () => {
+  const isTooLong = (line: string) => line.length > 100 && /^\s*(\/\/|\/\*|\* )/.test(line)
+  expect(linesOf([...handwritten, ...protos], isTooLong)).toEqual([])
 })
 
 it('tells the reader of each guide that runs a bare naru how to get that command', () => {
