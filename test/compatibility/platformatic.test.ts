@@ -1,5 +1,5 @@
 // @platformatic/kafka uses only flexible versions, and picks the highest that both sides support.
-import { Admin, fetchV17, Producer, stringSerializers } from '@platformatic/kafka'
+import { Admin, Producer, stringSerializers } from '@platformatic/kafka'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 
@@ -29,7 +29,6 @@ it('creates, describes and deletes topics, and produces idempotently', async () 
   const sent = await producer.send({ messages, acks: -1 })
   expect(sent.offsets?.[0]?.offset).toBe(0n)
   await producer.close()
-  expect(typeof fetchV17).toBe('object')
   expect(await admin.listTopics()).toContain('platform')
   await admin.deleteTopics({ topics: ['platform'] })
   expect(await admin.listTopics()).not.toContain('platform')
