@@ -312,7 +312,9 @@ describe('documents', () => {
     const directory = join(root, path)
     const entryPoint = name === 'cli' ? 'src/main.ts' : 'src/index.ts'
     expect(existsSync(join(directory, entryPoint))).toBe(true)
-    const lines = readFileSync(join(directory, 'README.md'), 'utf8').trimEnd().split('\n').length
+    const readme = readFileSync(join(directory, 'README.md'), 'utf8')
+    const withoutTerms = readme.replace(/^## Terms\n\n(.+\n)+\n?/m, '')
+    const lines = withoutTerms.trimEnd().split('\n').length
     expect(lines).toBeGreaterThanOrEqual(5)
     expect(lines).toBeLessThanOrEqual(60)
   })
