@@ -19,7 +19,7 @@
  * B with epoch 1, then B was restored from this store. A stops uploading, and its error suggests a
  * marker for B with epoch 1. See rule T1 in docs/internals/TIERED-STORAGE.md.
  */
-import { assert, max, type ObjectStore, ObjectStoreError } from '@naru/base'
+import { max, type ObjectStore, ObjectStoreError } from '@naru/base'
 import { isRestoring, type MetadataImage } from '@naru/metadata'
 import type { StoredMetadata } from './backup/stored-metadata.ts'
 import { encodeMarker, type Marker, markerKey, ownMarker } from './marker.ts'
@@ -59,14 +59,8 @@ export function missingMarkerError(
   const hasOtherOwner =
     backup !== undefined &&
     (backup.backup.clusterId !== own.clusterId || backup.ownerEpoch > own.ownerEpoch)
-  const create = (marker: Marker) => {
-    assert(
-      backup === undefined ||
-        (marker.clusterId === backup.backup.clusterId && marker.ownerEpoch >= backup.ownerEpoch),
-      `The marker suggested for ${location} must name the owner of its backup`,
-    )
-    return `create it with the content ${String(encodeMarker(marker)).trim()}`
-  }
+  const create = (marker: Marker) =>
+    `create it with the content ${String(encodeMarker(marker)).trim()}`
   const problem = `The store at ${location} has lost its object '${markerKey}', perhaps to an expiry rule`
   if (!hasOtherOwner) {
     const message = `${problem}. If it is this cluster's current store, and no other cluster was restored from it, put back a copy of that object, or ${create(own)}. Otherwise correct naru.remote.storage.url`

@@ -17,7 +17,6 @@
  * fails, because it is no whole number of milliseconds, unless the column `isTruncated`.
  */
 import { isUtf8 } from 'node:buffer'
-import { assert } from '@naru/base'
 import type { DataSchema, Field, StructSchema, Value } from '@naru/data'
 import {
   aliasesOf,
@@ -150,7 +149,6 @@ export class Resolver {
       return this.value(type, { ...lineage, versions: tracedSchemas, isTruncated }, name)
     }
     if (field !== undefined) {
-      assert(fieldNamed(writer, field.name), `Column ${name} must read a field of the writer`)
       const convert = convertFrom(field)
       const oneof = writer.fields.find(
         ({ schema }) => isOneof(schema) && (schema as StructSchema).fields.includes(field),

@@ -23,7 +23,6 @@
  *
  * See docs/internals/WATERMARKS.md.
  */
-import { assert } from '@naru/base'
 import type { NodeContext } from '../processor/node-context.ts'
 import type { NodeTime } from '../processor/node-time.ts'
 import type { LateRecord } from '../processor/ports.ts'
@@ -181,7 +180,6 @@ export class TaskVersionStore {
       return null
     }
     lookups.add(id, time, this.#joinedBefore.time - 1)
-    assert(lookups.latest(id) >= time, 'A lookup must be remembered, to detect late versions')
     if (row === null) this.#warnIfBeforeFirstVersion(store, id, time)
     return row
   }

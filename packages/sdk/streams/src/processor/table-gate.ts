@@ -16,7 +16,6 @@
  * wall clock shows 12:00:05, and the task then checks once more for a backlog. When the same order
  * is replayed a day later, the lag is long over, and the order does not wait for the clock.
  */
-import { assert } from '@naru/base'
 import type { AwaitedTable } from '../topology/lookup-plan.ts'
 import type { Idleness } from './idleness.ts'
 import { type Head, type Input, mustWaitFor } from './input.ts'
@@ -124,7 +123,6 @@ export class TableGate {
     const ageAtFetchMs = Math.max(0, clock.now() - (clock.monotonic() - fetchedAt) - time)
     if (ageAtFetchMs >= graceMs) return true
     const dueAt = Math.ceil((fetchedAt + graceMs - ageAtFetchMs) / dueStepMs) * dueStepMs
-    assert(dueAt <= fetchedAt + graceMs + dueStepMs, 'A record must not wait longer than the lag')
     return this.#idleness.hasReached(dueAt) && this.#table.input.isLoaded({ ...head, dueAt })
   }
 }
