@@ -5,7 +5,7 @@ import { type MemoryHolder, SlowClientMonitor } from './slow-client-monitor.ts'
  * What memory is used for. A request takes several kinds in turn, so one common limit could
  * deadlock: if requests filled it, none could get the memory for its response. Each kind therefore
  * has a *reserve* that the others cannot take, and the holder of a lease may wait only for a kind
- * that is further down this list. A *lease* is a reservation of bytes in the pool.
+ * that is further down this list.
  */
 const kinds = [
   'grpc-request',

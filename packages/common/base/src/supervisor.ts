@@ -1,7 +1,7 @@
 /**
- * With `naru start --shards`, a *supervisor* process runs several brokers, the *shards*, on one
- * host. They share one HTTP port, so the shard that gets a request *gathers* reports from all
- * shards in order to respond for the host. This is the interface between the two sides.
+ * With `naru start --shards`, a supervisor runs several shards on one host. They share one HTTP
+ * port, so the shard that gets a request *gathers* reports from all shards in order to respond for
+ * the host. This is the interface between the two sides.
  */
 
 /** A shard as the supervisor found it. */

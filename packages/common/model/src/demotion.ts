@@ -1,6 +1,6 @@
 /**
- * A *demotion* moves the leaderships away from a broker or log directory that runs but cannot serve
- * well. See docs/internals/decisions/0013-demote-brokers-that-cannot-serve.md.
+ * The reasons for a demotion, and the impairment that each causes. See
+ * docs/internals/decisions/0013-demote-brokers-that-cannot-serve.md.
  */
 
 /** The index is the ordinal on disk: never reorder. */

@@ -1,8 +1,7 @@
 /**
- * A cluster starts a new *history* whenever it goes back in time, by a quorum recovery or a
- * restore. Each partition may then end earlier than it did, independently of the others. Every
- * history has its own range of leader epochs, so a client can tell it from any epoch that it sees.
- * Apache Kafka has only history 0.
+ * Each restore or quorum recovery starts a new history. Each partition may then end earlier than it
+ * did, independently of the others. Every history has its own range of leader epochs, so a client
+ * can tell it from any epoch that it sees. Apache Kafka has only history 0.
  */
 
 /** The size of the range of leader epochs that belongs to one history. */

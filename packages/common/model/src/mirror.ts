@@ -1,7 +1,7 @@
 /**
- * The contract between brokers and offset-preserving *mirrors*, which copy a topic from another
- * cluster. The resulting *mirror topic* is read-only for clients until it is *promoted*. Its state
- * is kept in the topic configs below. See docs/internals/MIRRORING.md.
+ * The contract between brokers and offset-preserving mirrors. A mirror topic is read-only for
+ * clients until it is promoted. Its state is kept in the topic configs below. See
+ * docs/internals/MIRRORING.md.
  */
 
 export const mirrorStateConfig = 'naru.mirror.state'

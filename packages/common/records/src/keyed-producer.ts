@@ -1,7 +1,7 @@
 /**
- * A client without a Kafka producer can attach an *idempotency key* to a write. The hash of the key
+ * A client without a Kafka producer can attach an idempotency key to a write. The hash of the key
  * serves as the producer id, so that a partition recognizes a retry as it does for an idempotent
- * producer. Such a producer id is called *keyed*.
+ * producer. Such a producer id is called keyed.
  */
 
 /** Ids derived from idempotency keys occupy the upper half of the producer id space. */

@@ -1,8 +1,8 @@
 /**
- * Checks whether data that was written with one schema, the *writer*, can be read with another, the
- * *reader*. Schemas are graphs of types, with cycles if they are recursive. Each format supplies
- * the rules for one *pair* of a writer's and a reader's node, and this file walks the graphs. The
- * `Budget` limits the work, because schemas come from clients.
+ * Checks whether data that was written with the writer schema can be read with the reader schema.
+ * Schemas are graphs of types, with cycles if they are recursive. Each format supplies the rules
+ * for one *pair* of a writer's and a reader's node, and this file walks the graphs. The `Budget`
+ * limits the work, because schemas come from clients.
  */
 import { getOrCreate } from './collections.ts'
 import { abbreviate, type Budget, limits } from './limits.ts'

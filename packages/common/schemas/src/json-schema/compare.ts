@@ -1,6 +1,6 @@
 /**
  * Finds the differences between two JSON schemas, under the names that Confluent's registry gives
- * them. A difference is a problem if the *reader* may reject data that the *writer* allows. A *sum
+ * them. A difference is a problem if the reader may reject data that the writer allows. A *sum
  * type* is an `anyOf` or `oneOf`, and a *product type* an `allOf`. model.ts describes the nodes.
  */
 import { compareGraphs, type Finding } from '../comparison.ts'

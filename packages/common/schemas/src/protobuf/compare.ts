@@ -1,6 +1,6 @@
 /**
- * Finds the differences between two Protobuf schemas, and which of them keep the *reader* from
- * reading the data of the *writer*. Types are matched by name and fields by number. Paths are
+ * Finds the differences between two Protobuf schemas, and which of them keep the reader from
+ * reading the data of the writer. Types are matched by name and fields by number. Paths are
  * `#/Message/oneof/number`.
  */
 import { indexBy, join, sortedBy } from '../collections.ts'
