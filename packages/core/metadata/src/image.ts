@@ -1,7 +1,7 @@
 /**
- * The *image*: the cluster metadata in memory, as of one offset of the metadata log. The fields
- * about remote logs belong to tiered storage (docs/internals/TIERED-STORAGE.md), and
- * `restore/cluster-restore.ts` explains histories and restores.
+ * The image of the cluster metadata, as of one offset of the metadata log. The fields about remote
+ * logs belong to tiered storage (docs/internals/TIERED-STORAGE.md), and
+ * `restore/cluster-restore.ts` explains those about restores.
  */
 import type { Acl, ClientQuota, NodeId, TopicId } from '@naru/model'
 import type { StoredScramCredential } from './access/scram-credentials.ts'

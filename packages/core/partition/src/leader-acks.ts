@@ -1,9 +1,9 @@
 /**
  * Decides when a leader acknowledges `acks=1` writes. Normally its own log suffices, so a change of
- * leader can lose acknowledged records. Before a planned change (a *handover*), the controller
- * therefore names the next leader (the *successor*). From then on, a write is acknowledged only
- * once the successor has it too, and the controller waits until it has the earlier ones. No write
- * is rejected, so an abandoned handover costs only latency.
+ * leader can lose acknowledged records. Before a handover, the controller therefore names the
+ * successor. From then on, a write is acknowledged only once the successor has it too, and the
+ * controller waits until it has the earlier ones. No write is rejected, so an abandoned handover
+ * costs only latency.
  *
  * A leader that is cut off from its cluster is about to be replaced without a handover. It *holds*
  * the acknowledgements of uncommitted records until it has contact again. See rules D23 and D25 in

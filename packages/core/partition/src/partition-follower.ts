@@ -2,15 +2,14 @@
  * The state of a partition's follower, which keeps its log identical to the leader's.
  *
  * After a failover, a follower may have records that the new leader never received, at offsets that
- * the new leader uses for other records. To detect this, every batch carries its *leader epoch*, a
- * number that rises with each election. The follower *subscribes* with its last epoch and end
- * offset. The leader either accepts and starts to send batches, or reports where that epoch ends in
- * its own log. The follower then truncates and subscribes again, with a new subscription id, so
- * that it can ignore the messages that were still in flight.
+ * the new leader uses for other records. To detect this, every batch carries its leader epoch. The
+ * follower subscribes with its last epoch and end offset. The leader either accepts and starts to
+ * send batches, or reports where that epoch ends in its own log. The follower then truncates and
+ * subscribes again, with a new subscription id, so that it can ignore the messages that were still
+ * in flight.
  *
  * Invariant: the follower never truncates below its high watermark, the end of the records that it
- * knows to be committed. The only exception follows an *unclean* election, which knowingly chooses
- * a leader that may lack committed records.
+ * knows to be committed. The only exception follows an unclean election.
  *
  * Example: the follower has records of epoch 4 up to offset 120, and its high watermark is 100. The
  * leader of epoch 5 reports that epoch 4 ends at 110, so the follower discards 110-119, which were

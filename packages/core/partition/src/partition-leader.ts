@@ -1,9 +1,9 @@
 /**
  * The state of a partition's leader, which decides when records are committed.
  *
- * Each follower *subscribes* to the leader, receives its batches, and acknowledges how far it has
+ * Each follower subscribes to the leader, receives its batches, and acknowledges how far it has
  * written them. The in-sync replicas (ISR) are the replicas that may replace the leader, so a
- * record is committed only when all of them have it. The *high watermark* is the offset below which
+ * record is committed only when all of them have it. The high watermark is the offset below which
  * that is true. Consumers read up to it, and `acks=all` writes wait for it. The leader cannot drop
  * a slow follower by itself, because the controller might still elect that follower. It *proposes*
  * a new ISR, and the controller's decision arrives as a new *registration*.
@@ -16,9 +16,9 @@
  * has committed that change does the high watermark advance to 110. If the ISR shrank to {1}, it
  * would not advance at all.
  *
- * An instance lasts for one *leader epoch*, a number that rises with each election. It starts
- * without follower offsets, because followers may have truncated their logs since an earlier epoch.
- * The class performs no I/O. The numbered rules are those of docs/internals/REPLICATION.md.
+ * An instance lasts for one leader epoch. It starts without follower offsets, because followers may
+ * have truncated their logs since an earlier epoch. The class performs no I/O. The numbered rules
+ * are those of docs/internals/REPLICATION.md.
  */
 import { assert, max, min } from '@naru/base'
 import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'

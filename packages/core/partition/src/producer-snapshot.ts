@@ -8,8 +8,6 @@
  * recognize it as a duplicate. A second trailer exists only in partitions with transactions.
  *
  * A snapshot can have millions of entries, so encoding and decoding yield at regular intervals.
- *
- * The *baseline* is the oldest version of Naru from which this one can be upgraded.
  */
 import { ByteReader, ByteWriter, crc32c, DecodeError } from '@naru/base'
 import type { TransactionRange } from '@naru/records'

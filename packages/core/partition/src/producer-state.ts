@@ -1,12 +1,12 @@
 /**
  * Tracks the producers of one partition, so that a retried batch is not stored twice (KIP-98).
  *
- * An idempotent producer has an id and numbers its records with consecutive *sequences*. Its
- * *epoch* rises when a new instance takes over the id, after which the old instance is rejected.
- * For each producer, this class keeps the epoch, the last five batches, and the first offset of its
- * open transaction, which a commit or abort *marker* in the log ends. A gRPC idempotency key is
- * tracked like a producer with a single batch. All of this is derived from the log, so a follower
- * that becomes the leader recognizes the same retries.
+ * An idempotent producer has an id and numbers its records with consecutive sequences. Its epoch
+ * rises when a new instance takes over the id, after which the old instance is rejected. For each
+ * producer, this class keeps the epoch, the last five batches, and the first offset of its open
+ * transaction, which a transaction marker ends. A gRPC idempotency key is tracked like a producer
+ * with a single batch. All of this is derived from the log, so a follower that becomes the leader
+ * recognizes the same retries.
  *
  * Invariant: a producer with an open transaction is never forgotten, however long it is idle. Its
  * entry is what keeps `read_committed` consumers from reading the undecided records.

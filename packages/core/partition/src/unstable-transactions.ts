@@ -5,9 +5,9 @@ import type { ProducerEntry } from './producer-entry.ts'
 import type { ProducerTable } from './producer-table.ts'
 
 /**
- * The transactions that hold back the *last stable offset*, at which `read_committed` consumers
- * must stop. These are the open ones, and the completed ones whose *marker* (the commit or abort
- * record) is not below the high watermark, because a truncation could reopen them.
+ * The transactions that hold back the last stable offset. These are the open ones, and the
+ * completed ones whose marker is not below the high watermark, because a truncation could reopen
+ * them.
  */
 export class UnstableTransactions {
   readonly #producers: ProducerTable

@@ -19,8 +19,8 @@
  * `nextIndex` becomes 8. The peer accepts 8-11, so `matchIndex` becomes 11. The leader now sends 12
  * and 13 without waiting. If 12 is lost, the peer rejects 13, and the leader probes from 12.
  *
- * A peer whose disk has lost confirmed entries is *recovering* until it has received them again.
- * See rules R12 and R15 in docs/internals/REPLICATION.md.
+ * A peer whose disk has lost confirmed entries is recovering until it has received them again. See
+ * rules R12 and R15 in docs/internals/REPLICATION.md.
  */
 import { assert, max } from '@naru/base'
 import type { Snapshot } from './entry.ts'

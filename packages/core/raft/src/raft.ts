@@ -1,11 +1,11 @@
 /**
  * One node of the Raft protocol, which replicates the cluster's metadata log.
  *
- * The *voters* elect a leader for a numbered *term*. The leader appends entries, which are
- * committed once a majority of the voters has stored them. *Observers* copy the log without voting.
- * This class applies the rules about terms that all roles share, and passes each message to the
- * current role: `Follower`, `Candidate` or `Leader`. It performs no I/O. The caller supplies
- * messages with `step` and time with `tick`, and `takeReady` returns what to store, send and apply.
+ * The voters elect a leader for a numbered term. The leader appends entries, which are committed
+ * once a majority of the voters has stored them. Observers copy the log without voting. This class
+ * applies the rules about terms that all roles share, and passes each message to the current role:
+ * `Follower`, `Candidate` or `Leader`. It performs no I/O. The caller supplies messages with `step`
+ * and time with `tick`, and `takeReady` returns what to store, send and apply.
  *
  * Invariant: a term has at most one leader, because a leader needs a majority and each voter votes
  * once per term. A leader asserts this when it receives a message from another leader.

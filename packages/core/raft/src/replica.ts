@@ -2,10 +2,10 @@
  * State shared by all roles: hard state, log, voters and outgoing messages. Messages that depend on
  * the hard state are withheld until it is durable.
  *
- * Raft assumes that a disk never forgets, so two states are added. A *recovering* replica has lost
+ * Raft assumes that a disk never forgets, so two states are added. A recovering replica has lost
  * entries that it had acknowledged, and neither votes nor counts toward commits until it has them
- * again. A *restored* replica is recovering on an older copy of its disk, and its vote counts only
- * in a unanimous election. The R rules are those of docs/internals/REPLICATION.md.
+ * again. A restored replica is recovering on an older copy of its disk, and its vote counts only in
+ * a unanimous election. The R rules are those of docs/internals/REPLICATION.md.
  */
 import { assert, backoffMs } from '@naru/base'
 import { electionTimeoutMs } from './election-timeout.ts'

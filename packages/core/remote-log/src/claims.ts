@@ -1,12 +1,11 @@
 /**
  * Decides what a new writer does with the manifest (`manifest.ts`) that it finds in the store.
  *
- * A leader *claims* a manifest by writing its epochs into it. All writes are conditional on the
+ * A leader claims a manifest by writing its epochs into it. All writes are conditional on the
  * previous version, so the next write of a deposed leader fails, and it then finds the higher
- * epochs. A *takeover* does the same for all manifests when the cluster has gone back in time.
+ * epochs. A takeover does the same for all manifests when the cluster has gone back in time.
  *
- * A *history* is the life of a cluster since it last went back in time, by a restore or a quorum
- * recovery. Rules S3, T2, T4 and T6 are in docs/internals/TIERED-STORAGE.md. Rules B2 and B5 are in
+ * Rules S3, T2, T4 and T6 are in docs/internals/TIERED-STORAGE.md. Rules B2 and B5 are in
  * docs/internals/CLUSTER-RESTORE.md.
  */
 import type { LocalLog } from './lineage.ts'

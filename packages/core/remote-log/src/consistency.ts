@@ -1,7 +1,4 @@
-/**
- * The invariants of a manifest. Transitions assert them, and readers reject a violation. A
- * partition's *manifest* is the object that lists its data in the object store.
- */
+/** The invariants of a manifest. Transitions assert them, and readers reject a violation. */
 import type { Extent, Manifest } from './manifest.ts'
 
 /** Why `manifest` is not a possible result of the transitions, if it is not. */

@@ -1,12 +1,10 @@
 /**
- * A *remote log* is the part of a partition that is in the object store. Its *manifest* is the
- * source of truth: an object holds records only while the manifest lists it. Each change replaces
- * the whole manifest, by a conditional write. The *backup* of a compacted topic has the same
- * format.
+ * The manifest of a remote log is its source of truth: an object holds records only while the
+ * manifest lists it. Each change replaces the whole manifest, by a conditional write. The backup of
+ * a compacted topic has the same format.
  *
- * A cluster that goes back in time, as by a restore, starts a new *history*, which takes the store
- * over under a higher *owner epoch*. This package cites the T and S rules of
- * docs/internals/TIERED-STORAGE.md, and the B rules of docs/internals/CLUSTER-RESTORE.md.
+ * This package cites the T and S rules of docs/internals/TIERED-STORAGE.md, and the B rules of
+ * docs/internals/CLUSTER-RESTORE.md.
  */
 import { firstIndexWhere } from '@naru/base'
 import { array, boolean, int32, int64, string, struct, tagged } from '@naru/protocol'

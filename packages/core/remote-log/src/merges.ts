@@ -1,7 +1,6 @@
 /**
  * Merges adjacent small segments of a remote log. A quiet partition uploads many of them, and each
- * costs its readers a request. An *extent* is a segment's entry in the manifest (`manifest.ts`).
- * See rule T12 in docs/internals/TIERED-STORAGE.md.
+ * costs its readers a request. See rule T12 in docs/internals/TIERED-STORAGE.md.
  */
 import { DecodeError, max, min } from '@naru/base'
 import { baseOffsetAt, batchesOf, lastOffsetAt, type TransactionRange } from '@naru/records'

@@ -6,8 +6,7 @@
  * still be needed. SEQUENCE is the only version of the manifest that may add the object. Once that
  * version or a later one exists without it, the object can safely be deleted.
  *
- * A partition's *manifest* is the object that lists its data in the object store. Rule T7 is in
- * docs/internals/TIERED-STORAGE.md.
+ * Rule T7 is in docs/internals/TIERED-STORAGE.md.
  */
 import type { Random } from '@naru/base'
 import type { Manifest } from './manifest.ts'

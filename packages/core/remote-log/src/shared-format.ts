@@ -1,14 +1,11 @@
 /**
- * The format of a *shared object*, in which a broker uploads the newest batches of many partitions
- * with one request. The batches of one partition are a *run*. Shared objects keep records safe for
- * a restore until their partitions upload segments of their own (see `shared-runs.ts`).
+ * The format of a shared object. Shared objects keep records safe for a restore until their
+ * partitions upload segments of their own (see `shared-runs.ts`).
  *
  * The index comes first, and its size is part of the object's key, so one ranged request shows what
  * the object holds.
  *
- * A partition's *manifest* is the object that lists its data in the object store. A *stamp* is a
- * rising number that a broker records in the metadata before an upload
- * (docs/internals/CLUSTER-RESTORE.md). Rule S5 is in docs/internals/TIERED-STORAGE.md.
+ * Rule S5 is in docs/internals/TIERED-STORAGE.md.
  */
 import { assert, crc32c, type Random } from '@naru/base'
 import { array, boolean, int32, int64, string, struct } from '@naru/protocol'

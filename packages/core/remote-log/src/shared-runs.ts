@@ -1,11 +1,10 @@
 /**
  * Moves records from shared objects into the remote log of their partition.
  *
- * A *shared object* has the newest batches of many partitions, as one *run* for each
- * (`shared-format.ts`). No manifest refers to it, and normally the leader later uploads the same
- * records in a segment. If it cannot, as after the loss of the cluster, a *fold* copies the runs
- * into segments and appends those to the manifest. See rules S1 to S4 in
- * docs/internals/TIERED-STORAGE.md.
+ * No manifest refers to a shared object (`shared-format.ts`), and normally the leader of each
+ * partition later uploads the same records in a segment. If it cannot, as after the loss of the
+ * cluster, a fold copies the runs into segments and appends those to the manifest. See rules S1 to
+ * S4 in docs/internals/TIERED-STORAGE.md.
  *
  * Rule B6 is in docs/internals/CLUSTER-RESTORE.md.
  */

@@ -2,9 +2,8 @@ import type { Loss } from './manifest.ts'
 import { parseObjectName } from './object-names.ts'
 
 /**
- * Decides when the leader of a tiered partition runs a *sweep*. A sweep lists the partition's
- * objects in the store and compares them with its manifest, to delete unused objects and to detect
- * lost ones. See rules T7 and T10 in docs/internals/TIERED-STORAGE.md.
+ * Decides when the leader of a tiered partition runs a sweep. See rules T7 and T10 in
+ * docs/internals/TIERED-STORAGE.md.
  */
 export class SweepSchedule {
   /** Counts the requests for a sweep. One that arrives during a sweep needs another. */

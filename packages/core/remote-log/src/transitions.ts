@@ -1,9 +1,7 @@
 /**
  * The changes of a remote log's manifest, as pure functions. Each returns the next version, which
- * the caller stores with a conditional write. `manifest.ts` explains extents, pages and the rules.
- * A partition's *manifest* is the object that lists its data in the object store. Rules T3, T6, T9,
- * T10, T11 and T12 are in docs/internals/TIERED-STORAGE.md. Rule B2 is in
- * docs/internals/CLUSTER-RESTORE.md.
+ * the caller stores with a conditional write. Rules T3, T6, T9, T10, T11 and T12 are in
+ * docs/internals/TIERED-STORAGE.md. Rule B2 is in docs/internals/CLUSTER-RESTORE.md.
  */
 import { assert, max, min } from '@naru/base'
 import { findInconsistency } from './consistency.ts'

@@ -1,8 +1,8 @@
 /**
- * The *window* of a share-partition reaches from `startOffset` to `endOffset`. Only the unfinished
+ * The window of a share-partition reaches from `startOffset` to `endOffset`. Only the unfinished
  * records in it have state (`range.ts`), which is stored in pages (`unfinished-records.ts`). A
- * fetch *admits* further records from the log while the window has room. The *shell* is the code
- * that performs the I/O for this state machine. See docs/internals/SHARE-GROUPS.md.
+ * fetch *admits* further records from the log while the window has room. See
+ * docs/internals/SHARE-GROUPS.md.
  */
 import { assert, max, min } from '@naru/base'
 import { isError, type KafkaError } from '@naru/model'

@@ -1,8 +1,7 @@
 /**
- * The stored form of a share-partition, which is the delivery state of one share group for one
- * partition. A *snapshot* has an end offset, and lists the unfinished records below it as ranges. A
- * *paged* snapshot lists only the last ranges itself. The earlier ones are in *pages*, which are
- * stored separately and are rewritten only when they change.
+ * The stored form of a share-partition. A snapshot has an end offset, and lists the unfinished
+ * records below it as ranges. A *paged* snapshot lists only the last ranges itself. The earlier
+ * ones are in pages, which are stored separately and are rewritten only when they change.
  */
 import type { LogLineage } from './log-lineage.ts'
 

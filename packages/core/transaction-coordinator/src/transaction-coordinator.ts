@@ -4,7 +4,7 @@
  * A producer names itself with a *transactional id*. This state machine manages the ids that belong
  * to one partition of `__transaction_state`, and stores every change as a record there. To end a
  * transaction, it first records the decision, which makes the transaction *prepared*. It then has a
- * commit or abort *marker* written to each partition of the transaction, and finally records the
+ * commit or abort marker written to each partition of the transaction, and finally records the
  * completion. Changes apply to memory at once, but responses and markers wait until the records are
  * committed (replicated), since a failover could otherwise undo what they report.
  *
@@ -136,8 +136,8 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Registers a new instance of a producer. Raises the producer epoch, so that the requests of
-   * earlier instances are rejected (they are *fenced*), and aborts their open transaction.
+   * Registers a new instance of a producer. Raises the producer epoch, which fences earlier
+   * instances, and aborts their open transaction.
    */
   initProducer(
     request: InitProducerRequest,

@@ -11,8 +11,7 @@
  * fenced as soon as without the probes.
  *
  * A *stream* is a broker's connection to the controller, and an *incarnation* is one run of its
- * process. Each heartbeat response renews the broker's *lease*: the time for which it may assume
- * that it has not been fenced, and so still leads its partitions.
+ * process. Each heartbeat response renews the broker's lease.
  */
 import type { NodeId } from '@naru/model'
 import type { Command } from '../commands/commands.ts'

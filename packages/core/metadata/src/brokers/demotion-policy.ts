@@ -2,7 +2,7 @@
  * Decides when the active controller demotes a broker, and when it reinstates the broker.
  *
  * A broker can keep sending heartbeats while its disk is full, hung or slow, or while it cannot
- * reach its peers. A *demotion* moves the leadership of partitions away from that broker or disk.
+ * reach its peers. A demotion moves the leadership of partitions away from that broker or disk.
  * `diagnose` compares the brokers' health reports and returns a *diagnosis*: the demotions that are
  * justified at this moment. Following every diagnosis at once would move leaders back and forth, so
  * this class adds delays. A diagnosis must persist before it causes a demotion, and must stay

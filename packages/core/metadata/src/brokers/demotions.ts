@@ -1,8 +1,7 @@
 /**
- * Looks up demotions. A *demotion* marks a running broker, or one of its log directories, as unable
- * to serve well, for example because its disk is full or slow. Its replicas lead only if no fitter
- * one can. An *impairment* is the severity of a demotion's reason, by which replicas are ranked.
- * See docs/internals/decisions/0013-demote-brokers-that-cannot-serve.md.
+ * Looks up demotions. The replicas of a demoted broker or log directory lead only if no replica
+ * with a lower impairment can. See
+ * docs/internals/decisions/0013-demote-brokers-that-cannot-serve.md.
  */
 import {
   type BrokerDemotion,

@@ -1,8 +1,8 @@
 /**
- * Finds the brokers and disks to *demote*, that is, to move leaderships away from. The input is the
- * health reports in the brokers' heartbeats, in which a *probe* is a small test write to a disk. A
- * demotion helps only if other brokers are better off, so every rule compares a broker with its
- * peers, and a fault that all of them share demotes none.
+ * Finds the brokers and disks to demote. The input is the health reports in the brokers'
+ * heartbeats, which include the results of small test writes (probes) to their disks. A demotion
+ * helps only if other brokers are better off, so every rule compares a broker with its peers, and a
+ * fault that all of them share demotes none.
  */
 import type { DemotionReason, NodeId } from '@naru/model'
 import type { BrokerImage, Demotion, MetadataImage } from '../image.ts'

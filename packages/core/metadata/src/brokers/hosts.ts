@@ -1,7 +1,7 @@
 /**
- * The rules for brokers that share a machine. One *host* can run several broker processes
- * (*shards*) to use its cores, and they all fail together. A host therefore holds at most one
- * replica of each partition and one voter of the quorum, and is in one rack.
+ * The rules for brokers that share a machine. The shards of a host all fail together. A host
+ * therefore holds at most one replica of each partition and one voter of the quorum, and is in one
+ * rack.
  */
 import { type KafkaError, kafkaErrors, type NodeId } from '@naru/model'
 import type { BrokerImage, MetadataImage } from '../image.ts'

@@ -144,10 +144,9 @@ function formatRange({ min, max }: SupportedFeature): string {
 }
 
 /**
- * Adjusts the directories of a broker's first registration after the quorum was rebuilt from one
- * *survivor*. The survivor's logs are authoritative, so they count as cleanly closed. Another
- * broker may have a later broker epoch than the survivor knew of, which must not make it look
- * unclean.
+ * Adjusts the directories of a broker's first registration after the quorum was rebuilt from a
+ * survivor. The survivor's logs are authoritative, so they count as cleanly closed. Another broker
+ * may have a later broker epoch than the survivor knew of, which must not make it look unclean.
  */
 function directoriesAfterRecovery(
   { brokers, recovery }: MetadataImage,

@@ -132,11 +132,7 @@ export const brokerCommands = {
     isIdempotent: true,
     decide: decideDivergedReplicas,
   }),
-  /**
-   * Reports storage stamps. Commands are encoded by name, so this one keeps its earlier name. A
-   * *storage stamp* is a number that rises as a directory is written, and so reveals an older copy
-   * of it (docs/internals/RESTORED-STORAGE.md).
-   */
+  /** Reports storage stamps. Commands are encoded by name, so this one keeps its earlier name. */
   reportStorageGenerations: defineCommand({
     request: struct({
       ...key,

@@ -1,6 +1,6 @@
 /**
  * The controller commands that restore a cluster from its object store. A broker reads the store,
- * and sends these steps in order. `../restore/cluster-restore.ts` explains histories and phases.
+ * and sends these steps in order. `../restore/cluster-restore.ts` explains the phases.
  */
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import { array, bytes, int32, int64, string, struct, type Type, uuid } from '@naru/protocol'

@@ -1,8 +1,7 @@
 /**
- * The controller commands of tiered storage. A *remote log* is a topic's data in the object store,
- * where each partition has a *manifest* that lists its objects. The metadata keeps what the store
- * cannot be relied on for: which store is ours, which manifests must exist, and pending deletions.
- * Rules with a T or an S are in docs/internals/TIERED-STORAGE.md, and those with a B are in
+ * The controller commands of tiered storage. The metadata keeps what the object store cannot be
+ * relied on for: which store is ours, which manifests must exist, and pending deletions. Rules with
+ * a T or an S are in docs/internals/TIERED-STORAGE.md, and those with a B are in
  * docs/internals/CLUSTER-RESTORE.md.
  */
 import { max } from '@naru/base'
@@ -19,9 +18,9 @@ export const tieringCommands = {
   /**
    * Binds the cluster to an object store, unless it has one. Responds with the one that it has.
    *
-   * Also records `backupStamp`, a rising number. A broker sends a new *stamp* before it uploads a
-   * metadata backup or an object that partitions share, and labels the upload with it. If the store
-   * has a stamp that the metadata lacks, the metadata has gone back in time (rules B2 and S5).
+   * Also records `backupStamp`. A broker sends a new stamp before it uploads a metadata backup or a
+   * shared object, and labels the upload with it. If the store has a stamp that the metadata lacks,
+   * the metadata has gone back in time (rules B2 and S5).
    */
   bindRemoteStore: defineCommand({
     request: struct({ storeId: string, backupStamp: tagged(0, 0, int64, 0n) }),
@@ -118,8 +117,8 @@ export const tieringCommands = {
     response: struct({}),
     isIdempotent: true,
     decide(image, { updates }) {
-      // A restore compares these offsets with the store, so they must not change while it runs.
-      // The cluster is *held* during that time, which means that it serves no records.
+      // A restore compares these offsets with the store, so they must not change while it runs. The
+      // cluster is held during that time.
       const held = validateNotHeld(image, 'delete records')
       if (held !== undefined) return rejectCommand(held)
       return { records: decideStartOffsets(image, updates), response: {} }

@@ -98,10 +98,7 @@ export const topicCommands = {
       return { records: validateOnly ? [] : [...expansion, ...result], response: {} }
     },
   }),
-  /**
-   * Only brokers of the baseline send this, and by this name. See `retention-leases.ts`. The
-   * *baseline* is the oldest version of Naru from which this one can be upgraded.
-   */
+  /** Only brokers of the baseline send this, and by this name. See `retention-leases.ts`. */
   holdRetention: defineCommand({
     request: retentionLease,
     response: struct({}),

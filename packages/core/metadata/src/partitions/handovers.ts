@@ -1,7 +1,7 @@
 /**
- * Finds the *handovers* in a controller decision: the changes that replace a working leader. A
- * member of the ISR may lack records that were acknowledged with `acks=1`, so the controller delays
- * such a change until the *successor* has them. See rule D23 in docs/internals/REPLICATION.md.
+ * Finds the handovers in a controller decision. A member of the ISR may lack records that were
+ * acknowledged with `acks=1`, so the controller delays such a change until the successor has them.
+ * See rule D23 in docs/internals/REPLICATION.md.
  */
 import { impairments, type NodeId, type TopicId } from '@naru/model'
 import { impairmentOf } from '../brokers/demotions.ts'

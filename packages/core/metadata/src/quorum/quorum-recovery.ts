@@ -1,6 +1,6 @@
 /**
  * Derives the metadata for `naru quorum recover`, which rebuilds a quorum that has lost its
- * majority from the log of one node, the *survivor*.
+ * majority from the log of the survivor.
  *
  * The lost voters may have issued terms, epochs and producer ids that the survivor never saw, and
  * that other brokers and clients still hold. All these counters therefore skip far ahead. The gaps

@@ -2,12 +2,8 @@
  * Metadata log records, each with a type and version, in the protocol's flexible encoding. The
  * `naru.version` level selects the versions to write, so that older brokers can read them.
  *
- * The *baseline* is the oldest version that this build upgrades from. For histories and the phases
- * of a restore see `../restore/cluster-restore.ts`, and for remote logs and their manifests see
+ * For the phases of a restore, see `../restore/cluster-restore.ts`, and for remote logs, see
  * docs/internals/TIERED-STORAGE.md.
- *
- * A *storage stamp* is a number that rises as a directory is written, and so reveals an older copy
- * of it (docs/internals/RESTORED-STORAGE.md).
  */
 import { assert, ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import { electionCauses, zeroTopicId } from '@naru/model'

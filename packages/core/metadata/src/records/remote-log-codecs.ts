@@ -1,7 +1,4 @@
-/**
- * The metadata that remains of a deleted tiered topic. See `../topics/retained-logs.ts`. A
- * partition's *manifest* is the object that lists its data in the object store.
- */
+/** The metadata that remains of a deleted tiered topic. See `../topics/retained-logs.ts`. */
 import {
   array,
   int16,

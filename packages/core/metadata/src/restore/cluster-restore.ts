@@ -1,12 +1,12 @@
 /**
  * The controller's part in reconciling a cluster with its object store.
  *
- * A cluster starts a new *history* when it goes back in time: on restored or empty disks, or after
- * a quorum recovery. The store may then have data that the disks lack. The cluster is *held*, which
- * means that no replica leads, until it has become the store's owner (the *takeover*) and has
- * created its topics. If the store is ahead, an operator first makes the *choice* of whether the
- * store or the disks prevail. The phases are `comparing`, `fencing` the previous owner, `creating`
- * topics, `loading` their records, and `complete`. See docs/internals/CLUSTER-RESTORE.md.
+ * A cluster starts a new history when it goes back in time: on restored or empty disks, or after a
+ * quorum recovery. The store may then have data that the disks lack. The cluster is held, so that
+ * no replica leads, until it has taken the store over and has created its topics. If the store is
+ * ahead, an operator first chooses whether the store or the disks prevail. The phases are
+ * `comparing`, `fencing` the previous owner, `creating` topics, `loading` their records, and
+ * `complete`. See docs/internals/CLUSTER-RESTORE.md.
  *
  * Rule H2 is in docs/internals/decisions/0015-one-history.md.
  */

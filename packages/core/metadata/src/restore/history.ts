@@ -1,6 +1,6 @@
 /**
- * Starts a new *history* when a cluster goes back in time, through a restore or a quorum recovery.
- * A history is comparable to a timeline in PostgreSQL.
+ * Starts a new history when a cluster goes back in time, through a restore or a quorum recovery. A
+ * history is comparable to a timeline in PostgreSQL.
  *
  * The restored metadata has forgotten the leader epochs and producer ids that were issued after the
  * backup, but clients, the object store and other disks still have them. If they were issued again,
@@ -96,8 +96,8 @@ export function startHistory(image: MetadataImage, start: HistoryStart): Metadat
     start.hasRemoteStorage || hasBrokerWithStore(image) || image.remoteLogIds.size > 0
   if (image.remoteStoreId === undefined || !usesStore) return records
   // The object store may have records of the abandoned history at the offsets that come next. The
-  // cluster is therefore *held*: it serves no records until it has compared itself with the store
-  // and taken it over (rule H2).
+  // cluster is therefore held until it has compared itself with the store and taken it over (rule
+  // H2).
   const { ownerEpoch = 0, leaderEpoch = 0 } = image.restore ?? {}
   const restore = { phase: 'comparing', choice: 'none', ownerEpoch, leaderEpoch } as const
   return [...records, { type: 'clusterRestore', ...restore }]

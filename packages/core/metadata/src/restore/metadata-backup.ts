@@ -1,9 +1,7 @@
 /**
  * The backup of the cluster metadata that is kept in the object store, from which a lost cluster is
  * restored. It has topics, configs, ACLs, quotas and users. Brokers, replicas and leaders are left
- * out, because the new cluster has its own. See docs/internals/CLUSTER-RESTORE.md. A partition's
- * *manifest* is the object that lists its data in the object store. ../topics/retention-leases.ts
- * explains *retention leases*.
+ * out, because the new cluster has its own. See docs/internals/CLUSTER-RESTORE.md.
  */
 
 import {

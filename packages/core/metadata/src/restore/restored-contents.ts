@@ -1,8 +1,6 @@
 /**
  * Turns the settings and topics of a metadata backup into metadata records, in the phase `creating`
- * of a restore from the object store (see `cluster-restore.ts`). A partition's *manifest* is the
- * object that lists its data in the object store. A *history* is the life of a cluster since it
- * last went back in time, by a restore or a quorum recovery. Rule B3 is in
+ * of a restore from the object store (see `cluster-restore.ts`). Rule B3 is in
  * docs/internals/CLUSTER-RESTORE.md.
  */
 import { DecodeError } from '@naru/base'

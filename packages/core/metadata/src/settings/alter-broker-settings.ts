@@ -1,7 +1,4 @@
-/**
- * Validates changes of dynamic broker configs and applies them to partitions. The *baseline* is the
- * oldest version of Naru from which this one can be upgraded.
- */
+/** Validates changes of dynamic broker configs and applies them to partitions. */
 import {
   autoDemotionKey,
   cordonKey,

@@ -1,7 +1,4 @@
-/**
- * Cluster feature levels (KIP-584), which gate the formats that may be written. The *baseline* is
- * the oldest version of Naru that can share a cluster with this build during a rolling upgrade.
- */
+/** Cluster feature levels (KIP-584), which gate the formats that may be written. */
 
 export interface SupportedFeature {
   readonly name: string

@@ -1,7 +1,4 @@
-/**
- * Validates and applies feature level updates (KIP-584). The *baseline* is the oldest version of
- * Naru from which this one can be upgraded.
- */
+/** Validates and applies feature level updates (KIP-584). */
 
 import { kafkaErrors, type Result, upgradeTypes } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'

@@ -1,7 +1,7 @@
 /**
- * The topics that each queue reads. A *queue* is a share group with `naru.share.defaults=queue`,
- * and `retention.ms` must not delete its unfinished records. With these lists, only the leaders of
- * the listed topics have to ask a share coordinator before they delete.
+ * The topics that each queue reads. `retention.ms` must not delete the unfinished records of a
+ * share group with `naru.share.defaults=queue`. With these lists, only the leaders of the listed
+ * topics have to ask a share coordinator before they delete.
  *
  * A list is stored with the group's configs, and is therefore part of snapshots and backups. No
  * client can describe or set it. A queue without a list, as from an older version, may read any

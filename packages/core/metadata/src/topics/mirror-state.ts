@@ -1,8 +1,8 @@
 /**
  * The rules for changing `naru.mirror.state` and `naru.mirror.truncation`.
  *
- * A topic in the state `mirroring` is a read-only copy of a topic in a *source* cluster, with the
- * same offsets. A *promotion* (`promoting`) makes it an ordinary topic (`none`). A *reversal*
+ * A topic in the state `mirroring` is a read-only copy of a topic in a source cluster, with the
+ * same offsets. A promotion (`promoting`) makes it an ordinary topic (`none`). A reversal
  * (`demoting`) makes an ordinary topic a copy. Its replicas must then drop the records that the
  * source lacks, at the offsets in `naru.mirror.truncation`. See docs/internals/MIRRORING.md.
  */

@@ -1,6 +1,6 @@
 /**
- * The rules for tiering a topic (KIP-405, KIP-950). The topic's data in the object store is its
- * *remote log*, which gets a new id each time that tiering is enabled.
+ * The rules for tiering a topic (KIP-405, KIP-950). The topic's remote log gets a new id each time
+ * that tiering is enabled.
  */
 import {
   isInternalTopic,

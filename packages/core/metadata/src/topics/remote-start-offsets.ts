@@ -1,8 +1,8 @@
 /**
- * The log start offset of a tiered partition is normally kept in its *manifest* in the object
- * store. While the store is unavailable, the leader records a new start offset in the metadata
- * instead, so that retention and DeleteRecords still work. The entry is removed once the manifest
- * has it. See rule T4 in docs/internals/TIERED-STORAGE.md.
+ * The log start offset of a tiered partition is normally kept in its manifest in the object store.
+ * While the store is unavailable, the leader records a new start offset in the metadata instead, so
+ * that retention and DeleteRecords still work. The entry is removed once the manifest has it. See
+ * rule T4 in docs/internals/TIERED-STORAGE.md.
  */
 import type { TopicId } from '@naru/model'
 import type { MetadataImage, RemoteStartOffset } from '../image.ts'

@@ -1,8 +1,8 @@
 /**
- * When a tiered topic is deleted, its data in the object store (its *remote log*) is *retained* for
- * a while, so that `naru topic restore` can bring the topic back. The controller *releases* the log
- * when that time ends or an operator erases it, and only then are its objects removed. See rules
- * T13 and T9 in docs/internals/TIERED-STORAGE.md.
+ * When a tiered topic is deleted, its remote log is retained for a while, so that
+ * `naru topic restore` can bring the topic back. The controller releases the log when that time
+ * ends or an operator erases it, and only then are its objects removed. See rules T13 and T9 in
+ * docs/internals/TIERED-STORAGE.md.
  */
 import {
   deleteDelayKey,

@@ -1,6 +1,6 @@
 /**
  * The candidate role: runs a pre-vote, then an election in a new term. The votes of voters that
- * were *restored* from an older copy of their disk count only if all voters agree.
+ * were restored from an older copy of their disk count only if all voters agree.
  */
 import { preVoteTimeoutMs } from '../election-timeout.ts'
 import type { ReplicaKey } from '../entry.ts'

@@ -5,8 +5,7 @@
  * See `../replica.ts` for recovering and restored replicas. If a majority of the voters was
  * restored, committed entries may be lost, which is called a *rollback*.
  *
- * A broker's *lease* is the time for which it may assume that it has not been fenced. Rule R15 is
- * in docs/internals/REPLICATION.md.
+ * Rule R15 is in docs/internals/REPLICATION.md.
  */
 import { crc32c, max, min } from '@naru/base'
 import { type Entry, entryBytes, type ReplicaKey, type Snapshot } from '../entry.ts'

@@ -16,8 +16,6 @@
  *
  * Version 1 has no pages, and its attributes are `deliveryCount << 3 | hasTime | cause`. Version 0
  * also has neither the number of dead letters nor the epochs.
- *
- * The *baseline* is the oldest version of Naru from which this one can be upgraded.
  */
 import { assert, ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import {
